@@ -162,6 +162,12 @@ pub(crate) struct FetchSessions {
     entries: Mutex<HashMap<i32, Entry>>,
 }
 
+/// What the last answer of a session said about a partition; -1 before the first answer.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Reported {
+    pub(crate) log_start_offset: i64,
+}
+
 /// One fetch in its session.
 #[derive(Debug)]
 pub(crate) struct FetchContext {
@@ -359,6 +365,18 @@ impl FetchContext {
     /// Id for the response: 0 without a session.
     pub(crate) fn session_id(&self) -> i32 {
         self.session.as_ref().map_or(0, |s| s.lock().id)
+    }
+
+    /// What the client knows of each partition, in the order of `partitions`. Empty without a session.
+    pub(crate) fn reported(&self) -> Vec<Reported> {
+        let Some(session) = &self.session else {
+            return Vec::new();
+        };
+        let reported = |cached: &CachedPartition| Reported {
+            log_start_offset: cached.log_start_offset,
+        };
+        let session = session.lock();
+        session.partitions.by_order.values().map(reported).collect()
     }
 
     /// Records what the response is about to say, and tells for each partition whether it belongs

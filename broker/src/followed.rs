@@ -51,13 +51,17 @@ impl Led {
 impl Followed {
     /// Takes over the leaders that the partitions know now.
     pub(crate) fn update(&self, replicas: &ReplicaManager) {
+        // Locked first, so that an older list never replaces a newer one.
+        let mut leaders = self.leaders.lock();
         let mut led: HashMap<BrokerId, Partitions> = HashMap::new();
-        for partition in replicas.followed() {
+        let mut followed = replicas.followed();
+        // A list in another order would count as a change, and end the fetch session.
+        followed.sort_unstable_by_key(Arc::as_ptr);
+        for partition in followed {
             if let Some((leader, epoch)) = partition.leader_to_follow() {
                 led.entry(leader).or_default().push((partition, epoch));
             }
         }
-        let mut leaders = self.leaders.lock();
         for (id, known) in &*leaders {
             known.set(led.remove(id).unwrap_or_default());
         }

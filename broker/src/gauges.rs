@@ -22,7 +22,7 @@ pub(crate) fn refresh(broker: &Broker) {
     let mut log_bytes: HashMap<String, u64> = HashMap::new();
     sizes.tier_lag_bytes.clear();
     sizes.tier_lag_seconds.clear();
-    let partitions = broker.replicas.all();
+    let partitions = broker.replicas.led();
     for partition in partitions.iter().chain(&broker.replicas.followed()) {
         let topic = partition.id.topic.to_string();
         *log_bytes.entry(topic).or_default() += partition.log.size_in_bytes();

@@ -36,7 +36,7 @@ pub(crate) fn follow(broker: &Arc<Broker>, applied: watch::Sender<i64>, shutdown
                 tokio::select! {
                     () = shutdown.cancelled() => return,
                     changed = images.changed() => if changed.is_err() { return },
-                    () = broker.clock.sleep(LOG_RETRY), if broker.replicas.has_failed() => {}
+                    () = broker.clock.sleep(LOG_RETRY) => if !broker.replicas.has_failed() { continue },
                 }
                 images.mark_unchanged();
                 apply_newest(&broker, &applied).await;
@@ -78,7 +78,7 @@ pub(crate) async fn apply_image(
         }
     };
     move_coordinators(broker, &followed, &change);
-    broker.groups.on_applied(followed, &change.deleted);
+    broker.groups.on_applied(followed);
     broker.followed.update(&broker.replicas);
     if !change.deleted.is_empty() {
         for topic in &change.deleted {
@@ -122,6 +122,8 @@ fn move_coordinators(broker: &Broker, image: &Image, change: &Applied) {
             _ => {}
         }
     }
+    // Not for the new coordinators: their logs may already hold offsets of a new topic with the same name.
+    broker.groups.on_topics_deleted(&change.deleted);
     for partition in &change.leads_anew {
         // Markers carry the epoch, and partitions may know a greater one from another broker that led for a moment. It wrote nothing to
         // this log, so groups just go on.
@@ -163,8 +165,7 @@ pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) {
         ms(settings.log_retention_check_interval_ms),
         |broker| {
             let now_ms = broker.clock.now_ms();
-            let followed = broker.replicas.followed();
-            for partition in broker.replicas.all().into_iter().chain(followed) {
+            for partition in broker.replicas.led_and_followed() {
                 if let Err(e) = partition.apply_local_retention(now_ms)
                     && !partition.log.is_deleted()
                 {
@@ -182,8 +183,7 @@ pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) {
     let producers = i64::from(settings.producer_id_expiration_check_interval_ms);
     every(broker, shutdown, ms(producers), |broker| {
         let now_ms = broker.clock.now_ms();
-        let followed = broker.replicas.followed();
-        for partition in broker.replicas.all().into_iter().chain(followed) {
+        for partition in broker.replicas.led_and_followed() {
             partition.log.expire_producers(now_ms);
         }
     });
@@ -208,8 +208,7 @@ fn look_at_space(broker: &Arc<Broker>) {
         return;
     }
     let now_ms = broker.clock.now_ms();
-    let followed = broker.replicas.followed();
-    for partition in broker.replicas.all().into_iter().chain(followed) {
+    for partition in broker.replicas.led_and_followed() {
         if partition.log.is_disk_full()
             && let Err(error) = partition.free_space(now_ms)
             && !partition.log.is_deleted()

@@ -248,7 +248,7 @@ fn announce(broker: &Broker, http: Option<SocketAddr>, took: Duration) {
 
 /// Leaves everything on the disk as a clean stop leaves it.
 pub(crate) async fn close(broker: &Arc<Broker>) {
-    for partition in broker.replicas.all() {
+    for partition in broker.replicas.led() {
         partition.resign();
     }
     let of = Arc::clone(broker);

@@ -229,6 +229,16 @@ def create_topic(address, topic, partitions=1, configs=None, version=5, replicas
         return reader.int16(), reader.compact()
 
 
+def delete_topic(address, topic):
+    """DeleteTopics at one broker; returns the error code."""
+    with Connection(address, timeout=31) as connection:
+        reader = connection.ask(20, 4, uvarint(2) + compact(topic) + struct.pack(">i", 30000) + b"\0")
+        reader.int32()
+        reader.uvarint()
+        reader.compact()
+        return reader.int16()
+
+
 def controller(address):
     """The node id of the quorum's leader (DescribeQuorum v0); None while there is none."""
     body = uvarint(2) + compact("__cluster_metadata") + uvarint(2) + struct.pack(">i", 0) + b"\0\0\0"

@@ -15,9 +15,8 @@ from checks import Suite, equal, require, wait_until  # noqa: E402
 from cluster import EXPECTED_AFTER_FAULTS, Cluster  # noqa: E402
 from confluent_kafka import Consumer, ElectionType, TopicPartition  # noqa: E402
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource  # noqa: E402
-from replicas import NODES, SETTINGS, create, in_sync, partition, produce  # noqa: E402
+from replicas import NODES, OFFSETS, SETTINGS, create, in_sync, partition, produce  # noqa: E402
 
-OFFSETS = "__consumer_offsets"
 DAMAGE = b"DAMAGED!"
 EXPECTED = (
     "the new leader lacks committed records",  # an operator chose it
@@ -154,7 +153,7 @@ def unopened(cluster):
 
 def main():
     suite = Suite("replica-repairs")
-    with suite.story(), Cluster(len(NODES), {**SETTINGS, "offsets.topic.num.partitions": "1", "leader.imbalance.check.interval.seconds": "300"}) as cluster:
+    with suite.story(), Cluster(len(NODES), {**SETTINGS, "leader.imbalance.check.interval.seconds": "300"}) as cluster:
         for what, check in (("a damaged batch on the leader's disk is tiered by another replica", damage_is_no_gap),
                             ("a replica returns after all that it missed was deleted", deleted_meanwhile),
                             ("a coordinator loads from another replica where the disk is damaged", damaged_coordinator),

@@ -3,6 +3,7 @@ is in the bucket comes back.
 """
 
 import shutil
+import signal
 import struct
 import sys
 from pathlib import Path
@@ -14,11 +15,14 @@ import load  # noqa: E402
 import wire  # noqa: E402
 from checks import Suite, equal, require, wait_until  # noqa: E402
 from cluster import EXPECTED_AFTER_FAULTS, Cluster  # noqa: E402
-from confluent_kafka import TopicPartition  # noqa: E402
+from confluent_kafka import OFFSET_INVALID, Consumer, TopicPartition  # noqa: E402
 from confluent_kafka.admin import AdminClient  # noqa: E402
+from kafka_tools import tool  # noqa: E402
 
 NODES = (1, 2, 3)
-SETTINGS = {"leader.imbalance.check.interval.seconds": "1", "log.cleaner.backoff.ms": "200", "log.retention.check.interval.ms": "300", "remote.log.manager.task.interval.ms": "300"}
+OFFSETS = "__consumer_offsets"
+SETTINGS = {"leader.imbalance.check.interval.seconds": "1", "log.cleaner.backoff.ms": "200", "offsets.topic.num.partitions": "1",
+            "log.retention.check.interval.ms": "300", "remote.log.manager.task.interval.ms": "300"}
 
 
 def create(cluster, topic, **configs):
@@ -73,6 +77,51 @@ def begins_within_a_batch(cluster):
     equal(found, [(n, f"{n // 10}-{n % 10}") for n in range(505, 1000)], "records")
 
 
+def deletion_waits_for_followers(cluster):
+    create(cluster, "shortened", remote_storage_enable="false")
+    produce(cluster, "shortened", 10, lambda batch: [(None, str(batch))])
+    leader = partition(cluster, "shortened").leader
+    admin = AdminClient({"bootstrap.servers": cluster.brokers[leader].bootstrap, "log_level": 0})
+    for future in admin.delete_records([TopicPartition("shortened", 0, 5)]).values():
+        equal(future.result(30).low_watermark, 5, "first offset")
+    cluster.kill(leader)
+    start = wait_until(lambda: [wire.list_offset(cluster.bootstrap, "shortened", 0, wire.EARLIEST)], "the next leader")
+    cluster.start(leader)
+    equal(start, [5], "first offset at the next leader")
+
+
+def followers_get_new_defaults(cluster):
+    create(cluster, "defaults", remote_storage_enable="false")
+    alter = ("ConfigCommand", "--bootstrap-server", cluster.bootstrap, "--alter", "--broker-defaults")
+    tool(*alter, "--add-config", "log.segment.bytes=1048576")
+    produce(cluster, "defaults", 10, lambda _: [(None, "x" * 500_000)])
+    wait_until(lambda: all(len(node.log_files("defaults")["defaults-0"]) > 2 for node in cluster.brokers.values()), "small segments everywhere", 10)
+    listed = tool("LogDirsCommand", "--bootstrap-server", cluster.bootstrap, "--describe", "--topic-list", "defaults")
+    equal(listed.count('"defaults-0"'), len(NODES), "replicas that kafka-log-dirs lists")
+
+
+def inherits_no_offsets(cluster):
+    """G-61, R-20"""
+    create(cluster, "again")
+    settings = {"group.id": "heir", "log_level": 0}
+    consumer = Consumer({"bootstrap.servers": cluster.bootstrap, **settings})
+    consumer.commit(offsets=[TopicPartition("again", 0, 7), TopicPartition("led", 0, 8)], asynchronous=False)
+    consumer.close()
+    in_sync(cluster, OFFSETS)
+    frozen = partition(cluster, OFFSETS).leader
+    others = ",".join(node.bootstrap for number, node in cluster.brokers.items() if number != frozen)
+    cluster.brokers[frozen].process.send_signal(signal.SIGSTOP)
+    wait_until(lambda: wire.controller(others) not in (None, frozen), "a controller that runs")
+    equal(wire.delete_topic(others, "again"), 0, "delete the topic")
+    equal(wire.create_topic(others, "again")[0], 0, "create it again")
+    cluster.kill(frozen)
+    cluster.start(frozen)
+    consumer = Consumer({"bootstrap.servers": others, **settings})
+    found = wait_until(lambda: consumer.committed([TopicPartition("again", 0), TopicPartition("led", 0)], 10), "the next coordinator")
+    consumer.close()
+    equal([each.offset for each in found], [OFFSET_INVALID, 8], "committed offsets")
+
+
 def told_who_leads(cluster):
     create(cluster, "led", remote_storage_enable="false")
     leader = partition(cluster, "led").leader
@@ -113,6 +162,9 @@ def main():
                             ("a replica that was away begins in the middle of a batch", begins_within_a_batch),
                             ("who asks another replica is told where the leader is", told_who_leads),
                             ("the first replica leads again after a restart", leads_again),
+                            ("deleted records stay deleted at the next leader", deletion_waits_for_followers),
+                            ("followers apply changed defaults, and kafka-log-dirs lists them", followers_get_new_defaults),
+                            ("a topic that is created again while the coordinator is frozen has no offsets", inherits_no_offsets),
                             ("all lose their logs, and what is in the bucket comes back", comes_back_from_the_bucket)):
             with suite.check(what):
                 check(cluster)

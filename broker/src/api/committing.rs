@@ -44,6 +44,7 @@ impl Committing {
     {
         let topics = topics.map(|(name, partitions)| OffsetCommitTopic {
             name: name.to_owned(),
+            id: self.0.topics().by_name(name).map(|topic| topic.id()),
             partitions: partitions
                 .filter(|p| self.exists(name, p.partition))
                 .collect(),

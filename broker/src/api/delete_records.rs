@@ -1,6 +1,10 @@
 //! DeleteRecords (21).
 
-use strandline_types::is_internal_topic;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use strandline_hosting::Partition;
+use strandline_types::{Offset, is_internal_topic};
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::DeleteRecordsRequest;
 use strandline_wire::messages::delete_records_response::{
@@ -10,23 +14,35 @@ use strandline_wire::messages::delete_records_response::{
 use crate::api::context::RequestContext;
 use crate::error_codes;
 
+/// A partition and its new log start on the leader.
+type Deletion = Result<(Arc<Partition>, Offset), ErrorCode>;
+
 pub(super) async fn handle(
     context: &RequestContext,
     request: DeleteRecordsRequest,
 ) -> DeleteRecordsResponse {
-    let mut topics = Vec::with_capacity(request.topics.len());
+    // All deletions come first, so that the followers learn of them together.
+    let mut deletions = Vec::with_capacity(request.topics.len());
     for topic in &request.topics {
-        let mut partitions = Vec::with_capacity(topic.partitions.len());
+        let mut of_topic = Vec::with_capacity(topic.partitions.len());
         for p in &topic.partitions {
+            of_topic.push(delete(context, &topic.name, p.partition_index, p.offset).await);
+        }
+        deletions.push(of_topic);
+    }
+    let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
+    let deadline = context.broker.clock.after(timeout);
+    let mut topics = Vec::with_capacity(request.topics.len());
+    for (topic, deletions) in request.topics.iter().zip(deletions) {
+        let mut partitions = Vec::with_capacity(topic.partitions.len());
+        for (p, deletion) in topic.partitions.iter().zip(deletions) {
             let out = DeleteRecordsPartitionResult::default()
                 .with_partition_index(p.partition_index)
                 .with_low_watermark(-1);
-            partitions.push(
-                match delete(context, &topic.name, p.partition_index, p.offset).await {
-                    Ok(low_watermark) => out.with_low_watermark(low_watermark),
-                    Err(code) => out.with_error_code(code.code()),
-                },
-            );
+            partitions.push(match low_watermark(context, deletion, deadline).await {
+                Ok(low_watermark) => out.with_low_watermark(low_watermark),
+                Err(code) => out.with_error_code(code.code()),
+            });
         }
         let out = DeleteRecordsTopicResult::default()
             .with_name(topic.name.clone())
@@ -36,12 +52,21 @@ pub(super) async fn handle(
     DeleteRecordsResponse::default().with_topics(topics)
 }
 
-async fn delete(
+/// Waits until the followers have deleted the records, too.
+async fn low_watermark(
     context: &RequestContext,
-    topic: &str,
-    index: i32,
-    offset: i64,
-) -> Result<i64, ErrorCode> {
+    deletion: Deletion,
+    deadline: Instant,
+) -> Result<Offset, ErrorCode> {
+    let (partition, log_start) = deletion?;
+    let deleted = partition.deleted_everywhere(log_start);
+    let deleted = context.broker.clock.timeout_at(deadline, deleted).await;
+    let deleted = deleted.map_err(|_| ErrorCode::RequestTimedOut)?;
+    deleted.map_err(error_codes::for_partition)?;
+    Ok(log_start)
+}
+
+async fn delete(context: &RequestContext, topic: &str, index: i32, offset: Offset) -> Deletion {
     if is_internal_topic(topic) {
         return Err(ErrorCode::InvalidTopicException);
     }
@@ -50,7 +75,11 @@ async fn delete(
     if !partition.config().cleanup_policy.delete {
         return Err(ErrorCode::PolicyViolation);
     }
-    let job = move || partition.delete_records(offset);
+    let job = move || {
+        partition
+            .delete_records(offset)
+            .map(|start| (partition, start))
+    };
     let deleted = context.broker.io.run(job).await;
     let deleted = deleted.map_err(|_| ErrorCode::NotLeaderOrFollower)?;
     deleted.map_err(error_codes::for_partition)

@@ -26,7 +26,7 @@ pub(super) async fn handle(
         let asked = asked.as_ref();
         asked.is_none_or(|asked| asked.contains(&(p.id.topic.as_str(), p.id.partition)))
     };
-    let partitions = context.broker.replicas.all();
+    let partitions = context.broker.replicas.led_and_followed();
     let dirs = &context.broker.log_dirs;
     let mut results: Vec<_> = dirs
         .all()

@@ -20,7 +20,7 @@ use crate::api::fetch::limits::Limits;
 use crate::api::fetch::partition_read::Wanted;
 use crate::api::fetch::pass::Pass;
 use crate::error_codes;
-use crate::fetch_session::{FetchContext, PartitionFetch, PartitionKey, SessionRequest};
+use crate::fetch_session::{FetchContext, PartitionFetch, PartitionKey, Reported, SessionRequest};
 use crate::peers::Sender;
 
 pub(super) async fn handle(context: &RequestContext, request: FetchRequest) -> Outcome {
@@ -34,10 +34,12 @@ pub(super) async fn handle(context: &RequestContext, request: FetchRequest) -> O
     };
     let limits = Limits::new(context, &request, matches!(follower, Ok(Some(_))));
     let mut wanted = resolve(context, &fetch, follower.is_err());
+    let mut reported = Vec::new();
     if let Ok(Some(follower)) = follower {
         note_follower(&follower, &mut wanted, &limits);
+        reported = fetch.reported();
     }
-    let pass = poll(context, &wanted, &limits).await;
+    let pass = poll(context, &wanted, &limits, &reported).await;
     reply::build(context, &fetch, &limits, pass)
 }
 
@@ -110,9 +112,9 @@ fn note_follower(follower: &Sender, wanted: &mut [Wanted], limits: &Limits) {
         let Ok((_, ReadPlan::Local | ReadPlan::AtEnd)) = plan else {
             continue;
         };
-        let offset = w.fetch.fetch_offset;
+        let (offset, log_start) = (w.fetch.fetch_offset, w.fetch.log_start_offset);
         let noted = w.partition.as_ref().ok().map(|partition| {
-            partition.fetched_by(follower.broker_id, follower.broker_epoch, offset)
+            partition.fetched_by(follower.broker_id, follower.broker_epoch, offset, log_start)
         });
         if let Some(Err(error)) = noted {
             w.partition = Err(error_codes::for_partition(error));
@@ -144,8 +146,13 @@ fn resolve(context: &RequestContext, fetch: &FetchContext, is_refused: bool) -> 
         .collect()
 }
 
-/// Reads until there is enough, or the time is over (F-6, F-8).
-async fn poll(context: &RequestContext, wanted: &[Wanted], limits: &Limits) -> Pass {
+/// Reads until there is enough, or the time is over (F-6, F-8). `reported` is what a follower knows already.
+async fn poll(
+    context: &RequestContext,
+    wanted: &[Wanted],
+    limits: &Limits,
+    reported: &[Reported],
+) -> Pass {
     let clock = &context.broker.clock;
     let deadline = clock.after(limits.max_wait);
     let mut notify: Option<Arc<Notify>> = None;
@@ -155,7 +162,7 @@ async fn poll(context: &RequestContext, wanted: &[Wanted], limits: &Limits) -> P
         if is_enough || wanted.is_empty() || pass.is_catching_up(wanted) {
             return pass;
         }
-        if clock.instant() >= deadline {
+        if clock.instant() >= deadline || pass.has_news(reported) {
             return pass;
         }
         let Some(watched) = &notify else {

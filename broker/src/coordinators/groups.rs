@@ -59,9 +59,10 @@ impl GroupCoordinators {
     /// This broker leads a partition of `__consumer_offsets`; it is loaded in the background (G-71).
     pub(crate) fn on_elected(&self, partition: &Arc<Partition>, partition_count: i32) {
         // What is not there now is older than all that will be read, even if a topic of its name is
-        // created while that is read (G-61); later deletions come to `on_applied`.
+        // created while that is read (G-61); later deletions come to `on_topics_deleted`.
         let image = self.metadata.image();
-        let start = move |shard: &Arc<Shard>, loader: Loader| {
+        let start = move |shard: &Arc<Shard>, mut loader: Loader| {
+            loader.drop_replaced_topics(|name| Some(image.topics().by_name(name)?.id()));
             let mut gone = loader.topics_with_offsets();
             gone.retain(|topic| image.topics().by_name(topic).is_none());
             let gone: Vec<String> = gone.into_iter().collect();
@@ -91,15 +92,18 @@ impl GroupCoordinators {
         self.shards.on_deleted();
     }
 
-    /// The broker follows an image: forgets the committed offsets of the topics that are gone since the
-    /// one before, or have come again (G-61).
-    pub(crate) fn on_applied(&self, image: Arc<Image>, deleted: &[TopicName]) {
+    /// Forgets the committed offsets of topics that were deleted, also if they were created again (G-61).
+    pub(crate) fn on_topics_deleted(&self, deleted: &[TopicName]) {
         if !deleted.is_empty() {
             let names: Vec<String> = deleted.iter().map(ToString::to_string).collect();
             for shard in self.shards.all() {
                 shard.call(|machine, now| machine.on_topics_deleted(&names, now));
             }
         }
+    }
+
+    /// Notes that the coordinators know all elections and deletions of this image.
+    pub(crate) fn on_applied(&self, image: Arc<Image>) {
         self.applied.store(image);
     }
 

@@ -34,9 +34,9 @@ pub(super) struct FetchSession {
 }
 
 impl FetchSession {
-    /// Begins anew: the leader may not have got the last request.
+    /// Begins anew: the leader may not have got the last request. The next request names the old session, which closes it.
     pub(super) fn reset(&mut self) {
-        *self = Self::default();
+        self.epoch = 0;
     }
 
     /// Asks for all partitions. Those that the leader knows with their position are not named. It answers after `longest` at the

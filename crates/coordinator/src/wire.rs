@@ -68,7 +68,8 @@ impl<'a> Reader<'a> {
         Ok(head)
     }
 
-    fn array<const N: usize>(&mut self, field: &'static str) -> Result<[u8; N], RecordError> {
+    /// A fixed number of bytes.
+    pub fn array<const N: usize>(&mut self, field: &'static str) -> Result<[u8; N], RecordError> {
         let (head, rest) = self
             .rest
             .split_first_chunk::<N>()

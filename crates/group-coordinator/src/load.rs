@@ -10,7 +10,7 @@ use crate::group::{Group, Groups, Protocol};
 use crate::offsets::GroupOffsets;
 use crate::records::{CommittedOffset, GroupMetadata, RecordKey};
 use strandline_coordinator::{AppendToken, RecordError};
-use strandline_types::ProducerId;
+use strandline_types::{ProducerId, TopicId};
 
 #[derive(Debug, Default)]
 struct LoadedGroup {
@@ -136,6 +136,17 @@ impl Loader {
             .values()
             .flat_map(|group| group.offsets.topics());
         topics.map(|topic| topic.to_string()).collect()
+    }
+
+    /// Drops the offsets of topics that were deleted and created again (G-61). The previous coordinator may have missed the
+    /// deletion. `id_of` returns the id that belongs to a name now.
+    pub fn drop_replaced_topics(&mut self, id_of: impl Fn(&str) -> Option<TopicId>) {
+        for group in self.groups.values_mut() {
+            group.offsets.retain(|topic, offset| {
+                let ids = offset.topic_id.zip(id_of(topic));
+                ids.is_none_or(|(stored, current)| stored == current)
+            });
+        }
     }
 
     pub(crate) fn finish(self) -> Groups {

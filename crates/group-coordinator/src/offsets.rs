@@ -180,6 +180,19 @@ impl GroupOffsets {
         }
     }
 
+    /// Keeps only the offsets that `is_valid` accepts. It gets the name of the topic, too.
+    pub(crate) fn retain(&mut self, is_valid: impl Fn(&str, &CommittedOffset) -> bool) {
+        self.topics.retain(|topic, slots| {
+            slots.retain(|_, slot| {
+                slot.committed
+                    .take_if(|(_, offset)| !is_valid(topic, offset));
+                slot.pending.retain(|_, offset| is_valid(topic, offset));
+                !slot.is_vacant()
+            });
+            !slots.is_empty()
+        });
+    }
+
     /// Sets what the log says.
     pub(crate) fn load(
         &mut self,

@@ -4,7 +4,7 @@
 
 use bytes::Bytes;
 use strandline_coordinator::Producer;
-use strandline_types::{LeaderEpoch, Offset};
+use strandline_types::{LeaderEpoch, Offset, TopicId};
 
 use crate::error::GroupError;
 use crate::reply::{
@@ -206,6 +206,8 @@ fn refusal(topics: &[OffsetCommitTopic], error: GroupError) -> OffsetCommitReply
 pub struct OffsetCommitTopic {
     /// Topic name.
     pub name: String,
+    /// The id of the topic that has this name now.
+    pub id: Option<TopicId>,
     /// Its partitions.
     pub partitions: Vec<OffsetCommitPartition>,
 }

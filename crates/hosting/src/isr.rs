@@ -85,7 +85,7 @@ async fn work(host: &Host) {
         host.clock.sleep(REST).await;
         let mut partitions = Vec::new();
         let mut proposals = Vec::new();
-        for partition in host.replicas.all() {
+        for partition in host.replicas.led() {
             if let Some(proposal) = partition.propose_isr() {
                 proposals.push(proposal);
                 partitions.push(Arc::clone(&partition));

@@ -173,9 +173,14 @@ impl ReplicaManager {
         &self.neighbours
     }
 
-    /// All partitions that are served.
-    pub fn all(&self) -> Vec<Arc<Partition>> {
+    /// The partitions that this broker leads and serves.
+    pub fn led(&self) -> Vec<Arc<Partition>> {
         self.of_topics(|_| true)
+    }
+
+    /// All partitions that have an open log on this broker.
+    pub fn led_and_followed(&self) -> Vec<Arc<Partition>> {
+        [self.led(), self.followed()].concat()
     }
 
     /// The partitions here that other brokers lead.
@@ -270,7 +275,8 @@ impl ReplicaManager {
         let topics = self.index.load();
         for topic in topics.by_name.values() {
             let config = self.topic_config(topic.image.name(), &topic.overrides);
-            for partition in topic.partitions.values().filter_map(|p| p.as_ref().ok()) {
+            let led = topic.partitions.values().filter_map(|p| p.as_ref().ok());
+            for partition in led.chain(topic.followed.values()) {
                 self.configure(partition, &config);
             }
         }

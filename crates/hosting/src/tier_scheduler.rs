@@ -83,7 +83,7 @@ pub fn start(host: &Host, shutdown: &Shutdown) {
             }
             let began = processor_time();
             let now_ms = host.clock.now_ms();
-            let all = host.replicas.all();
+            let all = host.replicas.led();
             let partitions = all.len();
             in_hand.keep_only(&all);
             let due: Vec<_> = all

@@ -15,6 +15,8 @@ pub struct ReplicaFetch {
     pub broker_epoch: i64,
     /// It has written everything below, and asks for what follows.
     pub offset: Offset,
+    /// First offset of its log.
+    pub log_start: Offset,
     /// End of the leader's log when the fetch arrived.
     pub leader_end: Offset,
     /// When it arrived.
@@ -62,6 +64,8 @@ struct Follower {
     broker_epoch: i64,
     /// It has written everything below; -1 until it has fetched.
     written_end: Offset,
+    /// First offset of its log; -1 until it has fetched.
+    log_start: Offset,
     /// When it had everything that the leader had.
     caught_up_ms: i64,
     /// Its last fetch, and the end of the leader's log then.
@@ -141,6 +145,7 @@ impl LeaderState {
                     id: *id,
                     broker_epoch: -1,
                     written_end: -1,
+                    log_start: -1,
                     caught_up_ms: now_ms,
                     last_fetch: (now_ms, Offset::MAX),
                 })
@@ -163,6 +168,7 @@ impl LeaderState {
         }
         follower.broker_epoch = fetch.broker_epoch;
         follower.written_end = fetch.offset;
+        follower.log_start = fetch.log_start;
         follower.last_fetch = (fetch.now_ms, fetch.leader_end);
         true
     }
@@ -193,6 +199,17 @@ impl LeaderState {
             .map(|f| f.written_end)
             .fold(written_end, Offset::min);
         current.max(lowest)
+    }
+
+    /// The lowest log start of the replicas in sync. `log_start` is that of the leader itself.
+    pub fn low_watermark(&self, log_start: Offset) -> Offset {
+        let starts = self.in_sync().map(|follower| follower.log_start);
+        starts.fold(log_start, Offset::min)
+    }
+
+    fn in_sync(&self) -> impl Iterator<Item = &Follower> {
+        let followers = self.followers.iter();
+        followers.filter(|follower| self.partition.isr.contains(&follower.id))
     }
 
     /// What to ask of the controller, if anything. Until [`Self::update`] or [`Self::refused`], further calls return nothing.

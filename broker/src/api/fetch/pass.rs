@@ -14,6 +14,7 @@ use crate::api::context::RequestContext;
 use crate::api::fetch::limits::Limits;
 use crate::api::fetch::partition_read::{DiskRead, PartitionRead, RemoteShare, Rest, Wanted};
 use crate::error_codes;
+use crate::fetch_session::Reported;
 
 /// What one pass over all partitions found.
 #[derive(Debug, Default)]
@@ -40,6 +41,14 @@ impl Pass {
             Part::Bytes(_) | Part::File(_) => 0,
         });
         held.sum()
+    }
+
+    /// True if a follower must hear of a change at once: DeleteRecords waits until it knows the log start.
+    pub(super) fn has_news(&self, reported: &[Reported]) -> bool {
+        reported.iter().zip(&self.reads).any(|(known, read)| {
+            read.visible
+                .is_some_and(|now| now.log_start_offset != known.log_start_offset)
+        })
     }
 
     /// F-6: records of a sealed segment do not wait for others to be appended.

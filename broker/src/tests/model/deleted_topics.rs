@@ -65,6 +65,7 @@ async fn commit(world: &World, image: &Image, offset: i64) -> bool {
         supports_group_id_not_found: false,
         topics: vec![OffsetCommitTopic {
             name: TOPIC.to_owned(),
+            id: image.topics().by_name(TOPIC).map(|topic| topic.id()),
             partitions: vec![OffsetCommitPartition {
                 partition: 0,
                 offset,
@@ -120,10 +121,11 @@ async fn a_commit_before_the_deletion_is_told_is_not_taken_for_an_old_one() {
     delete(&world).await;
     create(&world).await;
     let groups = &world.broker().groups;
-    groups.on_applied(old, &[]);
+    groups.on_applied(old);
     let new = image(&world);
     let is_taken = commit(&world, &new, 7).await;
-    groups.on_applied(Arc::clone(&new), &[TopicName::new(TOPIC).unwrap()]);
+    groups.on_topics_deleted(&[TopicName::new(TOPIC).unwrap()]);
+    groups.on_applied(Arc::clone(&new));
     assert_eq!((is_taken, committed(&world)), (false, -1));
     assert!(commit(&world, &new, 8).await);
     assert_eq!(committed(&world), 8);

@@ -117,7 +117,10 @@ fn plan_topics(
         let mut partitions = Vec::with_capacity(topic.partitions.len());
         for partition in topic.partitions {
             let index = partition.partition;
-            let offset = commit(partition);
+            let offset = CommittedOffset {
+                topic_id: topic.id,
+                ..commit(partition)
+            };
             let error = if offset.metadata.len() > config.offset_metadata_max_bytes {
                 Some(GroupError::OffsetMetadataTooLarge)
             } else {
@@ -154,6 +157,7 @@ fn committed(
         metadata: partition.metadata,
         commit_timestamp_ms: now_ms,
         expire_timestamp_ms,
+        topic_id: None,
     }
 }
 

@@ -1,14 +1,16 @@
 //! The value of a committed offset.
 //!
-//! Rules: section 4.3 (OffsetCommitValue: reads 0-4, writes 3, or 1 with an explicit expiry), G-53,
-//! G-54.
+//! Rules: section 4.3 (OffsetCommitValue: reads 0-4, writes 4, or 1 with an explicit expiry), G-53,
+//! G-54, G-61.
 
 use bytes::Bytes;
-use strandline_types::{LeaderEpoch, NO_PARTITION_LEADER_EPOCH, Offset};
+use strandline_types::{LeaderEpoch, NO_PARTITION_LEADER_EPOCH, Offset, TopicId};
+use uuid::Uuid;
 
 use strandline_coordinator::{Reader, RecordError, Writer};
 
 const NO_EXPIRY_MS: i64 = -1;
+const TOPIC_ID_TAG: u32 = 0;
 
 /// A committed offset as it is stored.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -23,17 +25,21 @@ pub struct CommittedOffset {
     pub commit_timestamp_ms: i64,
     /// When it ends, if the client said so (G-54).
     pub expire_timestamp_ms: Option<i64>,
+    /// Tells the topic from other topics that had its name. Only version 4 stores it.
+    pub topic_id: Option<TopicId>,
 }
 
 impl CommittedOffset {
-    /// Version 3; version 1 (which has no leader epoch) with an explicit expiry, as in Kafka.
+    /// Writes version 4, or 3 without a topic id. As in Kafka, an explicit expiry needs version 1, which has no leader epoch.
     pub fn encode(&self) -> Result<Bytes, RecordError> {
         let mut writer = Writer::default();
-        writer.i16(if self.expire_timestamp_ms.is_some() {
-            1
-        } else {
-            3
-        });
+        let version = match (self.expire_timestamp_ms, self.topic_id) {
+            (Some(_), _) => 1,
+            (None, None) => 3,
+            (None, Some(_)) => 4,
+        };
+        writer.i16(version);
+        writer.set_flexible(version >= 4);
         writer.i64(self.offset);
         if self.expire_timestamp_ms.is_none() {
             writer.i32(self.leader_epoch);
@@ -42,6 +48,9 @@ impl CommittedOffset {
         writer.i64(self.commit_timestamp_ms);
         if let Some(expire_timestamp_ms) = self.expire_timestamp_ms {
             writer.i64(expire_timestamp_ms);
+        }
+        if let Some(topic_id) = self.topic_id {
+            writer.tags(&[(TOPIC_ID_TAG, topic_id.0.as_bytes())]);
         }
         Ok(writer.finish())
     }
@@ -67,13 +76,20 @@ impl CommittedOffset {
         } else {
             NO_EXPIRY_MS
         };
-        reader.tags()?;
+        let mut topic_id = Uuid::nil();
+        reader.each_tag(|tag, field| {
+            if tag == TOPIC_ID_TAG {
+                topic_id = Uuid::from_bytes(field.array("topic id")?);
+            }
+            Ok(())
+        })?;
         Ok(Self {
             offset,
             leader_epoch,
             metadata,
             commit_timestamp_ms,
             expire_timestamp_ms: (expires != NO_EXPIRY_MS).then_some(expires),
+            topic_id: (!topic_id.is_nil()).then_some(TopicId(topic_id)),
         })
     }
 }
@@ -89,6 +105,7 @@ mod tests {
             metadata: "me".to_owned(),
             commit_timestamp_ms: 1_000,
             expire_timestamp_ms: None,
+            topic_id: None,
         }
     }
 
@@ -154,7 +171,12 @@ mod tests {
         ]
         .concat();
         let tagged = [&v4[..], b"\x01\x00\x10", &[7; 16]].concat();
-        assert_eq!(CommittedOffset::decode(&tagged), Ok(sample()));
+        let with_id = CommittedOffset {
+            topic_id: Some(TopicId(Uuid::from_bytes([7; 16]))),
+            ..sample()
+        };
+        assert_eq!(with_id.encode().unwrap().as_ref(), tagged);
+        assert_eq!(CommittedOffset::decode(&tagged), Ok(with_id));
         let untagged = [&v4[..], b"\x00"].concat();
         assert_eq!(CommittedOffset::decode(&untagged), Ok(sample()));
         assert_eq!(

@@ -542,6 +542,7 @@ pub(crate) fn commit_topic(name: &str, offsets: &[(i32, i64)]) -> OffsetCommitTo
             metadata: "meta".to_owned(),
         });
     OffsetCommitTopic {
+        id: None,
         name: name.to_owned(),
         partitions: partitions.collect(),
     }

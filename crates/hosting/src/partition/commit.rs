@@ -137,13 +137,7 @@ impl Partition {
     /// Commits what is written, if this broker leads: by all replicas that are in sync. With fewer than
     /// `min.insync.replicas` nothing is committed (P-82).
     pub fn commit_written(&self) {
-        if self.remote.leadership.epoch().is_some() {
-            let end = match self.replicas.load().assigned {
-                0 | 1 => self.log.written_end_offset(),
-                _ => self.replicated_end(),
-            };
-            self.log.set_high_watermark(end);
-        }
+        self.raise_high_watermark();
         self.tell_waiting();
     }
 

@@ -2,12 +2,16 @@
 //! `strandline_replication`. Rules.
 
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use strandline_metadata::{AlterPartition, PartitionImage};
 use strandline_replication::{LeaderState, ReplicaFetch, Surroundings};
 use strandline_types::{BrokerId, Offset};
 
 use crate::partition::{Partition, PartitionError};
+
+/// How often a deletion of records checks whether the followers know of it.
+const DELETION_CHECK_INTERVAL: Duration = Duration::from_millis(5);
 
 impl Partition {
     /// Begins a leadership, or continues it with what the controller decided.
@@ -31,11 +35,13 @@ impl Partition {
         from: BrokerId,
         broker_epoch: i64,
         offset: Offset,
+        log_start: Offset,
     ) -> Result<(), PartitionError> {
         let fetch = ReplicaFetch {
             from,
             broker_epoch,
             offset,
+            log_start,
             leader_end: self.log.log_end_offset(),
             now_ms: self.clock.monotonic_ms(),
         };
@@ -48,9 +54,7 @@ impl Partition {
             return Err(PartitionError::NotLeader);
         }
         // Waking those who wait for nothing would cost more than the fetch.
-        let end = self.replicated_end();
-        if end > self.log.high_watermark() {
-            self.log.set_high_watermark(end);
+        if self.raise_high_watermark() {
             self.tell_waiting();
         }
         if offset >= self.log.high_watermark() && !self.is_in_sync(from) {
@@ -77,15 +81,36 @@ impl Partition {
         replicas.in_sync.len() < replicas.assigned
     }
 
-    /// Up to where records are committed now, with followers.
-    pub(super) fn replicated_end(&self) -> Offset {
-        let current = self.log.high_watermark();
+    /// Commits what all replicas in sync have written. Returns true if the high watermark rose.
+    ///
+    /// It rises only under the leader's lock. Otherwise it could pass a follower that is being proposed for the ISR.
+    pub(super) fn raise_high_watermark(&self) -> bool {
         let leader = self.leader.lock();
-        leader.as_ref().map_or(current, |leader| {
-            self.surrounded(|around| {
-                leader.high_watermark(self.log.written_end_offset(), current, around)
-            })
-        })
+        let Some(leader) = leader.as_ref() else {
+            return false;
+        };
+        let (written, current) = (self.log.written_end_offset(), self.log.high_watermark());
+        let end = match self.replicas.load().assigned {
+            0 | 1 => written,
+            _ => self.surrounded(|around| leader.high_watermark(written, current, around)),
+        };
+        self.log.set_high_watermark(end) > current
+    }
+
+    /// Waits until no replica in sync has records below `offset`, so that the next leader does not bring them back (6.6).
+    pub async fn deleted_everywhere(&self, offset: Offset) -> Result<(), PartitionError> {
+        loop {
+            self.check_here()?;
+            let low = self
+                .leader
+                .lock()
+                .as_ref()
+                .map(|leader| leader.low_watermark(offset));
+            if low.ok_or(PartitionError::NotLeader)? >= offset {
+                return Ok(());
+            }
+            self.clock.sleep(DELETION_CHECK_INTERVAL).await;
+        }
     }
 
     /// What to ask of the controller about the replicas in sync, if anything.
@@ -95,9 +120,9 @@ impl Partition {
         }
         // The time alone may let it go on.
         self.commit_written();
-        let (log_end, high_watermark) = (self.log.log_end_offset(), self.log.high_watermark());
         let mut leader = self.leader.lock();
         let leader = leader.as_mut()?;
+        let (log_end, high_watermark) = (self.log.log_end_offset(), self.log.high_watermark());
         let proposal = self.surrounded(|around| leader.propose(log_end, high_watermark, around))?;
         Some(AlterPartition {
             topic_id: self.log.topic_id(),

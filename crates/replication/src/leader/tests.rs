@@ -34,6 +34,7 @@ fn fetch(from: i32, offset: Offset, leader_end: Offset, now_ms: i64) -> ReplicaF
         from: BrokerId(from),
         broker_epoch: 9,
         offset,
+        log_start: 0,
         leader_end,
         now_ms,
     }

@@ -204,6 +204,7 @@ impl Broker {
                 from: fetch.from,
                 broker_epoch: fetch.broker_epoch,
                 offset: offset(fetch.offset),
+                log_start: 0,
                 leader_end,
                 now_ms,
             });
