@@ -11,8 +11,6 @@ mod buffers;
 mod copy;
 mod direct;
 mod error;
-#[cfg(any(test, feature = "testing"))]
-pub mod faulty;
 mod in_flight;
 mod metrics;
 mod multipart;
@@ -22,6 +20,8 @@ mod probe;
 mod profile;
 mod put_new;
 mod retry;
+#[cfg(any(test, feature = "testing"))]
+pub mod testing;
 
 pub use bucket::{Bucket, ObjectInfo, ObjectPage, PutBody, RangeRead};
 pub use error::{BucketError, BucketErrorKind, Outcome};

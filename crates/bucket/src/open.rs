@@ -75,7 +75,7 @@ impl Bucket {
     /// A bucket over a store that fails as planned.
     #[cfg(any(test, feature = "testing"))]
     pub fn over_store(
-        store: Arc<crate::faulty::FaultyStore>,
+        store: Arc<crate::testing::FaultyStore>,
         options: BucketOptions,
         registry: &mut Registry,
     ) -> Arc<Self> {

@@ -8,7 +8,7 @@ use futures::stream;
 use prometheus_client::encoding::text::encode;
 use prometheus_client::registry::Registry;
 
-use crate::faulty::{Fault, FaultyStore, On};
+use crate::testing::{Fault, FaultyStore, On};
 use crate::{
     Bucket, BucketErrorKind, BucketOptions, Op, Outcome, PART_BYTES, PutNew, RetryPolicies,
     StoreKind,

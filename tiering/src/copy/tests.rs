@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use prometheus_client::registry::Registry;
-use strandline_bucket::faulty::{Fault, FaultyStore, On};
+use strandline_bucket::testing::{Fault, FaultyStore, On};
 use strandline_bucket::{BucketOptions, RetryPolicies};
 
 use super::*;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use strandline_bucket::faulty::{Fault, On};
+use strandline_bucket::testing::{Fault, On};
 use strandline_tiering::{ExpireRequest, TieringError};
 
 use crate::support::{Leader, Log, MemorySegment, Spec, faulty, id, lead, small, stores, tier};

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use strandline_bucket::Bucket;
-use strandline_bucket::faulty::FaultyStore;
+use strandline_bucket::testing::FaultyStore;
 use strandline_tiering::{RemoteTier, RemoteTierOptions};
 
 use crate::support::{Log, assert_reads, faulty, id, lead, small, tier};

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use strandline_bucket::faulty::{Fault, On};
+use strandline_bucket::testing::{Fault, On};
 use strandline_tiering::{Leadership, RemotePartition, TieringError};
 
 use crate::support::{Log, assert_reads, faulty, id, lead, small, tier};

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use prometheus_client::registry::Registry;
 
 use proptest::prelude::*;
-use strandline_bucket::faulty::{Fault, On};
+use strandline_bucket::testing::{Fault, On};
 use strandline_records::Compression;
 use strandline_tiering::TieringError;
 
@@ -284,7 +284,7 @@ async fn a_replay_fetches_each_chunk_once_without_cache() {
 /// Reads everything in steps of `max_bytes`; the GETs that this took.
 async fn replay(
     log: &Log,
-    store: &strandline_bucket::faulty::FaultyStore,
+    store: &strandline_bucket::testing::FaultyStore,
     partition: &strandline_tiering::RemotePartition,
     max_bytes: usize,
 ) -> u64 {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
 use prometheus_client::registry::Registry;
-use strandline_bucket::faulty::FaultyStore;
+use strandline_bucket::testing::FaultyStore;
 use strandline_bucket::{Bucket, BucketOptions, RetryPolicies};
 use strandline_records::{Batch, BatchBuilder, Compression};
 use strandline_tiering::{

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use futures::poll;
 use prometheus_client::registry::Registry;
-use strandline_bucket::faulty::{Fault, FaultyStore, On};
+use strandline_bucket::testing::{Fault, FaultyStore, On};
 use strandline_bucket::{Bucket, BucketOptions};
 use strandline_hosting::RemoteHalf;
 use strandline_records::{BatchBuilder, Compression};
