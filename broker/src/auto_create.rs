@@ -11,6 +11,9 @@ use crate::broker::Broker;
 /// One line in a while of what clients are not told.
 static UNTOLD: Throttle = Throttle::new(10_000);
 
+/// Limits the log lines about internal topics that wait for brokers.
+static WAITING: Throttle = Throttle::new(10_000);
+
 /// How long a broker waits for others whose number it does not know.
 const FORMATION: Duration = Duration::from_secs(30);
 
@@ -70,12 +73,16 @@ async fn create_plain(broker: &Broker, name: &TopicName) -> Result<(), RequestEr
     create(broker, topic).await
 }
 
-/// A new cluster waits for its brokers: the topic would never get more replicas later. Where the voters are no brokers, nobody says how
-/// many there will be: three, or those that came in time.
+/// A new cluster waits for its brokers, because a topic does not get more replicas by itself. If the voters are not the brokers,
+/// their number is unknown. A cluster with three voters then waits for three brokers, and a smaller one does so only while it forms.
 fn brokers_to_wait_for(broker: &Broker) -> usize {
-    let is_young = broker.clock.since(broker.started) < FORMATION;
-    let is_counted = broker.config.get().is_voter();
-    let least = if is_young && !is_counted { 3 } else { 1 };
+    let config = broker.config.get();
+    let expects_more = config.voters.len() >= 3 || broker.clock.since(broker.started) < FORMATION;
+    let least = if expects_more && !config.is_voter() {
+        3
+    } else {
+        1
+    };
     broker.expected_brokers().max(least)
 }
 
@@ -128,7 +135,17 @@ pub(crate) async fn create_internal(broker: &Broker, name: &str) -> Result<(), R
         let partitions = settings.offsets_topic_num_partitions;
         internal(name, partitions, replicas, &configs)
     };
-    create(broker, topic).await
+    let created = create(broker, topic).await;
+    if let Err(error @ RequestError::InvalidReplicationFactor(_)) = &created
+        && WAITING.pass(broker.clock.monotonic_ms()).is_some()
+    {
+        tracing::info!(
+            topic = name, %error,
+            "groups or transactions wait for more brokers: start them, or lower offsets.topic.replication.factor and \
+             transaction.state.log.replication.factor"
+        );
+    }
+    created
 }
 
 fn internal(

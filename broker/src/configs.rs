@@ -138,6 +138,7 @@ pub(crate) fn follow(config: &LiveConfig, image: &Image, id: BrokerId) -> bool {
     let errors = config.set_dynamic(DynamicConfigs {
         cluster: map(image.configs().default_broker()),
         broker: map(image.configs().broker(id)),
+        has_three_brokers: image.cluster().brokers().count() >= 3,
     });
     for error in errors.iter().flat_map(ConfigErrors::iter) {
         tracing::warn!(%error, "a stored broker setting is not applied");

@@ -1,9 +1,10 @@
-//! Tells the controller of the cluster that this broker runs. Rules.
+//! Tells the controller of the cluster that this broker runs, and where it listens. Rules.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use strandline_env::Shutdown;
+use strandline_metadata::{Listener, SecurityProtocol};
 use strandline_telemetry::Throttle;
 
 use crate::broker::Broker;
@@ -28,9 +29,34 @@ pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) {
             {
                 tracing::warn!(%error, more, "the controller did not take a heartbeat: it will fence this broker");
             }
+            if let Some(listeners) = changed_listeners(&broker)
+                && let Err(error) = broker.metadata.update_listeners(broker.node_id, broker.broker_epoch, listeners).await
+            {
+                tracing::debug!(%error, "the controller did not learn of the changed listeners yet");
+            }
             if shutdown.run_until(broker.clock.sleep(interval)).await.is_none() {
                 return;
             }
         }
     });
+}
+
+/// The listeners of this broker, if the other brokers know different ones.
+fn changed_listeners(broker: &Broker) -> Option<Vec<Listener>> {
+    let (image, config) = (broker.metadata.image(), broker.config.get());
+    let registered = image.cluster().broker(broker.node_id)?;
+    let current = config.listeners.iter().filter_map(|listener| {
+        let Some((host, port)) = broker.listeners.advertised(&listener.name) else {
+            // It is not open yet.
+            return registered.listener(&listener.name).cloned();
+        };
+        Some(Listener {
+            name: listener.name.clone(),
+            host,
+            port,
+            security_protocol: SecurityProtocol::Plaintext,
+        })
+    });
+    let current: Vec<_> = current.collect();
+    (current != registered.listeners).then_some(current)
 }

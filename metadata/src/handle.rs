@@ -27,10 +27,11 @@ use crate::image::Image;
 use crate::member::Member;
 use crate::quorum::{StartOptions, open_alone, open_cluster};
 use crate::raft::QuorumState;
+use crate::record::Listener;
 use crate::requests::{
     AllocateProducerIds, AlterPartitions, BeginStop, Bootstrap, CreatePartitions, DeleteTopics,
     ElectLeaders, GiveUpReplicas, Heartbeat, RaiseLeaderEpochs, ReportLogEnds, UnfenceBroker,
-    UnregisterBroker, UpdateFeatures, UseBucket,
+    UnregisterBroker, UpdateFeatures, UpdateListeners, UseBucket,
 };
 
 /// How to open the metadata of a node.
@@ -239,6 +240,23 @@ impl Metadata {
             partitions,
         };
         self.inner.member.ask(request).await
+    }
+
+    /// Replaces the listeners with which a running broker registered.
+    pub async fn update_listeners(
+        &self,
+        id: BrokerId,
+        epoch: i64,
+        listeners: Vec<Listener>,
+    ) -> Result<(), RequestError> {
+        self.inner
+            .member
+            .ask(UpdateListeners {
+                id,
+                epoch,
+                listeners,
+            })
+            .await
     }
 
     /// Elects leaders of some partitions, or of all. The results are in the order of the request; of all partitions, those that

@@ -20,7 +20,7 @@ use crate::controller::topics::{
 use crate::controller::{ConfigValidator, Decision};
 use crate::error::RequestError;
 use crate::image::Image;
-use crate::record::{BucketRecord, FeatureLevelRecord, Record};
+use crate::record::{BucketRecord, FeatureLevelRecord, Listener, Record};
 
 /// A request to the controller.
 pub(crate) trait Request: Serialize + Clone + Send + Sync + 'static {
@@ -83,6 +83,10 @@ requests! {
     Bootstrap(Bootstrap) -> (), true, |request, image, _validator| bootstrap(image, &request.features);
     RegisterBroker(BrokerRegistration) -> i64, true,
         |request, image, validator| cluster::register(image, request, validator);
+    UpdateListeners(UpdateListeners) -> (), true,
+        |request, image, _validator| {
+            cluster::update_listeners(image, (request.id, request.epoch), &request.listeners)
+        };
     UnfenceBroker(UnfenceBroker) -> (), true,
         |request, image, validator| cluster::unfence(image, request.id, request.epoch, validator);
     /// A broker says that it runs. One that was fenced is part of the cluster again.
@@ -160,6 +164,13 @@ pub(crate) struct UnfenceBroker {
 pub(crate) struct Heartbeat {
     pub(crate) id: BrokerId,
     pub(crate) epoch: i64,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct UpdateListeners {
+    pub(crate) id: BrokerId,
+    pub(crate) epoch: i64,
+    pub(crate) listeners: Vec<Listener>,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]

@@ -14,12 +14,14 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 import brokers  # noqa: E402
 import kill_loop  # noqa: E402
 import load  # noqa: E402
+import wire  # noqa: E402
 from broker import free_ports, inherited  # noqa: E402
 from checks import Suite, equal, require, wait_until  # noqa: E402
 from cluster import Cluster, Node  # noqa: E402
 from cluster_faults import Creator  # noqa: E402
 from confluent_kafka import Consumer, Producer  # noqa: E402
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewTopic  # noqa: E402
+from hosts import Hosts  # noqa: E402
 from kafka_tools import tool  # noqa: E402
 
 CONTROLLERS, BROKERS = (1, 2, 3), (4, 5)
@@ -86,8 +88,8 @@ def knock(controller, greeting):
 
 def grows(suite):
     """A single node becomes one of three while topics are created and records arrive: all that was acknowledged is there afterwards."""
-    with suite.check("a single node under load grows to three"):
-        cluster = Cluster(3)
+    with suite.check("a single node under load grows to three"), contextlib.closing(Hosts(3)) as hosts:
+        cluster = Cluster(3, hosts=hosts)
         first = cluster.brokers[1]
         all_voters = first.settings["controller.quorum.voters"]
         first.settings["controller.quorum.voters"] = all_voters.split(",")[0]
@@ -156,11 +158,61 @@ def recovers(suite):
             wait_until(lambda: set(known.list_topics(timeout=10).topics) == {"with-five", "with-three", "after"}, "all topics on every node", 20)
 
 
+def one_voter_three_brokers(suite):
+    """Each broker has a rack, a listener for clients under another name, and one for brokers."""
+    protocols = ",".join(f"{name}:PLAINTEXT" for name in ("PLAINTEXT", "CONTROLLER", "INSIDE", "LATER"))
+    settings = {"listener.security.protocol.map": protocols, "inter.broker.listener.name": "INSIDE", "broker.heartbeat.interval.ms": "300"}
+    cluster = Cluster(3, settings, roles={1: "broker,controller", 2: "broker", 3: "broker"})
+    nodes, ports = cluster.brokers, free_ports(6)
+    inside, later = dict(zip(nodes, ports)), dict(zip(nodes, ports[3:]))
+    for number, node in nodes.items():
+        node.settings["listeners"] += f",INSIDE://127.0.0.1:{inside[number]}"
+        node.settings |= {"broker.rack": f"rack-{number}", "advertised.listeners": f"PLAINTEXT://localhost:{node.port}"}
+
+    def told(port):
+        client = AdminClient({"bootstrap.servers": f"127.0.0.1:{port}", "log_level": 0})
+        return {node.id: (node.host, node.port, node.rack) for node in client.describe_cluster(request_timeout=10).result().nodes}
+
+    def expected(host, ports):
+        return {number: (host, port, f"rack-{number}") for number, port in ports.items()}
+
+    with cluster:
+        admin = AdminClient({"bootstrap.servers": cluster.bootstrap, "log_level": 0})
+        with suite.check("clients hear the racks, and the addresses of the listener that they use"):
+            outside = expected("localhost", {number: node.port for number, node in nodes.items()})
+            for node in nodes.values():
+                wait_until(lambda: told(node.port) == outside, "the advertised addresses", 20)
+            equal(told(inside[2]), expected("127.0.0.1", inside), "the addresses for brokers")
+        with suite.check("three brokers with one voter keep three replicas, and need two in sync"):
+            resource = ConfigResource(ConfigResource.Type.BROKER, "1")
+            wait_until(lambda: admin.describe_configs([resource])[resource].result(30)["min.insync.replicas"].value == "2", "the default", 20)
+            load.create(cluster, "default")
+            equal(sorted(admin.list_topics("default", 10).topics["default"].partitions[0].replicas), list(nodes), "replicas")
+            move_records(cluster.bootstrap, "default")
+        with suite.check("all brokers learn of listeners that are added while they run"):
+            for number, node in nodes.items():
+                listeners = f"{node.settings['listeners']},LATER://127.0.0.1:{later[number]}"
+                change = ConfigEntry("listeners", listeners, incremental_operation=AlterConfigOpType.SET)
+                resource = ConfigResource(ConfigResource.Type.BROKER, str(number), incremental_configs=[change])
+                admin.incremental_alter_configs([resource])[resource].result(30)
+            wait_until(lambda: told(later[3]) == expected("127.0.0.1", later), "the new addresses", 20)
+        with suite.check("a client cannot commit a transaction by a marker, and the log says why"):
+            topics = wire.uvarint(2) + wire.compact("default") + wire.uvarint(2) + struct.pack(">i", 0) + b"\0"
+            marker = wire.uvarint(2) + struct.pack(">qh?", 77, 0, True) + topics + struct.pack(">i", 0) + b"\0\0"
+            for node in nodes.values():
+                with wire.Connection(node.bootstrap) as connection:
+                    connection.ask(27, 1, marker)
+                require("only brokers of this cluster may send" in node.log_tail(200), node.log_tail())
+            equal(wire.list_offset(cluster.bootstrap, "default", 0, wire.LATEST), RECORDS, "end of the log")
+            require("strandline.cluster.secret is not set" in nodes[1].log_tail(200), "no line about the missing secret")
+
+
 def main():
     suite = Suite("cluster-roles")
     with suite.story():
         grows(suite)
         recovers(suite)
+        one_voter_three_brokers(suite)
     with suite.story(), Cluster(len(ROLES), {"offsets.topic.replication.factor": "2"}, roles=ROLES) as cluster:
         bootstrap = ",".join(cluster.brokers[node].bootstrap for node in BROKERS)
         admin = AdminClient({"bootstrap.servers": bootstrap})
@@ -228,6 +280,7 @@ def main():
             create(admin, "second")
             wait_until(lambda: leader(cluster, besides=lost), "another controller", 20)
             move_records(bootstrap, "second")
+            require(int(replication(bootstrap)[lost]["Lag"]) > 0, "the lost voter has no lag")
             cluster.start(lost)
         with suite.check("a stopped controller ends without an error"):
             node = leader(cluster)

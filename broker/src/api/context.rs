@@ -6,6 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use strandline_metadata::BrokerImage;
 use strandline_net::{ClientConnection, Outcome};
+use strandline_telemetry::Throttle;
 use strandline_wire::{Encodable, RequestHeader, StrBytes, encode_response};
 
 use crate::broker::Broker;
@@ -43,14 +44,34 @@ impl RequestContext {
         let Some(value) = tagged.get(&SENDER_TAG) else {
             return Ok(None);
         };
-        let sender = Sender::decode(value);
-        let sender = sender.filter(|sender| {
-            let image = self.broker.metadata.image();
-            let registered = image.cluster().broker(sender.broker_id);
-            sender.cluster_id == self.broker.cluster_id
-                && registered.is_some_and(|broker| sender.is(broker))
-        });
-        sender.map(Some).ok_or(Stranger)
+        let image = self.broker.metadata.image();
+        let reason = match Sender::decode(value) {
+            None => "its token cannot be read",
+            Some(sender) if sender.cluster_id != self.broker.cluster_id => {
+                "it belongs to another cluster"
+            }
+            Some(sender) => match image.cluster().broker(sender.broker_id) {
+                Some(registered) if sender.is(registered) => return Ok(Some(sender)),
+                Some(_) => "its broker epoch or token is not the registered one",
+                None => "it is not registered",
+            },
+        };
+        Err(self.refuse_stranger(reason))
+    }
+
+    /// Logs why a request that only brokers may send is refused.
+    pub(super) fn refuse_stranger(&self, reason: &str) -> Stranger {
+        static LINES: Throttle = Throttle::new(10_000);
+        if let Some(more) = LINES.pass(self.broker.clock.monotonic_ms()) {
+            let client_id = self.client_id();
+            tracing::info!(
+                client_id,
+                reason,
+                more,
+                "refused a request that only brokers of this cluster may send"
+            );
+        }
+        Stranger
     }
 
     pub(super) fn client_id(&self) -> &str {

@@ -102,7 +102,9 @@ fn follower(context: &RequestContext, request: &FetchRequest) -> Result<Option<S
         return Ok(None);
     }
     let sender = context.sender(&request.unknown_tagged_fields)?;
-    sender.map(Some).ok_or(Stranger)
+    sender
+        .map(Some)
+        .ok_or_else(|| context.refuse_stranger("it has no token"))
 }
 
 /// Tells the partitions what a follower has of them.

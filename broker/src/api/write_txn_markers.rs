@@ -30,7 +30,17 @@ pub(super) async fn handle(
     context: &RequestContext,
     request: WriteTxnMarkersRequest,
 ) -> WriteTxnMarkersResponse {
-    let sender = context.sender(&request.unknown_tagged_fields);
+    let commits = request
+        .markers
+        .iter()
+        .any(|marker| marker.transaction_result);
+    let sender = match context.sender(&request.unknown_tagged_fields) {
+        // An operator may abort a transaction. Only its coordinator may commit it.
+        Ok(None) if commits && context.broker.config.get().is_in_cluster() => {
+            Err(context.refuse_stranger("it has no token"))
+        }
+        sender => sender,
+    };
     let mut markers = Vec::with_capacity(request.markers.len());
     for some in request.markers.chunks(TRANSACTIONS_AT_A_TIME) {
         let mut written = Vec::with_capacity(some.len());

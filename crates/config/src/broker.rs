@@ -156,7 +156,9 @@ impl BrokerConfig {
         layers.dynamic = DynamicConfigs {
             cluster: usable(self, &dynamic.cluster, &mut errors),
             broker: usable(self, &dynamic.broker, &mut errors),
+            has_three_brokers: dynamic.has_three_brokers,
         };
+        derive_replication(&mut layers);
         let (settings, strandline, read_errors) = read(&layers);
         errors.0.extend(read_errors.0);
         let mut next = Self {
@@ -238,6 +240,18 @@ fn read(layers: &Layers) -> (BrokerSettings, StrandlineSettings, ConfigErrors) {
     (settings, strandline, reader.errors)
 }
 
+/// Computes the defaults that depend on the size of the cluster.
+fn derive_replication(layers: &mut Layers) {
+    let voters = layers.static_text("controller.quorum.voters");
+    let voters = voters.split(',').filter(|voter| !voter.trim().is_empty());
+    let is_large = voters.count() > 2 || layers.dynamic.has_three_brokers;
+    let of_large = |large: &str| if is_large { large } else { "1" }.to_owned();
+    layers.derived.extend([
+        ("default.replication.factor", of_large("3")),
+        ("min.insync.replicas", of_large("2")),
+    ]);
+}
+
 /// Computes the defaults that depend on the machine or on other settings.
 fn derive(layers: &mut Layers, machine: &Machine<'_>) {
     let data_dir = layers.static_text("strandline.data.dir");
@@ -262,17 +276,7 @@ fn derive(layers: &mut Layers, machine: &Machine<'_>) {
             format!("file://{}", bucket.to_string_lossy()),
         ),
     ]);
-    let voters = layers.static_text("controller.quorum.voters");
-    let is_large = voters
-        .split(',')
-        .filter(|voter| !voter.trim().is_empty())
-        .count()
-        > 2;
-    let of_large = |large: &str| if is_large { large } else { "1" }.to_owned();
-    layers.derived.extend([
-        ("default.replication.factor", of_large("3")),
-        ("min.insync.replicas", of_large("2")),
-    ]);
+    derive_replication(layers);
     let is_local = layers
         .static_text("strandline.store.url")
         .starts_with("file:");

@@ -44,6 +44,8 @@ pub struct DynamicConfigs {
     pub cluster: BTreeMap<String, String>,
     /// For this broker; source 2.
     pub broker: BTreeMap<String, String>,
+    /// At least three brokers are registered, which changes the defaults for replication.
+    pub has_three_brokers: bool,
 }
 
 /// For whom a dynamic setting is.

@@ -177,6 +177,7 @@ mod tests {
         let loaded = BrokerConfig::load(&Sources::default(), &machine).unwrap();
         let live = LiveConfig::new(loaded.config);
         let stored = |partitions: &str| DynamicConfigs {
+            has_three_brokers: false,
             cluster: BTreeMap::new(),
             broker: BTreeMap::from([
                 ("max.connections".to_owned(), "9".to_owned()),

@@ -97,7 +97,7 @@ settings! {
     "Shortest time that a record stays out of compaction, in ms."
     min_compaction_lag_ms: i64 = long("min.compaction.lag.ms", "0").at_least(0).inherits(&[same("log.cleaner.min.compaction.lag.ms")]);
     "In-sync replicas without which acks=all is refused. More than a topic has replicas count as those: with one broker that is one, and nothing is refused."
-    min_insync_replicas: i32 = derived("min.insync.replicas", Int, "2 with three voters or more in `controller.quorum.voters`, else 1").unlike_kafka("1").at_least(1).inherits(&[same("min.insync.replicas")]);
+    min_insync_replicas: i32 = derived("min.insync.replicas", Int, "2 with at least three brokers or voters, else 1").unlike_kafka("1").at_least(1).inherits(&[same("min.insync.replicas")]);
     "Accepted; disk space is reserved ahead for logs that grow fast, either way."
     preallocate: bool = boolean("preallocate", "false").inherits(&[same("log.preallocate")]);
     "Bytes that a segment must be behind before it is tiered."

@@ -83,11 +83,11 @@ impl RequestMemory {
         // Brokers that wait for each other must not wait for the memory of the requests that they hold: a producer with
         // acks=all is answered after the followers' next fetch. Clients send Fetch and AddPartitionsToTxn, too, and they
         // are as small.
-        let is_between_brokers = match api {
-            Some(Api::WriteTxnMarkers | Api::AddPartitionsToTxn) => true,
-            Some(Api::Fetch) => bytes <= LARGE_BYTES,
-            _ => false,
-        };
+        let is_between_brokers = bytes <= LARGE_BYTES
+            && matches!(
+                api,
+                Some(Api::Fetch | Api::WriteTxnMarkers | Api::AddPartitionsToTxn)
+            );
         let budget = if is_between_brokers {
             &self.brokers
         } else {
@@ -322,6 +322,8 @@ mod tests {
         let _all = memory.for_request(Some(Api::Produce), 2 * MIB).await;
         let more = memory.for_request(Some(Api::Produce), MIB);
         assert!(more.now_or_never().is_none());
+        let oversized = memory.for_request(Some(Api::WriteTxnMarkers), 95 * MIB);
+        assert!(oversized.now_or_never().is_none());
         let markers = memory.for_request(Some(Api::WriteTxnMarkers), MIB);
         drop(markers.now_or_never().unwrap());
         let fetch = memory.for_request(Some(Api::Fetch), MIB);

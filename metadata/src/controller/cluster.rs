@@ -154,6 +154,29 @@ fn check_registration(image: &Image, request: &BrokerRegistration) -> Result<(),
     Ok(())
 }
 
+/// A running broker opened or closed a listener.
+pub(crate) fn update_listeners(
+    image: &Image,
+    (broker_id, broker_epoch): (BrokerId, i64),
+    listeners: &[Listener],
+) -> Decision<()> {
+    let broker = check_epoch(image, broker_id, broker_epoch)?;
+    if broker.in_controlled_shutdown || broker.listeners == listeners || listeners.is_empty() {
+        return Ok((Vec::new(), ()));
+    }
+    let record = RegisterBrokerRecord {
+        broker_id,
+        broker_epoch,
+        incarnation_id: broker.incarnation_id,
+        listeners: listeners.to_vec(),
+        rack: broker.rack.clone(),
+        fenced: broker.fenced,
+        log_dirs: broker.log_dirs.clone(),
+        features: broker.features.clone(),
+    };
+    Ok((vec![Record::RegisterBroker(record)], ()))
+}
+
 /// Most leaderships that one request begins.
 const MAX_LEADERSHIPS: u32 = 100_000;
 
@@ -232,6 +255,15 @@ pub(crate) fn unregister(
     };
     let mut records = vec![Record::UnregisterBroker(record)];
     records.extend(left(image, broker_id, validator));
+    let may_lead = may_lead_without(image.cluster(), broker_id);
+    records.extend(change_all(
+        &draft(image, &records)?,
+        validator,
+        |_, state, _| {
+            let is_awaited = state.eligible.contains(&broker_id);
+            is_awaited.then(|| state.doubted(broker_id, may_lead))?
+        },
+    ));
     Ok((records, ()))
 }
 

@@ -56,7 +56,7 @@ settings! {
     "Partitions of a topic that is created without a number."
     num_partitions: i32 = int("num.partitions", "1").between(1, GIB_MAX);
     "Replicas of a topic that is created without a number."
-    default_replication_factor: i32 = derived("default.replication.factor", Int, "3 with three voters or more in `controller.quorum.voters`, else 1").unlike_kafka("1").between(1, 32767);
+    default_replication_factor: i32 = derived("default.replication.factor", Int, "3 with at least three brokers or voters, else 1").unlike_kafka("1").between(1, 32767);
     "Most partitions in one DescribeTopicPartitions response."
     max_request_partition_size_limit: i32 = int("max.request.partition.size.limit", "2000").at_least(1);
 

@@ -138,7 +138,7 @@ pub(crate) const TOPIC_DEFAULTS: &[Setting] = &[
         .at_least(0)
         .dynamic()
         .doc("Largest batch as it arrives, in bytes."),
-    derived("min.insync.replicas", Int, "2 with three voters or more in `controller.quorum.voters`, else 1")
+    derived("min.insync.replicas", Int, "2 with at least three brokers or voters, else 1")
         .unlike_kafka("1")
         .at_least(1)
         .dynamic()

@@ -65,6 +65,7 @@ fn the_broker_supplies_what_the_topic_does_not_set() {
         7
     );
     let dynamic = DynamicConfigs {
+        has_three_brokers: false,
         cluster: map(&[("log.retention.ms", "4"), ("log.segment.bytes", "2000000")]),
         broker: map(&[("log.retention.ms", "5")]),
     };

@@ -1,5 +1,6 @@
 //! openraft's conformance suite, a model with random histories and crashes, and damage.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::PathBuf;
 
@@ -300,6 +301,70 @@ proptest! {
     }
 }
 
+/// Opens a copy of the log in which `file` is the last one and ends after `len` bytes.
+async fn after_crash(disk: &BTreeMap<u64, Vec<u8>>, file: u64, len: u64) -> Model {
+    let dir = tempfile::tempdir().unwrap();
+    for (number, bytes) in disk.range(..=file) {
+        let len = if *number == file {
+            usize::try_from(len).unwrap()
+        } else {
+            bytes.len()
+        };
+        fs::write(log_path(dir.path(), *number), &bytes[..len]).unwrap();
+    }
+    let mut store = LogStore::open(dir.path(), SMALL, None).unwrap();
+    let model = Model::read(&mut store).await;
+    store.stop();
+    model
+}
+
+/// Runs a history, and crashes a copy of it before, inside and after each write.
+async fn crash_at_each_write(ops: Vec<Op>) {
+    let mut history = History::new();
+    // It keeps the files that a purge removes, as they go only after its write.
+    let mut disk = BTreeMap::new();
+    for op in ops.into_iter().filter(|op| !matches!(op, Op::Crash { .. })) {
+        let mut before = history.frames.last().unwrap().clone();
+        history.step(op).await;
+        history.step(Op::Reopen).await;
+        for file in before.0..=history.frames.last().unwrap().0 {
+            disk.extend(
+                fs::read(log_path(history.dir.path(), file))
+                    .ok()
+                    .map(|bytes| (file, bytes)),
+            );
+        }
+        let written_before = (before.0, before.1);
+        for after in history
+            .frames
+            .iter()
+            .filter(|frame| (frame.0, frame.1) > written_before)
+        {
+            let (file, end, is_new_file) = (after.0, after.1, after.0 > before.0);
+            let start = if is_new_file { 0 } else { before.1 };
+            for len in [start, start.midpoint(end), end - 1] {
+                let found = after_crash(&disk, file, len).await;
+                // The head of a new file may already say what the frame after it will.
+                assert!(
+                    found == before.2 || is_new_file && found == after.2,
+                    "file {file}, {len} bytes: {found:?}"
+                );
+            }
+            assert_eq!(after_crash(&disk, file, end).await, after.2);
+            before = after.clone();
+        }
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { max_shrink_iters: 20, ..ProptestConfig::with_cases(4) })]
+    #[test]
+    fn a_crash_at_any_write_keeps_all_earlier_writes(ops in prop::collection::vec(any_op(), 40)) {
+        let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
+        runtime.block_on(crash_at_each_write(ops));
+    }
+}
+
 async fn filled(dir: &TempDir, options: LogStoreOptions, count: u64) -> LogStore {
     let mut store = LogStore::open(dir.path(), options, None).unwrap();
     for index in 0..count {
@@ -531,7 +596,6 @@ async fn a_record_of_a_newer_version_is_named_with_its_place() {
 
 #[test]
 fn every_kind_of_entry_round_trips() {
-    use std::collections::{BTreeMap, BTreeSet};
     let nodes = BTreeMap::from([
         (1, openraft::BasicNode::new("a:1")),
         (2, openraft::BasicNode::new("b:2")),
