@@ -110,12 +110,11 @@ impl Follower {
             waiting.retain(|_, until| *until > now);
             let mut asked = self.positions(&waiting);
             asked.retain(|(partition, position)| {
-                let is_sound = !partition.must_be_copied();
-                if !is_sound {
+                if position.needs_copy && !partition.must_leave_before_copy() {
                     restart::begin(&self.broker, partition, position);
                     waiting.insert(key(partition), clock.after(BEGINS_ANEW));
                 }
-                is_sound
+                !position.needs_copy
             });
             let next = waiting.values().min().map(|until| *until - now);
             if asked.is_empty() {

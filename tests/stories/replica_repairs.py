@@ -2,6 +2,7 @@
 comes back.
 """
 
+import shutil
 import signal
 import sys
 from pathlib import Path
@@ -14,7 +15,7 @@ import wire  # noqa: E402
 from checks import Suite, equal, require, wait_until  # noqa: E402
 from cluster import EXPECTED_AFTER_FAULTS, Cluster  # noqa: E402
 from confluent_kafka import Consumer, ElectionType, TopicPartition  # noqa: E402
-from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource  # noqa: E402
+from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewTopic  # noqa: E402
 from replicas import NODES, OFFSETS, SETTINGS, create, in_sync, partition, produce  # noqa: E402
 
 DAMAGE = b"DAMAGED!"
@@ -25,6 +26,9 @@ EXPECTED = (
     "the log cannot be opened",
     "partition cannot be loaded",
     "cannot begin to follow yet",
+    "cannot write what the leader sent",
+    "the log was cut at its last valid batch",
+    "the bucket is ahead of the disk",
 )
 
 
@@ -48,14 +52,75 @@ def large(batch):
     return [(None, f"{batch * 10 + n}".ljust(20000)) for n in range(10)]
 
 
+def damage(cluster, node, topic):
+    """Overwrites a few bytes in the middle of the first segment."""
+    with cluster.brokers[node].log_files(topic)[f"{topic}-0"][0].open("r+b") as file:
+        file.seek(500_000)
+        file.write(DAMAGE)
+
+
+def cut_by_recovery(cluster):
+    create(cluster, "cut", remote_storage_enable="false")
+    produce(cluster, "cut", 10, large)
+    leader = partition(cluster, "cut").leader
+    # the leader goes last, so it still leads when all return
+    for node in sorted(NODES, key=lambda node: node == leader):
+        cluster.kill(node)
+    damage(cluster, leader, "cut")
+    cluster.start(leader, next(node for node in NODES if node != leader))
+    cluster.start(*(number for number, node in cluster.brokers.items() if not node.running))
+    in_sync(cluster, "cut")
+    equal(wait_until(lambda: load.read_all(cluster, "cut", row=lambda m: int(m.value())), "a leader"), list(range(100)), "records")
+
+
+def copied_around_damage(cluster):
+    create(cluster, "blocked", remote_storage_enable="false", segment_bytes="1048576")
+    produce(cluster, "blocked", 10, large)
+    leader, emptied = partition(cluster, "blocked").leader, follower(cluster, "blocked")
+    # after a restart the leader reads from its disk
+    cluster.brokers[leader].terminate()
+    damage(cluster, leader, "blocked")
+    cluster.start(leader)
+    in_sync(cluster, "blocked")
+    elect_preferred(cluster, "blocked")
+    cluster.kill(emptied)
+    shutil.rmtree(cluster.brokers[emptied].log_dir() / "blocked-0")
+    cluster.start(emptied)
+    in_sync(cluster, "blocked")
+    equal(wait_until(lambda: load.read_all(cluster, "blocked", row=lambda m: int(m.value())), "a leader"), list(range(100)), "records")
+
+
+def elect_preferred(cluster, topic):
+    client = admin(cluster)
+    elected = client.elect_leaders(ElectionType.PREFERRED, [TopicPartition(topic, 0)]).result(60)
+    equal([error.str() for error in elected.values() if error], [], "refused elections")
+
+
+def elected_when_it_returns(cluster):
+    """R-12: the same history for two topics, of which one allows an unclean election."""
+    configs = {"strandline.tier.max.delay.ms": "300", "min.insync.replicas": "1"}
+    client = admin(cluster)
+    topics = [NewTopic(name, 1, replica_assignment=[[3, 2]], config={**configs, "unclean.leader.election.enable": allowed})
+              for name, allowed in (("may-lose", "true"), ("must-keep", "false"))]
+    for future in client.create_topics(topics).values():
+        future.result(30)
+    produce(cluster, "may-lose", 1, large)
+    cluster.brokers[2].terminate()
+    produce(cluster, "may-lose", 5, large)
+    wait_until(lambda: wire.list_offset(cluster.bootstrap, "may-lose", 0, wire.LATEST_TIERED) == 59, "all to be tiered", 60)
+    cluster.brokers[3].terminate()
+    cluster.start(2)
+    produce(cluster, "may-lose", 1, large)
+    equal(partition(cluster, "must-keep").leader, -1, "the leader without an unclean election")
+    cluster.start(3)
+    equal(load.read_all(cluster, "may-lose", row=lambda m: int(m.value())), [*range(10), *range(50), *range(10)], "records")
+
+
 def damage_is_no_gap(cluster):
     create(cluster, "damaged", remote_log_copy_disable="true", segment_bytes="1048576")
     produce(cluster, "damaged", 20, large)
     leader = partition(cluster, "damaged").leader
-    segment = cluster.brokers[leader].log_files("damaged")["damaged-0"][0]
-    with segment.open("r+b") as file:
-        file.seek(500_000)
-        file.write(DAMAGE)
+    damage(cluster, leader, "damaged")
     configure(cluster, "damaged", remote_log_copy_disable="false", local_retention_bytes="1")
     wait_until(lambda: wire.list_offset(cluster.bootstrap, "damaged", 0, wire.EARLIEST_LOCAL) > 100, "the first segments to be tiered", 60)
     require(partition(cluster, "damaged").leader != leader, "the replica with the damaged disk leads")
@@ -128,9 +193,7 @@ def damaged_coordinator(cluster):
         file.write(DAMAGE)
     cluster.start(preferred)
     in_sync(cluster, OFFSETS)
-    client = admin(cluster)
-    elected = client.elect_leaders(ElectionType.PREFERRED, [TopicPartition(OFFSETS, 0)]).result(60)
-    equal([error.str() for error in elected.values() if error], [], "refused elections")
+    elect_preferred(cluster, OFFSETS)
     wait_until(lambda: committed() == 99, "the committed offset", 30)
     wait_until(lambda: log.exists() and DAMAGE not in log.read_bytes(), "the damaged log to be copied anew", 30)
     in_sync(cluster, OFFSETS)
@@ -158,6 +221,9 @@ def main():
                             ("a replica returns after all that it missed was deleted", deleted_meanwhile),
                             ("a coordinator loads from another replica where the disk is damaged", damaged_coordinator),
                             ("an operator elects a replica that was behind, and the old leader wakes up", elected_although_behind),
+                            ("a leader whose recovery cuts at a damaged batch gets the records back", cut_by_recovery),
+                            ("a new follower gets a batch that is damaged on the leader from another replica", copied_around_damage),
+                            ("a returning replica is elected only where configured, and continues after the bucket", elected_when_it_returns),
                             ("a topic is made anew where the log of the old one could not be opened", unopened)):
             with suite.check(what):
                 check(cluster)

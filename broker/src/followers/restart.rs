@@ -23,9 +23,9 @@ const LIMIT: Duration = Duration::from_secs(10);
 
 /// Begins in the background.
 pub(super) fn begin(broker: &Arc<Broker>, partition: &Arc<Partition>, position: &FollowerPosition) {
-    let leader = position.leader;
+    let (leader, position) = (position.leader, *position);
     let (of, to_follow) = (Arc::clone(broker), Arc::clone(partition));
-    let restarted = async move { restart(&of, &to_follow, leader).await };
+    let restarted = async move { restart(&of, &to_follow, position).await };
     in_background(broker, partition, leader, restarted);
 }
 
@@ -50,7 +50,7 @@ pub(super) fn begin_with(
         let (replicas, now_ms) = (Arc::clone(&of.replicas), of.clock.now_ms());
         let begin = move || {
             let start = at(first.offset, first.epoch);
-            let Some(new) = replicas.restart_follower(&old, &start)? else {
+            let Some(new) = replicas.restart_follower(&old, &position, &start)? else {
                 return Ok(());
             };
             let position = FollowerPosition {
@@ -97,17 +97,17 @@ fn at(offset: Offset, epoch: LeaderEpoch) -> RemoteStart {
 async fn restart(
     broker: &Arc<Broker>,
     partition: &Arc<Partition>,
-    leader: BrokerId,
+    position: FollowerPosition,
 ) -> Result<(), String> {
     // In this order: what the leader lets go is in the bucket before. If the bucket ends earlier all the same, what lies between was
     // deleted (S-20).
-    let on_leader = first_on_leader(broker, partition, leader).await?;
+    let on_leader = first_on_leader(broker, partition, position.leader).await?;
     let in_bucket = broker.replicas.end_in_bucket(partition).await;
     let in_bucket = in_bucket.map_err(|error| error.to_string())?;
     let start = in_bucket.filter(|start| start.next_offset >= on_leader.next_offset);
     let start = start.unwrap_or(on_leader);
-    if !partition.must_be_copied()
-        && start.next_offset <= partition.log.log_end_offset()
+    if !position.needs_copy
+        && start.next_offset <= position.offset
         && start.next_offset >= partition.log.local_log_start_offset()
     {
         return Err("the leader does not have the records that follow".to_owned());
@@ -115,7 +115,7 @@ async fn restart(
     let (replicas, of) = (Arc::clone(&broker.replicas), Arc::clone(partition));
     let restarted = broker
         .io
-        .run(move || replicas.restart_follower(&of, &start));
+        .run(move || replicas.restart_follower(&of, &position, &start));
     let restarted = restarted.await.map_err(|error| error.to_string())?;
     restarted.map_err(|error| error.to_string())?;
     broker.followed.update(&broker.replicas);

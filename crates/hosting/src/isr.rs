@@ -7,6 +7,7 @@ use std::time::Duration;
 use strandline_env::Shutdown;
 
 use crate::host::Host;
+use crate::partition::Partition;
 
 /// Longest time between two looks at the followers.
 const LOOK: Duration = Duration::from_secs(1);
@@ -70,6 +71,17 @@ pub async fn report_failed(host: &Host) {
     }
 }
 
+/// Checks in the background whether a damaged batch holds a follower up.
+fn check_stuck_follower(host: &Host, partition: &Arc<Partition>) {
+    if let Some(offset) = partition.take_stuck_offset() {
+        let (io, partition) = (host.io.clone(), Arc::clone(partition));
+        host.tasks.spawn("check a batch", async move {
+            // An error means that the broker stops.
+            let _ = io.run(move || partition.check_batch(offset)).await;
+        });
+    }
+}
+
 async fn work(host: &Host) {
     let neighbours = host.replicas.neighbours();
     let (mut next_report, mut waits) = (host.clock.after(LOOK), 0);
@@ -86,6 +98,7 @@ async fn work(host: &Host) {
         let mut partitions = Vec::new();
         let mut proposals = Vec::new();
         for partition in host.replicas.led() {
+            check_stuck_follower(host, &partition);
             if let Some(proposal) = partition.propose_isr() {
                 proposals.push(proposal);
                 partitions.push(Arc::clone(&partition));

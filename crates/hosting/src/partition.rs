@@ -5,6 +5,7 @@
 
 pub(crate) mod aborted;
 mod commit;
+mod damage;
 mod error;
 mod followed_leader;
 pub(crate) mod following;
@@ -16,7 +17,7 @@ mod transactions;
 mod waiters;
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
 
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
@@ -43,6 +44,7 @@ pub use error::{CommitError, PartitionError};
 struct Replicas {
     /// With the leader.
     in_sync: BrokerList,
+    eligible: BrokerList,
     assigned: usize,
 }
 
@@ -50,6 +52,7 @@ impl Replicas {
     fn of(image: &PartitionImage) -> Self {
         Self {
             in_sync: image.isr.clone(),
+            eligible: image.eligible().into(),
             assigned: image.replicas.len(),
         }
     }
@@ -73,6 +76,8 @@ pub struct Partition {
     leader: Mutex<Option<LeaderState>>,
     /// The leadership in which this broker found that its disk had lost records that other replicas have; -1 for none.
     damaged_in: AtomicI32,
+    /// The damage keeps this replica from following its leader.
+    cannot_truncate: AtomicBool,
     /// The leader that this broker follows. Locked while something is done for it.
     following: Mutex<FollowedLeader>,
     neighbours: Arc<Neighbours>,
@@ -103,6 +108,7 @@ impl Partition {
             room: AppendRoom::default(),
             leader: Mutex::default(),
             damaged_in: AtomicI32::new(-1),
+            cannot_truncate: AtomicBool::new(false),
             following: Mutex::default(),
             neighbours: Arc::clone(neighbours),
             clock: clock.clone(),
@@ -136,7 +142,7 @@ impl Partition {
             self.leads_since.store(epoch, Ordering::Release);
         }
         self.leader_epoch.store(epoch, Ordering::Release);
-        self.remote.leadership.begin(epoch);
+        self.remote.begin_leadership(epoch);
         self.lead_followers(image, is_new);
         self.commit_written();
     }

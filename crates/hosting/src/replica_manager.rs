@@ -29,7 +29,7 @@ use crate::partition::{Partition, PartitionError};
 const REPEATED_LINE_INTERVAL_MS: i64 = 10_000;
 
 /// A topic as this broker holds it.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 struct HostedTopic {
     image: Arc<TopicImage>,
     overrides: Arc<BTreeMap<String, String>>,
@@ -377,7 +377,8 @@ impl ReplicaManager {
     ) -> Result<Arc<Partition>, PartitionError> {
         let id = TopicPartition::new(topic.name().clone(), index);
         let local = self.local_log(&id, topic.id())?;
-        if self.must_ask_bucket(&id, local.as_deref(), config) {
+        if self.must_ask_bucket(&id, local.as_deref(), image, config) {
+            applied.to_compare.push(id);
             // Retriable: clients come back until the bucket has answered (F-21).
             return Err(PartitionError::NotLeader);
         }
@@ -440,22 +441,6 @@ impl ReplicaManager {
         );
         self.configure(&partition, config); // as above
         Ok(partition)
-    }
-
-    /// True if a follower is elected that did not have all that is committed, of a topic that is tiered.
-    fn may_lack_tiered(
-        &self,
-        before: Option<&Arc<HostedTopic>>,
-        (index, now): (i32, &PartitionImage),
-        config: &TopicConfig,
-    ) -> bool {
-        let before = before.and_then(|topic| topic.image.partition(index));
-        // After such an election the leader is the only member of the ISR.
-        let is_alone = now.isr.len() == 1 && now.eligible().is_empty();
-        let had_all = before.is_some_and(|before| {
-            before.isr.contains(&self.node_id) || before.eligible().contains(&self.node_id)
-        });
-        is_alone && !had_all && self.tier.is_some() && config.remote_storage_enable
     }
 
     /// What is not found at start may be in a directory that could not be opened; made anew it would

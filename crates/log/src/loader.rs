@@ -37,6 +37,8 @@ pub(crate) struct LoadRequest<'r> {
     pub(crate) config: LogConfig,
     /// The directory was closed cleanly.
     pub(crate) is_clean: bool,
+    /// A damaged batch ends the log. Otherwise a damaged header is an error, and readers find wrong checksums.
+    pub(crate) may_cut: bool,
     /// The segments as they were then; nothing otherwise.
     pub(crate) at_stop: &'r StopSummary,
     /// 0 when the checkpoint does not say.
@@ -269,7 +271,7 @@ impl Loading<'_> {
             later: self.bases.get(at + 1..).unwrap_or(&[]),
             config: &request.config,
             recovery_point: request.recovery_point,
-            may_cut: is_unflushed,
+            may_cut: request.may_cut && is_unflushed,
         };
         let recovered = recovery.run()?;
         self.was_recovered = true;

@@ -209,7 +209,9 @@ impl LogDir {
             return !self.was_used;
         };
         let is_newest = broker_epoch.is_none_or(|epoch| run.broker_epoch >= epoch);
-        is_newest && !self.power_was_lost && run.was_here(self.path(), self.was_clean)
+        // Recovery removes the file when it cuts a log at a damaged batch.
+        let is_whole = LastRun::read(self.path()).is_some();
+        is_newest && is_whole && !self.power_was_lost && run.was_here(self.path(), self.was_clean)
     }
 
     /// Notes the epoch of this run. `vouches` is true if the directory vouches for its records, or if the bucket was

@@ -96,6 +96,20 @@ impl Log {
         }))
     }
 
+    /// True if the written batch that holds `offset` is damaged. Blocks on the device.
+    pub fn is_damaged_at(&self, offset: Offset) -> bool {
+        let slice = match self.written_slice(offset, Offset::MAX) {
+            Ok(Some((slice, _))) => slice,
+            other => return matches!(other, Err(LogError::Corrupt { .. })),
+        };
+        let end = slice.position + slice.len as u64;
+        let mut walk = BatchWalk::new(&slice.file, slice.position, end, VERIFY_BYTES);
+        let verified = walk
+            .next()
+            .and_then(|first| first.map_or(Ok(()), |batch| walk.verify(&batch)));
+        matches!(verified, Err(WalkError::Damaged { .. }))
+    }
+
     /// Where the first written batch at or after `offset` begins; `None` if there is none.
     pub fn place_of(&self, offset: Offset) -> Result<Option<LogPlace>, LogError> {
         let slice = self.written_slice(offset, Offset::MAX)?;

@@ -120,6 +120,18 @@ impl<'f> BatchWalk<'f> {
         Ok(Some(batch))
     }
 
+    /// True if the file ends inside the next batch.
+    pub(crate) fn is_at_partial_batch(&mut self) -> bool {
+        let position = self.position;
+        if self.fill(position).is_err() {
+            return false;
+        }
+        let Some(head) = self.in_window(position, BATCH_HEAD_BYTES) else {
+            return true;
+        };
+        BatchHeader::parse(head).is_ok_and(|header| FileBatch { position, header }.end() > self.end)
+    }
+
     /// After damage: moves to the next batch, from here on, that is whole and has the right checksum. Looks at every
     /// byte, since the length of the damaged batch may be wrong. False if no such batch follows.
     pub(crate) fn skip_damage(&mut self) -> Result<bool, WalkError> {

@@ -6,6 +6,11 @@ use strandline_types::{BrokerId, Offset};
 
 use crate::partition::PartitionState;
 
+/// A follower that asks for the same records for this long is stuck, in ms.
+const STUCK_MS: i64 = 3_000;
+/// Time until the same stuck follower is reported again, in ms.
+const STUCK_REPORT_INTERVAL_MS: i64 = 60_000;
+
 /// A fetch of a follower, after the leader has found that their logs do not part ways.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ReplicaFetch {
@@ -68,6 +73,8 @@ struct Follower {
     log_start: Offset,
     /// When it had everything that the leader had.
     caught_up_ms: i64,
+    /// A fetch after this time that asks for the same records again shows that it is stuck.
+    stuck_after_ms: i64,
     /// Its last fetch, and the end of the leader's log then.
     last_fetch: (i64, Offset),
 }
@@ -147,6 +154,7 @@ impl LeaderState {
                     written_end: -1,
                     log_start: -1,
                     caught_up_ms: now_ms,
+                    stuck_after_ms: i64::MAX,
                     last_fetch: (now_ms, Offset::MAX),
                 })
             })
@@ -165,6 +173,9 @@ impl LeaderState {
             follower.caught_up_ms = follower.caught_up_ms.max(fetch.now_ms);
         } else if fetch.offset >= last_end {
             follower.caught_up_ms = follower.caught_up_ms.max(last_ms);
+        }
+        if fetch.offset != follower.written_end || fetch.offset >= fetch.leader_end {
+            follower.stuck_after_ms = fetch.now_ms + STUCK_MS;
         }
         follower.broker_epoch = fetch.broker_epoch;
         follower.written_end = fetch.offset;
@@ -199,6 +210,14 @@ impl LeaderState {
             .map(|f| f.written_end)
             .fold(written_end, Offset::min);
         current.max(lowest)
+    }
+
+    /// An offset that a follower keeps asking for. The leader's copy of that batch may be damaged.
+    pub fn take_stuck_offset(&mut self) -> Option<Offset> {
+        let mut followers = self.followers.iter_mut();
+        let stuck = followers.find(|follower| follower.last_fetch.0 > follower.stuck_after_ms)?;
+        stuck.stuck_after_ms = stuck.last_fetch.0 + STUCK_REPORT_INTERVAL_MS;
+        Some(stuck.written_end)
     }
 
     /// The lowest log start of the replicas in sync. `log_start` is that of the leader itself.

@@ -18,15 +18,24 @@ pub(crate) const UNCLEAN: &str = "unclean.leader.election.enable";
 
 /// The records that make `next` of a partition.
 fn record(topic_id: TopicId, index: i32, old: &PartitionImage, next: PartitionState) -> Record {
+    Record::PartitionChange(change(topic_id, index, old, next))
+}
+
+fn change(
+    topic_id: TopicId,
+    index: i32,
+    old: &PartitionImage,
+    next: PartitionState,
+) -> PartitionChangeRecord {
     let before = old.state();
-    Record::PartitionChange(PartitionChangeRecord {
+    PartitionChangeRecord {
         topic_id,
         partition: index,
         replicas: None,
         isr: (next.isr != before.isr).then_some(next.isr),
         leader: (next.leader != before.leader).then_some(next.leader),
         eligible: (next.eligible != before.eligible).then_some(next.eligible),
-    })
+    }
 }
 
 /// Changes every partition for which `change` has a next state. It gets the topic's id and the index, the state, and the rules of the topic.
@@ -55,10 +64,17 @@ pub(crate) fn change_all(
 
 /// The rules of a topic. A leader that knows another `min.insync.replicas` corrects what follows from this one.
 fn rules_of(image: &Image, topic: &TopicImage, default: ReplicaRules) -> ReplicaRules {
-    let own = image.configs().topic(topic.name());
+    // The cluster's defaults in the image may be newer than those that this node has applied.
+    let layers = [
+        image.configs().topic(topic.name()),
+        image.configs().default_broker(),
+    ];
     let own = |name: &str| {
-        own.and_then(|configs| configs.get(name))
-            .map(|value| value.trim())
+        let value = layers
+            .iter()
+            .flatten()
+            .find_map(|configs| configs.get(name));
+        value.map(|value| value.trim())
     };
     let min_in_sync = own(MIN_IN_SYNC).and_then(|value| value.parse().ok());
     ReplicaRules {
@@ -160,9 +176,14 @@ pub(crate) fn give_up(
     let may_lead = may_lead_without(image.cluster(), broker);
     let records = partitions.iter().filter_map(|(topic_id, index)| {
         let partition = image.topics().by_id(*topic_id)?.partition(*index)?;
-        let next = partition.state().doubted(broker, may_lead)?;
-        next.leader?;
-        Some(record(*topic_id, *index, partition, next))
+        let state = partition.state();
+        let next = state.doubted(broker, may_lead).unwrap_or(state);
+        let leader = next.leader.filter(|leader| *leader != broker)?;
+        // A new leader epoch voids the earlier fetches of the replica, which may now delete its log.
+        Some(Record::PartitionChange(PartitionChangeRecord {
+            leader: Some(Some(leader)),
+            ..change(*topic_id, *index, partition, next)
+        }))
     });
     Ok((records.collect(), ()))
 }

@@ -10,4 +10,6 @@ pub(super) struct FollowedLeader {
     /// Everything below is committed, as the leader said. The high watermark here stays within the written part of the
     /// local log, because a newly elected leader starts from it.
     pub(super) committed: Offset,
+    /// The leader may know where the log here ends, and may add this replica to the ISR at any time.
+    pub(super) has_fetched: bool,
 }

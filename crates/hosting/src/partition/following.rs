@@ -31,6 +31,8 @@ pub struct FollowerPosition {
     pub last_epoch: LeaderEpoch,
     /// First offset of the log here.
     pub log_start: Offset,
+    /// The log here is damaged: the follower must not fetch, and begins a new log.
+    pub needs_copy: bool,
 }
 
 /// What the leader says of a partition beside its records.
@@ -72,32 +74,11 @@ impl Partition {
         }
         // Epochs that began here without a record are no part of the leader's history.
         self.log.forget_empty_epochs();
+        self.remote.set_followed_end(0);
         *following = FollowedLeader {
             leader,
-            committed: 0,
+            ..FollowedLeader::default()
         };
-    }
-
-    /// True if the log here lacks records that other replicas had.
-    pub(crate) fn is_damaged(&self) -> bool {
-        self.damaged_in.load(Ordering::Relaxed) >= 0
-    }
-
-    /// True if two others are in sync, or all: until then a damaged log may still be of use.
-    pub(super) fn has_enough_others(&self) -> bool {
-        let (me, replicas) = (self.neighbours.node_id, self.replicas.load());
-        let others = replicas.in_sync.iter().filter(|id| **id != me).count();
-        others >= 2.min(replicas.assigned.saturating_sub(1))
-    }
-
-    /// True if the log here is damaged and should be copied anew. A member of the ISR must leave it before, as it may be elected.
-    pub fn must_be_copied(&self) -> bool {
-        let is_member = self
-            .replicas
-            .load()
-            .in_sync
-            .contains(&self.neighbours.node_id);
-        self.is_damaged() && !is_member && self.has_enough_others()
     }
 
     /// The leader to follow, and its epoch.
@@ -107,7 +88,7 @@ impl Partition {
 
     /// What to ask of the leader; `None` if this broker leads, or nobody does.
     pub fn follower_position(&self) -> Option<FollowerPosition> {
-        let following = self.following.lock();
+        let mut following = self.following.lock();
         let (leader, leader_epoch) = following.leader?;
         let offset = self.log.written_end_offset();
         // The rest is not written yet: the disk may be full.
@@ -116,7 +97,10 @@ impl Partition {
         }
         self.log.set_high_watermark(following.committed);
         let last_epoch = self.log.leader_epochs().latest_before(offset);
+        let needs_copy = self.needs_copy();
+        following.has_fetched |= !needs_copy;
         Some(FollowerPosition {
+            needs_copy,
             leader,
             leader_epoch,
             offset,
@@ -193,6 +177,25 @@ impl Partition {
         let _ = written.await;
     }
 
+    /// Deletes the log to make room for one that begins at `start`. Returns false and keeps the log if the follower has
+    /// moved on since `position`: its leader may count on the records by now. Blocks on the device.
+    pub(crate) fn delete_for_restart(
+        &self,
+        position: &FollowerPosition,
+        start: Offset,
+    ) -> Result<bool, LogError> {
+        let following = self.following.lock();
+        let end = self.log.log_end_offset();
+        let is_safe = match position.needs_copy {
+            true => !self.is_counted_on(&following),
+            false => end == position.offset || end < start,
+        };
+        if !is_safe || following.leader != Some((position.leader, position.leader_epoch)) {
+            return Ok(false);
+        }
+        self.delete().map(|()| true)
+    }
+
     /// Removes what the leader does not have. `leader_end` is what it said about the last epoch here. Blocks on the device.
     pub fn cut(&self, position: &FollowerPosition, leader_end: EpochEnd) -> Result<(), LogError> {
         let following = self.following.lock();
@@ -217,8 +220,8 @@ impl Partition {
         let truncated = self.log.truncate_to(to.max(start));
         if matches!(truncated, Err(LogError::Corrupt { .. })) {
             // The leader has it.
-            self.damaged_in
-                .store(position.leader_epoch, Ordering::Relaxed);
+            self.cannot_truncate.store(true, Ordering::Relaxed);
+            self.note_damage(position.leader_epoch);
         }
         let after = truncated?;
         self.log.forget_empty_epochs();

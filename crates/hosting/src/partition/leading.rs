@@ -1,7 +1,6 @@
 //! The leader's side of replication: what followers have, and who is in sync. The decisions are those of
 //! `strandline_replication`. Rules.
 
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use strandline_metadata::{AlterPartition, PartitionImage};
@@ -132,38 +131,6 @@ impl Partition {
             members: proposal.members,
             commits: proposal.commits,
         })
-    }
-
-    /// A batch on the disk of this leader is damaged. Returns true if other replicas have it: the controller hears of it, one of them
-    /// leads, and this one copies the log anew.
-    pub fn leave_damage_to_others(&self) -> bool {
-        let has_others = self.replicas.load().in_sync.len() > 1;
-        if has_others {
-            let epoch = self.leader_epoch();
-            self.damaged_in.store(epoch, Ordering::Relaxed);
-            self.neighbours.has_damage.store(true, Ordering::Relaxed);
-        }
-        has_others
-    }
-
-    /// True if this broker left the damage to others in an earlier leadership, and leads again: they may be damaged, too.
-    pub(super) fn has_damage_returned(&self) -> bool {
-        let damaged_in = self.damaged_in.load(Ordering::Relaxed);
-        damaged_in >= 0 && damaged_in < self.leader_epoch()
-    }
-
-    /// True if the log here has failed or is damaged, and the controller could let another replica take its place.
-    pub(crate) fn has_failed_and_counts(&self, image: &PartitionImage) -> bool {
-        let me = &self.neighbours.node_id;
-        let members = image.isr.iter().chain(image.eligible());
-        let counts = image.isr.contains(me) || image.eligible().contains(me);
-        let damaged_in = self.damaged_in.load(Ordering::Relaxed);
-        let is_damaged = match self.remote.leadership.epoch() {
-            Some(epoch) => damaged_in == epoch,
-            // As a member it cannot be copied anew.
-            None => self.is_damaged() && self.has_enough_others(),
-        };
-        (self.log.is_offline() || is_damaged) && counts && members.count() > 1
     }
 
     /// The controller did not take the last proposal.

@@ -22,6 +22,9 @@ const UNKNOWN: i64 = i64::MIN;
 /// Value of `waiting_since_ms` while everything is tiered.
 const NO_RECORD: i64 = i64::MAX;
 
+/// Value of `followed_end` unless this broker follows.
+const NOT_FOLLOWING: Offset = -1;
+
 /// The bucket's side of a partition; its chain is read when it is first needed.
 pub struct RemoteHalf {
     tier: Option<Arc<RemoteTier>>,
@@ -45,7 +48,7 @@ pub struct RemoteHalf {
     /// The local log does not have the tiered records: nothing may be taken from it or added to the chain.
     is_ahead: AtomicBool,
     is_contested: AtomicBool,
-    /// Offset after the last record in the bucket, as the leader says it to this follower; -1 if it did not.
+    /// Offset after the last record in the bucket, as the leader says it to this follower; 0 if it did not.
     followed_end: AtomicI64,
 }
 
@@ -88,7 +91,7 @@ impl RemoteHalf {
             is_purged: AtomicBool::new(false),
             is_ahead: AtomicBool::new(false),
             is_contested: AtomicBool::new(false),
-            followed_end: AtomicI64::new(-1),
+            followed_end: AtomicI64::new(NOT_FOLLOWING),
         }
     }
 
@@ -126,6 +129,19 @@ impl RemoteHalf {
     /// Another broker leads now. What was known of the bucket is forgotten, as that one uploads and deletes.
     pub(crate) fn end_leadership(&self) {
         self.leadership.end();
+        self.reset();
+    }
+
+    /// This broker leads with this epoch. What it read from the bucket as a follower may be out of date.
+    pub(super) fn begin_leadership(&self, epoch: LeaderEpoch) {
+        let has_followed = self.followed_end.swap(NOT_FOLLOWING, Ordering::AcqRel) != NOT_FOLLOWING;
+        if has_followed {
+            self.reset();
+        }
+        self.leadership.begin(epoch);
+    }
+
+    fn reset(&self) {
         self.forget();
         *self.tiered_to.lock() = None;
         self.waiting_since_ms.store(UNKNOWN, Ordering::Relaxed);
@@ -156,10 +172,11 @@ impl RemoteHalf {
 
     /// Last offset in the bucket (inclusive), as far as it is known and is of this log.
     pub fn highest_offset(&self) -> Option<Offset> {
-        let Some(remote) = self.get() else {
+        if self.leadership.epoch().is_none() {
             let end = self.followed_end.load(Ordering::Acquire);
-            return (end > 0 && self.leadership.epoch().is_none()).then(|| end - 1);
-        };
+            return (end > 0).then(|| end - 1);
+        }
+        let remote = self.get()?;
         let is_of_this_log = !self.is_ahead.load(Ordering::Acquire);
         remote.highest_offset().filter(|_| is_of_this_log)
     }

@@ -10,6 +10,7 @@ use strandline_types::{TopicId, TopicName, TopicPartition};
 
 use crate::log_settings::log_config;
 use crate::partition::Partition;
+use crate::partition::following::FollowerPosition;
 use crate::partition::remote_half::RemoteHalf;
 use crate::replica_manager::{HostedTopic, Index, ReplicaManager};
 use crate::restored_log::{self, RestoreError};
@@ -76,8 +77,7 @@ impl ReplicaManager {
     ) -> Result<Option<RemoteStart>, RestoreError> {
         let topic = self.index.load().by_name.get(&partition.id.topic).cloned();
         let topic = topic.filter(|topic| topic.image.id() == partition.log.topic_id());
-        let is_tiered = self.tier.is_some() && partition.config().remote_storage_enable;
-        let Some(topic) = topic.filter(|_| is_tiered) else {
+        let Some(topic) = topic.filter(|_| self.is_tiered(&partition.config())) else {
             return Ok(None);
         };
         let remote = self.remote_half(&topic.image, partition.id.partition);
@@ -89,6 +89,7 @@ impl ReplicaManager {
     pub fn restart_follower(
         &self,
         old: &Arc<Partition>,
+        position: &FollowerPosition,
         start: &RemoteStart,
     ) -> Result<Option<Arc<Partition>>, LogError> {
         let _changing = self.changing.lock();
@@ -107,33 +108,31 @@ impl ReplicaManager {
             return Ok(None);
         };
         let (from, to) = (old.log.log_end_offset(), start.next_offset);
+        if !old.delete_for_restart(position, to)? {
+            return Ok(None);
+        }
         tracing::info!(partition = %id, from, to, "the log of a follower begins anew");
         let (config, topic_id) = (old.config(), old.log.topic_id());
-        match old.delete() {
-            // An earlier attempt got that far.
-            Ok(()) | Err(LogError::Deleted(_)) => {}
-            Err(error) => return Err(error),
-        }
         let settings = log_config(&config, self.config.producer_id_expiration_ms());
-        let dir = self.log_dirs.home(id, topic_id)?;
-        let log = dir.create_log_at(id.clone(), topic_id, settings, start)?;
-        let remote = self.remote_half(&topic.image, number);
-        let shared = (&self.neighbours, &self.clock);
-        let new = Partition::new(log, id.clone(), image, Arc::clone(&config), remote, shared);
-        self.configure(&new, &config);
-        let mut followed = topic.followed.clone();
-        followed.insert(number, Arc::clone(&new));
-        let next = HostedTopic {
-            image: Arc::clone(&topic.image),
-            overrides: Arc::clone(&topic.overrides),
-            partitions: topic.partitions.clone(),
-            followed,
-            unopened: topic.unopened.clone(),
-        };
-        let name = id.topic.clone();
-        index.by_name.insert(name, Arc::new(next));
+        let dir = self.log_dirs.home(id, topic_id);
+        let log = dir.and_then(|dir| dir.create_log_at(id.clone(), topic_id, settings, start));
+        let new = log.map(|log| {
+            let remote = self.remote_half(&topic.image, number);
+            let shared = (&self.neighbours, &self.clock);
+            Partition::new(log, id.clone(), image, Arc::clone(&config), remote, shared)
+        });
+        let mut next = HostedTopic::clone(topic);
+        if let Ok(new) = &new {
+            self.configure(new, &config);
+            next.followed.insert(number, Arc::clone(new));
+        } else {
+            // The disk may be full. A later `apply` creates an empty log.
+            next.followed.remove(&number);
+            next.unopened.insert(number);
+        }
+        index.by_name.insert(id.topic.clone(), Arc::new(next));
         self.index.store(Arc::new(index));
-        Ok(Some(new))
+        new.map(Some)
     }
 
     /// The topic as it is here, and what the metadata says of a partition that this broker leads.
@@ -180,34 +179,56 @@ impl ReplicaManager {
         self.configure(&partition, &config);
         self.restoring.lock().waiting.remove(id);
         let mut index = Index::clone(&self.index.load());
-        let mut partitions = topic.partitions.clone();
-        partitions.insert(id.partition, Ok(Arc::clone(&partition)));
-        let next = HostedTopic {
-            image: Arc::clone(&topic.image),
-            overrides: Arc::clone(&topic.overrides),
-            partitions,
-            followed: topic.followed.clone(),
-            unopened: topic.unopened.clone(),
-        };
+        let mut next = HostedTopic::clone(&topic);
+        next.partitions
+            .insert(id.partition, Ok(Arc::clone(&partition)));
         index.by_name.insert(id.topic.clone(), Arc::new(next));
         self.index.store(Arc::new(index));
         Ok(Some(partition))
     }
 
+    /// True if the bucket may have records that the log of a starting leader lacks.
     pub(super) fn must_ask_bucket(
         &self,
         id: &TopicPartition,
         local: Option<&Log>,
+        image: &PartitionImage,
         config: &TopicConfig,
     ) -> bool {
-        let mut restoring = self.restoring.lock();
+        let restoring = self.restoring.lock();
         // No folder, a folder that may lack what was not flushed, or one that does not know where
         // the tiered history begins.
         let is_known = local.is_some_and(Log::is_log_start_known);
         let is_doubtful = restoring.is_first_time && (!is_known || !restoring.do_logs_vouch);
-        if is_doubtful && self.tier.is_some() && config.remote_storage_enable {
-            restoring.waiting.insert(id.clone());
-        }
-        restoring.waiting.contains(id)
+        // A leader that only restarted has the previous epoch in its log.
+        let last_epoch = local.and_then(Log::latest_epoch).unwrap_or(-1);
+        let follows_another = image.replicas.len() > 1 && last_epoch + 1 < image.leader_epoch;
+        let may_lack = is_doubtful || follows_another && may_be_unclean(image);
+        may_lack && self.is_tiered(config) || restoring.waiting.contains(id)
     }
+
+    /// True if the bucket may have records that an elected follower lacks.
+    pub(super) fn may_lack_tiered(
+        &self,
+        before: Option<&Arc<HostedTopic>>,
+        (index, now): (i32, &PartitionImage),
+        config: &TopicConfig,
+    ) -> bool {
+        let before = before.and_then(|topic| topic.image.partition(index));
+        // It may have left the ISR in a state that this broker never saw.
+        let before = before.filter(|before| before.partition_epoch + 1 >= now.partition_epoch);
+        let had_all = before.is_some_and(|before| {
+            before.isr.contains(&self.node_id) || before.eligible().contains(&self.node_id)
+        });
+        may_be_unclean(now) && !had_all && self.is_tiered(config)
+    }
+
+    fn is_tiered(&self, config: &TopicConfig) -> bool {
+        self.tier.is_some() && config.remote_storage_enable
+    }
+}
+
+/// After an unclean election the leader is alone in the ISR, and no replica is eligible.
+fn may_be_unclean(image: &PartitionImage) -> bool {
+    image.isr.len() == 1 && image.eligible().is_empty()
 }

@@ -20,6 +20,7 @@ use crate::stop_summary::SegmentSummary;
 use crate::sys;
 use crate::time_index::{self, TimeEntry};
 use crate::transaction_index::{self, AbortedTransaction};
+use crate::vouching;
 
 const CHECK_WINDOW: usize = 4096;
 const RECOVER_WINDOW: usize = 1024 * 1024;
@@ -232,6 +233,12 @@ impl Recovery<'_> {
             if !self.may_cut {
                 return Err(LogError::corrupt(path, reason.clone()));
             }
+            if let Some(dir) = self.folder.parent()
+                && !self.is_torn_write(&file, segment.size, metadata.len())
+            {
+                // Acknowledged records may go with the cut. Other replicas or the bucket may still have them.
+                vouching::doubt(dir)?;
+            }
             // Before the cut: a start that ends in between would leave them behind a hole.
             tidy::remove_segments(self.folder, self.later)?;
         }
@@ -252,6 +259,14 @@ impl Recovery<'_> {
             producers,
             cut: stop,
         })
+    }
+
+    /// True if the bytes from `position` to `end` are the beginning of the log's last batch, as a kill during a write leaves it.
+    fn is_torn_write(&self, file: &fs::File, position: u64, end: u64) -> bool {
+        let mut walk = BatchWalk::new(file, position, end, RECOVER_WINDOW);
+        self.later.is_empty()
+            && walk.is_at_partial_batch()
+            && matches!(walk.skip_damage(), Ok(false))
     }
 }
 

@@ -166,6 +166,8 @@ impl Log {
             config,
             // The process is alive, so everything that was written is there.
             is_clean: true,
+            // The replica stays in the ISR, so it must keep all records below the offset.
+            may_cut: false,
             at_stop: &StopSummary::default(),
             recovery_point: self.recovery_point(),
             is_recovery_point_known: true,

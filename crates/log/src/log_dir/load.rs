@@ -172,6 +172,7 @@ impl LogDir {
             folder: folder.into(),
             config,
             is_clean: self.was_clean,
+            may_cut: true,
             at_stop: &checkpoints.at_stop,
             recovery_point,
             is_recovery_point_known: known_recovery_point.is_some(),

@@ -63,6 +63,7 @@ impl LogDir {
                 folder: Arc::clone(&folder),
                 config,
                 is_clean: true,
+                may_cut: true,
                 at_stop: &StopSummary::default(),
                 recovery_point: start.next_offset,
                 is_recovery_point_known: true,

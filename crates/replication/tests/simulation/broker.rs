@@ -116,6 +116,13 @@ impl Broker {
         (self.image, self.leadership) = (None, None);
     }
 
+    /// Replaces the log by one that continues after the tiered records.
+    pub(crate) fn restart_after(&mut self, tiered: &[Entry]) {
+        self.log = tiered.to_vec();
+        (self.written, self.synced, self.high_watermark) =
+            (tiered.len(), tiered.len(), tiered.len());
+    }
+
     /// Learns what the controller decided.
     pub(crate) fn apply(&mut self, image: Image, now_ms: i64) {
         if self

@@ -36,6 +36,14 @@ impl Checker {
         );
     }
 
+    /// Only committed records are uploaded, and no later leader replaces them.
+    pub(crate) fn check_tiered(&self, tiered: &[Entry]) {
+        assert!(
+            self.committed.starts_with(tiered),
+            "the bucket has records that are not committed"
+        );
+    }
+
     /// After a broker did something.
     pub(crate) fn check_broker(&mut self, broker: &Broker) {
         let Some(leadership) = &broker.leadership else {

@@ -11,6 +11,7 @@
 )]
 
 mod broker;
+mod bucket;
 mod checker;
 mod controller;
 mod random;

@@ -4,6 +4,7 @@ use strandline_replication::IsrProposal;
 use strandline_types::BrokerId;
 
 use crate::broker::{Broker, Fetch, Fetched};
+use crate::bucket::Bucket;
 use crate::checker::Checker;
 use crate::controller::{Controller, Image, index};
 use crate::random::Random;
@@ -23,6 +24,7 @@ pub(crate) struct World {
     controller: Controller,
     brokers: Vec<Broker>,
     messages: Vec<Message>,
+    bucket: Bucket,
     checker: Checker,
     next_value: u64,
     /// How often something breaks, in percent of the steps.
@@ -41,6 +43,7 @@ impl World {
                 .map(|id| Broker::new(BrokerId(id), min_isr))
                 .collect(),
             messages: Vec::new(),
+            bucket: Bucket::default(),
             checker: Checker::default(),
             next_value: 0,
             faults: random.below(12),
@@ -72,6 +75,7 @@ impl World {
             self.act(at);
             self.now_ms += self.random.below(20) as i64;
         }
+        self.checker.check_tiered(&self.bucket.entries);
         self.checker
             .check_electable(&self.controller.image, &self.brokers);
     }
@@ -94,6 +98,7 @@ impl World {
             3..=5 => broker.written = broker.log.len(),
             6 => broker.synced = broker.written,
             7 => self.controller.unfence(id, broker.epoch),
+            8 => self.bucket.upload(broker),
             _ => {}
         }
         if let Some((leader_epoch, proposal)) = self.brokers[at].lead(self.now_ms) {
@@ -131,10 +136,17 @@ impl World {
             && self.controller.report(from, image.partition_epoch, end)
         {
             let image = &self.controller.image;
-            let leader = &self.brokers[index(image.partition.leader.unwrap())];
-            Checker::check_longest(leader, &self.brokers);
-            self.checker.accept_loss(leader, image);
+            let leader = index(image.partition.leader.unwrap());
+            Checker::check_longest(&self.brokers[leader], &self.brokers);
+            self.continue_after_loss(leader);
         }
+    }
+
+    /// The new leader may lack committed records. It gets back those that are in the bucket.
+    fn continue_after_loss(&mut self, at: usize) {
+        let (leader, image) = (&mut self.brokers[at], &self.controller.image);
+        self.bucket.take_over(leader, image.leader_epoch);
+        self.checker.accept_loss(leader, image);
     }
 
     fn start(&mut self, at: usize) {
@@ -142,12 +154,11 @@ impl World {
         let loses = self.controller.register(broker.id, broker.has_doubts);
         (broker.is_running, broker.has_doubts) = (true, false);
         broker.epoch = self.controller.image.brokers[at].0;
-        // It acts on no older image: that could say that it still leads.
-        broker.apply(self.controller.image.clone(), self.now_ms);
         if loses {
-            self.checker
-                .accept_loss(&self.brokers[at], &self.controller.image);
+            self.continue_after_loss(at);
         }
+        // It acts on no older image: that could say that it still leads.
+        self.brokers[at].apply(self.controller.image.clone(), self.now_ms);
     }
 
     fn break_something(&mut self) {

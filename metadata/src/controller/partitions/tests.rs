@@ -2,7 +2,7 @@ use strandline_types::BrokerList;
 
 use super::*;
 use crate::controller::cluster::tests::registration;
-use crate::controller::cluster::{begin_stop, fence, register, unfence};
+use crate::controller::cluster::{begin_stop, fence, register, unfence, unregister};
 use crate::controller::configs::{
     AlterConfigs, ConfigAlteration, ConfigChange, ConfigOp, alter_configs,
 };
@@ -82,12 +82,19 @@ fn a_replica_on_a_failed_disk_leads_no_more() {
     let after = apply(&before, &records);
     let next = partition(&after);
     assert!(next.leader.is_some_and(|next| next != leader) && !next.isr.contains(&leader));
-    assert!(
-        give_up(&after, failed, &[(topic_id, 0)])
-            .unwrap()
-            .0
-            .is_empty()
-    );
+    // The replica has fetched since, and the leader may be proposing it for the ISR.
+    let (records, ()) = give_up(&after, failed, &[(topic_id, 0)]).unwrap();
+    let again = apply(&after, &records);
+    assert_eq!(partition(&again).state(), next.state());
+    assert_eq!(partition(&again).leader_epoch, next.leader_epoch + 1);
+}
+
+#[test]
+fn an_unregistered_broker_is_no_longer_eligible() {
+    let now = fenced(&fenced(&image(), BrokerId(0)), BrokerId(1));
+    assert_eq!(partition(&now).eligible(), [BrokerId(1)]);
+    let (records, ()) = unregister(&now, BrokerId(1), &Validator).unwrap();
+    assert_eq!(partition(&apply(&now, &records)).eligible(), []);
 }
 
 //

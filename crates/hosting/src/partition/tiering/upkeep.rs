@@ -130,6 +130,9 @@ impl Partition {
     /// be more to upload. All of it is refused once the leadership with which it begins is over.
     pub async fn tier(self: &Arc<Self>, io: &Pool, clock: &Clock) -> Result<bool, TieringError> {
         let epoch = self.leader_epoch();
+        if self.remote.leadership.epoch().is_none() {
+            return Err(TieringError::LeadershipOver { epoch });
+        }
         if self.must_purge() {
             self.purge(epoch, io, clock).await?;
             return Ok(false);
