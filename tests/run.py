@@ -42,6 +42,7 @@ def ours(what):
 
 
 ONE_BROKER = {"cluster": "it looks into one broker: its socket, files or memory"}
+OWN_CLUSTER = {**ours("it is about this broker's replication"), "cluster": "it starts a cluster of its own"}
 
 
 SUITES = [
@@ -66,9 +67,10 @@ SUITES = [
     Suite("cluster-faults", "stories/cluster_faults.py", limit=300, **ours("it is about this broker's quorum"),
           cluster="it starts a cluster of its own"),
     Suite("cluster-roles", "stories/cluster_roles.py", **ours("it starts a cluster of this broker"), cluster="it starts a cluster of its own"),
-    Suite("failover", "stories/failover.py", limit=400, **ours("it is about this broker's replication"), cluster="it starts a cluster of its own"),
-    Suite("replicas", "stories/replicas.py", **ours("it is about this broker's replication"), cluster="it starts a cluster of its own"),
-    Suite("replica-repairs", "stories/replica_repairs.py", **ours("it is about this broker's replication"), cluster="it starts a cluster of its own"),
+    Suite("failover", "stories/failover.py", limit=400, **OWN_CLUSTER),
+    Suite("replicas", "stories/replicas.py", **OWN_CLUSTER),
+    Suite("replica-repairs", "stories/replica_repairs.py", **OWN_CLUSTER),
+    Suite("reassignment", "stories/reassignment.py", **OWN_CLUSTER),
     Suite("kill-loop", "stories/kill_loop.py", "--kills", "10", limit=400),
     Suite("rebalance", "stories/rebalance.py", quick=False),
     Suite("everyday", "stories/everyday.py", **ONE_BROKER),

@@ -4,6 +4,7 @@ mod add_offsets_to_txn;
 mod add_partitions_to_txn;
 pub(crate) mod admission;
 mod alter_configs;
+mod alter_partition_reassignments;
 mod api_versions;
 mod authorized_operations;
 mod committing;
@@ -32,6 +33,7 @@ mod leader_hints;
 mod leave_group;
 mod list_groups;
 mod list_offsets;
+mod list_partition_reassignments;
 mod list_transactions;
 mod metadata;
 mod offset_commit;
@@ -129,6 +131,8 @@ async fn start(context: RequestContext, body: Bytes) -> Result<Slot, WireError> 
         Api::UnregisterBroker => serve!(unregister_broker::handle),
         Api::RemoveRaftVoter => serve!(remove_raft_voter::handle),
         Api::ElectLeaders => serve!(elect_leaders::handle),
+        Api::AlterPartitionReassignments => serve!(alter_partition_reassignments::handle),
+        Api::ListPartitionReassignments => serve!(list_partition_reassignments::handle),
         Api::DescribeLogDirs => serve!(describe_log_dirs::handle),
         Api::DescribeTopicPartitions => serve!(describe_topic_partitions::handle),
         Api::FindCoordinator => serve!(find_coordinator::handle),

@@ -80,7 +80,10 @@ pub(crate) fn for_metadata(error: &RequestError) -> ErrorCode {
         RequestError::InvalidPartitions(_) => ErrorCode::InvalidPartitions,
         RequestError::InvalidReplicationFactor(_) => ErrorCode::InvalidReplicationFactor,
         RequestError::InvalidReplicaAssignment(_) => ErrorCode::InvalidReplicaAssignment,
-        RequestError::UnknownTopicOrPartition(_) => ErrorCode::UnknownTopicOrPartition,
+        RequestError::UnknownTopicOrPartition(_) | RequestError::UnknownPartition(_) => {
+            ErrorCode::UnknownTopicOrPartition
+        }
+        RequestError::NoReassignmentInProgress => ErrorCode::NoReassignmentInProgress,
         RequestError::UnknownTopicId(_) => ErrorCode::UnknownTopicId,
         RequestError::InvalidConfig(_) => ErrorCode::InvalidConfig,
         RequestError::InvalidRequest(_) => ErrorCode::InvalidRequest,

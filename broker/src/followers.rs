@@ -4,25 +4,27 @@
 //! The next fetch says what is written, so it leaves only after that. **Failures**: whatever goes wrong, the next fetch begins at
 //! the end of the log, and the leader's answer says whether the logs part ways. An answer that comes too late changes nothing.
 
+mod pauses;
 mod restart;
 mod session;
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::join_all;
 use strandline_env::Shutdown;
-use strandline_hosting::{Followed, FollowerPosition, LeaderOffsets, Partition};
+use strandline_hosting::{Followed, FollowerPosition, LeaderOffsets, Partition, Side, Throttles};
 use strandline_log::EpochEnd;
 use strandline_telemetry::Throttle;
-use strandline_types::{BrokerId, LeaderEpoch};
+use strandline_types::BrokerId;
 use strandline_wire::messages::fetch_response::{FetchResponse, PartitionData};
 use strandline_wire::{ErrorCode, TIERED_END_TAG};
 
 use crate::broker::Broker;
 use crate::followed::Led;
+use crate::followers::pauses::Pauses;
 use crate::followers::session::{Asked, FetchSession, Key, key};
 use crate::peers::{Peers, SENDER_TAG};
 
@@ -103,20 +105,10 @@ impl Follower {
     async fn run(self) {
         let clock = &self.broker.clock;
         let mut session = FetchSession::default();
-        let mut waiting: HashMap<Key, Instant> = HashMap::new();
+        let mut pauses = Pauses::default();
         let (mut backoff, mut is_missed) = (FIRST_BACKOFF, false);
         loop {
-            let now = clock.instant();
-            waiting.retain(|_, until| *until > now);
-            let mut asked = self.positions(&waiting);
-            asked.retain(|(partition, position)| {
-                if position.needs_copy && !partition.must_leave_before_copy() {
-                    restart::begin(&self.broker, partition, position);
-                    waiting.insert(key(partition), clock.after(BEGINS_ANEW));
-                }
-                !position.needs_copy
-            });
-            let next = waiting.values().min().map(|until| *until - now);
+            let (asked, next) = self.choose(&mut pauses);
             if asked.is_empty() {
                 session.reset();
                 let pause = next.unwrap_or(WRITE_WAIT);
@@ -140,7 +132,7 @@ impl Follower {
             match answer {
                 Ok(response) if session.accepts(&response) => {
                     (backoff, is_missed) = (FIRST_BACKOFF, false);
-                    self.take(asked, response, &mut waiting).await;
+                    self.take(asked, response, &mut pauses).await;
                 }
                 Ok(_) => {}
                 Err(error) => {
@@ -168,23 +160,44 @@ impl Follower {
         (self.broker.node_id, self.broker.broker_epoch)
     }
 
-    fn positions(&self, waiting: &HashMap<Key, Instant>) -> Vec<Asked> {
-        let partitions = self.led.partitions();
-        let position = |(partition, _): &(Arc<Partition>, LeaderEpoch)| {
-            let position = partition.follower_position()?;
-            let is_asked = position.leader == self.leader && !waiting.contains_key(&key(partition));
-            is_asked.then(|| (Arc::clone(partition), position))
-        };
-        partitions.iter().filter_map(position).collect()
+    /// The partitions of the next fetch, and the time until another one may be asked for.
+    fn choose(&self, pauses: &mut Pauses) -> (Vec<Asked>, Option<Duration>) {
+        let now = self.broker.clock.instant();
+        pauses.expire(now);
+        let mut asked = Vec::new();
+        for (partition, _) in self.led.partitions().iter() {
+            let position = partition.follower_position();
+            let Some(position) =
+                position.filter(|at| at.leader == self.leader && !pauses.has(partition))
+            else {
+                continue;
+            };
+            if position.needs_copy {
+                if !partition.must_leave_before_copy() {
+                    restart::begin(&self.broker, partition, &position);
+                }
+                pauses.add(partition, now + BEGINS_ANEW);
+            } else if partition.should_skip_tiered() && pauses.may_try_skip(partition, now) {
+                // If the bucket does not answer, the follower copies from the leader after the pause.
+                restart::begin(&self.broker, partition, &position);
+                pauses.add(partition, now + BEGINS_ANEW);
+            } else if self.is_throttled(partition)
+                && !self.broker.replicas.throttles().has_room(Side::Follower)
+            {
+                pauses.add(partition, now + Throttles::RETRY);
+            } else {
+                asked.push((Arc::clone(partition), position));
+            }
+        }
+        (asked, pauses.next_end().map(|end| end - now))
+    }
+
+    fn is_throttled(&self, partition: &Partition) -> bool {
+        partition.is_throttled(Side::Follower, self.broker.node_id)
     }
 
     /// Does what the leader's answer asks for, and waits until it is written.
-    async fn take(
-        &self,
-        asked: Vec<Asked>,
-        response: FetchResponse,
-        waiting: &mut HashMap<Key, Instant>,
-    ) {
+    async fn take(&self, asked: Vec<Asked>, response: FetchResponse, pauses: &mut Pauses) {
         let asked: HashMap<Key, Asked> = asked.into_iter().map(|a| (key(&a.0), a)).collect();
         let mut ends = Vec::new();
         for topic in response.responses {
@@ -196,7 +209,7 @@ impl Follower {
                 if let Outcome::Wait(time) =
                     self.take_one(partition, position, data, &mut ends).await
                 {
-                    waiting.insert(key, self.broker.clock.after(time));
+                    pauses.add(partition, self.broker.clock.after(time));
                 }
             }
         }
@@ -244,6 +257,17 @@ impl Follower {
             tiered_end: tiered_end(&data),
         };
         let records = data.records.unwrap_or_default();
+        self.broker
+            .metrics
+            .replication
+            .bytes_in
+            .inc_by(records.len() as u64);
+        if self.is_throttled(partition) {
+            self.broker
+                .replicas
+                .throttles()
+                .spend(Side::Follower, records.len());
+        }
         let now_ms = self.broker.clock.now_ms();
         match partition.take_fetched(position, records.clone(), &offsets, now_ms) {
             Ok(Followed::Appended(end)) => ends.push((partition, end)),

@@ -39,6 +39,7 @@ pub(crate) struct BrokerMetrics {
     pub(crate) requests: RequestMetrics,
     pub(crate) topics: TopicMetrics,
     pub(crate) cold: ColdMetrics,
+    pub(crate) replication: ReplicationMetrics,
     pub(crate) sizes: SizeMetrics,
     pub(crate) cluster: ClusterMetrics,
     pub(crate) cleaner: Arc<CleanerMetrics>,
@@ -51,11 +52,36 @@ impl BrokerMetrics {
             requests: RequestMetrics::register(registry),
             topics: TopicMetrics::register(registry),
             cold: ColdMetrics::register(registry),
+            replication: ReplicationMetrics::register(registry),
             sizes: SizeMetrics::register(registry),
             cluster: ClusterMetrics::register(registry),
             cleaner: Arc::new(CleanerMetrics::register(registry)),
             transactions: TransactionMetrics::register(registry),
         })
+    }
+}
+
+/// Records that brokers copy from each other.
+#[derive(Debug, Default)]
+pub(crate) struct ReplicationMetrics {
+    pub(crate) bytes_in: Counter,
+    pub(crate) bytes_out: Counter,
+}
+
+impl ReplicationMetrics {
+    fn register(registry: &MetricsRegistry) -> Self {
+        let this = Self::default();
+        registry.register(
+            "strandline_replication_in_bytes",
+            "Bytes of records that this broker fetched from leaders",
+            this.bytes_in.clone(),
+        );
+        registry.register(
+            "strandline_replication_out_bytes",
+            "Bytes of records that this broker sent to followers",
+            this.bytes_out.clone(),
+        );
+        this
     }
 }
 

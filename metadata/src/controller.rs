@@ -8,6 +8,8 @@ pub(crate) mod features;
 pub(crate) mod partitions;
 pub(crate) mod placement;
 pub(crate) mod producer_ids;
+pub(crate) mod reassignments;
+mod throttles;
 pub(crate) mod topics;
 
 use crate::error::RequestError;

@@ -29,6 +29,12 @@ pub enum RequestError {
     /// UNKNOWN_TOPIC_OR_PARTITION (3): no topic of this name.
     #[error("this server does not host topic '{0}'")]
     UnknownTopicOrPartition(String),
+    /// UNKNOWN_TOPIC_OR_PARTITION (3): the topic has fewer partitions.
+    #[error("the topic has no partition {0}")]
+    UnknownPartition(i32),
+    /// NO_REASSIGNMENT_IN_PROGRESS (85).
+    #[error("the partition is not being reassigned")]
+    NoReassignmentInProgress,
     /// UNKNOWN_TOPIC_ID (100): no topic of this id.
     #[error("this server does not host the topic with id {0}")]
     UnknownTopicId(TopicId),

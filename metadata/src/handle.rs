@@ -18,6 +18,7 @@ use crate::controller::configs::AlterConfigs;
 use crate::controller::features::FeatureUpdate;
 use crate::controller::partitions::{AlterPartition, Elected, Election, ReplicaEnd};
 use crate::controller::producer_ids::ProducerIdBlock;
+use crate::controller::reassignments::Reassign;
 use crate::controller::topics::{
     CreateTopics, CreatedTopic, DeletedTopic, NewPartitions, PerTopic, TopicRef,
 };
@@ -257,6 +258,14 @@ impl Metadata {
                 listeners,
             })
             .await
+    }
+
+    /// Begins or cancels reassignments. The results are in the order of the request.
+    pub async fn reassign(
+        &self,
+        request: Reassign,
+    ) -> Result<Vec<Result<(), RequestError>>, RequestError> {
+        self.inner.member.ask(request).await
     }
 
     /// Elects leaders of some partitions, or of all. The results are in the order of the request; of all partitions, those that

@@ -5,6 +5,7 @@
 mod cluster;
 mod configs;
 mod features;
+mod partition;
 mod producer_ids;
 mod sorted_map;
 mod topics;
@@ -16,9 +17,10 @@ use crate::record::{BucketRecord, GenerationRecord, Record};
 pub use cluster::{BrokerImage, ClusterImage};
 pub use configs::{ConfigMap, ConfigsImage};
 pub use features::FeaturesImage;
+pub use partition::PartitionImage;
 pub use producer_ids::ProducerIdsImage;
 pub(crate) use sorted_map::Change;
-pub use topics::{PartitionImage, TopicImage, TopicsImage};
+pub use topics::{TopicImage, TopicsImage};
 
 /// The whole metadata at one offset. A clone costs a few pointers.
 #[derive(Debug, Clone)]

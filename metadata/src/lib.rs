@@ -31,6 +31,7 @@ pub use controller::configs::{AlterConfigs, ConfigAlteration, ConfigChange, Conf
 pub use controller::features::FeatureUpdate;
 pub use controller::partitions::{AlterPartition, Elected, Election, ReplicaEnd};
 pub use controller::producer_ids::{PRODUCER_ID_BLOCK_SIZE, ProducerIdBlock};
+pub use controller::reassignments::{NewReplicas, Reassign};
 pub use controller::topics::{
     CreateTopics, CreatedTopic, DeletedTopic, NewPartitions, NewTopic, TopicRef,
 };

@@ -6,6 +6,7 @@
 mod encoding;
 
 use serde::{Deserialize, Serialize};
+use strandline_replication::Reassignment;
 use strandline_types::{BrokerId, LeaderEpoch, TopicId, TopicName};
 use uuid::Uuid;
 
@@ -212,6 +213,10 @@ pub struct PartitionRecord {
     pub partition_epoch: i32,
     /// Replicas that left the ISR and have all that is committed.
     pub eligible: BrokerList,
+    /// The reassignment in progress.
+    pub reassignment: Option<Box<Reassignment>>,
+    /// Brokers whose replicas a reassignment removed.
+    pub former: BrokerList,
 }
 
 /// A partition changed; its partition epoch grows by one.
@@ -229,6 +234,8 @@ pub struct PartitionChangeRecord {
     pub leader: Option<Option<BrokerId>>,
     /// Replicas that left the ISR and have all that is committed.
     pub eligible: Option<BrokerList>,
+    /// A new reassignment: `Some(None)` ends the one in progress.
+    pub reassignment: Option<Option<Box<Reassignment>>>,
 }
 
 impl PartitionChangeRecord {
@@ -241,6 +248,7 @@ impl PartitionChangeRecord {
             isr: None,
             leader: None,
             eligible: None,
+            reassignment: None,
         }
     }
 }

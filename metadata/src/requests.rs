@@ -14,6 +14,7 @@ use crate::controller::configs::{self, AlterConfigs};
 use crate::controller::features::{self, FeatureUpdate};
 use crate::controller::partitions::{self, AlterPartition, Elected, Election, ReplicaEnd};
 use crate::controller::producer_ids::{self, ProducerIdBlock};
+use crate::controller::reassignments::{self, Reassign};
 use crate::controller::topics::{
     self, CreateTopics, CreatedTopic, DeletedTopic, NewPartitions, PerTopic, TopicRef,
 };
@@ -112,6 +113,8 @@ requests! {
         |request, image, _validator| {
             partitions::elect(image, request.election, request.partitions.as_deref())
         };
+    Reassign(Reassign) -> Vec<Result<(), RequestError>>, false,
+        |request, image, _validator| reassignments::reassign(image, request);
     /// A broker says what it has of partitions that nobody can lead.
     ReportLogEnds(ReportLogEnds) -> BTreeSet<BrokerId>, true,
         |request, image, _validator| partitions::elect_longest(image, &request.known);

@@ -33,6 +33,9 @@ EXPECTED_AFTER_FAULTS = (
     r"could not store a transaction .*error=not enough replicas in sync",
 )
 
+# Roles for a cluster that has a broker to move replicas to.
+FOUR_BROKERS = {1: "broker,controller", 2: "broker,controller", 3: "broker,controller", 4: "broker"}
+
 
 class Node(Strandline):
     """A broker of a cluster, which may have a host of its own."""

@@ -1,5 +1,6 @@
 """A few Kafka requests by hand, for what no client can be made to send: old and new versions, and broken bytes."""
 
+import collections
 import socket
 import struct
 
@@ -343,3 +344,41 @@ def fetch(connection, topic, offset=0, partition=0, **options):
     """Fetches from one partition; returns (error code, high watermark, record bytes)."""
     top, found = fetch_many(connection, [(topic, partition, offset)], **options)
     return (top, -1, b"") if top else found[0][1:]
+
+
+def reassign(address, topic, partition, replicas, may_change_factor=True, timeout=10):
+    """AlterPartitionReassignments for one partition; None as `replicas` cancels. Returns the error code."""
+    ids = uvarint(0) if replicas is None else uvarint(len(replicas) + 1) + struct.pack(f">{len(replicas)}i", *replicas)
+    body = (struct.pack(">i?", 1000 * timeout, may_change_factor) + uvarint(2) + compact(topic) + uvarint(2) + struct.pack(">i", partition)
+            + ids + b"\0\0\0")
+    with Connection(address, timeout=timeout + 1) as connection:
+        reader = connection.ask(45, 1, body)
+        reader.take(5)
+        if error := reader.int16():
+            return error
+        reader.compact()
+        reader.uvarint()
+        reader.compact()
+        reader.uvarint()
+        reader.int32()
+        return reader.int16()
+
+
+Partition = collections.namedtuple("Partition", "leader replicas isr")
+
+
+def partitions(address, timeout=5):
+    """{(topic, index): Partition} of all topics, as one broker knows them (Metadata v1)."""
+    with Connection(address, timeout=timeout) as connection:
+        reader = connection.ask(3, 1, struct.pack(">i", -1))
+    for _ in range(reader.int32()):
+        reader.int32(), reader.string(), reader.int32(), reader.string()
+    reader.int32()
+    found = {}
+    for _ in range(reader.int32()):
+        _, topic, _ = reader.int16(), reader.string(), reader.int8()
+        for _ in range(reader.int32()):
+            _, index, leader = reader.int16(), reader.int32(), reader.int32()
+            replicas, isr = ([reader.int32() for _ in range(reader.int32())] for _ in range(2))
+            found[topic, index] = Partition(leader, replicas, isr)
+    return found

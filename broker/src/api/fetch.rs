@@ -8,7 +8,7 @@ mod reply;
 
 use std::sync::Arc;
 
-use strandline_hosting::ReadPlan;
+use strandline_hosting::{ReadPlan, Side, Throttles};
 use strandline_net::Outcome;
 use strandline_types::TopicId;
 use strandline_wire::messages::FetchRequest;
@@ -32,14 +32,27 @@ pub(super) async fn handle(context: &RequestContext, request: FetchRequest) -> O
         Ok(fetch) => fetch,
         Err(error) => return top_level_error(context, error_codes::for_fetch_session(error)),
     };
-    let limits = Limits::new(context, &request, matches!(follower, Ok(Some(_))));
+    let mut limits = Limits::new(context, &request, matches!(follower, Ok(Some(_))));
     let mut wanted = resolve(context, &fetch, follower.is_err());
     let mut reported = Vec::new();
     if let Ok(Some(follower)) = follower {
         note_follower(&follower, &mut wanted, &limits);
         reported = fetch.reported();
+        if wanted.iter().any(|w| w.is_throttled)
+            && !broker.replicas.throttles().has_room(Side::Leader)
+        {
+            limits.is_over_rate = true;
+            limits.max_wait = limits.max_wait.min(Throttles::RETRY);
+        }
     }
     let pass = poll(context, &wanted, &limits, &reported).await;
+    for (_, read) in wanted
+        .iter()
+        .zip(&pass.reads)
+        .filter(|(w, _)| w.is_throttled)
+    {
+        broker.replicas.throttles().spend(Side::Leader, read.bytes);
+    }
     reply::build(context, &fetch, &limits, pass)
 }
 
@@ -116,6 +129,7 @@ fn note_follower(follower: &Sender, wanted: &mut [Wanted], limits: &Limits) {
         };
         let (offset, log_start) = (w.fetch.fetch_offset, w.fetch.log_start_offset);
         let noted = w.partition.as_ref().ok().map(|partition| {
+            w.is_throttled = partition.is_throttled(Side::Leader, follower.broker_id);
             partition.fetched_by(follower.broker_id, follower.broker_epoch, offset, log_start)
         });
         if let Some(Err(error)) = noted {
@@ -144,6 +158,7 @@ fn resolve(context: &RequestContext, fetch: &FetchContext, is_refused: bool) -> 
         .map(|f| Wanted {
             partition: find(f),
             fetch: f.clone(),
+            is_throttled: false,
         })
         .collect()
 }

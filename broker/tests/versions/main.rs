@@ -19,6 +19,7 @@ mod kept_frames;
 mod many_groups;
 mod offset_delete;
 mod quorum;
+mod reassignments;
 mod request_memory;
 mod topic_pages;
 mod transaction_ends;

@@ -21,6 +21,7 @@ mod reference;
 mod rules;
 mod strandline;
 mod table;
+mod throttled;
 mod topic;
 mod value;
 
@@ -41,6 +42,7 @@ pub use live::LiveConfig;
 pub use properties::{PropertiesError, Property, parse_properties};
 pub use reference::reference_markdown;
 pub use strandline::StrandlineSettings;
+pub use throttled::lists_replica;
 pub use topic::{Overrides, TopicConfig, TopicKind};
 pub use value::{CleanupPolicy, CompressionType, LogLineFormat, ProduceCheck, Value};
 

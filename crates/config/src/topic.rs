@@ -15,6 +15,7 @@ use crate::layers::Layers;
 use crate::nearest::nearest;
 use crate::rules::{check_topic, check_transition};
 use crate::table::{Given, Reader, settings};
+use crate::throttled;
 use crate::value::{CleanupPolicy, CompressionType};
 
 /// Unknown names of one topic that are reported.
@@ -70,12 +71,12 @@ settings! {
     flush_messages: i64 = long("flush.messages", MAX).at_least(1).inherits(&[same("log.flush.interval.messages")]);
     "Time after which the log is flushed to disk, in ms."
     flush_ms: i64 = long("flush.ms", MAX).at_least(0).inherits(&[same("log.flush.interval.ms"), same("log.flush.scheduler.interval.ms")]);
-    "Replicas whose fetching is throttled, `partition:broker`."
-    follower_replication_throttled_replicas: Vec<String> = list("follower.replication.throttled.replicas", "").not_served();
+    "Replicas that catch up at `follower.replication.throttled.rate`. The end of a reassignment removes the entries of its partition."
+    follower_replication_throttled_replicas: Vec<String> = list("follower.replication.throttled.replicas", "").check(throttled::ALLOWED, throttled::is_list);
     "Bytes of a segment between two index entries."
     index_interval_bytes: i32 = int("index.interval.bytes", "4096").at_least(0).inherits(&[same("log.index.interval.bytes")]);
-    "Replicas whose serving is throttled, `partition:broker`."
-    leader_replication_throttled_replicas: Vec<String> = list("leader.replication.throttled.replicas", "").not_served();
+    "Replicas that, as leaders, let followers catch up at `leader.replication.throttled.rate`. The end of a reassignment removes the entries of its partition."
+    leader_replication_throttled_replicas: Vec<String> = list("leader.replication.throttled.replicas", "").check(throttled::ALLOWED, throttled::is_list);
     "Bytes of a partition that stay on disk once tiered; -2 = as `retention.bytes`, -1 = no limit."
     local_retention_bytes: i64 = long("local.retention.bytes", "-2").at_least(-2).inherits(&[same("log.local.retention.bytes")]);
     "Time that segments stay on disk once tiered, in ms; -2 = as `retention.ms`, -1 = no limit."

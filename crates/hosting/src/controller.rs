@@ -6,7 +6,7 @@ use std::time::Duration;
 use strandline_env::Clock;
 use strandline_metadata::{
     AlterConfigs, AlterPartition, CreateTopics, CreatedTopic, DeletedTopic, Elected, Election,
-    Metadata, NewPartitions, ReplicaEnd, RequestError, TopicRef,
+    Metadata, NewPartitions, Reassign, ReplicaEnd, RequestError, TopicRef,
 };
 use strandline_types::{BrokerId, TopicId};
 use tokio::sync::watch;
@@ -83,7 +83,7 @@ impl Controller {
     }
 
     /// Waits until this broker has applied what the controller knows now. False if the controller does not answer.
-    pub(crate) async fn has_newest_metadata(&self) -> bool {
+    pub async fn has_newest_metadata(&self) -> bool {
         self.alter_partitions(Vec::new()).await.is_ok()
     }
 
@@ -96,6 +96,15 @@ impl Controller {
     ) -> Result<Vec<(String, i32, Elected)>, RequestError> {
         let elected = self.metadata.elect_leaders(election, partitions);
         self.follow(timeout, elected).await
+    }
+
+    /// Begins or cancels reassignments; see [`Metadata::reassign`].
+    pub async fn reassign(
+        &self,
+        request: Reassign,
+        timeout: Duration,
+    ) -> Result<Vec<Result<(), RequestError>>, RequestError> {
+        self.follow(timeout, self.metadata.reassign(request)).await
     }
 
     /// Says where the logs of partitions without a leader end. Returns the brokers that have not said it yet.

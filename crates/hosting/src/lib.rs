@@ -24,6 +24,7 @@ mod producer_ids;
 mod replica_manager;
 pub mod restore;
 mod restored_log;
+mod throttles;
 pub mod tier_scheduler;
 pub mod vouching;
 
@@ -41,3 +42,4 @@ pub use partition::tiering::lookup::OffsetLookup;
 pub use partition::{CommitError, Partition, PartitionError};
 pub use producer_ids::ProducerIds;
 pub use replica_manager::{Applied, ReplicaManager, Stopped};
+pub use throttles::{Side, Throttles};

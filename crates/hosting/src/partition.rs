@@ -12,6 +12,7 @@ pub(crate) mod following;
 mod leading;
 pub(crate) mod read;
 pub(crate) mod remote_half;
+mod throttling;
 pub(crate) mod tiering;
 mod transactions;
 mod waiters;
@@ -46,6 +47,8 @@ struct Replicas {
     in_sync: BrokerList,
     eligible: BrokerList,
     assigned: usize,
+    /// Without the replicas that a reassignment is adding.
+    factor: usize,
 }
 
 impl Replicas {
@@ -54,6 +57,7 @@ impl Replicas {
             in_sync: image.isr.clone(),
             eligible: image.eligible().into(),
             assigned: image.replicas.len(),
+            factor: image.replication_factor(),
         }
     }
 }
@@ -131,7 +135,7 @@ impl Partition {
     pub(crate) fn become_leader(&self, image: &PartitionImage) {
         let epoch = image.leader_epoch;
         // What is done for the last leader ends first.
-        *self.following.lock() = FollowedLeader::default();
+        self.stop_following();
         let is_new = self.leader_epoch() != epoch;
         self.replicas.store(Arc::new(Replicas::of(image)));
         // The log first: an append with the old epoch must not follow one with the new.

@@ -24,6 +24,7 @@ use crate::log_settings::log_config;
 use crate::neighbours::Neighbours;
 use crate::partition::remote_half::RemoteHalf;
 use crate::partition::{Partition, PartitionError};
+use crate::throttles::Throttles;
 
 /// Between two log lines about logs that cannot be made, in ms.
 const REPEATED_LINE_INTERVAL_MS: i64 = 10_000;
@@ -103,6 +104,7 @@ pub struct ReplicaManager {
     /// Folders that could not be opened; their partitions answer with an error.
     broken: Mutex<HashSet<TopicPartition>>,
     neighbours: Arc<Neighbours>,
+    throttles: Throttles,
     uncreated: Throttle,
     clock: Clock,
 }
@@ -128,6 +130,7 @@ impl ReplicaManager {
         let store = store.store_url.strip_prefix("file://");
         Self {
             neighbours: Arc::new(Neighbours::new(node_id, Arc::clone(&config))),
+            throttles: Throttles::new(Arc::clone(&config), clock.clone()),
             node_id,
             store_folder: store.map(|folder| Path::new(folder).into()),
             config,
@@ -167,6 +170,11 @@ impl ReplicaManager {
     /// The cold tier of this broker, if it has one.
     pub fn tier(&self) -> Option<&Arc<RemoteTier>> {
         self.tier.as_ref()
+    }
+
+    /// Limits how fast replicas catch up.
+    pub fn throttles(&self) -> &Throttles {
+        &self.throttles
     }
 
     pub(crate) fn neighbours(&self) -> &Arc<Neighbours> {
@@ -322,11 +330,20 @@ impl ReplicaManager {
                     partition.end_leadership();
                     applied.resigned.push(Arc::clone(partition));
                 }
-                if let Some(partition) = known {
+                if !p.replicas.contains(&self.node_id) {
+                    let was_here = |t: &Arc<HostedTopic>| {
+                        t.image
+                            .partition(index)
+                            .is_some_and(|p| p.replicas.contains(&self.node_id))
+                    };
+                    if before.is_none_or(was_here) {
+                        self.remove_moved(topic, (index, p), known);
+                    }
+                } else if let Some(partition) = known {
                     self.configure(partition, &config);
                     partition.follow(p);
                     followed.insert(index, Arc::clone(partition));
-                } else if p.replicas.contains(&self.node_id) {
+                } else {
                     match self.open(topic, index, p, &config) {
                         Ok(partition) => drop(followed.insert(index, partition)),
                         Err(_) => drop(unopened.insert(index)),

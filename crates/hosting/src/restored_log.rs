@@ -45,7 +45,7 @@ pub(crate) async fn take_over(
 ) -> Result<(), RestoreError> {
     let (chain, ours) = (remote.open().await?, image.leader_epoch);
     let bucket = chain.view().manifest().leader_epoch;
-    if image.replicas.len() < 2 {
+    if !image.had_other_replicas() {
         // Nobody else led it.
         return match bucket < ours {
             true => Ok(()),

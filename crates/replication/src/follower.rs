@@ -1,4 +1,6 @@
-//! What a follower removes before it goes on. Rules: R-10.
+//! What a follower removes or skips before it continues. Rules: R-10, S-33.
+
+use std::ops::Range;
 
 use strandline_types::{LeaderEpoch, Offset};
 
@@ -22,6 +24,14 @@ pub fn truncation_offset(leader: EpochPosition, local: EpochPosition) -> Offset 
     } else {
         local.end_offset
     }
+}
+
+/// True if a follower should drop its log and continue at `tiered_end` (S-33, KIP-1023). It should if that skips more records than it
+/// drops, so a new replica always does. `local` is the range of offsets on its disk.
+///
+/// A replica that may be elected never skips: it has all committed records, and only those are tiered.
+pub fn should_skip_tiered(local: Range<Offset>, tiered_end: Offset) -> bool {
+    tiered_end - local.end > local.end - local.start
 }
 
 #[cfg(test)]

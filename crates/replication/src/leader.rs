@@ -192,7 +192,7 @@ impl LeaderState {
         current: Offset,
         around: &Surroundings<'_>,
     ) -> Offset {
-        let needed = PartitionState::needed_in_sync(&self.partition.replicas, around.min_isr);
+        let needed = self.partition.needed_in_sync(around.min_isr);
         if self.partition.isr.len() < needed || !self.partition.eligible.is_empty() {
             return current;
         }
@@ -256,7 +256,7 @@ impl LeaderState {
         };
         let isr = self.partition.replicas.iter().copied().filter(belongs);
         let isr: Vec<_> = isr.collect();
-        let needed = PartitionState::needed_in_sync(&self.partition.replicas, around.min_isr);
+        let needed = self.partition.needed_in_sync(around.min_isr);
         let commits = isr.len() >= needed;
         let is_same = isr.len() == self.partition.isr.len()
             && isr.iter().all(|id| self.partition.isr.contains(id));
@@ -292,7 +292,7 @@ impl LeaderState {
 
     /// True if the followers in the ISR are enough for acks=all (P-10).
     pub fn has_enough_in_sync(&self, min_isr: usize) -> bool {
-        let needed = PartitionState::needed_in_sync(&self.partition.replicas, min_isr);
+        let needed = self.partition.needed_in_sync(min_isr);
         self.partition.isr.len() >= needed
     }
 }

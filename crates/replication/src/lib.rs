@@ -18,7 +18,9 @@
 mod follower;
 mod leader;
 mod partition;
+mod quota;
 
-pub use follower::{EpochPosition, truncation_offset};
+pub use follower::{EpochPosition, should_skip_tiered, truncation_offset};
 pub use leader::{IsrProposal, LeaderState, ReplicaFetch, Surroundings};
-pub use partition::{AlterError, LogEnd, PartitionState};
+pub use partition::{AlterError, CancelError, LogEnd, PartitionState, Reassignment};
+pub use quota::CopyQuota;

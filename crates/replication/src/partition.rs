@@ -1,6 +1,10 @@
 //! Who leads a partition, and who could. Decided by the controller, from what it knows of the brokers. Rules.
 
+mod reassignment;
+
 use strandline_types::{BrokerId, BrokerList, LeaderEpoch, Offset};
+
+pub use reassignment::{CancelError, Reassignment};
 
 /// What the controller knows of the replicas of a partition.
 ///
@@ -17,6 +21,8 @@ pub struct PartitionState {
     pub eligible: BrokerList,
     /// The leader. It may be gone, if no other replica has all that is committed.
     pub leader: Option<BrokerId>,
+    /// While there is one, `replicas` holds the old and the new replicas.
+    pub reassignment: Option<Reassignment>,
 }
 
 /// Where the log of a replica ends. The greater one has more of what was committed.
@@ -52,12 +58,14 @@ impl PartitionState {
             leader: isr.first().copied(),
             isr,
             eligible: BrokerList::default(),
+            reassignment: None,
         }
     }
 
     /// How many replicas must be in sync before anything is committed: `min.insync.replicas`, or all if there are fewer.
-    pub fn needed_in_sync(replicas: &BrokerList, min_isr: usize) -> usize {
-        min_isr.clamp(1, replicas.len().max(1))
+    /// Replicas that are being added do not raise it.
+    pub fn needed_in_sync(&self, min_isr: usize) -> usize {
+        min_isr.clamp(1, self.original_replicas().len().max(1))
     }
 
     /// A broker left the cluster, or is about to.
@@ -78,7 +86,7 @@ impl PartitionState {
             // Whoever of them returns first goes on.
             return None;
         }
-        let too_few = isr.len() < Self::needed_in_sync(&self.replicas, min_isr);
+        let too_few = isr.len() < self.needed_in_sync(min_isr);
         let eligible = match too_few {
             true => with(&self.eligible, broker),
             false => BrokerList::default(),
@@ -157,7 +165,9 @@ impl PartitionState {
         if self.leader.is_some_and(&may_lead) {
             return None;
         }
-        let leader = self.replicas.iter().copied().find(|id| may_lead(*id))?;
+        // Replicas that are being added may still be empty.
+        let candidates = self.original_replicas().iter().chain(self.replicas.iter());
+        let leader = candidates.copied().find(|id| may_lead(*id))?;
         Some(self.only(leader))
     }
 
@@ -218,10 +228,10 @@ impl PartitionState {
     /// The state in which one replica is all that is left.
     fn only(&self, leader: BrokerId) -> Self {
         Self {
-            replicas: self.replicas.clone(),
             isr: [leader].as_slice().into(),
             eligible: BrokerList::default(),
             leader: Some(leader),
+            ..self.clone()
         }
     }
 }

@@ -54,6 +54,8 @@ apis! {
     DeleteGroups = 42, DeleteGroupsRequest, min 0, flexible 2;
     ElectLeaders = 43, ElectLeadersRequest, min 0, flexible 2;
     IncrementalAlterConfigs = 44, IncrementalAlterConfigsRequest, min 0, flexible 1;
+    AlterPartitionReassignments = 45, AlterPartitionReassignmentsRequest, min 0, flexible 0;
+    ListPartitionReassignments = 46, ListPartitionReassignmentsRequest, min 0, flexible 0;
     OffsetDelete = 47, OffsetDeleteRequest, min 0, flexible 32767;
     DescribeQuorum = 55, DescribeQuorumRequest, min 0, flexible 0;
     DescribeCluster = 60, DescribeClusterRequest, min 0, flexible 0;

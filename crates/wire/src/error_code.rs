@@ -106,6 +106,7 @@ codes! {
     FencedInstanceId = 82;
     EligibleLeadersNotAvailable = 83, r;
     ElectionNotNeeded = 84, r;
+    NoReassignmentInProgress = 85;
     GroupSubscribedToTopic = 86;
     InvalidRecord = 87;
     UnstableOffsetCommit = 88, r;

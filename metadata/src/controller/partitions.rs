@@ -8,7 +8,7 @@ use strandline_replication::{AlterError, LogEnd, PartitionState};
 use strandline_types::{BrokerId, TopicId};
 
 use crate::controller::cluster::check_epoch;
-use crate::controller::{ConfigValidator, Decision, ReplicaRules};
+use crate::controller::{ConfigValidator, Decision, ReplicaRules, throttles};
 use crate::error::RequestError;
 use crate::image::{ClusterImage, Image, PartitionImage, TopicImage};
 use crate::record::{PartitionChangeRecord, Record};
@@ -16,8 +16,13 @@ use crate::record::{PartitionChangeRecord, Record};
 const MIN_IN_SYNC: &str = "min.insync.replicas";
 pub(crate) const UNCLEAN: &str = "unclean.leader.election.enable";
 
-/// The records that make `next` of a partition.
-fn record(topic_id: TopicId, index: i32, old: &PartitionImage, next: PartitionState) -> Record {
+/// The record that makes `next` of a partition. It also finishes a reassignment that is ready.
+pub(super) fn record(
+    topic_id: TopicId,
+    index: i32,
+    old: &PartitionImage,
+    next: PartitionState,
+) -> Record {
     Record::PartitionChange(change(topic_id, index, old, next))
 }
 
@@ -27,13 +32,15 @@ fn change(
     old: &PartitionImage,
     next: PartitionState,
 ) -> PartitionChangeRecord {
-    let before = old.state();
+    let (before, next) = (old.state(), next.finish_reassignment());
     PartitionChangeRecord {
         topic_id,
         partition: index,
-        replicas: None,
+        leader: before.needs_new_epoch(&next).then_some(next.leader),
+        replicas: (next.replicas != before.replicas).then_some(next.replicas),
+        reassignment: (next.reassignment != before.reassignment)
+            .then(|| next.reassignment.map(Box::new)),
         isr: (next.isr != before.isr).then_some(next.isr),
-        leader: (next.leader != before.leader).then_some(next.leader),
         eligible: (next.eligible != before.eligible).then_some(next.eligible),
     }
 }
@@ -162,6 +169,7 @@ pub(crate) fn alter(
         is_accepted
     });
     let accepted = accepted.collect();
+    records.extend(throttles::lift(image, &records));
     Ok((records, accepted))
 }
 
@@ -177,7 +185,10 @@ pub(crate) fn give_up(
     let records = partitions.iter().filter_map(|(topic_id, index)| {
         let partition = image.topics().by_id(*topic_id)?.partition(*index)?;
         let state = partition.state();
-        let next = state.doubted(broker, may_lead).unwrap_or(state);
+        let next = state
+            .doubted(broker, may_lead)
+            .unwrap_or(state)
+            .finish_reassignment();
         let leader = next.leader.filter(|leader| *leader != broker)?;
         // A new leader epoch voids the earlier fetches of the replica, which may now delete its log.
         Some(Record::PartitionChange(PartitionChangeRecord {

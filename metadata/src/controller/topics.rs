@@ -13,6 +13,7 @@ use strandline_types::{BrokerId, TopicId, TopicName};
 use crate::error::RequestError;
 use crate::image::{ConfigMap, Image, TopicImage};
 
+pub(super) use assignment::{check_replicas, check_room};
 pub(crate) use create::create_topics;
 pub(crate) use delete::delete_topics;
 pub(crate) use grow::create_partitions;

@@ -3,53 +3,15 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use strandline_replication::PartitionState;
-use strandline_types::{BrokerId, BrokerList, LeaderEpoch, TopicId, TopicName};
+use strandline_types::{BrokerId, TopicId, TopicName};
 
 use crate::error::ReplayError;
+use crate::image::partition::PartitionImage;
 use crate::image::sorted_map::{Change, SortedMap};
 use crate::record::{
     BrokerLeadershipsRecord, PartitionChangeRecord, PartitionRecord, Record, RemoveTopicRecord,
     TopicRecord,
 };
-
-fn unless_empty(list: &BrokerList) -> Option<Box<BrokerList>> {
-    (!list.is_empty()).then(|| Box::new(list.clone()))
-}
-
-/// One partition: 72 bytes with up to five replicas.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PartitionImage {
-    /// Assignment, preferred leader first.
-    pub replicas: BrokerList,
-    /// In-sync replicas.
-    pub isr: BrokerList,
-    /// Leader, or `None` if no replica can lead.
-    pub leader: Option<BrokerId>,
-    /// Grows by one with each leadership.
-    pub leader_epoch: LeaderEpoch,
-    /// Grows by one with each change.
-    pub partition_epoch: i32,
-    /// Most partitions have none.
-    eligible: Option<Box<BrokerList>>,
-}
-
-impl PartitionImage {
-    /// Replicas that left the ISR and have all that is committed.
-    pub fn eligible(&self) -> &[BrokerId] {
-        self.eligible.as_deref().map_or(&[], BrokerList::as_slice)
-    }
-
-    /// The same partition, as replication sees it.
-    pub fn state(&self) -> PartitionState {
-        PartitionState {
-            replicas: self.replicas.clone(),
-            isr: self.isr.clone(),
-            eligible: self.eligible.as_deref().cloned().unwrap_or_default(),
-            leader: self.leader,
-        }
-    }
-}
 
 /// One topic with its partitions.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -84,7 +46,7 @@ impl TopicImage {
     pub fn replication_factor(&self) -> usize {
         self.partitions
             .first()
-            .map_or(0, |partition| partition.replicas.len())
+            .map_or(0, PartitionImage::replication_factor)
     }
 }
 
@@ -200,14 +162,7 @@ impl TopicsImage {
                 count,
             ));
         }
-        topic.partitions.push(PartitionImage {
-            replicas: record.replicas.clone(),
-            isr: record.isr.clone(),
-            leader: record.leader,
-            leader_epoch: record.leader_epoch,
-            partition_epoch: record.partition_epoch,
-            eligible: unless_empty(&record.eligible),
-        });
+        topic.partitions.push(PartitionImage::of(record));
         self.partition_count += 1;
         Ok(())
     }
@@ -229,20 +184,7 @@ impl TopicsImage {
                     count,
                 )
             })?;
-        if let Some(replicas) = &record.replicas {
-            partition.replicas = replicas.clone();
-        }
-        if let Some(isr) = &record.isr {
-            partition.isr = isr.clone();
-        }
-        if let Some(leader) = record.leader {
-            partition.leader = leader;
-            partition.leader_epoch += 1;
-        }
-        if let Some(eligible) = &record.eligible {
-            partition.eligible = unless_empty(eligible);
-        }
-        partition.partition_epoch += 1;
+        partition.change(record);
         Ok(())
     }
 
@@ -300,17 +242,7 @@ impl TopicsImage {
                 topic_id,
             }));
             for (index, partition) in (0..).zip(&topic.partitions) {
-                let state = partition.state();
-                each(Record::Partition(PartitionRecord {
-                    topic_id,
-                    partition: index,
-                    replicas: partition.replicas.clone(),
-                    isr: partition.isr.clone(),
-                    leader: partition.leader,
-                    leader_epoch: partition.leader_epoch,
-                    partition_epoch: partition.partition_epoch,
-                    eligible: state.eligible,
-                }));
+                each(Record::Partition(partition.record(topic_id, index)));
             }
         }
     }

@@ -4,16 +4,17 @@
 //! A record that is newer than this code is refused, never skipped: a node that skips a record has
 //! another image than the rest of the cluster.
 
+mod partition;
+
 use strandline_types::{BrokerId, TopicId, TopicName};
 
 use crate::codec::{DecodeError, Reader, Writer};
 use crate::record::{
     BrokerLeadershipsRecord, BrokerRegistrationChangeRecord, BucketRecord, ConfigRecord,
     ConfigResource, ConfigResourceType, FeatureLevelRecord, GenerationRecord, Listener,
-    PartitionChangeRecord, PartitionRecord, ProducerIdsRecord, Record, RegisterBrokerRecord,
-    RemoveTopicRecord, SecurityProtocol, SupportedFeature, TopicRecord, UnregisterBrokerRecord,
+    ProducerIdsRecord, Record, RegisterBrokerRecord, RemoveTopicRecord, SecurityProtocol,
+    SupportedFeature, TopicRecord, UnregisterBrokerRecord,
 };
-use strandline_types::BrokerList;
 
 /// Number, newest version and name of a record type.
 pub(super) struct Kind {
@@ -39,7 +40,7 @@ const TOPIC: Kind = Kind {
 };
 const PARTITION: Kind = Kind {
     id: 3,
-    newest: 2,
+    newest: 3,
     name: "PartitionRecord",
 };
 const CONFIG: Kind = Kind {
@@ -49,7 +50,7 @@ const CONFIG: Kind = Kind {
 };
 const PARTITION_CHANGE: Kind = Kind {
     id: 5,
-    newest: 2,
+    newest: 3,
     name: "PartitionChangeRecord",
 };
 const REMOVE_TOPIC: Kind = Kind {
@@ -126,12 +127,11 @@ pub(super) fn kind_of(record: &Record) -> Kind {
 
 /// The oldest version that has everything in the record, so that older nodes can read what they know.
 fn version_of(record: &Record) -> u64 {
-    let needs_2 = match record {
-        Record::Partition(it) => !it.eligible.is_empty(),
-        Record::PartitionChange(it) => it.eligible.is_some(),
-        _ => false,
-    };
-    if needs_2 { 2 } else { 0 }
+    match record {
+        Record::Partition(it) => partition::version(it),
+        Record::PartitionChange(it) => partition::change_version(it),
+        _ => 0,
+    }
 }
 
 /// Bytes of a list of records, without a count: they end where the input ends.
@@ -198,31 +198,8 @@ fn encode_fields(record: &Record, out: &mut Writer) {
             out.str(it.name.as_str());
             out.uuid(it.topic_id.0);
         }
-        Record::Partition(it) => {
-            out.uuid(it.topic_id.0);
-            out.varint(it.partition.into());
-            encode_list(&it.replicas, out);
-            encode_list(&it.isr, out);
-            encode_leader(it.leader, out);
-            out.varint(it.leader_epoch.into());
-            out.varint(it.partition_epoch.into());
-            if version_of(record) > 0 {
-                encode_list(&it.eligible, out);
-            }
-        }
-        Record::PartitionChange(it) => {
-            out.uuid(it.topic_id.0);
-            out.varint(it.partition.into());
-            encode_opt_list(it.replicas.as_ref(), out);
-            encode_opt_list(it.isr.as_ref(), out);
-            out.bool(it.leader.is_some());
-            if let Some(leader) = it.leader {
-                encode_leader(leader, out);
-            }
-            if version_of(record) > 0 {
-                encode_opt_list(it.eligible.as_ref(), out);
-            }
-        }
+        Record::Partition(it) => partition::encode(it, out),
+        Record::PartitionChange(it) => partition::encode_change(it, out),
         Record::RemoveTopic(it) => out.uuid(it.topic_id.0),
         Record::Config(it) => {
             out.u8(it.resource.kind.id().cast_unsigned());
@@ -269,9 +246,9 @@ fn decode_fields(kind: &Kind, version: u64, from: &mut Reader<'_>) -> Result<Rec
             name: TopicName::new(from.str()?).map_err(|_| DecodeError::TopicName)?,
             topic_id: TopicId(from.uuid()?),
         }),
-        id if id == PARTITION.id => Record::Partition(decode_partition(version, from)?),
+        id if id == PARTITION.id => Record::Partition(partition::decode(version, from)?),
         id if id == PARTITION_CHANGE.id => {
-            Record::PartitionChange(decode_partition_change(version, from)?)
+            Record::PartitionChange(partition::decode_change(version, from)?)
         }
         id if id == REMOVE_TOPIC.id => Record::RemoveTopic(RemoveTopicRecord {
             topic_id: TopicId(from.uuid()?),
@@ -306,55 +283,6 @@ fn decode_fields(kind: &Kind, version: u64, from: &mut Reader<'_>) -> Result<Rec
         }),
         kind => return Err(DecodeError::UnknownRecord { kind }),
     })
-}
-
-fn decode_partition(version: u64, from: &mut Reader<'_>) -> Result<PartitionRecord, DecodeError> {
-    let record = PartitionRecord {
-        topic_id: TopicId(from.uuid()?),
-        partition: from.i32()?,
-        replicas: decode_list(from)?,
-        isr: decode_list(from)?,
-        leader: decode_leader(from)?,
-        leader_epoch: from.i32()?,
-        partition_epoch: from.i32()?,
-        eligible: if version > 0 {
-            decode_list(from)?
-        } else {
-            BrokerList::default()
-        },
-    };
-    if version == 1 {
-        // Replicas that may have lost records; nobody asks for them any more.
-        decode_list(from)?;
-    }
-    Ok(record)
-}
-
-fn decode_partition_change(
-    version: u64,
-    from: &mut Reader<'_>,
-) -> Result<PartitionChangeRecord, DecodeError> {
-    let record = PartitionChangeRecord {
-        topic_id: TopicId(from.uuid()?),
-        partition: from.i32()?,
-        replicas: decode_opt_list(from)?,
-        isr: decode_opt_list(from)?,
-        leader: if from.bool()? {
-            Some(decode_leader(from)?)
-        } else {
-            None
-        },
-        eligible: if version > 0 {
-            decode_opt_list(from)?
-        } else {
-            None
-        },
-    };
-    if version == 1 {
-        // As above.
-        decode_opt_list(from)?;
-    }
-    Ok(record)
 }
 
 fn encode_broker(it: &RegisterBrokerRecord, out: &mut Writer) {
@@ -425,46 +353,6 @@ fn decode_broker(from: &mut Reader<'_>) -> Result<RegisterBrokerRecord, DecodeEr
         log_dirs,
         features,
     })
-}
-
-fn encode_list(list: &BrokerList, out: &mut Writer) {
-    out.len(list.len());
-    for id in list.iter() {
-        out.varint(id.0.into());
-    }
-}
-
-fn decode_list(from: &mut Reader<'_>) -> Result<BrokerList, DecodeError> {
-    let count = from.count()?;
-    (0..count)
-        .map(|_| from.i32().map(BrokerId))
-        .collect::<Result<Vec<_>, _>>()
-        .map(Into::into)
-}
-
-fn encode_opt_list(list: Option<&BrokerList>, out: &mut Writer) {
-    out.bool(list.is_some());
-    if let Some(list) = list {
-        encode_list(list, out);
-    }
-}
-
-fn decode_opt_list(from: &mut Reader<'_>) -> Result<Option<BrokerList>, DecodeError> {
-    if from.bool()? {
-        decode_list(from).map(Some)
-    } else {
-        Ok(None)
-    }
-}
-
-/// Kafka's sentinel: -1 is "no leader".
-fn encode_leader(leader: Option<BrokerId>, out: &mut Writer) {
-    out.varint(leader.map_or(-1, |id| id.0).into());
-}
-
-fn decode_leader(from: &mut Reader<'_>) -> Result<Option<BrokerId>, DecodeError> {
-    let id = from.i32()?;
-    Ok((id >= 0).then_some(BrokerId(id)))
 }
 
 fn tri_state(value: Option<bool>) -> u8 {

@@ -1,6 +1,7 @@
 //! Images and a validator for the tests of this crate.
 
 use proptest::prelude::*;
+use strandline_replication::Reassignment;
 use strandline_types::{BrokerId, BrokerList, TopicId, TopicName};
 use uuid::Uuid;
 
@@ -205,10 +206,18 @@ pub(crate) fn any_record() -> impl Strategy<Value = Record> {
             list(),
             prop::option::of(broker()),
             any::<i32>(),
-            list()
+            (list(), reassignment(list(), list()), list())
         )
             .prop_map(
-                |(topic_id, partition, replicas, isr, leader, epoch, eligible)| {
+                |(
+                    topic_id,
+                    partition,
+                    replicas,
+                    isr,
+                    leader,
+                    epoch,
+                    (eligible, reassignment, former),
+                )| {
                     Record::Partition(PartitionRecord {
                         topic_id,
                         partition,
@@ -218,6 +227,8 @@ pub(crate) fn any_record() -> impl Strategy<Value = Record> {
                         leader_epoch: epoch,
                         partition_epoch: epoch.wrapping_mul(3),
                         eligible,
+                        reassignment,
+                        former,
                     })
                 }
             ),
@@ -227,18 +238,22 @@ pub(crate) fn any_record() -> impl Strategy<Value = Record> {
             prop::option::of(list()),
             prop::option::of(list()),
             prop::option::of(prop::option::of(broker())),
-            prop::option::of(list())
+            prop::option::of(list()),
+            prop::option::of(reassignment(list(), list()))
         )
-            .prop_map(|(topic_id, partition, replicas, isr, leader, eligible)| {
-                Record::PartitionChange(PartitionChangeRecord {
-                    topic_id,
-                    partition,
-                    replicas,
-                    isr,
-                    leader,
-                    eligible,
-                })
-            }),
+            .prop_map(
+                |(topic_id, partition, replicas, isr, leader, eligible, reassignment)| {
+                    Record::PartitionChange(PartitionChangeRecord {
+                        topic_id,
+                        partition,
+                        replicas,
+                        isr,
+                        leader,
+                        eligible,
+                        reassignment,
+                    })
+                }
+            ),
         topic_id().prop_map(|topic_id| Record::RemoveTopic(RemoveTopicRecord { topic_id })),
         (resource, text(), prop::option::of(text())).prop_map(|(resource, name, value)| {
             Record::Config(ConfigRecord {
@@ -259,4 +274,13 @@ pub(crate) fn any_record() -> impl Strategy<Value = Record> {
             }
         ),
     ]
+}
+
+fn reassignment<S: Strategy<Value = BrokerList>>(
+    original: S,
+    target: S,
+) -> impl Strategy<Value = Option<Box<Reassignment>>> {
+    let both = (original, target)
+        .prop_map(|(original, target)| Box::new(Reassignment { original, target }));
+    prop::option::of(both)
 }

@@ -18,6 +18,8 @@ pub(super) struct Limits {
     pub(super) is_follower: bool,
     /// Batches may stay in memory until they are sent.
     pub(super) may_hold_batches: bool,
+    /// Throttled partitions get no records now.
+    pub(super) is_over_rate: bool,
 }
 
 impl Limits {
@@ -32,6 +34,7 @@ impl Limits {
             isolation: IsolationLevel::from_wire(request.isolation_level),
             is_follower,
             may_hold_batches: true,
+            is_over_rate: false,
         }
     }
 }

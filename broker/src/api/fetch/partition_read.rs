@@ -16,6 +16,8 @@ use crate::fetch_session::PartitionFetch;
 pub(super) struct Wanted {
     pub(super) partition: Result<Arc<Partition>, ErrorCode>,
     pub(super) fetch: PartitionFetch,
+    /// A follower catches up at a limited rate.
+    pub(super) is_throttled: bool,
 }
 
 /// The answer of one partition.

@@ -274,9 +274,12 @@ pub(super) fn plan(wanted: &Wanted, limits: &Limits) -> Result<(Visible, ReadPla
         isolation: limits.isolation,
         is_follower: limits.is_follower,
     };
-    partition
-        .plan_read(&request)
-        .map_err(error_codes::for_partition)
+    match partition.plan_read(&request) {
+        Ok((visible, ReadPlan::Local)) if wanted.is_throttled && limits.is_over_rate => {
+            Ok((visible, ReadPlan::AtEnd))
+        }
+        plan => plan.map_err(error_codes::for_partition),
+    }
 }
 
 /// Answers that need neither disk nor bucket.

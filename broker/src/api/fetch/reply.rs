@@ -39,11 +39,14 @@ pub(super) fn build(
         if !is_named {
             continue;
         }
-        if let Some(topic) = read
-            .topic
-            .as_ref()
-            .filter(|_| read.bytes > 0 && !is_follower)
-        {
+        if is_follower {
+            context
+                .broker
+                .metrics
+                .replication
+                .bytes_out
+                .inc_by(read.bytes as u64);
+        } else if let Some(topic) = read.topic.as_ref().filter(|_| read.bytes > 0) {
             context.broker.metrics.topics.consumed(topic, read.bytes);
         }
         // One entry for each topic, however its partitions are interleaved.

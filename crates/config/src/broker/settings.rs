@@ -95,6 +95,10 @@ settings! {
     replica_fetch_backoff_ms: i32 = int("replica.fetch.backoff.ms", "1000").at_least(0);
     "How long a leader may take to answer a follower, in ms."
     replica_socket_timeout_ms: i32 = int("replica.socket.timeout.ms", "30000").at_least(1);
+    "Most bytes per second that this broker sends to followers that are not in sync, for the partitions in `leader.replication.throttled.replicas`."
+    leader_replication_throttled_rate: i64 = long("leader.replication.throttled.rate", "9223372036854775807").at_least(0).dynamic();
+    "Most bytes per second that this broker fetches while it is not in sync, for the partitions in `follower.replication.throttled.replicas`."
+    follower_replication_throttled_rate: i64 = long("follower.replication.throttled.rate", "9223372036854775807").at_least(0).dynamic();
 
     // Work in the background.
     "Accepted; the number of threads for such work is fixed."

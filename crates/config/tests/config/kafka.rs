@@ -115,6 +115,8 @@ fn broker_settings_are_those_of_kafka_and_ours() {
                 );
                 assert_eq!(kafka_default(setting), kafka.default, "{}", setting.name);
             }
+            // Kafka has them only as dynamic settings, and does not print them.
+            None if setting.name.ends_with(".replication.throttled.rate") => {}
             None => assert!(setting.is_ours(), "{} is not Kafka's", setting.name),
         }
     }

@@ -18,7 +18,7 @@ impl Partition {
     /// True if acks=all can be kept: `min.insync.replicas` are in sync, or all that there are (P-10).
     pub fn has_enough_in_sync(&self) -> bool {
         let replicas = self.replicas.load();
-        replicas.in_sync.len() >= self.min_in_sync().min(replicas.assigned)
+        replicas.in_sync.len() >= self.min_in_sync().min(replicas.factor)
     }
 
     /// `min.insync.replicas`.

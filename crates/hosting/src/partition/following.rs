@@ -11,7 +11,7 @@ use bytes::Bytes;
 use strandline_log::{AppendError, EpochEnd, LogError};
 use strandline_metadata::{PartitionImage, ReplicaEnd};
 use strandline_records::{Batch, BatchHeader, LOG_OVERHEAD_BYTES};
-use strandline_replication::{EpochPosition, truncation_offset};
+use strandline_replication::{EpochPosition, should_skip_tiered, truncation_offset};
 use strandline_types::{BrokerId, LeaderEpoch, Offset};
 
 use crate::partition::followed_leader::FollowedLeader;
@@ -79,6 +79,19 @@ impl Partition {
             leader,
             ..FollowedLeader::default()
         };
+    }
+
+    /// Stops following. Answers that are still on their way change nothing.
+    pub(crate) fn stop_following(&self) {
+        *self.following.lock() = FollowedLeader::default();
+    }
+
+    /// True if this follower should continue at the end of the tiered records instead of copying them (S-33).
+    pub fn should_skip_tiered(&self) -> bool {
+        self.remote.highest_offset().is_some_and(|highest| {
+            let local = self.log.local_log_start_offset()..self.log.log_end_offset();
+            should_skip_tiered(local, highest + 1) && self.config().remote_storage_enable
+        })
     }
 
     /// The leader to follow, and its epoch.

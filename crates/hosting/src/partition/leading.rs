@@ -62,7 +62,7 @@ impl Partition {
         Ok(())
     }
 
-    fn is_in_sync(&self, id: BrokerId) -> bool {
+    pub(super) fn is_in_sync(&self, id: BrokerId) -> bool {
         self.replicas.load().in_sync.contains(&id)
     }
 
@@ -77,7 +77,7 @@ impl Partition {
     /// True if a replica is not in sync.
     pub fn is_under_replicated(&self) -> bool {
         let replicas = self.replicas.load();
-        replicas.in_sync.len() < replicas.assigned
+        replicas.in_sync.len() < replicas.factor
     }
 
     /// Commits what all replicas in sync have written. Returns true if the high watermark rose.

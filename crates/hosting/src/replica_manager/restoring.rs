@@ -202,7 +202,7 @@ impl ReplicaManager {
         let is_doubtful = restoring.is_first_time && (!is_known || !restoring.do_logs_vouch);
         // A leader that only restarted has the previous epoch in its log.
         let last_epoch = local.and_then(Log::latest_epoch).unwrap_or(-1);
-        let follows_another = image.replicas.len() > 1 && last_epoch + 1 < image.leader_epoch;
+        let follows_another = image.had_other_replicas() && last_epoch + 1 < image.leader_epoch;
         let may_lack = is_doubtful || follows_another && may_be_unclean(image);
         may_lack && self.is_tiered(config) || restoring.waiting.contains(id)
     }

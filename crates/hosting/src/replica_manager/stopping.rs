@@ -1,8 +1,8 @@
-//! Partitions of topics that are gone. Rules: S-24, X-58.
+//! Partitions of topics that are gone, and replicas that moved to other brokers. Rules: R-18, S-24, X-58.
 
 use std::sync::Arc;
 
-use strandline_metadata::{Image, TopicImage};
+use strandline_metadata::{Image, PartitionImage, TopicImage};
 use strandline_types::TopicPartition;
 
 use crate::partition::{Partition, PartitionError};
@@ -33,6 +33,33 @@ impl ReplicaManager {
             if let Err(error) = log.delete() {
                 tracing::error!(%partition, %error, "delete the log of a deleted topic");
             }
+        }
+    }
+
+    /// Removes the local log of a partition that has no replica here. The objects in the bucket stay for the other replicas.
+    pub(super) fn remove_moved(
+        &self,
+        topic: &TopicImage,
+        (index, image): (i32, &PartitionImage),
+        hosted: Option<&Arc<Partition>>,
+    ) {
+        if let Some(partition) = hosted {
+            partition.stop_following();
+        }
+        let id = TopicPartition::new(topic.name().clone(), index);
+        let log = self.log_dirs.log(&id, topic.id());
+        // A removal begins an epoch that the removed log has never seen.
+        let is_newer = log.as_ref().and_then(|log| log.latest_epoch()) < Some(image.leader_epoch);
+        if is_newer && image.former_replicas().contains(&self.node_id) {
+            if log.is_some() {
+                tracing::info!(partition = %id, replicas = ?image.replicas, "the replica moved to other brokers: deleting its local log");
+            }
+            self.delete_unserved(topic, index);
+        } else if let Some(log) = log {
+            tracing::warn!(
+                partition = %id, folder = ?log.set_aside(),
+                "the metadata have neither a replica on this broker nor its removal (a restored backup?): the log is set aside"
+            );
         }
     }
 

@@ -16,6 +16,7 @@ fn partition(isr: &[i32], eligible: &[i32]) -> PartitionState {
         replicas: list(&[1, 2, 3]),
         isr: list(isr),
         eligible: list(eligible),
+        reassignment: None,
         leader: Some(BrokerId(1)),
     }
 }

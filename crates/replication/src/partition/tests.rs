@@ -10,6 +10,7 @@ fn state(isr: &[i32], eligible: &[i32]) -> PartitionState {
         replicas: list(&[1, 2, 3]),
         isr: list(isr),
         eligible: list(eligible),
+        reassignment: None,
         leader: isr.first().copied().map(BrokerId),
     }
 }
@@ -129,4 +130,44 @@ fn elections_on_request() {
     assert_eq!(now.elect_preferred(alive(&[2])), None);
     assert_eq!(now.elect_unclean(alive(&[2, 3])), None);
     assert_eq!(now.elect_unclean(alive(&[3])), Some(state(&[3], &[])));
+}
+
+fn with_isr(state: PartitionState, isr: &[i32]) -> PartitionState {
+    PartitionState {
+        isr: list(isr),
+        ..state
+    }
+    .finish_reassignment()
+}
+
+//
+#[test]
+fn old_replicas_leave_when_all_new_ones_are_in_sync() {
+    let moving = with_isr(
+        state(&[1, 2, 3], &[]).reassigned(list(&[4, 5, 2])),
+        &[1, 2, 3, 4],
+    );
+    assert_eq!(moving.replicas, list(&[4, 5, 2, 1, 3]));
+    let done = with_isr(moving.clone(), &[1, 2, 3, 4, 5]);
+    assert_eq!(done, PartitionState::new(list(&[4, 5, 2]), |_| true));
+    assert_eq!(
+        moving.reassigned(list(&[6])).cancelled(),
+        Ok(state(&[1, 2, 3], &[]))
+    );
+    assert_eq!(
+        with_isr(moving, &[4]).cancelled(),
+        Err(CancelError::NoOriginalInSync)
+    );
+    assert_eq!(done.cancelled(), Err(CancelError::NotInProgress));
+}
+
+#[test]
+fn a_reassignment_never_stops_commits() {
+    let single = PartitionState::new(list(&[1]), |_| true);
+    assert_eq!(single.reassigned(list(&[1, 2, 3])).needed_in_sync(2), 1);
+    // Broker 2 is down. Without broker 3, only one replica would be in sync.
+    let shrinking = state(&[1, 3], &[]).reassigned(list(&[1, 2]));
+    assert!(with_isr(shrinking, &[1, 3]).reassignment.is_some());
+    let replacing = state(&[1, 3], &[]).reassigned(list(&[1, 2, 4]));
+    assert_eq!(with_isr(replacing, &[1, 3, 4]).isr, list(&[1, 4]));
 }

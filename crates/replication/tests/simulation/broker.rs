@@ -1,7 +1,8 @@
 //! One broker: its disk, and what its process knows.
 
 use strandline_replication::{
-    EpochPosition, IsrProposal, LeaderState, LogEnd, ReplicaFetch, Surroundings, truncation_offset,
+    EpochPosition, IsrProposal, LeaderState, LogEnd, ReplicaFetch, Surroundings,
+    should_skip_tiered, truncation_offset,
 };
 use strandline_types::{BrokerId, Offset};
 
@@ -123,6 +124,15 @@ impl Broker {
             (tiered.len(), tiered.len(), tiered.len());
     }
 
+    /// A follower that is far behind continues after the tiered records.
+    pub(crate) fn skip(&mut self, tiered: &[Entry]) {
+        if self.fetch().is_some()
+            && should_skip_tiered(0..offset(self.log.len()), offset(tiered.len()))
+        {
+            self.restart_after(tiered);
+        }
+    }
+
     /// Learns what the controller decided.
     pub(crate) fn apply(&mut self, image: Image, now_ms: i64) {
         if self
@@ -147,6 +157,10 @@ impl Broker {
                 });
             }
             leadership => *leadership = None,
+        }
+        if !image.partition.replicas.contains(&self.id) {
+            // The replica moved to another broker.
+            self.restart_after(&[]);
         }
         self.image = Some(image);
     }
@@ -180,7 +194,8 @@ impl Broker {
 
     /// What this broker asks of its leader.
     pub(crate) fn fetch(&self) -> Option<(BrokerId, Fetch)> {
-        let image = self.image.as_ref()?;
+        let image = self.image.as_ref();
+        let image = image.filter(|image| image.partition.replicas.contains(&self.id))?;
         let leader = image.partition.leader.filter(|leader| *leader != self.id)?;
         let fetch = Fetch {
             from: self.id,

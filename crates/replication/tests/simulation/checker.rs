@@ -27,8 +27,9 @@ impl Checker {
     }
 
     /// Where all may have lost records, the longest log continues, unless its broker lost it since it was asked.
-    pub(crate) fn check_longest(leader: &Broker, brokers: &[Broker]) {
-        let longest = brokers.iter().map(Broker::log_end).max();
+    pub(crate) fn check_longest(leader: &Broker, image: &Image, brokers: &[Broker]) {
+        let replicas = image.partition.replicas.iter();
+        let longest = replicas.map(|id| brokers[index(*id)].log_end()).max();
         assert!(
             leader.has_doubts || Some(leader.log_end()) == longest,
             "broker {} leads, and the longest log ends at {longest:?}",

@@ -1,7 +1,7 @@
 //! The controller: always there, since the metadata quorum is proven elsewhere.
 
 use strandline_replication::{IsrProposal, LogEnd, PartitionState};
-use strandline_types::BrokerId;
+use strandline_types::{BrokerId, BrokerList};
 
 /// What all brokers learn, sooner or later.
 #[derive(Debug, Clone)]
@@ -51,7 +51,8 @@ impl Controller {
 
     fn set(&mut self, next: Option<PartitionState>) -> bool {
         let Some(next) = next else { return false };
-        if next.leader != self.image.partition.leader {
+        let next = next.finish_reassignment();
+        if self.image.partition.needs_new_epoch(&next) {
             self.image.leader_epoch += 1;
         }
         self.image.partition_epoch += 1;
@@ -136,6 +137,16 @@ impl Controller {
         };
         let next = self.image.partition.with_longest(ends);
         self.set(next)
+    }
+
+    /// Begins a reassignment, or cancels it if `target` is empty.
+    pub(crate) fn reassign(&mut self, target: BrokerList) {
+        let partition = &self.image.partition;
+        let next = match target.is_empty() {
+            true => partition.cancelled().ok(),
+            false => Some(partition.reassigned(target)),
+        };
+        self.set(next);
     }
 
     pub(crate) fn elect_preferred(&mut self) {

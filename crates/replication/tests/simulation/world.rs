@@ -99,7 +99,7 @@ impl World {
             6 => broker.synced = broker.written,
             7 => self.controller.unfence(id, broker.epoch),
             8 => self.bucket.upload(broker),
-            _ => {}
+            _ => broker.skip(&self.bucket.entries),
         }
         if let Some((leader_epoch, proposal)) = self.brokers[at].lead(self.now_ms) {
             self.messages
@@ -137,7 +137,7 @@ impl World {
         {
             let image = &self.controller.image;
             let leader = index(image.partition.leader.unwrap());
-            Checker::check_longest(&self.brokers[leader], &self.brokers);
+            Checker::check_longest(&self.brokers[leader], image, &self.brokers);
             self.continue_after_loss(leader);
         }
     }
@@ -165,7 +165,7 @@ impl World {
         let at = self.random.below(self.brokers.len());
         let (id, random) = (self.brokers[at].id, &mut self.random);
         let broker = &mut self.brokers[at];
-        match random.below(10) {
+        match random.below(12) {
             // The process is killed: the page cache stays.
             0..=2 if broker.is_running => broker.stop(broker.written),
             3 => {
@@ -176,6 +176,12 @@ impl World {
             // A session ends, also of a broker that only paused; or the broker is about to stop.
             5..=7 => self.controller.fence(id),
             8 => self.controller.elect_preferred(),
+            9 | 10 => {
+                let (before, from_here) = self.brokers.split_at(at);
+                let ids = from_here.iter().chain(before).map(|broker| broker.id);
+                self.controller
+                    .reassign(ids.filter(|_| random.chance(70)).collect());
+            }
             // A network that was cut loses everything on its way.
             _ => self.messages.clear(),
         }
@@ -235,7 +241,8 @@ impl World {
             }
             let partition = &self.controller.image.partition;
             let is_new = |entry: &crate::broker::Entry| entry.value >= before;
-            if partition.isr.len() == self.brokers.len()
+            if partition.isr.len() == partition.replicas.len()
+                && partition.reassignment.is_none()
                 && self.checker.committed.iter().any(is_new)
             {
                 return;

@@ -6,6 +6,7 @@
 mod admin;
 mod groups;
 mod quorum;
+mod reassignments;
 mod records;
 mod transactions;
 
@@ -52,6 +53,8 @@ pub(super) fn request(api: Api) -> &'static Struct {
         Api::DescribeCluster => &admin::DESCRIBE_CLUSTER,
         Api::DescribeQuorum => &quorum::DESCRIBE_QUORUM,
         Api::ElectLeaders => &quorum::ELECT_LEADERS,
+        Api::AlterPartitionReassignments => &reassignments::ALTER,
+        Api::ListPartitionReassignments => &reassignments::LIST,
         Api::UnregisterBroker => &quorum::UNREGISTER_BROKER,
         Api::RemoveRaftVoter => &quorum::REMOVE_RAFT_VOTER,
         Api::DescribeTopicPartitions => &admin::DESCRIBE_TOPIC_PARTITIONS,

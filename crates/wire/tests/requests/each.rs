@@ -95,6 +95,8 @@ requests! {
     CreatePartitions: CreatePartitionsRequest, CreatePartitionsResponse, create_partitions;
     DeleteGroups: DeleteGroupsRequest, DeleteGroupsResponse, delete_groups;
     ElectLeaders: ElectLeadersRequest, ElectLeadersResponse, elect_leaders;
+    AlterPartitionReassignments: AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse, reassign;
+    ListPartitionReassignments: ListPartitionReassignmentsRequest, ListPartitionReassignmentsResponse, list_reassignments;
     IncrementalAlterConfigs: IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse, incremental;
     OffsetDelete: OffsetDeleteRequest, OffsetDeleteResponse, offset_delete;
     DescribeCluster: DescribeClusterRequest, DescribeClusterResponse, describe_cluster;

@@ -34,7 +34,10 @@ macro_rules! fill {
 mod quorum;
 mod transactions;
 
-pub(crate) use quorum::{describe_quorum, elect_leaders, remove_raft_voter, unregister_broker};
+pub(crate) use quorum::{
+    describe_quorum, elect_leaders, list_reassignments, reassign, remove_raft_voter,
+    unregister_broker,
+};
 pub(crate) use transactions::{
     add_offsets_to_txn, add_partitions_to_txn, describe_producers, describe_transactions, end_txn,
     list_transactions, txn_offset_commit, write_txn_markers,

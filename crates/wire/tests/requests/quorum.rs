@@ -1,7 +1,8 @@
 //! Requests about the brokers and the metadata quorum.
 
 use strandline_wire::messages::{
-    describe_quorum_request as describe, elect_leaders_request as elect,
+    alter_partition_reassignments_request as reassign, describe_quorum_request as describe,
+    elect_leaders_request as elect, list_partition_reassignments_request as list,
     remove_raft_voter_request as remove, unregister_broker_request as unregister,
 };
 
@@ -56,6 +57,45 @@ pub(crate) fn elect_leaders(f: &mut Filler<'_>) -> elect::ElectLeadersRequest {
         election_type if v >= 1 => f.int8(),
         topic_partitions => f.some_list(topic),
         timeout_ms => f.int32(),
+        unknown_tagged_fields => f.tags(),
+    })
+}
+
+pub(crate) fn reassign(f: &mut Filler<'_>) -> reassign::AlterPartitionReassignmentsRequest {
+    let partition = |f: &mut Filler<'_>| {
+        fill!(reassign::ReassignablePartition {
+            partition_index => f.int32(),
+            replicas => f.some_list(|f| f.int32().into()),
+            unknown_tagged_fields => f.tags(),
+        })
+    };
+    let topic = |f: &mut Filler<'_>| {
+        fill!(reassign::ReassignableTopic {
+            name => f.text().into(),
+            partitions => f.list(partition),
+            unknown_tagged_fields => f.tags(),
+        })
+    };
+    let v = f.version;
+    fill!(reassign::AlterPartitionReassignmentsRequest {
+        timeout_ms => f.int32(),
+        allow_replication_factor_change if v >= 1 => f.bool(),
+        topics => f.list(topic),
+        unknown_tagged_fields => f.tags(),
+    })
+}
+
+pub(crate) fn list_reassignments(f: &mut Filler<'_>) -> list::ListPartitionReassignmentsRequest {
+    let topic = |f: &mut Filler<'_>| {
+        fill!(list::ListPartitionReassignmentsTopics {
+            name => f.text().into(),
+            partition_indexes => f.list(Filler::int32),
+            unknown_tagged_fields => f.tags(),
+        })
+    };
+    fill!(list::ListPartitionReassignmentsRequest {
+        timeout_ms => f.int32(),
+        topics => f.some_list(topic),
         unknown_tagged_fields => f.tags(),
     })
 }

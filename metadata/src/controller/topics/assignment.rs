@@ -48,20 +48,7 @@ pub(super) fn check_assignments(
 ) -> Result<(), RequestError> {
     let refuse = |text: String| Err(RequestError::InvalidReplicaAssignment(text));
     for (index, replicas) in assignments.iter().enumerate() {
-        if replicas.is_empty() {
-            return refuse(format!("assignment {index} is empty"));
-        }
-        if let Some(id) = replicas
-            .iter()
-            .find(|id| image.cluster().broker(**id).is_none())
-        {
-            return refuse(format!(
-                "assignment {index} names broker {id}, which is not registered"
-            ));
-        }
-        if !replicas.is_distinct() {
-            return refuse(format!("assignment {index} names a broker twice"));
-        }
+        check_replicas(image, replicas, &format!("assignment {index}"))?;
         if replicas.len() != factor {
             return refuse(format!(
                 "assignment {index} has {} replicas, the others have {factor}",
@@ -75,8 +62,26 @@ pub(super) fn check_assignments(
     Ok(())
 }
 
+/// D-6 for one list. `what` names it in the error.
+pub(crate) fn check_replicas(
+    image: &Image,
+    replicas: &BrokerList,
+    what: &str,
+) -> Result<(), RequestError> {
+    let unknown = replicas
+        .iter()
+        .find(|id| image.cluster().broker(**id).is_none());
+    let text = match unknown {
+        Some(id) => format!("{what} names broker {id}, which is not registered"),
+        None if replicas.is_empty() => format!("{what} is empty"),
+        None if !replicas.is_distinct() => format!("{what} names a broker twice"),
+        None => return Ok(()),
+    };
+    Err(RequestError::InvalidReplicaAssignment(text))
+}
+
 /// D-11.
-pub(super) fn check_room(needed: usize, room: usize) -> Result<(), RequestError> {
+pub(crate) fn check_room(needed: usize, room: usize) -> Result<(), RequestError> {
     if needed <= room {
         return Ok(());
     }
@@ -107,6 +112,8 @@ pub(super) fn new_partitions(
             leader_epoch: 0,
             partition_epoch: 0,
             eligible: BrokerList::default(),
+            reassignment: None,
+            former: BrokerList::default(),
         })
     })
 }

@@ -1,6 +1,9 @@
 use proptest::prelude::*;
 
+use strandline_types::BrokerList;
+
 use super::*;
+use crate::record::PartitionRecord;
 use crate::tests::fixtures::any_record;
 
 proptest! {
@@ -70,6 +73,8 @@ fn bytes_of_version_0_stay_as_they_are() {
         leader_epoch: 4,
         partition_epoch: 5,
         eligible: BrokerList::default(),
+        reassignment: None,
+        former: BrokerList::default(),
     });
     let tail = [6, 2, 2, 4, 2, 2, 4, 1, 8, 10];
     assert_eq!(

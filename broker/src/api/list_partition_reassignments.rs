@@ -1,0 +1,73 @@
+//! ListPartitionReassignments (46): the reassignments in progress. Rules: R-18.
+
+use std::collections::HashSet;
+use std::time::Duration;
+
+use strandline_metadata::PartitionImage;
+use strandline_types::BrokerId;
+use strandline_wire::ErrorCode;
+use strandline_wire::messages::list_partition_reassignments_response::{
+    ListPartitionReassignmentsResponse, OngoingPartitionReassignment, OngoingTopicReassignment,
+};
+use strandline_wire::messages::{self as m, ListPartitionReassignmentsRequest};
+
+use crate::api::context::{RequestContext, some_text, text};
+
+pub(super) async fn handle(
+    context: &RequestContext,
+    request: ListPartitionReassignmentsRequest,
+) -> ListPartitionReassignmentsResponse {
+    let (broker, response) = (
+        &context.broker,
+        ListPartitionReassignmentsResponse::default(),
+    );
+    // Tools take a reassignment that is not listed as finished, so the answer must not come from old metadata.
+    let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
+    let is_newest = broker
+        .clock
+        .timeout(timeout, broker.controller.has_newest_metadata());
+    if !matches!(is_newest.await, Ok(true)) {
+        return response
+            .with_error_code(ErrorCode::RequestTimedOut.code())
+            .with_error_message(some_text("the controller did not answer"));
+    }
+    let image = broker.metadata.image();
+    let asked: Option<HashSet<_>> = request.topics.as_ref().map(|topics| {
+        let known = topics
+            .iter()
+            .filter_map(|t| Some((image.topics().by_name(&t.name)?.id(), &t.partition_indexes)));
+        known
+            .flat_map(|(id, indexes)| indexes.iter().map(move |index| (id, *index)))
+            .collect()
+    });
+    let topics = image.topics().iter().filter_map(|topic| {
+        let is_asked = |index| {
+            asked
+                .as_ref()
+                .is_none_or(|asked| asked.contains(&(topic.id(), index)))
+        };
+        let partitions = (0..).zip(topic.partitions()).filter_map(ongoing);
+        let partitions: Vec<_> = partitions.filter(|p| is_asked(p.partition_index)).collect();
+        (!partitions.is_empty()).then(|| {
+            OngoingTopicReassignment::default()
+                .with_name(text(topic.name().as_str()).into())
+                .with_partitions(partitions)
+        })
+    });
+    response
+        .with_error_message(None)
+        .with_topics(topics.collect())
+}
+
+fn ongoing((index, partition): (i32, &PartitionImage)) -> Option<OngoingPartitionReassignment> {
+    let moving = partition.reassignment()?;
+    let on_wire = |id: BrokerId| m::BrokerId(id.0);
+    let replicas = partition.replicas.iter().copied();
+    let removing = replicas.clone().filter(|id| !moving.target.contains(id));
+    let ongoing = OngoingPartitionReassignment::default()
+        .with_partition_index(index)
+        .with_replicas(replicas.map(on_wire).collect())
+        .with_adding_replicas(moving.adding().map(on_wire).collect())
+        .with_removing_replicas(removing.map(on_wire).collect());
+    Some(ongoing)
+}

@@ -1,0 +1,49 @@
+//! The partitions that a follower leaves out of its fetches for a while.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use strandline_hosting::Partition;
+
+use crate::followers::session::{Key, key};
+
+/// Time between two attempts of a partition to continue at the end of the tiered records.
+const SKIP_INTERVAL: Duration = Duration::from_secs(10);
+
+#[derive(Debug, Default)]
+pub(super) struct Pauses {
+    paused: HashMap<Key, (Arc<Partition>, Instant)>,
+    next_skips: HashMap<Key, Instant>,
+}
+
+impl Pauses {
+    pub(super) fn add(&mut self, partition: &Arc<Partition>, until: Instant) {
+        self.paused
+            .insert(key(partition), (Arc::clone(partition), until));
+    }
+
+    /// A partition whose log was replaced is no longer paused.
+    pub(super) fn has(&self, partition: &Arc<Partition>) -> bool {
+        let paused = self.paused.get(&key(partition));
+        paused.is_some_and(|(paused, _)| Arc::ptr_eq(paused, partition))
+    }
+
+    /// Returns true at most once in each interval. Otherwise a follower of a busy leader would skip again and again.
+    pub(super) fn may_try_skip(&mut self, partition: &Partition, now: Instant) -> bool {
+        let is_due = !self.next_skips.contains_key(&key(partition));
+        if is_due {
+            self.next_skips.insert(key(partition), now + SKIP_INTERVAL);
+        }
+        is_due
+    }
+
+    pub(super) fn expire(&mut self, now: Instant) {
+        self.paused.retain(|_, (_, until)| *until > now);
+        self.next_skips.retain(|_, at| *at > now);
+    }
+
+    pub(super) fn next_end(&self) -> Option<Instant> {
+        self.paused.values().map(|(_, until)| *until).min()
+    }
+}

@@ -1,0 +1,65 @@
+//! The two rates at which this broker sends and fetches the records of throttled replicas. Rules: R-19.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use strandline_config::LiveConfig;
+use strandline_env::Clock;
+use strandline_replication::CopyQuota;
+
+/// The end of a copy at which a throttle applies.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Side {
+    /// `leader.replication.throttled.rate`.
+    Leader,
+    /// `follower.replication.throttled.rate`.
+    Follower,
+}
+
+/// One quota for each side. All throttled partitions of the broker share it.
+#[derive(Debug)]
+pub struct Throttles {
+    leader: Mutex<CopyQuota>,
+    follower: Mutex<CopyQuota>,
+    config: Arc<LiveConfig>,
+    clock: Clock,
+}
+
+impl Throttles {
+    /// How long a throttled fetch waits before it checks for room again.
+    pub const RETRY: Duration = Duration::from_millis(50);
+
+    pub(crate) fn new(config: Arc<LiveConfig>, clock: Clock) -> Self {
+        Self {
+            leader: Mutex::default(),
+            follower: Mutex::default(),
+            config,
+            clock,
+        }
+    }
+
+    /// True if throttled replicas may copy more records now.
+    pub fn has_room(&self, side: Side) -> bool {
+        let settings = &self.config.get().settings;
+        let rate = match side {
+            Side::Leader => settings.leader_replication_throttled_rate,
+            Side::Follower => settings.follower_replication_throttled_rate,
+        };
+        self.quota(side)
+            .lock()
+            .has_room(rate, self.clock.monotonic_ms())
+    }
+
+    /// Counts bytes that a throttled replica copied.
+    pub fn spend(&self, side: Side, bytes: usize) {
+        self.quota(side).lock().spend(bytes);
+    }
+
+    fn quota(&self, side: Side) -> &Mutex<CopyQuota> {
+        match side {
+            Side::Leader => &self.leader,
+            Side::Follower => &self.follower,
+        }
+    }
+}

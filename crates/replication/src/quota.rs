@@ -1,0 +1,49 @@
+//! Limits the bytes per second that replicas copy while they catch up. Rules: R-19.
+
+/// Bytes that were copied ahead of a rate. A changed rate takes effect at once.
+#[derive(Debug, Default)]
+pub struct CopyQuota {
+    /// In thousandths of a byte, so that a millisecond at a low rate counts. Negative after a pause.
+    ahead: i64,
+    updated_ms: i64,
+}
+
+/// The part of a pause that may be made up for, in ms. Without it, each late wake-up would lower the rate.
+const CREDIT_MS: i64 = 100;
+
+impl CopyQuota {
+    /// True if more bytes may be copied now. `rate` is in bytes per second.
+    pub fn has_room(&mut self, rate: i64, now_ms: i64) -> bool {
+        let elapsed_ms = (now_ms - self.updated_ms).max(0);
+        self.updated_ms += elapsed_ms;
+        let ahead = self.ahead.saturating_sub(elapsed_ms.saturating_mul(rate));
+        self.ahead = ahead.max(-rate.saturating_mul(CREDIT_MS));
+        self.ahead <= 0
+    }
+
+    /// Counts bytes that were copied.
+    pub fn spend(&mut self, bytes: usize) {
+        let bytes = i64::try_from(bytes).unwrap_or(i64::MAX);
+        self.ahead = self.ahead.saturating_add(bytes.saturating_mul(1000));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_average_is_the_rate_and_a_new_rate_applies_at_once() {
+        let (mut quota, mut copied) = (CopyQuota::default(), 0);
+        for now_ms in (0..10_000).step_by(30) {
+            while quota.has_room(50_000, now_ms) {
+                quota.spend(1000);
+                copied += 1000;
+            }
+        }
+        assert_eq!(copied, 500_000);
+        quota.spend(1 << 30);
+        assert!(!quota.has_room(50_000, 20_000));
+        assert!(quota.has_room(i64::MAX, 20_001));
+    }
+}

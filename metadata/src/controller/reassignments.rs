@@ -1,0 +1,100 @@
+//! Begins and cancels reassignments for an administrator. Rules: D-11, R-18.
+
+use std::collections::HashSet;
+
+use serde::{Deserialize, Serialize};
+use strandline_replication::{CancelError, PartitionState};
+use strandline_types::{BrokerId, BrokerList};
+
+use crate::controller::topics::{check_replicas, check_room};
+use crate::controller::{Decision, MAX_RECORDS_PER_USER_OP, partitions, throttles};
+use crate::error::RequestError;
+use crate::image::Image;
+use crate::record::Record;
+
+/// An administrator moves partitions.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Reassign {
+    /// The reply has one result for each.
+    pub partitions: Vec<NewReplicas>,
+    /// False refuses a target with another number of replicas.
+    pub may_change_factor: bool,
+}
+
+/// The replicas that one partition should have.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct NewReplicas {
+    /// Name of the topic.
+    pub topic: String,
+    /// Index of the partition.
+    pub partition: i32,
+    /// `None` cancels the reassignment in progress.
+    pub target: Option<Vec<BrokerId>>,
+}
+
+pub(crate) fn reassign(
+    image: &Image,
+    request: &Reassign,
+) -> Decision<Vec<Result<(), RequestError>>> {
+    let (mut records, mut results, mut seen) = (Vec::new(), Vec::new(), HashSet::new());
+    for wanted in &request.partitions {
+        let record = match seen.insert((&wanted.topic, wanted.partition)) {
+            true => decide(image, wanted, request.may_change_factor),
+            false => Err(RequestError::InvalidRequest(
+                "the partition is named more than once".to_owned(),
+            )),
+        };
+        results.push(record.map(|record| records.extend(record)));
+    }
+    check_room(records.len(), MAX_RECORDS_PER_USER_OP)?;
+    records.extend(throttles::lift(image, &records));
+    Ok((records, results))
+}
+
+/// `None` if nothing changes.
+fn decide(
+    image: &Image,
+    wanted: &NewReplicas,
+    may_change_factor: bool,
+) -> Result<Option<Record>, RequestError> {
+    let (name, index) = (&wanted.topic, wanted.partition);
+    let topic = image.topics().by_name(name);
+    let topic = topic.ok_or_else(|| RequestError::UnknownTopicOrPartition(name.clone()))?;
+    let partition = topic
+        .partition(index)
+        .ok_or(RequestError::UnknownPartition(index))?;
+    let state = partition.state();
+    let next = match &wanted.target {
+        Some(target) => begin(image, &state, target.as_slice().into(), may_change_factor)?,
+        None => state.cancelled().map_err(|error| match error {
+            CancelError::NotInProgress => RequestError::NoReassignmentInProgress,
+            CancelError::NoOriginalInSync => RequestError::InvalidReplicaAssignment(
+                "none of the original replicas is in sync: cancelling now could lose committed records".to_owned(),
+            ),
+        })?,
+    };
+    Ok((next != state).then(|| partitions::record(topic.id(), index, partition, next)))
+}
+
+fn begin(
+    image: &Image,
+    state: &PartitionState,
+    target: BrokerList,
+    may_change_factor: bool,
+) -> Result<PartitionState, RequestError> {
+    check_replicas(image, &target, "the new assignment")?;
+    let current = state
+        .reassignment
+        .as_ref()
+        .map_or(&state.replicas, |moving| &moving.target);
+    if target == *current {
+        return Ok(state.clone());
+    }
+    let (from, to) = (current.len(), target.len());
+    if from != to && !may_change_factor {
+        return Err(RequestError::InvalidReplicationFactor(format!(
+            "the replication factor would change from {from} to {to}, which the request does not allow"
+        )));
+    }
+    Ok(state.reassigned(target))
+}

@@ -1,0 +1,139 @@
+//! The replicas and the leader of one partition. Rules.
+
+use strandline_replication::{PartitionState, Reassignment};
+use strandline_types::{BrokerId, BrokerList, LeaderEpoch, TopicId};
+
+use crate::record::{PartitionChangeRecord, PartitionRecord};
+
+/// How many removed replicas a partition remembers.
+const MAX_FORMER: usize = 16;
+
+/// One partition: 72 bytes with up to five replicas.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PartitionImage {
+    /// Assignment, preferred leader first.
+    pub replicas: BrokerList,
+    /// In-sync replicas.
+    pub isr: BrokerList,
+    /// Leader, or `None` if no replica can lead.
+    pub leader: Option<BrokerId>,
+    /// Grows by one with each leadership.
+    pub leader_epoch: LeaderEpoch,
+    /// Grows by one with each change.
+    pub partition_epoch: i32,
+    rare: Option<Box<Rare>>,
+}
+
+/// The fields that are empty in most partitions.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+struct Rare {
+    eligible: BrokerList,
+    reassignment: Option<Box<Reassignment>>,
+    /// The replica that was removed last comes first.
+    former: BrokerList,
+}
+
+impl Rare {
+    fn unless_empty(self) -> Option<Box<Self>> {
+        (self != Self::default()).then(|| Box::new(self))
+    }
+}
+
+impl PartitionImage {
+    /// Replicas that left the ISR and have all that is committed.
+    pub fn eligible(&self) -> &[BrokerId] {
+        self.rare.as_ref().map_or(&[], |rare| &rare.eligible)
+    }
+
+    /// The reassignment in progress.
+    pub fn reassignment(&self) -> Option<&Reassignment> {
+        self.rare.as_ref()?.reassignment.as_deref()
+    }
+
+    /// Brokers whose replicas a reassignment removed. Only these may delete their logs: a broker that is merely missing from the
+    /// replicas may see metadata from an old backup.
+    pub fn former_replicas(&self) -> &[BrokerId] {
+        self.rare.as_ref().map_or(&[], |rare| &rare.former)
+    }
+
+    /// False if only one broker ever held the partition.
+    pub fn had_other_replicas(&self) -> bool {
+        self.replicas.len() > 1 || !self.former_replicas().is_empty()
+    }
+
+    /// Number of replicas, without those that a reassignment is adding.
+    pub fn replication_factor(&self) -> usize {
+        self.reassignment()
+            .map_or(self.replicas.len(), |moving| moving.original.len())
+    }
+
+    /// The same partition, as replication sees it.
+    pub fn state(&self) -> PartitionState {
+        PartitionState {
+            replicas: self.replicas.clone(),
+            isr: self.isr.clone(),
+            eligible: self.eligible().into(),
+            leader: self.leader,
+            reassignment: self.reassignment().cloned(),
+        }
+    }
+
+    pub(super) fn of(record: &PartitionRecord) -> Self {
+        let rare = Rare {
+            eligible: record.eligible.clone(),
+            reassignment: record.reassignment.clone(),
+            former: record.former.clone(),
+        };
+        Self {
+            replicas: record.replicas.clone(),
+            isr: record.isr.clone(),
+            leader: record.leader,
+            leader_epoch: record.leader_epoch,
+            partition_epoch: record.partition_epoch,
+            rare: rare.unless_empty(),
+        }
+    }
+
+    pub(super) fn record(&self, topic_id: TopicId, partition: i32) -> PartitionRecord {
+        let rare = self.rare.as_deref().cloned().unwrap_or_default();
+        PartitionRecord {
+            topic_id,
+            partition,
+            replicas: self.replicas.clone(),
+            isr: self.isr.clone(),
+            leader: self.leader,
+            leader_epoch: self.leader_epoch,
+            partition_epoch: self.partition_epoch,
+            eligible: rare.eligible,
+            reassignment: rare.reassignment,
+            former: rare.former,
+        }
+    }
+
+    pub(super) fn change(&mut self, record: &PartitionChangeRecord) {
+        let mut rare = self.rare.take().map(|rare| *rare).unwrap_or_default();
+        if let Some(replicas) = &record.replicas {
+            let before = self.replicas.iter().chain(rare.former.iter()).copied();
+            rare.former = before
+                .filter(|id| !replicas.contains(id))
+                .take(MAX_FORMER)
+                .collect();
+            self.replicas = replicas.clone();
+        }
+        if let Some(isr) = &record.isr {
+            self.isr = isr.clone();
+        }
+        if let Some(leader) = record.leader {
+            self.leader = leader;
+            self.leader_epoch += 1;
+        }
+        if let Some(eligible) = &record.eligible {
+            rare.eligible = eligible.clone();
+        }
+        if let Some(reassignment) = &record.reassignment {
+            rare.reassignment.clone_from(reassignment);
+        }
+        self.rare = rare.unless_empty();
+        self.partition_epoch += 1;
+    }
+}

@@ -1,0 +1,167 @@
+//! Bytes of the two records about partitions. Version 2 adds the eligible replicas, and version 3 reassignments.
+
+use strandline_replication::Reassignment;
+use strandline_types::{BrokerId, BrokerList, TopicId};
+
+use crate::codec::{DecodeError, Reader, Writer};
+use crate::record::{PartitionChangeRecord, PartitionRecord};
+
+pub(super) fn version(record: &PartitionRecord) -> u64 {
+    if record.reassignment.is_some() || !record.former.is_empty() {
+        3
+    } else if record.eligible.is_empty() {
+        0
+    } else {
+        2
+    }
+}
+
+pub(super) fn change_version(record: &PartitionChangeRecord) -> u64 {
+    match (&record.reassignment, &record.eligible) {
+        (Some(_), _) => 3,
+        (None, Some(_)) => 2,
+        (None, None) => 0,
+    }
+}
+
+pub(super) fn encode(record: &PartitionRecord, out: &mut Writer) {
+    out.uuid(record.topic_id.0);
+    out.varint(record.partition.into());
+    encode_list(&record.replicas, out);
+    encode_list(&record.isr, out);
+    encode_leader(record.leader, out);
+    out.varint(record.leader_epoch.into());
+    out.varint(record.partition_epoch.into());
+    if version(record) >= 2 {
+        encode_list(&record.eligible, out);
+    }
+    if version(record) >= 3 {
+        encode_reassignment(record.reassignment.as_deref(), out);
+        encode_list(&record.former, out);
+    }
+}
+
+pub(super) fn decode(version: u64, from: &mut Reader<'_>) -> Result<PartitionRecord, DecodeError> {
+    let mut record = PartitionRecord {
+        topic_id: TopicId(from.uuid()?),
+        partition: from.i32()?,
+        replicas: decode_list(from)?,
+        isr: decode_list(from)?,
+        leader: decode_leader(from)?,
+        leader_epoch: from.i32()?,
+        partition_epoch: from.i32()?,
+        eligible: BrokerList::default(),
+        reassignment: None,
+        former: BrokerList::default(),
+    };
+    if version >= 1 {
+        record.eligible = decode_list(from)?;
+    }
+    if version == 1 {
+        // Replicas that may have lost records. The list is no longer used.
+        decode_list(from)?;
+    }
+    if version >= 3 {
+        record.reassignment = decode_reassignment(from)?;
+        record.former = decode_list(from)?;
+    }
+    Ok(record)
+}
+
+pub(super) fn encode_change(record: &PartitionChangeRecord, out: &mut Writer) {
+    out.uuid(record.topic_id.0);
+    out.varint(record.partition.into());
+    encode_opt_list(record.replicas.as_ref(), out);
+    encode_opt_list(record.isr.as_ref(), out);
+    out.bool(record.leader.is_some());
+    if let Some(leader) = record.leader {
+        encode_leader(leader, out);
+    }
+    if change_version(record) >= 2 {
+        encode_opt_list(record.eligible.as_ref(), out);
+    }
+    if let Some(reassignment) = &record.reassignment {
+        encode_reassignment(reassignment.as_deref(), out);
+    }
+}
+
+pub(super) fn decode_change(
+    version: u64,
+    from: &mut Reader<'_>,
+) -> Result<PartitionChangeRecord, DecodeError> {
+    let mut record = PartitionChangeRecord::of(TopicId(from.uuid()?), from.i32()?);
+    record.replicas = decode_opt_list(from)?;
+    record.isr = decode_opt_list(from)?;
+    if from.bool()? {
+        record.leader = Some(decode_leader(from)?);
+    }
+    if version >= 1 {
+        record.eligible = decode_opt_list(from)?;
+    }
+    if version == 1 {
+        // The same unused list as in `decode`.
+        decode_opt_list(from)?;
+    }
+    if version >= 3 {
+        record.reassignment = Some(decode_reassignment(from)?);
+    }
+    Ok(record)
+}
+
+fn encode_reassignment(reassignment: Option<&Reassignment>, out: &mut Writer) {
+    out.bool(reassignment.is_some());
+    if let Some(reassignment) = reassignment {
+        encode_list(&reassignment.original, out);
+        encode_list(&reassignment.target, out);
+    }
+}
+
+fn decode_reassignment(from: &mut Reader<'_>) -> Result<Option<Box<Reassignment>>, DecodeError> {
+    if !from.bool()? {
+        return Ok(None);
+    }
+    Ok(Some(Box::new(Reassignment {
+        original: decode_list(from)?,
+        target: decode_list(from)?,
+    })))
+}
+
+fn encode_list(list: &BrokerList, out: &mut Writer) {
+    out.len(list.len());
+    for id in list.iter() {
+        out.varint(id.0.into());
+    }
+}
+
+fn decode_list(from: &mut Reader<'_>) -> Result<BrokerList, DecodeError> {
+    let count = from.count()?;
+    (0..count)
+        .map(|_| from.i32().map(BrokerId))
+        .collect::<Result<Vec<_>, _>>()
+        .map(Into::into)
+}
+
+fn encode_opt_list(list: Option<&BrokerList>, out: &mut Writer) {
+    out.bool(list.is_some());
+    if let Some(list) = list {
+        encode_list(list, out);
+    }
+}
+
+fn decode_opt_list(from: &mut Reader<'_>) -> Result<Option<BrokerList>, DecodeError> {
+    if from.bool()? {
+        decode_list(from).map(Some)
+    } else {
+        Ok(None)
+    }
+}
+
+/// Kafka's sentinel: -1 is "no leader".
+fn encode_leader(leader: Option<BrokerId>, out: &mut Writer) {
+    out.varint(leader.map_or(-1, |id| id.0).into());
+}
+
+fn decode_leader(from: &mut Reader<'_>) -> Result<Option<BrokerId>, DecodeError> {
+    let id = from.i32()?;
+    Ok((id >= 0).then_some(BrokerId(id)))
+}
