@@ -165,6 +165,7 @@ pub(crate) struct FetchSessions {
 /// What the last answer of a session said about a partition; -1 before the first answer.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Reported {
+    pub(crate) high_watermark: i64,
     pub(crate) log_start_offset: i64,
 }
 
@@ -373,6 +374,7 @@ impl FetchContext {
             return Vec::new();
         };
         let reported = |cached: &CachedPartition| Reported {
+            high_watermark: cached.high_watermark,
             log_start_offset: cached.log_start_offset,
         };
         let session = session.lock();

@@ -137,6 +137,9 @@ impl Follower {
                 Ok(_) => {}
                 Err(error) => {
                     session.reset();
+                    for (partition, _) in &asked {
+                        partition.stop_serving_consumers();
+                    }
                     if !std::mem::replace(&mut is_missed, true) {
                         self.broker.departures.miss(self.leader, clock.instant());
                     }
@@ -236,7 +239,10 @@ impl Follower {
                 restart::begin(&self.broker, partition, position);
                 return Outcome::Wait(BEGINS_ANEW);
             }
-            _ => return Outcome::Wait(REFUSED),
+            _ => {
+                partition.stop_serving_consumers();
+                return Outcome::Wait(REFUSED);
+            }
         }
         if data.diverging_epoch.end_offset >= 0 {
             let end = EpochEnd {

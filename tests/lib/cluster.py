@@ -35,6 +35,8 @@ EXPECTED_AFTER_FAULTS = (
 
 # Roles for a cluster that has a broker to move replicas to.
 FOUR_BROKERS = {1: "broker,controller", 2: "broker,controller", 3: "broker,controller", 4: "broker"}
+# Consumers read from a replica in their own rack.
+RACK_AWARE = {"replica.selector.class": "org.apache.kafka.common.replica.RackAwareReplicaSelector"}
 
 
 class Node(Strandline):

@@ -240,10 +240,10 @@ def delete_topic(address, topic):
         return reader.int16()
 
 
-def controller(address):
+def controller(address, timeout=5):
     """The node id of the quorum's leader (DescribeQuorum v0); None while there is none."""
     body = uvarint(2) + compact("__cluster_metadata") + uvarint(2) + struct.pack(">i", 0) + b"\0\0\0"
-    with Connection(address, timeout=5) as connection:
+    with Connection(address, timeout=timeout) as connection:
         reader = connection.ask(55, 0, body)
         if reader.int16():
             return None
@@ -304,12 +304,12 @@ def produce_answer(reader):
     return error, base, reader.compact()
 
 
-def fetch_many_body(places, max_wait=500, min_bytes=1, max_bytes=1 << 20):
+def fetch_many_body(places, max_wait=500, min_bytes=1, max_bytes=1 << 20, rack=""):
     """A Fetch request of version 12, without a session, of (topic, partition, offset)."""
     topics = [compact(topic) + uvarint(2) + struct.pack(">iiqiqi", partition, -1, offset, -1, -1, max_bytes) + b"\0\0"
               for topic, partition, offset in places]
     return (struct.pack(">iiii", -1, max_wait, min_bytes, max_bytes) + struct.pack(">bii", 0, 0, -1) + uvarint(len(topics) + 1)
-            + b"".join(topics) + uvarint(1) + uvarint(1) + b"\0")
+            + b"".join(topics) + uvarint(1) + compact(rack) + b"\0")
 
 
 def fetch_body(topic, offset=0, partition=0, **options):

@@ -33,7 +33,14 @@ pub(super) async fn handle(context: &RequestContext, request: FetchRequest) -> O
         Err(error) => return top_level_error(context, error_codes::for_fetch_session(error)),
     };
     let mut limits = Limits::new(context, &request, matches!(follower, Ok(Some(_))));
-    let mut wanted = resolve(context, &fetch, follower.is_err());
+    let mut wanted = resolve(context, &fetch, &limits, follower.is_err());
+    if limits.has_rack && limits.selects_replicas {
+        for w in &mut wanted {
+            let partition = w.partition.as_ref().ok();
+            w.read_replica =
+                partition.and_then(|p| p.read_replica(&request.rack_id, w.fetch.fetch_offset));
+        }
+    }
     let mut reported = Vec::new();
     if let Ok(Some(follower)) = follower {
         note_follower(&follower, &mut wanted, &limits);
@@ -139,7 +146,12 @@ fn note_follower(follower: &Sender, wanted: &mut [Wanted], limits: &Limits) {
 }
 
 /// Finds the partitions; an id that is unknown now may be known at the next fetch (F-47).
-fn resolve(context: &RequestContext, fetch: &FetchContext, is_refused: bool) -> Vec<Wanted> {
+fn resolve(
+    context: &RequestContext,
+    fetch: &FetchContext,
+    limits: &Limits,
+    is_refused: bool,
+) -> Vec<Wanted> {
     let replicas = &context.broker.replicas;
     let find = |f: &PartitionFetch| {
         if is_refused {
@@ -150,6 +162,11 @@ fn resolve(context: &RequestContext, fetch: &FetchContext, is_refused: bool) -> 
         } else {
             replicas.by_name(&f.key.topic, f.key.partition)
         };
+        let found = found.or_else(|error| {
+            let followed =
+                || replicas.follower(&f.key.topic, TopicId(f.key.topic_id), f.key.partition);
+            limits.has_rack.then(followed).flatten().ok_or(error)
+        });
         found.map_err(error_codes::for_partition)
     };
     fetch
@@ -159,6 +176,7 @@ fn resolve(context: &RequestContext, fetch: &FetchContext, is_refused: bool) -> 
             partition: find(f),
             fetch: f.clone(),
             is_throttled: false,
+            read_replica: None,
         })
         .collect()
 }
@@ -179,7 +197,7 @@ async fn poll(
         if is_enough || wanted.is_empty() || pass.is_catching_up(wanted) {
             return pass;
         }
-        if clock.instant() >= deadline || pass.has_news(reported) {
+        if clock.instant() >= deadline || pass.has_news(reported, limits) {
             return pass;
         }
         let Some(watched) = &notify else {

@@ -143,6 +143,12 @@ impl LiveConfig {
         self.current.load().settings.replica_lag_time_max_ms
     }
 
+    /// True if `replica.selector.class` is set: consumers read from a replica in their own rack.
+    pub fn selects_replicas(&self) -> bool {
+        let class = &self.current.load().settings.replica_selector_class;
+        class.as_ref().is_some_and(|class| !class.is_empty())
+    }
+
     /// `producer.id.expiration.ms`.
     pub fn producer_id_expiration_ms(&self) -> i64 {
         i64::from(self.current.load().settings.producer_id_expiration_ms)

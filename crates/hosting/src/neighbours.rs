@@ -44,6 +44,13 @@ impl Neighbours {
         broker.is_some_and(|broker| broker.is_alive() && broker.epoch == epoch)
     }
 
+    /// True if a broker is part of the cluster and in this rack.
+    pub(crate) fn is_in_rack(&self, id: BrokerId, rack: &str) -> bool {
+        let cluster = self.cluster.load();
+        let broker = cluster.broker(id);
+        broker.is_some_and(|broker| broker.is_alive() && broker.rack.as_deref() == Some(rack))
+    }
+
     /// `replica.lag.time.max.ms`.
     pub(crate) fn max_lag_ms(&self) -> i64 {
         self.config.replica_lag_time_max_ms()

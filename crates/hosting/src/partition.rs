@@ -10,6 +10,7 @@ mod error;
 mod followed_leader;
 pub(crate) mod following;
 mod leading;
+mod rack_reads;
 pub(crate) mod read;
 pub(crate) mod remote_half;
 mod throttling;
@@ -84,6 +85,8 @@ pub struct Partition {
     cannot_truncate: AtomicBool,
     /// The leader that this broker follows. Locked while something is done for it.
     following: Mutex<FollowedLeader>,
+    /// The epoch of the leader whose last answer confirmed the log of this follower; -1 for none.
+    confirmed_in: AtomicI32,
     neighbours: Arc<Neighbours>,
     waiters: Waiters,
     room: AppendRoom,
@@ -114,6 +117,7 @@ impl Partition {
             damaged_in: AtomicI32::new(-1),
             cannot_truncate: AtomicBool::new(false),
             following: Mutex::default(),
+            confirmed_in: AtomicI32::new(-1),
             neighbours: Arc::clone(neighbours),
             clock: clock.clone(),
         });
@@ -195,11 +199,7 @@ impl Partition {
         if self.remote.leadership.epoch().is_none() {
             return Err(PartitionError::NotLeader);
         }
-        match client_epoch {
-            e if e < 0 || e == ours => Ok(()),
-            e if e < ours => Err(PartitionError::OldEpoch),
-            _ => Err(PartitionError::UnknownEpoch),
-        }
+        compare_epochs(client_epoch, ours)
     }
 
     /// Returns when another batch may be appended: what is accepted and not written yet is bounded.
@@ -260,5 +260,14 @@ impl Partition {
             self.waiters.wake_readers();
         }
         Ok(self.log.log_start_offset())
+    }
+}
+
+/// F-22.
+fn compare_epochs(client_epoch: LeaderEpoch, ours: LeaderEpoch) -> Result<(), PartitionError> {
+    match client_epoch {
+        e if e < 0 || e == ours => Ok(()),
+        e if e < ours => Err(PartitionError::OldEpoch),
+        _ => Err(PartitionError::UnknownEpoch),
     }
 }

@@ -167,6 +167,13 @@ impl ReplicaManager {
         topic.find(index)
     }
 
+    /// Finds a partition that this broker follows: by the id of its topic, or by the name if no topic has that id.
+    pub fn follower(&self, topic: &str, id: TopicId, index: i32) -> Option<Arc<Partition>> {
+        let topics = self.index.load();
+        let name = topics.names.get(&id).map_or(topic, TopicName::as_str);
+        topics.by_name.get(name)?.followed.get(&index).cloned()
+    }
+
     /// The cold tier of this broker, if it has one.
     pub fn tier(&self) -> Option<&Arc<RemoteTier>> {
         self.tier.as_ref()

@@ -226,6 +226,21 @@ impl LeaderState {
         starts.fold(log_start, Offset::min)
     }
 
+    /// The follower that should serve a consumer from `offset` on: of those in sync and near it, the one with most records (F-25).
+    pub fn read_replica(
+        &self,
+        offset: Offset,
+        is_near: impl Fn(BrokerId) -> bool,
+    ) -> Option<BrokerId> {
+        let can_serve =
+            |f: &&Follower| (f.log_start..=f.written_end).contains(&offset) && is_near(f.id);
+        let best = self
+            .in_sync()
+            .filter(can_serve)
+            .max_by_key(|f| f.written_end);
+        best.map(|follower| follower.id)
+    }
+
     fn in_sync(&self) -> impl Iterator<Item = &Follower> {
         let followers = self.followers.iter();
         followers.filter(|follower| self.partition.isr.contains(&follower.id))

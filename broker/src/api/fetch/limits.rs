@@ -16,6 +16,10 @@ pub(super) struct Limits {
     pub(super) isolation: IsolationLevel,
     /// A follower asks (F-10).
     pub(super) is_follower: bool,
+    /// A consumer asks, and names its rack (F-26).
+    pub(super) has_rack: bool,
+    /// Followers serve consumers (F-25).
+    pub(super) selects_replicas: bool,
     /// Batches may stay in memory until they are sent.
     pub(super) may_hold_batches: bool,
     /// Throttled partitions get no records now.
@@ -33,6 +37,8 @@ impl Limits {
             max_wait: Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0)),
             isolation: IsolationLevel::from_wire(request.isolation_level),
             is_follower,
+            has_rack: !is_follower && !request.rack_id.is_empty(),
+            selects_replicas: context.broker.config.selects_replicas(),
             may_hold_batches: true,
             is_over_rate: false,
         }

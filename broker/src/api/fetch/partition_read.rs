@@ -5,7 +5,7 @@ use std::sync::Arc;
 use strandline_hosting::{Aborted, Partition, PartitionError, Visible};
 use strandline_log::{EpochEnd, FetchPart, LogRead};
 use strandline_net::{FileRange, Part, Share};
-use strandline_types::{Offset, TopicName};
+use strandline_types::{BrokerId, Offset, TopicName};
 use strandline_wire::ErrorCode;
 
 use crate::error_codes;
@@ -18,6 +18,8 @@ pub(super) struct Wanted {
     pub(super) fetch: PartitionFetch,
     /// A follower catches up at a limited rate.
     pub(super) is_throttled: bool,
+    /// The consumer gets no records here, and is sent to this follower (F-25).
+    pub(super) read_replica: Option<BrokerId>,
 }
 
 /// The answer of one partition.
@@ -26,6 +28,7 @@ pub(super) struct PartitionRead {
     pub(super) visible: Option<Visible>,
     pub(super) code: ErrorCode,
     pub(super) diverging: Option<EpochEnd>,
+    pub(super) read_replica: Option<BrokerId>,
     pub(super) parts: Vec<Part>,
     pub(super) bytes: usize,
     /// Offset after the records, if there are any.
@@ -46,6 +49,7 @@ impl PartitionRead {
             visible: None,
             code,
             diverging: None,
+            read_replica: None,
             parts: Vec::new(),
             bytes: 0,
             end_offset: -1,

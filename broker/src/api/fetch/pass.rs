@@ -23,7 +23,7 @@ pub(super) struct Pass {
     pub(super) reads: Vec<PartitionRead>,
     /// Bytes of records in all.
     pub(super) bytes: usize,
-    /// An error or a divergence does not wait (F-6).
+    /// An error, a divergence or a redirection does not wait (F-6).
     pub(super) must_answer: bool,
     /// The memory of the batches that are held.
     pub(super) memory: Option<Share>,
@@ -43,11 +43,14 @@ impl Pass {
         held.sum()
     }
 
-    /// True if a follower must hear of a change at once: DeleteRecords waits until it knows the log start.
-    pub(super) fn has_news(&self, reported: &[Reported]) -> bool {
+    /// True if a follower must hear of a change at once. DeleteRecords waits until it knows the log start, and its own consumers
+    /// wait until it knows the high watermark.
+    pub(super) fn has_news(&self, reported: &[Reported], limits: &Limits) -> bool {
         reported.iter().zip(&self.reads).any(|(known, read)| {
-            read.visible
-                .is_some_and(|now| now.log_start_offset != known.log_start_offset)
+            read.visible.is_some_and(|now| {
+                now.log_start_offset != known.log_start_offset
+                    || limits.selects_replicas && now.high_watermark != known.high_watermark
+            })
         })
     }
 
@@ -252,11 +255,14 @@ async fn read_again(
 fn total(wanted: &[Wanted], mut reads: Vec<PartitionRead>) -> Pass {
     for (w, read) in wanted.iter().zip(&mut reads) {
         read.topic = w.partition.as_ref().ok().map(|p| p.id.topic.clone());
+        read.read_replica = w
+            .read_replica
+            .filter(|_| read.code == ErrorCode::None && read.diverging.is_none());
     }
     let bytes = reads.iter().map(|r| r.bytes).sum();
     let must_answer = reads
         .iter()
-        .any(|r| r.code != ErrorCode::None || r.diverging.is_some());
+        .any(|r| r.code != ErrorCode::None || r.diverging.is_some() || r.read_replica.is_some());
     Pass {
         reads,
         bytes,
@@ -273,9 +279,12 @@ pub(super) fn plan(wanted: &Wanted, limits: &Limits) -> Result<(Visible, ReadPla
         last_fetched_epoch: wanted.fetch.last_fetched_epoch,
         isolation: limits.isolation,
         is_follower: limits.is_follower,
+        has_rack: limits.has_rack,
     };
+    let gets_no_records =
+        wanted.read_replica.is_some() || wanted.is_throttled && limits.is_over_rate;
     match partition.plan_read(&request) {
-        Ok((visible, ReadPlan::Local)) if wanted.is_throttled && limits.is_over_rate => {
+        Ok((visible, ReadPlan::Local | ReadPlan::Remote)) if gets_no_records => {
             Ok((visible, ReadPlan::AtEnd))
         }
         plan => plan.map_err(error_codes::for_partition),

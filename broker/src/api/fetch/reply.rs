@@ -81,7 +81,7 @@ fn outcome(read: &PartitionRead) -> PartitionOutcome {
         log_start_offset: read.visible.map_or(-1, |v| v.log_start_offset),
         tiered_end: read.tiered_end,
         has_error: read.code != ErrorCode::None,
-        has_divergence_or_replica: read.diverging.is_some(),
+        has_divergence_or_replica: read.diverging.is_some() || read.read_replica.is_some(),
     }
 }
 
@@ -112,7 +112,7 @@ fn partition_head(
             IsolationLevel::ReadUncommitted => None,
             IsolationLevel::ReadCommitted => Some(read.aborted.iter().map(aborted).collect()),
         },
-        preferred_read_replica: -1,
+        preferred_read_replica: read.read_replica.map_or(-1, |id| id.0),
         tiered_end: read.tiered_end,
         records_bytes: read.bytes,
     }

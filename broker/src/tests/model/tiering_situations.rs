@@ -8,7 +8,9 @@ use strandline_bucket::testing::{Fault, FaultyStore, On};
 use strandline_bucket::{Bucket, BucketOptions};
 use strandline_hosting::RemoteHalf;
 use strandline_records::{BatchBuilder, Compression};
-use strandline_tiering::{Leadership, RemotePartitionId, RemoteTier, RemoteTierOptions};
+use strandline_tiering::{
+    ExpireRequest, Leadership, RemotePartitionId, RemoteTier, RemoteTierOptions, TieringError,
+};
 use strandline_types::{BrokerId, TimestampType, TopicId};
 
 use crate::tests::model::client::Patience;
@@ -199,4 +201,43 @@ async fn the_metrics_forget_a_topic_with_its_last_partition() {
     assert!(has_topic());
     drop(second);
     assert!(!has_topic());
+}
+
+// F-26
+#[tokio::test]
+async fn a_follower_reads_the_manifest_again_when_an_object_is_new_or_gone() {
+    let world = world_of(SETUP).await;
+    let partition = world.partition(TIERED);
+    write(&world, TIERED, 1).await;
+    tier_all(&world, TIERED).await;
+    let leader = partition.remote.get().unwrap();
+    let follower = RemoteHalf::new(
+        world.broker().replicas.tier().cloned(),
+        None,
+        leader.id().clone(),
+        10,
+    );
+    follower.open().await.unwrap();
+    let read =
+        |offset| follower.read(move |remote| async move { remote.read(offset, 1, true).await });
+    write(&world, TIERED, 1).await;
+    tier_all(&world, TIERED).await;
+    assert_eq!(read(1).await.unwrap().end_offset, 2);
+    let request = ExpireRequest {
+        log_start_offset: 1,
+        retention_ms: -1,
+        retention_bytes: -1,
+        local_unuploaded_bytes: 0,
+        without_grace: true,
+    };
+    leader
+        .expire(request, partition.leader_epoch(), world.now_ms())
+        .await
+        .unwrap();
+    // With the old manifest it would be an object that is listed and missing, which is a storage error.
+    let gone = read(0).await;
+    assert!(
+        matches!(gone, Err(TieringError::OutOfRange { .. })),
+        "{gone:?}"
+    );
 }

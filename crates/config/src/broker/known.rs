@@ -165,7 +165,6 @@ pub(crate) const KNOWN_TO_KAFKA: &[&str] = &[
     "remote.log.storage.manager.class.path",
     "remote.log.storage.manager.impl.prefix",
     "replica.alter.log.dirs.io.max.bytes.per.second",
-    "replica.selector.class",
     "replica.socket.receive.buffer.bytes",
     "replication.quota.window.num",
     "replication.quota.window.size.seconds",

@@ -99,6 +99,8 @@ settings! {
     leader_replication_throttled_rate: i64 = long("leader.replication.throttled.rate", "9223372036854775807").at_least(0).dynamic();
     "Most bytes per second that this broker fetches while it is not in sync, for the partitions in `follower.replication.throttled.replicas`."
     follower_replication_throttled_rate: i64 = long("follower.replication.throttled.rate", "9223372036854775807").at_least(0).dynamic();
+    "If set, a leader sends each consumer to an in-sync replica whose `broker.rack` is the consumer's `client.rack`. Kafka's value is `org.apache.kafka.common.replica.RackAwareReplicaSelector`; any other class has the same effect."
+    replica_selector_class: Option<String> = optional("replica.selector.class", Text);
 
     // Work in the background.
     "Accepted; the number of threads for such work is fixed."

@@ -5,6 +5,7 @@
 use std::sync::Arc;
 
 use strandline_env::Pool;
+use strandline_tiering::TieringError;
 use strandline_types::{Offset, ProducerId};
 
 use crate::partition::{Partition, PartitionError};
@@ -59,10 +60,22 @@ impl Partition {
             // It was read, and then expired: the client asks again and gets the right answer (F-21).
             return Err(PartitionError::Moved);
         }
-        let remote = self.remote.open().await;
-        let remote = remote.map_err(|e| self.fault(&e))?;
-        let listed = remote.aborted_transactions(from, to).await;
-        let (listed, _) = listed.map_err(|e| self.fault(&e))?;
+        let offset = self.log.local_log_start_offset();
+        let listed = self.remote.read(|remote| async move {
+            let view = remote.view();
+            let (log_start_offset, end_offset) =
+                (view.log_start_offset(), view.end_offset().unwrap_or(0));
+            // An old manifest may lack the segment with the marker that aborted a transaction of the range.
+            if end_offset < offset {
+                return Err(TieringError::OutOfRange {
+                    offset,
+                    log_start_offset,
+                    end_offset,
+                });
+            }
+            remote.aborted_transactions(from, to).await
+        });
+        let (listed, _) = listed.await.map_err(|e| self.fault(&e))?;
         let listed = listed.into_iter();
         Ok(listed.map(|a| (a.first_offset, a.producer_id)).collect())
     }

@@ -72,6 +72,7 @@ impl Partition {
         if following.leader == leader {
             return;
         }
+        self.stop_serving_consumers();
         // Epochs that began here without a record are no part of the leader's history.
         self.log.forget_empty_epochs();
         self.remote.set_followed_end(0);
@@ -84,6 +85,7 @@ impl Partition {
     /// Stops following. Answers that are still on their way change nothing.
     pub(crate) fn stop_following(&self) {
         *self.following.lock() = FollowedLeader::default();
+        self.stop_serving_consumers();
     }
 
     /// True if this follower should continue at the end of the tiered records instead of copying them (S-33).
@@ -108,7 +110,7 @@ impl Partition {
         if self.log.is_offline() || offset != self.log.log_end_offset() {
             return None;
         }
-        self.log.set_high_watermark(following.committed);
+        self.follow_high_watermark(following.committed);
         let last_epoch = self.log.leader_epochs().latest_before(offset);
         let needs_copy = self.needs_copy();
         following.has_fetched |= !needs_copy;
@@ -164,9 +166,7 @@ impl Partition {
             self.log.append_as_follower(batch, now_ms)?;
         }
         following.committed = offsets.high_watermark;
-        let written = self.log.written_end_offset();
-        self.log
-            .set_high_watermark(following.committed.min(written));
+        self.follow_high_watermark(following.committed);
         if !self.log.is_log_start_known() {
             self.log.restore_log_start_offset(offsets.log_start)?;
         }
@@ -176,6 +176,8 @@ impl Partition {
         if let Some(tiered_end) = offsets.tiered_end {
             self.remote.set_followed_end(tiered_end);
         }
+        self.confirmed_in
+            .store(position.leader_epoch, Ordering::Release);
         Ok(Followed::Appended(self.log.log_end_offset()))
     }
 

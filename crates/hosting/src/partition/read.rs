@@ -5,7 +5,7 @@
 use strandline_log::{EpochEnd, LogError, LogRead};
 use strandline_types::{IsolationLevel, LeaderEpoch, Offset};
 
-use crate::partition::{Partition, PartitionError};
+use crate::partition::{Partition, PartitionError, compare_epochs};
 
 /// What a reader may know of a partition, taken before anything is read (F-9).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -46,6 +46,8 @@ pub struct ReadRequest {
     pub isolation: IsolationLevel,
     /// A follower reads everything that the leader has on its disk, and nothing else.
     pub is_follower: bool,
+    /// The consumer names its rack, so a follower may serve it (F-26).
+    pub has_rack: bool,
 }
 
 impl Partition {
@@ -83,7 +85,21 @@ impl Partition {
 
     /// Decides where an offset is read.
     pub fn plan_read(&self, request: &ReadRequest) -> Result<(Visible, ReadPlan), PartitionError> {
+        if request.has_rack
+            && let Some(epoch) = self.epoch_for_consumers()
+        {
+            compare_epochs(request.current_leader_epoch, epoch)?;
+            // The log here may be behind. Only the leader may make a consumer reset or truncate its offset.
+            return match self.plan_in_log(request) {
+                Ok((_, ReadPlan::Diverging(_))) | Err(_) => Err(PartitionError::NotLeader),
+                plan => plan,
+            };
+        }
         self.check_epoch(request.current_leader_epoch)?;
+        self.plan_in_log(request)
+    }
+
+    fn plan_in_log(&self, request: &ReadRequest) -> Result<(Visible, ReadPlan), PartitionError> {
         self.check_here()?;
         let mut visible = self.visible(request.isolation);
         let offset = request.offset;

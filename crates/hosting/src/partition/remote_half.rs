@@ -119,11 +119,47 @@ impl RemoteHalf {
             }
             Ok(remote)
         });
-        match opened.join().await {
-            Some(Ok(opened)) => opened,
-            // It panicked, which is logged, or the runtime ends.
-            Some(Err(_)) | None => Err(TieringError::Cancelled),
+        // Without a result it panicked, which is logged, or the runtime ends.
+        opened
+            .join()
+            .await
+            .and_then(Result::ok)
+            .unwrap_or(Err(TieringError::Cancelled))
+    }
+
+    /// Reads from the chain. If the records are not where the known manifest says, a follower reads the newest manifest and tries
+    /// again: its leader uploads and deletes without telling it.
+    pub async fn read<T, F: Future<Output = Result<T, TieringError>>>(
+        &self,
+        read: impl Fn(Arc<RemotePartition>) -> F,
+    ) -> Result<T, TieringError> {
+        let remote = self.open().await?;
+        let known = remote.view().manifest().number;
+        match read(Arc::clone(&remote)).await {
+            Err(error) if error.is_gone() && self.leadership.epoch().is_none() => {
+                self.refresh(Arc::clone(&remote), known).await?;
+                read(remote).await
+            }
+            result => result,
         }
+    }
+
+    /// Reads the newest manifest, unless another reader has replaced the `known` one already.
+    async fn refresh(&self, remote: Arc<RemotePartition>, known: u64) -> Result<(), TieringError> {
+        let opening = Arc::clone(&self.chain.opening).lock_owned().await;
+        if remote.view().manifest().number != known {
+            return Ok(());
+        }
+        // A task of its own, as in `open`.
+        let refreshed = strandline_env::spawn("refresh a chain", async move {
+            let _opening = opening;
+            remote.refresh().await
+        });
+        refreshed
+            .join()
+            .await
+            .and_then(Result::ok)
+            .unwrap_or(Err(TieringError::Cancelled))
     }
 
     /// Another broker leads now. What was known of the bucket is forgotten, as that one uploads and deletes.

@@ -19,11 +19,10 @@ impl Partition {
         max_bytes: usize,
         min_one: bool,
     ) -> Result<RemoteRead, PartitionError> {
-        let remote = self.remote.open().await.map_err(|e| self.fault(&e))?;
-        remote
-            .read(offset, max_bytes, min_one)
-            .await
-            .map_err(|e| self.fault(&e))
+        let read = self
+            .remote
+            .read(|remote| async move { remote.read(offset, max_bytes, min_one).await });
+        read.await.map_err(|e| self.fault(&e))
     }
 
     /// Says what an error of the cold tier means for a reader, and logs what an operator must know.

@@ -1,0 +1,47 @@
+//! Lets consumers read from a follower in their own rack (KIP-392). Rules: F-21, F-25, F-26.
+//!
+//! **Consistency**: a follower serves only records below the high watermark that its leader reported, and only after that leader has
+//! confirmed its log. A stale follower serves fewer records, but never other ones.
+
+use std::sync::atomic::Ordering;
+
+use strandline_types::{BrokerId, LeaderEpoch, Offset};
+
+use crate::partition::Partition;
+
+impl Partition {
+    /// The follower to which this leader sends a consumer of a rack. `None` if the consumer should read here.
+    pub fn read_replica(&self, rack: &str, offset: Offset) -> Option<BrokerId> {
+        let is_near = |id| self.neighbours.is_in_rack(id, rack);
+        if is_near(self.neighbours.node_id) {
+            return None;
+        }
+        self.leader.lock().as_ref()?.read_replica(offset, is_near)
+    }
+
+    /// The epoch of the leader, if this follower may serve consumers now.
+    pub(super) fn epoch_for_consumers(&self) -> Option<LeaderEpoch> {
+        let epoch = self.confirmed_in.load(Ordering::Acquire);
+        (epoch >= 0 && self.is_in_sync(self.neighbours.node_id) && !self.is_damaged())
+            .then_some(epoch)
+    }
+
+    /// Sends consumers back to the leader until it answers this follower again.
+    pub fn stop_serving_consumers(&self) {
+        if self.confirmed_in.swap(-1, Ordering::AcqRel) >= 0 {
+            self.waiters.wake_readers();
+        }
+    }
+
+    /// Takes over the leader's high watermark, as far as the log here is written.
+    pub(super) fn follow_high_watermark(&self, committed: Offset) {
+        let before = self.log.high_watermark();
+        if self
+            .log
+            .set_high_watermark(committed.min(self.log.written_end_offset()))
+            > before
+        {
+            self.waiters.wake_readers();
+        }
+    }
+}
