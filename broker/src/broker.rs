@@ -28,6 +28,8 @@ pub(crate) struct Broker {
     pub(crate) node_id: BrokerId,
     /// Number of this run of the broker.
     pub(crate) broker_epoch: i64,
+    /// The log directories vouched for their records at the start, and the bucket could not be asked about them.
+    pub(crate) vouches_without_bucket: bool,
     pub(crate) cluster_id: String,
     pub(crate) config: Arc<LiveConfig>,
     pub(crate) clock: Clock,

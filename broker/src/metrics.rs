@@ -72,12 +72,12 @@ impl ReplicationMetrics {
     fn register(registry: &MetricsRegistry) -> Self {
         let this = Self::default();
         registry.register(
-            "strandline_replication_in_bytes",
+            "strandline_replication_bytes_in",
             "Bytes of records that this broker fetched from leaders",
             this.bytes_in.clone(),
         );
         registry.register(
-            "strandline_replication_out_bytes",
+            "strandline_replication_bytes_out",
             "Bytes of records that this broker sent to followers",
             this.bytes_out.clone(),
         );

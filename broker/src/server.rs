@@ -1,5 +1,6 @@
 //! The order in which a broker starts and stops, on one screen.
 
+mod bucket_check;
 mod controller;
 pub(crate) mod error;
 mod logs;
@@ -78,7 +79,7 @@ async fn serve(config: BrokerConfig) -> Result<(), ServerError> {
         clients: &sockets,
         controller: controller_socket,
     };
-    // A store that does not answer takes its time; who stops the start leaves what a kill would leave.
+    // A start may wait long for the quorum. A stop during it leaves what a kill would leave.
     let broker = tokio::select! {
         broker = open(config, sockets_of, &registry, clock.clone(), tasks, &shutdown) => broker?,
         () = &mut stop => {
@@ -106,6 +107,7 @@ async fn serve(config: BrokerConfig) -> Result<(), ServerError> {
         () = &mut stop => None,
         never = ready => never,
         why = failed(&broker) => Some(why),
+        why = bucket_check::check_later(&broker) => Some(why),
     };
     tracing::info!("stopping");
     http_state.set_stopping();
@@ -259,7 +261,7 @@ pub(crate) async fn close(broker: &Arc<Broker>) {
     if let Err(e) = closed.await {
         tracing::error!(error = %e, "close the log directories");
     }
-    if let Some(tier) = broker.replicas.tier() {
+    if let Some(tier) = broker.replicas.tier().filter(|tier| !tier.is_locked()) {
         let run = LastRun {
             broker_epoch: broker.broker_epoch,
             has_ended: true,

@@ -2,6 +2,9 @@
 
 import contextlib
 import json
+import re
+import shutil
+import signal
 import socket
 import sys
 import tempfile
@@ -12,7 +15,6 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 import ledger  # noqa: E402
 import load  # noqa: E402
 import wire  # noqa: E402
-from broker import free_ports  # noqa: E402
 from brokers import ONLY_PANICS, check_log  # noqa: E402
 from checks import Suite, equal, require, wait_until  # noqa: E402
 from mounts import SmallDisk  # noqa: E402
@@ -163,22 +165,62 @@ def stores(suite):
             refused(s3.settings(), ["strandline"], env=s3.environment(secret_key="wrong"), timeout=60)
         with suite.check("store: credentials that may only read"):
             refused(s3.settings(), ["strandline"], env=s3.environment("reader", "reader-secret"), timeout=60)
-        with suite.check("store: an endpoint where nobody listens"):
-            (port,) = free_ports(1)
-            refused(s3.settings() | {"strandline.store.s3.endpoint": f"http://127.0.0.1:{port}"}, [str(port)], env=s3.environment(), timeout=90)
+        starts_without(suite, s3)
         away(suite, s3)
 
 
 def silent_store(suite):
     """A store that takes connections and says nothing."""
-    with suite.check("store: a start that waits for an answer says so, and SIGTERM ends it"), socket.create_server(("127.0.0.1", 0)) as silent:
+    with suite.check("store: a broker starts without an answer, says so, and stops at SIGTERM"), socket.create_server(("127.0.0.1", 0)) as silent:
         address = f"http://127.0.0.1:{silent.getsockname()[1]}"
         settings = {"strandline.store.url": "s3://strandline/tests", "strandline.store.s3.endpoint": address, "strandline.store.s3.region": "us-east-1"}
         with unstarted(settings, SeaweedFS.environment()) as broker:
-            broker.spawn()
-            wait_until(lambda: "has not answered yet" in broker.log_path.read_text(errors="replace"), "a word about the store", 20)
-            broker.process.terminate()
-            equal(broker.process.wait(10), 0, "exit code")
+            broker.start()
+            require("starting without the object store" in broker.log_tail(), broker.log_tail())
+            equal(broker.terminate(10), 0, "exit code")
+
+
+def starts_without(suite, s3):
+    """Three brokers start while the store is frozen: with a lost log, with the wrong bucket, and rolled back."""
+    sent = ledger.rows(0, 200)
+    three = [Strandline(s3.settings(f"s3://strandline/{name}"), s3.environment()) for name in ("late", "wrong", "rolled-back")]
+    with three[0] as broker, three[1] as wrong, three[2] as rolled_back, suite.story():
+        def tiered(topic, count):
+            wait_until(lambda: wire.list_offset(broker.bootstrap, topic, 0, wire.LATEST_TIERED) == count - 1, f"{topic} to be tiered", 60)
+
+        with suite.check("store down at the start: only the log that was lost takes no records", needed=True):
+            for each, topic in ((wrong, "kept"), (broker, "kept"), (broker, "lost")):
+                load.create(each, topic, retention_ms=-1, strandline_tier_max_delay_ms=300)
+                load.send(each, topic, sent[:100])
+            tiered("lost", 100)
+            for each in three:
+                each.terminate()
+            shutil.rmtree(broker.log_dir() / "lost-0")
+            wrong.settings["strandline.store.url"] = "s3://strandline/empty"
+            listed = s3.request("GET", "/strandline?prefix=rolled-back")[1].decode()
+            s3.request("PUT", "/strandline/" + re.search(r"<Key>([^<]*last-run[^<]*)<", listed)[1], b"1000 ended")
+            s3.process.send_signal(signal.SIGSTOP)
+            try:
+                for each in three:
+                    each.spawn()
+                wait_until(lambda: all(each.ready() for each in three), "the brokers to be ready")
+                load.send(broker, "kept", sent[100:])
+                ledger.compare(load.read_all(broker, "kept"), sent)
+                with wire.Connection(broker.bootstrap) as connection:
+                    equal(wire.produce(connection, "lost", 0, wire.batch(wire.record(0, None, b"x")))[0], wire.NOT_LEADER_OR_FOLLOWER, "error")
+            finally:
+                s3.process.send_signal(signal.SIGCONT)
+        with suite.check("store back: uploads continue, and the lost log comes from the bucket"):
+            tiered("kept", 200)
+            load.send(broker, "lost", sent[100:])
+            ledger.compare(load.read_all(broker, "lost"), sent)
+        with suite.check("store back: the wrong bucket gets no records"):
+            wait_until(lambda: "is empty here" in wrong.log_tail(), "a line about the bucket", 90)
+            equal(wrong.metric("strandline_uploaded_bytes_total") or 0, 0, "uploaded bytes")
+        with suite.check("store back: a broker whose later run it knows stops, and compares its logs at the next start"):
+            equal(rolled_back.process.wait(60), 1, "exit code")
+            require("a restored snapshot?" in rolled_back.log_tail(), rolled_back.log_tail())
+            rolled_back.start()
 
 
 def away(suite, s3):

@@ -24,7 +24,7 @@ COLD = {"segment_bytes": "1048576", "local_retention_bytes": "1"}
 def servers(cluster, topic, read):
     """The nodes that send records of a topic to consumers while `read` runs."""
     def sent():
-        return {number: node.metric("strandline_consumed_bytes_total", topic=topic) for number, node in cluster.brokers.items() if node.running}
+        return {number: node.metric("strandline_topic_bytes_out_total", topic=topic) for number, node in cluster.brokers.items() if node.running}
 
     before = sent()
     read()

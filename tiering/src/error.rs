@@ -27,6 +27,9 @@ pub enum TieringError {
         "the bucket is an unfinished copy: repeat `strandline copy-bucket` until it succeeds, then start the broker"
     )]
     UnfinishedCopy,
+    /// The broker started without the bucket, and does not know yet whether it is the right one.
+    #[error("the object store has not passed its check since this broker started")]
+    Locked,
     /// A segment object that a manifest lists is not in the bucket.
     #[error("'{key}' is not in the bucket")]
     Missing {
@@ -145,7 +148,7 @@ impl TieringError {
         match self {
             Self::Bucket(error) => error.is_retriable(),
             Self::Shared(error) => error.is_retriable(),
-            Self::Cancelled => true,
+            Self::Cancelled | Self::Locked => true,
             _ => false,
         }
     }

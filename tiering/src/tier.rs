@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use prometheus_client::registry::Registry;
@@ -138,6 +139,7 @@ pub(crate) struct Shared {
     cluster_id: String,
     node_id: BrokerId,
     writer_id: Uuid,
+    is_locked: AtomicBool,
 }
 
 impl Shared {
@@ -206,6 +208,7 @@ impl RemoteTier {
             cluster_id: options.cluster_id,
             node_id: options.node_id,
             writer_id: random_uuid(),
+            is_locked: AtomicBool::new(false),
         };
         Ok(Self {
             shared: Arc::new(shared),
@@ -218,7 +221,20 @@ impl RemoteTier {
         id: RemotePartitionId,
         leadership: Leadership,
     ) -> Result<Arc<RemotePartition>, TieringError> {
+        if self.is_locked() {
+            return Err(TieringError::Locked);
+        }
         RemotePartition::open(Arc::clone(&self.shared), id, leadership).await
+    }
+
+    /// A locked tier opens no partition. A broker keeps it locked until it has checked that the bucket is the cluster's.
+    pub fn set_locked(&self, is_locked: bool) {
+        self.shared.is_locked.store(is_locked, Ordering::Release);
+    }
+
+    /// See [`RemoteTier::set_locked`].
+    pub fn is_locked(&self) -> bool {
+        self.shared.is_locked.load(Ordering::Acquire)
     }
 
     /// The tier's counters.

@@ -49,6 +49,11 @@ pub(crate) enum ServerError {
         "another process has registered with node.id={0}: only one may serve its partitions, so this one stops"
     )]
     Replaced(BrokerId),
+    #[error(
+        "the bucket knows a later run of this broker than its log directories do (a restored snapshot?): start the broker again, and it \
+         compares its logs with the bucket"
+    )]
+    RolledBack,
     #[error("all log directories failed")]
     AllLogDirsFailed(#[source] LogError),
     #[error("the broker cannot go on")]

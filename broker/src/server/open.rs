@@ -14,7 +14,7 @@ use strandline_metadata::{
 };
 use strandline_net::{BoundListener, Network, NetworkMetrics, OpenListeners};
 use strandline_telemetry::{MetricsRegistry, Throttle};
-use strandline_tiering::{BucketIdentity, LastRun, RemoteTier};
+use strandline_tiering::RemoteTier;
 use strandline_types::{BrokerId, TopicId};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
@@ -33,6 +33,7 @@ use crate::heartbeat;
 use crate::housekeeping;
 use crate::metrics::BrokerMetrics;
 use crate::peers::{Peers, RequestOrder};
+use crate::server::bucket_check::{self, Found, if_reachable};
 use crate::server::error::ServerError;
 use crate::server::logs::open_logs;
 use crate::server::metadata::open_metadata;
@@ -72,12 +73,12 @@ pub(crate) async fn open(
     let metadata = open_metadata(&live, sockets.controller, background).await?;
     let (config, cluster_id) = (live.get(), metadata.cluster_id().to_owned());
     let (io, cpu) = (pool("io", 4)?, pool("cpu", 2)?);
-    let (tier, (log_dirs, tail, broken)) = tokio::try_join!(
-        open_tier(&config, &cluster_id, registry, &clock),
+    let tier = open_tier(&config, &cluster_id, registry, &clock)?;
+    let (bucket, (log_dirs, tail, broken)) = tokio::try_join!(
+        check_bucket(&metadata, tier.as_deref(), &config.store_url),
         open_logs(&live, &metadata, node_id, &io, &clock)
     )?;
-    let (dirs, bucket) = (&log_dirs, tier.as_deref());
-    let run = begin_run(&metadata, &config, sockets.clients, dirs, bucket).await?;
+    let run = begin_run(&metadata, &config, sockets.clients, &log_dirs, bucket).await?;
     let replicas = ReplicaManager::new(
         node_id,
         Arc::clone(&live),
@@ -97,14 +98,15 @@ pub(crate) async fn open(
         io,
         tasks,
     };
-    let cleaner = CleanerThreads::new(host.clone(), Arc::clone(&metrics.cleaner));
     let network = network(&host, network_metrics);
     let producer_ids = Arc::new(ProducerIds::new(node_id, &host));
     let (groups, markers, transactions) = coordinators(&host, &metadata, &producer_ids, shutdown);
     let broker = Arc::new(Broker {
         started: host.clock.instant(),
+        cleaner: CleanerThreads::new(host.clone(), Arc::clone(&metrics.cleaner)),
         node_id,
         broker_epoch: run.broker_epoch,
+        vouches_without_bucket: run.do_logs_vouch && !run.has_asked_bucket,
         cluster_id,
         config: host.config,
         clock: host.clock,
@@ -112,7 +114,6 @@ pub(crate) async fn open(
         controller: host.controller,
         log_dirs: host.log_dirs,
         tail,
-        cleaner,
         replicas: host.replicas,
         groups,
         transactions,
@@ -152,6 +153,7 @@ struct Run {
     token: Uuid,
     /// No log directory may lack records.
     do_logs_vouch: bool,
+    has_asked_bucket: bool,
 }
 
 /// How this run of the broker asks the controller, and who tells it which metadata are applied here.
@@ -175,19 +177,11 @@ async fn begin_run(
     config: &BrokerConfig,
     sockets: &[BoundListener],
     log_dirs: &LogDirs,
-    tier: Option<&RemoteTier>,
+    bucket: Option<(&RemoteTier, Found)>,
 ) -> Result<Run, ServerError> {
     let node_id = BrokerId(config.settings.node_id);
-    // Before anything is written: an unfinished copy of a bucket refuses here.
-    let bucket = match tier {
-        Some(tier) => Some(identify_bucket(metadata, tier, &config.store_url).await?),
-        None => None,
-    };
     let registered = metadata.image().cluster().broker(node_id).map(|b| b.epoch);
-    let in_bucket = match tier {
-        Some(tier) => tier.last_run().await?,
-        None => None,
-    };
+    let in_bucket = bucket.as_ref().and_then(|(_, found)| found.last_run);
     let bucket_epoch = in_bucket.map(|run| run.broker_epoch);
     let last_epoch = registered.max(bucket_epoch);
     let has_ended = in_bucket.is_some_and(|run| run.has_ended && last_epoch == bucket_epoch);
@@ -214,25 +208,38 @@ async fn begin_run(
         }
     };
     vouching::outrank_logs(metadata, log_dirs, node_id, broker_epoch).await?;
-    if let Some(bucket) = bucket {
+    let url = &config.store_url;
+    if let Some((_, Found { identity, .. })) = &bucket {
         // Registered brokers count: of two that differ, the second one is refused.
-        let url = config.store_url.clone();
-        let used = metadata.use_bucket(node_id, bucket.id, bucket.originals, url);
+        let used = metadata.use_bucket(
+            node_id,
+            identity.id,
+            identity.originals.clone(),
+            url.clone(),
+        );
         used.await?;
     }
     let do_logs_vouch = vouching::begin_run(log_dirs, last_epoch, has_ended, broker_epoch);
-    if let Some(tier) = tier {
-        let run = LastRun {
-            broker_epoch,
-            has_ended: false,
-        };
-        tier.note_run(run).await?;
+    if let Some((tier, _)) = &bucket {
+        if_reachable(tier, url, bucket_check::unlock(tier, broker_epoch)).await?;
     }
     Ok(Run {
         broker_epoch,
         token,
         do_logs_vouch,
+        has_asked_bucket: bucket.is_some(),
     })
+}
+
+/// `None` without a cold tier, or if its store does not answer.
+async fn check_bucket<'t>(
+    metadata: &Metadata,
+    tier: Option<&'t RemoteTier>,
+    url: &str,
+) -> Result<Option<(&'t RemoteTier, Found)>, ServerError> {
+    let Some(tier) = tier else { return Ok(None) };
+    let found = if_reachable(tier, url, bucket_check::check(metadata, tier, url)).await?;
+    Ok(found.map(|found| (tier, found)))
 }
 
 fn directory_ids(log_dirs: &LogDirs) -> Vec<uuid::Uuid> {
@@ -240,29 +247,6 @@ fn directory_ids(log_dirs: &LogDirs) -> Vec<uuid::Uuid> {
     // Kafka writes them as it writes ids of topics.
     let ids = ids.filter_map(|id| id.parse::<TopicId>().ok());
     ids.map(|id| id.0).collect()
-}
-
-/// Which bucket the broker has. An empty one becomes the cluster's only if nothing can be in another one: its chain of
-/// manifests would begin anew, and what is in the other bucket would be deleted in the end.
-async fn identify_bucket(
-    metadata: &Metadata,
-    tier: &RemoteTier,
-    url: &str,
-) -> Result<BucketIdentity, ServerError> {
-    // Before the bucket is read: what the metadata know was written there before.
-    let image = metadata.image();
-    if let Some(found) = tier.find_identity().await? {
-        return Ok(found);
-    }
-    match image.bucket() {
-        Some(known) if !image.topics().is_empty() => Err(ServerError::EmptyBucket {
-            url: url.to_owned(),
-            known: known.url.clone(),
-            id: known.id,
-            key: tier.identity_key(),
-        }),
-        _ => Ok(tier.identity(random_uuid()).await?),
-    }
 }
 
 fn fetch_sessions(config: &BrokerConfig) -> FetchSessions {

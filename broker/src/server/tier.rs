@@ -1,7 +1,6 @@
 //! The object store and the cold tier at a start.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use strandline_bucket::{Bucket, BucketOptions, S3Options, ServerSideEncryption};
 use strandline_config::BrokerConfig;
@@ -12,10 +11,8 @@ use strandline_types::BrokerId;
 
 use crate::server::error::ServerError;
 
-/// A start that waits longer for the object store says so.
-const STORE_PATIENCE: Duration = Duration::from_secs(3);
-
-pub(super) async fn open_tier(
+/// Opens the cold tier without a request to the store. It stays locked until the bucket is checked.
+pub(super) fn open_tier(
     config: &BrokerConfig,
     cluster_id: &str,
     registry: &MetricsRegistry,
@@ -32,23 +29,13 @@ pub(super) async fn open_tier(
             url: url.clone(),
             source,
         })?;
-    let probed = {
-        let mut probe = std::pin::pin!(bucket.probe());
-        match clock.timeout(STORE_PATIENCE, &mut probe).await {
-            Ok(probed) => probed,
-            Err(_) => {
-                tracing::warn!(%url, "the object store has not answered yet, the start waits for it");
-                probe.await
-            }
-        }
-    };
-    probed.map_err(|source| ServerError::Bucket { url, source })?;
     let node_id = BrokerId(config.settings.node_id);
     let ours = &config.strandline;
     let mut options = RemoteTierOptions::new(bucket, cluster_id, node_id, config.cache_dir.clone());
     options.cache_memory_bytes = ours.cache_memory_bytes;
     options.cache_disk_bytes = Some(ours.cache_disk_bytes);
     let tier = RemoteTier::open(options, &mut raw.lock())?;
+    tier.set_locked(true);
     Ok(Some(Arc::new(tier)))
 }
 

@@ -18,12 +18,20 @@ const REST: Duration = Duration::from_millis(5);
 /// Reports after which a log line says who is missing.
 const WAITS_BETWEEN_LINES: u32 = 20;
 
+/// Time between two log lines about partitions without a leader.
+const ABSENT_LINE_INTERVAL: Duration = Duration::from_secs(15);
+
 /// Works until shutdown.
 pub fn start(host: &Host, shutdown: &Shutdown) {
     let (host, shutdown) = (host.clone(), shutdown.clone());
     let tasks = host.tasks.clone();
     tasks.spawn("keep replicas in sync", async move {
-        shutdown.run_until(work(&host)).await;
+        shutdown
+            .run_until(futures::future::join(
+                work(&host),
+                log_absent_leaders(&host),
+            ))
+            .await;
     });
 }
 
@@ -50,6 +58,24 @@ async fn report_ends(host: &Host, waits: &mut u32) {
             }
         }
         Err(error) => tracing::debug!(%error, "the controller did not learn where logs end"),
+    }
+}
+
+/// Tells the operator about partitions that stay without a leader, and how to end the wait.
+async fn log_absent_leaders(host: &Host) {
+    let mut has_waited = false;
+    loop {
+        host.clock.sleep(ABSENT_LINE_INTERVAL).await;
+        let (partitions, awaited) = host.replicas.waiting_for_brokers();
+        if has_waited && partitions > 0 {
+            tracing::warn!(
+                partitions,
+                ?awaited,
+                "partitions have no leader, because only absent brokers have all committed records: start one of them, or accept \
+                 the loss with kafka-leader-election --election-type unclean"
+            );
+        }
+        has_waited = partitions > 0;
     }
 }
 

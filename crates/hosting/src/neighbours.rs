@@ -44,6 +44,10 @@ impl Neighbours {
         broker.is_some_and(|broker| broker.is_alive() && broker.epoch == epoch)
     }
 
+    pub(crate) fn is_alive(&self, id: BrokerId) -> bool {
+        self.cluster.load().is_alive(id)
+    }
+
     /// True if a broker is part of the cluster and in this rack.
     pub(crate) fn is_in_rack(&self, id: BrokerId, rack: &str) -> bool {
         let cluster = self.cluster.load();

@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use strandline_log::{Log, LogDir};
 use strandline_metadata::{Metadata, RequestError};
+use strandline_tiering::LastRun;
 use strandline_types::{BrokerId, TopicId};
 
 use crate::host::Host;
@@ -62,6 +63,23 @@ pub fn begin_run(
         }
     }
     do_all_vouch
+}
+
+/// Compares the log directories with the last run that the bucket knows, after a start without the bucket. Returns false if one was
+/// rolled back to a snapshot. That one no longer vouches for its records.
+pub async fn confirm(host: &Host, run: LastRun) -> bool {
+    let (dirs, broker_epoch) = (Arc::clone(&host.log_dirs), host.controller.broker_epoch());
+    let compare = move || {
+        let has_ended = run.has_ended && run.broker_epoch >= dirs.last_broker_epoch();
+        // A new directory has no earlier run to be rolled back to.
+        let mut used = dirs
+            .all()
+            .iter()
+            .filter(|dir| !dir.is_offline() && dir.last_broker_epoch() >= 0);
+        used.all(|dir| vouches(dir, Some(run.broker_epoch), has_ended))
+            || begin_run(&dirs, Some(run.broker_epoch), has_ended, broker_epoch)
+    };
+    host.io.run(compare).await.unwrap_or(false)
 }
 
 /// Raises the leader epochs above those that the local logs have seen: otherwise, after older metadata were restored,

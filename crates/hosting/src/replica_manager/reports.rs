@@ -1,9 +1,10 @@
 //! What this broker reports to the controller: its failed replicas, and where logs of partitions without a leader end.
 
+use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
 use strandline_metadata::ReplicaEnd;
-use strandline_types::TopicId;
+use strandline_types::{BrokerId, TopicId};
 
 use crate::partition::PartitionError;
 use crate::replica_manager::ReplicaManager;
@@ -28,6 +29,26 @@ impl ReplicaManager {
             }
         }
         ends
+    }
+
+    /// The number of partitions here that only absent brokers may lead, and those brokers.
+    pub(crate) fn waiting_for_brokers(&self) -> (usize, BTreeSet<BrokerId>) {
+        let (mut partitions, mut awaited) = (0, BTreeSet::new());
+        for topic in self.index.load().by_name.values() {
+            for image in topic
+                .followed
+                .keys()
+                .filter_map(|index| topic.image.partition(*index))
+            {
+                let members = image.isr.iter().chain(image.eligible());
+                let has_leader = image.leader.is_some_and(|id| self.neighbours.is_alive(id));
+                if !has_leader && members.clone().next().is_some() {
+                    partitions += 1;
+                    awaited.extend(members);
+                }
+            }
+        }
+        (partitions, awaited)
     }
 
     /// Partitions whose logs here have failed or cannot be opened, and that another replica could lead or keep.
