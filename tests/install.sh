@@ -1,6 +1,6 @@
 #!/bin/bash
 # Installs what the test suites need on a machine that has Rust, Java with Maven, Go, Python 3.11, Node and apt; run as root.
-# Everything but kcat, librdkafka-dev and valgrind lands in .tools/ of the repository (or in $STRANDLINE_TOOLS). Running it again costs a fraction of a second:
+# Everything but Debian's packages lands in .tools/ of the repository (or in $STRANDLINE_TOOLS). Running it again costs a fraction of a second:
 # each part has a stamp that holds a checksum of the files it is made from.
 #   install.sh           everything
 #   install.sh --python  only the Python environment, which has the S3 server
@@ -75,14 +75,19 @@ install_bench() {
   bash "$tests/bench/load/build.sh" "$tools/bin"
 }
 
+install_clock() {
+  mkdir -p "$tools/bin"
+  gcc -O2 -Wall -Werror -shared -fPIC -o "$tools/bin/shifted-clock.so" "$tests/stories/histories/clock.c" -ldl
+}
+
 if [ "${1:-}" = --python ]; then
   step python "$tests/requirements.txt"
   exit
 fi
 if ! command -v kcat >/dev/null || [ ! -e /usr/include/librdkafka/rdkafka.h ] || ! command -v valgrind >/dev/null ||
-  ! command -v ip >/dev/null; then
-  echo "install: kcat, librdkafka-dev, valgrind and iproute2"
-  packages=(kcat librdkafka-dev valgrind iproute2)
+  ! command -v ip >/dev/null || ! command -v iptables >/dev/null || ! command -v mkfs.ext4 >/dev/null; then
+  packages=(kcat librdkafka-dev valgrind iproute2 iptables e2fsprogs)
+  echo "install: ${packages[*]}"
   apt-get install -qq -y "${packages[@]}" >/dev/null || { apt-get update -qq && apt-get install -qq -y "${packages[@]}" >/dev/null; }
 fi
 step python "$tests/requirements.txt"
@@ -94,4 +99,5 @@ step java "$tests/kafka/pom.xml" "$tests"/clients/java/*.java
 step node "$tests/clients/node/package-lock.json"
 [ -d "$tests/clients/node/node_modules" ] || { rm "$tools/.stamp-node" && step node "$tests/clients/node/package-lock.json"; }
 step bench "$tests"/bench/load/*
+step clock "$tests/stories/histories/clock.c"
 step go "$tests"/clients/go/*.go "$tests/clients/go/go.sum"

@@ -1,7 +1,6 @@
 """Several hosts on one machine: network namespaces whose cables can be pulled. Needs root and iproute2."""
 
 import os
-import random
 import subprocess
 
 from checks import Failed
@@ -19,7 +18,7 @@ class Hosts:
     def __init__(self, count):
         # other suites have hosts of their own
         self.name = f"sl{os.getpid() % 100000}"
-        self.network = f"10.{random.randrange(64, 128)}.{random.randrange(256)}"
+        self.network = f"10.{64 + os.getpid() // 256 % 128}.{os.getpid() % 256}"
         self.numbers = range(1, count + 1)
         self.cut_off = set()
         try:
@@ -53,6 +52,9 @@ class Hosts:
     def inside(self, number):
         """What a command begins with to run on this host."""
         return ["ip", "netns", "exec", self.host(number)]
+
+    def run(self, number, *command):
+        ip("netns", "exec", self.host(number), *command)
 
     def cut(self, number):
         """Pulls the cable: nothing arrives, and nobody is told."""

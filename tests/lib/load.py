@@ -7,12 +7,14 @@ from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 import wire
 from checks import Failed, wait_until
 
+RECONNECTS_QUICKLY = {"socket.connection.setup.timeout.ms": 2000, "reconnect.backoff.ms": 10, "reconnect.backoff.max.ms": 200,
+                      "topic.metadata.refresh.interval.ms": 5000, "log_level": 0}
+
 
 def producer(bootstrap, **settings):
     """An idempotent producer with acks=all; dots of settings are written as underscores."""
     return Producer({"bootstrap.servers": bootstrap, "enable.idempotence": True, "linger.ms": 5, "delivery.timeout.ms": 60000,
-                     "socket.connection.setup.timeout.ms": 2000, "reconnect.backoff.ms": 10, "reconnect.backoff.max.ms": 200,
-                     "topic.metadata.refresh.interval.ms": 5000, "log_level": 0,
+                     **RECONNECTS_QUICKLY,
                      **{name if name.endswith("_cb") else name.replace("_", "."): value for name, value in settings.items()}})
 
 
@@ -52,12 +54,16 @@ def row_of(message):
             "value": _text(message.value()), "headers": [(name, _text(value)) for name, value in message.headers() or []]}
 
 
+def offset(broker, topic, partition, which):
+    """ListOffsets, repeated while the leader changes."""
+    return wait_until(lambda: [wire.list_offset(broker.bootstrap, topic, partition, which)], f"an offset of {topic}-{partition}", 20)[0]
+
+
 def read_all(broker, topic, partitions=1, timeout=120, row=row_of, **settings):
     """Every record from the beginning to the present end, without a group."""
     consumer = Consumer({"bootstrap.servers": broker.bootstrap, "group.id": "reader", "enable.auto.commit": False, "check.crcs": True,
                          "auto.offset.reset": "error", "log_level": 0, **{name.replace("_", "."): value for name, value in settings.items()}})
-    starts = {p: wire.list_offset(broker.bootstrap, topic, p, wire.EARLIEST) for p in range(partitions)}
-    ends = {p: wire.list_offset(broker.bootstrap, topic, p, wire.LATEST) for p in range(partitions)}
+    starts, ends = ({p: offset(broker, topic, p, which) for p in range(partitions)} for which in (wire.EARLIEST, wire.LATEST))
     consumer.assign([TopicPartition(topic, p, starts[p]) for p in range(partitions)])
     waiting = {p for p in range(partitions) if ends[p] > starts[p]}
     found, deadline = [], time.monotonic() + timeout

@@ -8,7 +8,10 @@ HEADER = struct.Struct(">qiibIhiqqqhii")
 
 def batches(path):
     """(base offset, last offset, codec name, producer id) of each whole batch of a .log file."""
-    data = path.read_bytes()
+    return batches_in(path.read_bytes())
+
+
+def batches_in(data):
     at = 0
     while at + HEADER.size <= len(data):
         base, length, _, magic, _, attributes, last_delta, _, _, producer, _, _, _ = HEADER.unpack_from(data, at)

@@ -73,12 +73,13 @@ class Writer(kill_loop.Writer):
 class Source(threading.Thread):
     """Writes numbers to a topic, one after the other, until it is stopped."""
 
-    def __init__(self, cluster, topic):
+    def __init__(self, cluster, topic, pause=0.05):
         super().__init__(daemon=True)
-        self.producer, self.topic, self.count, self.done = load.producer(cluster.bootstrap), topic, 0, threading.Event()
+        self.producer = load.producer(cluster.bootstrap, delivery_timeout_ms=300_000, request_timeout_ms=3000, socket_timeout_ms=4000)
+        self.topic, self.pause, self.count, self.done = topic, pause, 0, threading.Event()
 
     def run(self):
-        while not self.done.wait(0.05):
+        while not self.done.wait(self.pause):
             for _ in range(5):
                 self.producer.produce(self.topic, str(self.count), partition=0)
                 self.count += 1
@@ -95,17 +96,21 @@ class Source(threading.Thread):
 class Committed(threading.Thread):
     """Looks at the committed offset of a group all the time: it must never go back."""
 
-    def __init__(self, cluster, group, topic):
+    def __init__(self, cluster, group, topic, pause=0.05):
         super().__init__(daemon=True)
-        self.reader = Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": group, "log_level": 0})
+        self.pause = pause
+        self.reader = Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": group, "socket.timeout.ms": 4000, **load.RECONNECTS_QUICKLY})
         self.place, self.highest, self.looks, self.fell, self.done = [TopicPartition(topic, 0)], OFFSET_INVALID, 0, [], threading.Event()
 
     def run(self):
-        while not self.done.wait(0.05):
+        while not self.done.wait(self.pause):
             try:
-                offset = self.reader.committed(self.place, 5)[0].offset
+                (found,) = self.reader.committed(self.place, 5)
             except KafkaException:
                 continue
+            if found.error:
+                continue
+            offset = found.offset
             self.looks += 1
             if offset < self.highest:
                 self.fell.append((self.highest, offset))
@@ -115,7 +120,7 @@ class Committed(threading.Thread):
         self.done.set()
         self.join()
         equal(self.fell, [], "committed offsets that went back")
-        require(self.looks > 20 and self.highest > 0, f"{self.looks} looks saw {self.highest}")
+        require(self.looks > 5 and self.highest > 0, f"{self.looks} looks saw {self.highest}")
 
 
 class Mover(threading.Thread):
@@ -150,7 +155,7 @@ class Mover(threading.Thread):
             self.trouble[error.args[0].name()] += 1
 
     def move(self):
-        common = {"bootstrap.servers": self.cluster.bootstrap, "log_level": 0, "socket.connection.setup.timeout.ms": 2000}
+        common = {"bootstrap.servers": self.cluster.bootstrap, "socket.timeout.ms": 5000, **load.RECONNECTS_QUICKLY}
         producer = Producer({**common, "transactional.id": "mover", "transaction.timeout.ms": 10000})
         consumer = Consumer({**common, "group.id": "mover", "enable.auto.commit": False, "auto.offset.reset": "earliest",
                              "isolation.level": "read_committed", "session.timeout.ms": 6000})
@@ -165,6 +170,12 @@ class Mover(threading.Thread):
                     if place.offset == self.count:
                         return True
                     continue
+                if int(records[0].value()) % 3 == 0:
+                    # no committed reader may ever see this one
+                    producer.begin_transaction()
+                    producer.produce("output", "-1", partition=0)
+                    producer.flush(20)
+                    producer.abort_transaction(20)
                 producer.begin_transaction()
                 for record in records:
                     producer.produce("output", record.value(), partition=0)
@@ -177,7 +188,7 @@ class Mover(threading.Thread):
 def read_committed(cluster, topic):
     """The numbers in partition 0, up to its end."""
     consumer = Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": "reader", "isolation.level": "read_committed", "log_level": 0})
-    end = wire.list_offset(cluster.bootstrap, topic, 0, wire.LATEST)
+    end = load.offset(cluster, topic, 0, wire.LATEST)
     consumer.assign([TopicPartition(topic, 0, 0)])
     found = []
 

@@ -57,14 +57,16 @@ class Writer(threading.Thread):
 
     def run(self):
         while not self.stopping.is_set():
-            for _ in range(BURST):
-                number = self.sent
-                try:
-                    self.producer.produce(TOPIC, partition=number % PARTITIONS, value=value(number), on_delivery=self.note(number))
-                except BufferError:
-                    break
-                self.sent += 1
+            self.send(BURST)
             self.producer.poll(PAUSE)
+
+    def send(self, count):
+        for number in range(self.sent, self.sent + count):
+            try:
+                self.producer.produce(TOPIC, partition=number % PARTITIONS, value=value(number), on_delivery=self.note(number))
+            except BufferError:
+                break
+            self.sent += 1
 
     def finish(self):
         self.stopping.set()

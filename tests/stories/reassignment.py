@@ -48,11 +48,11 @@ def move(cluster, topic, replicas, partition=0, timeout=60):
 
 
 def numbers(cluster, topic):
-    return wait_until(lambda: load.read_all(cluster, topic, row=lambda m: int(m.value())), "a leader")
+    return load.read_all(cluster, topic, row=lambda m: int(m.value()))
 
 
 def copied_bytes(cluster):
-    return sum(node.metric("strandline_replication_out_bytes_total") for node in cluster.brokers.values())
+    return sum(node.metric("strandline_replication_bytes_out_total") for node in cluster.brokers.values())
 
 
 def under_load(cluster):

@@ -70,7 +70,7 @@ def cut_by_recovery(cluster):
     cluster.start(leader, next(node for node in NODES if node != leader))
     cluster.start(*(number for number, node in cluster.brokers.items() if not node.running))
     in_sync(cluster, "cut")
-    equal(wait_until(lambda: load.read_all(cluster, "cut", row=lambda m: int(m.value())), "a leader"), list(range(100)), "records")
+    equal(load.read_all(cluster, "cut", row=lambda m: int(m.value())), list(range(100)), "records")
 
 
 def copied_around_damage(cluster):
@@ -87,7 +87,7 @@ def copied_around_damage(cluster):
     shutil.rmtree(cluster.brokers[emptied].log_dir() / "blocked-0")
     cluster.start(emptied)
     in_sync(cluster, "blocked")
-    equal(wait_until(lambda: load.read_all(cluster, "blocked", row=lambda m: int(m.value())), "a leader"), list(range(100)), "records")
+    equal(load.read_all(cluster, "blocked", row=lambda m: int(m.value())), list(range(100)), "records")
 
 
 def elect_preferred(cluster, topic):

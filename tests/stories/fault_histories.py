@@ -1,0 +1,103 @@
+"""Four brokers go through faults that a seed draws, alone and together. They lose nothing, and recover without an operator.
+
+    fault_histories.py [--seed 0] [--count 3] [--lanes 3] [--keep FOLDER] [--no-shrink]
+    fault_histories.py --history '[[0.5, 4.0, "freeze", 2, 0]]'
+
+A failure prints its seed and its history. Then it runs again with one fault less at a time, and prints the shortest history that failed.
+"""
+
+import argparse
+import collections
+import contextlib
+import json
+import os
+import shutil
+import subprocess
+import sys
+import traceback
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
+
+from checks import Suite, require  # noqa: E402
+from histories.faults import Fault, draw  # noqa: E402
+from histories.workload import Workload  # noqa: E402
+from histories.world import World  # noqa: E402
+from seaweed import SeaweedFS  # noqa: E402
+
+LIMIT_S = 400
+
+
+def play(seed, history, store, keep):
+    """Runs one history in this process, and prints its figures as the last line."""
+    history = [Fault(*each) for each in history]
+    # As with Kafka, only flushed records survive when all replicas lose their power.
+    all_lose_power = any(each.kind == "power_cut_of_all" for each in history)
+    with contextlib.ExitStack() as stack:
+        world = World(stack, store, {"log.flush.interval.messages": "1"} if all_lose_power else {})
+        try:
+            workload = Workload(world.cluster, with_java=seed % 10 == 0)
+            world.play(history)
+            recovery_s = world.await_recovery()
+            records = workload.verify(may_lose_unflushed=all_lose_power)
+        except BaseException:
+            for number, node in world.cluster.brokers.items() if keep else ():
+                shutil.copy(node.log_path, Path(keep) / f"seed-{seed}-node-{number}.log")
+            raise
+    print(json.dumps({**world.counts, "records": records, "recovery_s": recovery_s}), flush=True)
+
+
+def attempt(*job):
+    """Runs `play` in a process with mounts of its own. Returns its figures, or None, and its output."""
+    command = ["timeout", "--signal=INT", "--kill-after=20", str(LIMIT_S), "unshare", "--mount", sys.executable, __file__, "--play", json.dumps(job)]
+    done = subprocess.run(command, capture_output=True, text=True)
+    return None if done.returncode else json.loads(done.stdout.splitlines()[-1]), done.stdout + done.stderr
+
+
+def shortest(history, fails):
+    for fault in list(history):
+        shorter = [each for each in history if each is not fault]
+        if fails(shorter):
+            history = shorter
+    return history
+
+
+def main(chosen):
+    suite, totals, recoveries = Suite("fault-histories"), collections.Counter(), []
+    seeds = range(chosen.seed, chosen.seed + chosen.count)
+    histories = {seed: chosen.history or draw(seed) for seed in seeds}
+    with suite.story(), SeaweedFS() as s3, ThreadPoolExecutor(chosen.lanes) as lanes:
+        for seed, (figures, said) in zip(seeds, lanes.map(lambda seed: attempt(seed, histories[seed], s3.settings(), chosen.keep), seeds)):
+            with suite.check(f"seed {seed}: {', '.join(each[2] for each in histories[seed])}"):
+                require(figures, f"{said}\n--seed {seed} --count 1 --history '{json.dumps(histories[seed])}'")
+                recoveries.append(figures.pop("recovery_s"))
+                totals.update(figures)
+            if not figures and not chosen.no_shrink:
+                found = shortest(histories[seed], lambda history: not attempt(seed, history, s3.settings(), None)[0])
+                print(f"     the shortest history of seed {seed} that fails: --history '{json.dumps(found)}'", flush=True)
+    if recoveries:
+        print(f"     {len(recoveries)} histories, {dict(totals)}; all replicas in sync after "
+              f"{sorted(recoveries)[len(recoveries) // 2]:.1f} s (median), {max(recoveries):.1f} s (longest)", flush=True)
+    suite.finish()
+
+
+if __name__ == "__main__":
+    options = argparse.ArgumentParser(description=__doc__.splitlines()[0])
+    options.add_argument("--seed", type=int, default=0, help="the first seed")
+    options.add_argument("--count", type=int, default=3)
+    options.add_argument("--lanes", type=int, default=3, help="histories that run side by side")
+    options.add_argument("--history", type=json.loads, help="these faults instead of those of the seeds")
+    options.add_argument("--keep", metavar="FOLDER", help="gets the brokers' logs of the histories that fail")
+    options.add_argument("--no-shrink", action="store_true")
+    options.add_argument("--play", type=json.loads, help=argparse.SUPPRESS)
+    arguments = options.parse_args()
+    if not arguments.play:
+        main(arguments)
+    # the clients' threads would hold up a normal exit
+    try:
+        play(*arguments.play)
+    except BaseException:
+        traceback.print_exc(limit=-3)
+        os._exit(1)
+    os._exit(0)

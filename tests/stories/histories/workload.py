@@ -1,0 +1,136 @@
+"""The clients that work during a history, and the anomalies that they look for."""
+
+import threading
+import time
+
+import kill_loop
+import load
+import logfile
+import wire
+from checks import equal, require, wait_until
+from confluent_kafka import Consumer, KafkaError, TopicPartition
+from failover import Committed, JavaPipeline, Mover, Source, read_committed
+
+TOPIC, PARTITIONS = kill_loop.TOPIC, kill_loop.PARTITIONS
+UNFLUSHED = "unflushed"
+# Records reach the bucket and leave the disks within seconds.
+QUICKLY_COLD = {"segment_ms": 4000, "strandline_tier_max_delay_ms": 4000, "local_retention_ms": 3000}
+STEP_S = 0.15
+# Log lines that no fault may cause.
+ANOMALIES = ("panicked", "another cluster uses", "metadata are older", "set aside", "that cannot be", "was taken away", "is damaged")
+
+
+class Writer(kill_loop.Writer):
+    """Slow enough for several histories on one machine."""
+
+    def run(self):
+        while not self.stopping.wait(STEP_S):
+            self.send(15)
+            self.producer.poll(0)
+
+
+class Tail(threading.Thread):
+    """Reads the writer's records as they arrive, from the replicas of one rack where it can."""
+
+    def __init__(self, cluster, rack):
+        super().__init__(daemon=True)
+        self.consumer = Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": "tail", "enable.auto.commit": False, "client.rack": rack,
+                                  "auto.offset.reset": "error", "check.crcs": True, "socket.timeout.ms": 3000, **load.RECONNECTS_QUICKLY})
+        self.consumer.assign([TopicPartition(TOPIC, partition, 0) for partition in range(PARTITIONS)])
+        self.seen, self.resets = [], []
+
+    def run(self):
+        while True:
+            for record in self.consumer.consume(1000, 0.5):
+                if not record.error():
+                    self.seen.append((record.partition(), record.offset(), int(record.value()[:10])))
+                elif record.error().code() in (KafkaError._AUTO_OFFSET_RESET, KafkaError._LOG_TRUNCATION):
+                    self.resets.append(record.error().str())
+
+    def verify(self, writer):
+        wait_until(lambda: self.resets or len(self.seen) >= writer.sent, "the reader at the tail to see every record", 60)
+        equal(self.resets, [], "offsets that the reader lost")
+        expected = sorted((*place, number) for number, place in writer.acknowledged.items())
+        equal(sorted(self.seen, key=lambda row: row[0]), expected, "what the reader at the tail saw")
+
+
+class Unflushed(threading.Thread):
+    """Writes to a topic that no broker flushes. Without idempotence, so that it can continue after a power cut of all brokers."""
+
+    def __init__(self, cluster):
+        super().__init__(daemon=True)
+        self.producer = load.producer(cluster.bootstrap, enable_idempotence=False, request_timeout_ms=1000, socket_timeout_ms=2000)
+        self.cluster, self.acknowledged, self.done = cluster, set(), threading.Event()
+
+    def run(self):
+        while not self.done.wait(2 * STEP_S):
+            self.producer.produce(UNFLUSHED, str(time.monotonic()), partition=0,
+                                  on_delivery=lambda error, record: error or self.acknowledged.add((record.offset(), record.value())))
+            self.producer.poll(0)
+        self.producer.flush(60)
+
+    def lost(self):
+        self.join()
+        return self.acknowledged - set(load.read_all(self.cluster, UNFLUSHED, row=lambda record: (record.offset(), record.value())))
+
+
+def copy_of(node, topic, partition):
+    """All batches of a partition as one replica serves them, from its disk and from the bucket."""
+    data, offset = b"", 0
+    with wire.Connection(node.bootstrap) as connection:
+        while True:
+            error, end, records = wire.fetch(connection, topic, offset, partition, max_wait=0, rack=node.settings["broker.rack"])
+            require(not error and (records or offset >= end), f"error {error} at offset {offset} of node {node.settings['node.id']}")
+            if not records:
+                return data
+            data += records
+            offset = list(logfile.batches_in(records))[-1][1] + 1
+
+
+class Workload:
+    def __init__(self, cluster, with_java):
+        self.cluster = cluster
+        load.create(cluster, TOPIC, PARTITIONS, **QUICKLY_COLD)
+        load.create(cluster, UNFLUSHED, flush_messages=2**62, **QUICKLY_COLD)
+        load.create(cluster, "output", **QUICKLY_COLD)
+        for topic in ("input", *(("java-input", "java-output") if with_java else ())):
+            load.create(cluster, topic, remote_storage_enable="false")
+        self.java = JavaPipeline(cluster) if with_java else None
+        self.writer, self.tail, self.unflushed = Writer(cluster, request_timeout_ms=1000), Tail(cluster, "rack-2"), Unflushed(cluster)
+        self.source, self.mover = Source(cluster, "input", 2 * STEP_S), Mover(cluster)
+        self.committed = Committed(cluster, "mover", "input", STEP_S)
+        for each in (self.writer, self.tail, self.unflushed, self.source, self.mover, self.committed):
+            each.start()
+        wait_until(lambda: self.committed.highest > 0 and self.tail.seen, "the clients to work", 60)
+
+    def verify(self, may_lose_unflushed):
+        """Returns the number of records that it checked."""
+        cluster, mover = self.cluster, self.mover
+        self.unflushed.done.set()
+        self.writer.finish()
+        mover.count = self.source.finish()
+        mover.join(120)
+        require(not mover.is_alive(), f"the mover is not done: {dict(mover.trouble)}")
+        kill_loop.verify(cluster, self.writer)
+        self.tail.verify(self.writer)
+        equal(read_committed(cluster, "output"), list(range(mover.count)), "what the transactions moved")
+        self.committed.verify()
+        lost = self.unflushed.lost()
+        require(may_lose_unflushed or not lost, f"acknowledged records of {UNFLUSHED} are lost: {sorted(lost)[:5]}")
+        if self.java:
+            self.java.verify()
+        for (topic, partition), state in wire.partitions(cluster.bootstrap).items():
+            if topic in (TOPIC, UNFLUSHED, "output"):
+                self.verify_copies(topic, partition, state.replicas)
+        lines = [line for line in cluster.complaints() if any(text in line for text in ANOMALIES)
+                 or "lacks committed records" in line and not (may_lose_unflushed and UNFLUSHED in line)]
+        require(not lines, "\n".join(lines[:10]))
+        return self.writer.sent + mover.count + len(self.unflushed.acknowledged)
+
+    def verify_copies(self, topic, partition, replicas):
+        def offset(which):
+            return wire.list_offset(self.cluster.bootstrap, topic, partition, which)
+
+        wait_until(lambda: offset(wire.LATEST_TIERED) + 1 == offset(wire.LATEST), f"{topic}-{partition} to be tiered", 90, interval=0.5)
+        wait_until(lambda: len({copy_of(self.cluster.brokers[node], topic, partition) for node in replicas}) == 1,
+                   f"all replicas of {topic}-{partition} to serve the same bytes", 60, interval=0.5)
