@@ -217,6 +217,8 @@ pub struct PartitionRecord {
     pub reassignment: Option<Box<Reassignment>>,
     /// Brokers whose replicas a reassignment removed.
     pub former: BrokerList,
+    /// The epoch of an unclean election, until the ISR changes again.
+    pub unclean_epoch: Option<LeaderEpoch>,
 }
 
 /// A partition changed; its partition epoch grows by one.
@@ -236,6 +238,8 @@ pub struct PartitionChangeRecord {
     pub eligible: Option<BrokerList>,
     /// A new reassignment: `Some(None)` ends the one in progress.
     pub reassignment: Option<Option<Box<Reassignment>>>,
+    /// The new leader may lack committed records.
+    pub is_unclean: bool,
 }
 
 impl PartitionChangeRecord {
@@ -249,6 +253,7 @@ impl PartitionChangeRecord {
             leader: None,
             eligible: None,
             reassignment: None,
+            is_unclean: false,
         }
     }
 }

@@ -56,7 +56,7 @@ def copied_bytes(cluster):
 
 
 def under_load(cluster):
-    create(cluster, kill_loop.TOPIC, [1], [2, 3], [1, 2, 3], segment_bytes="1048576", local_retention_ms="1000")
+    create(cluster, kill_loop.TOPIC, [1], [2], [3], segment_bytes="1048576", local_retention_ms="1000")
     writer = kill_loop.Writer(cluster)
     writer.start()
     for targets in (([4], [4, 1], [4, 2, 3]), ([1, 2, 3], [2], [3, 1]), ([4, 3, 2], [1, 4, 3], [2, 4])):

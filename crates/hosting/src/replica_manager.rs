@@ -359,11 +359,10 @@ impl ReplicaManager {
                 continue;
             }
             let hosted = match known {
-                Some(partition)
-                    if led.is_none() && self.may_lack_tiered(before, (index, p), &config) =>
-                {
-                    // It was elected although it may lack committed records. The bucket may have them.
-                    partition.follow(p);
+                Some(partition) if self.may_lack_tiered(Some(&partition.log), p, &config) => {
+                    // It may have been deposed and elected again between two images.
+                    partition.end_leadership();
+                    partition.stop_following();
                     applied.to_compare.push(partition.id.clone());
                     Err(PartitionError::NotLeader)
                 }

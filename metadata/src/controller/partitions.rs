@@ -32,7 +32,12 @@ fn change(
     old: &PartitionImage,
     next: PartitionState,
 ) -> PartitionChangeRecord {
-    let (before, next) = (old.state(), next.finish_reassignment());
+    let before = old.state();
+    // Before a reassignment finishes: it may choose a leader that joins the ISR in this very change.
+    let is_unclean = next
+        .leader
+        .is_some_and(|id| !before.isr.contains(&id) && !before.eligible.contains(&id));
+    let next = next.finish_reassignment();
     PartitionChangeRecord {
         topic_id,
         partition: index,
@@ -42,6 +47,7 @@ fn change(
             .then(|| next.reassignment.map(Box::new)),
         isr: (next.isr != before.isr).then_some(next.isr),
         eligible: (next.eligible != before.eligible).then_some(next.eligible),
+        is_unclean,
     }
 }
 

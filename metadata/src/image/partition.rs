@@ -31,6 +31,7 @@ struct Rare {
     reassignment: Option<Box<Reassignment>>,
     /// The replica that was removed last comes first.
     former: BrokerList,
+    unclean_epoch: Option<LeaderEpoch>,
 }
 
 impl Rare {
@@ -54,6 +55,11 @@ impl PartitionImage {
     /// replicas may see metadata from an old backup.
     pub fn former_replicas(&self) -> &[BrokerId] {
         self.rare.as_ref().map_or(&[], |rare| &rare.former)
+    }
+
+    /// The epoch in which the leader was elected although it was neither in sync nor eligible. `None` once a follower has joined it.
+    pub fn unclean_epoch(&self) -> Option<LeaderEpoch> {
+        self.rare.as_ref()?.unclean_epoch
     }
 
     /// False if only one broker ever held the partition.
@@ -83,6 +89,7 @@ impl PartitionImage {
             eligible: record.eligible.clone(),
             reassignment: record.reassignment.clone(),
             former: record.former.clone(),
+            unclean_epoch: record.unclean_epoch,
         };
         Self {
             replicas: record.replicas.clone(),
@@ -107,11 +114,17 @@ impl PartitionImage {
             eligible: rare.eligible,
             reassignment: rare.reassignment,
             former: rare.former,
+            unclean_epoch: rare.unclean_epoch,
         }
     }
 
     pub(super) fn change(&mut self, record: &PartitionChangeRecord) {
         let mut rare = self.rare.take().map(|rare| *rare).unwrap_or_default();
+        if record.is_unclean {
+            rare.unclean_epoch = Some(self.leader_epoch + 1);
+        } else if record.isr.is_some() {
+            rare.unclean_epoch = None;
+        }
         if let Some(replicas) = &record.replicas {
             let before = self.replicas.iter().chain(rare.former.iter()).copied();
             rare.former = before

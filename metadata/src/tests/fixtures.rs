@@ -226,6 +226,7 @@ pub(crate) fn any_record() -> impl Strategy<Value = Record> {
                         leader,
                         leader_epoch: epoch,
                         partition_epoch: epoch.wrapping_mul(3),
+                        unclean_epoch: (epoch >= 0).then_some(epoch),
                         eligible,
                         reassignment,
                         former,
@@ -244,6 +245,7 @@ pub(crate) fn any_record() -> impl Strategy<Value = Record> {
             .prop_map(
                 |(topic_id, partition, replicas, isr, leader, eligible, reassignment)| {
                     Record::PartitionChange(PartitionChangeRecord {
+                        is_unclean: partition < 0,
                         topic_id,
                         partition,
                         replicas,

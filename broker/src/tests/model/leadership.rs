@@ -106,7 +106,10 @@ async fn only_the_leader_uploads() {
     let away = elect(&world, &before, TOPICS[TIERED], None).await;
     let (io, clock) = (&world.broker().io, world.clock());
     assert!(!matches!(partition.tier(io, clock).await, Ok(true)));
-    assert_eq!(partition.remote.highest_offset(), Some(1));
+    let chain = partition.remote.open().await.unwrap();
+    assert_eq!(chain.highest_offset(), Some(1));
+    // A follower frees its disk by what its leader says, and not by a manifest that it read once.
+    assert_eq!(partition.remote.highest_offset(), None);
 
     let node = world.broker().node_id;
     elect(&world, &away, TOPICS[TIERED], Some(node)).await;

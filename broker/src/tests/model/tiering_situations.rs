@@ -230,10 +230,13 @@ async fn a_follower_reads_the_manifest_again_when_an_object_is_new_or_gone() {
         local_unuploaded_bytes: 0,
         without_grace: true,
     };
-    leader
-        .expire(request, partition.leader_epoch(), world.now_ms())
-        .await
-        .unwrap();
+    // The second call deletes the object.
+    for _ in 0..2 {
+        leader
+            .expire(request, partition.leader_epoch(), world.now_ms())
+            .await
+            .unwrap();
+    }
     // With the old manifest it would be an object that is listed and missing, which is a storage error.
     let gone = read(0).await;
     assert!(

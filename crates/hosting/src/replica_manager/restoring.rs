@@ -200,35 +200,22 @@ impl ReplicaManager {
         // the tiered history begins.
         let is_known = local.is_some_and(Log::is_log_start_known);
         let is_doubtful = restoring.is_first_time && (!is_known || !restoring.do_logs_vouch);
-        // A leader that only restarted has the previous epoch in its log.
-        let last_epoch = local.and_then(Log::latest_epoch).unwrap_or(-1);
-        let follows_another = image.had_other_replicas() && last_epoch + 1 < image.leader_epoch;
-        let may_lack = is_doubtful || follows_another && may_be_unclean(image);
-        may_lack && self.is_tiered(config) || restoring.waiting.contains(id)
+        is_doubtful && self.is_tiered(config)
+            || self.may_lack_tiered(local, image, config)
+            || restoring.waiting.contains(id)
     }
 
-    /// True if the bucket may have records that an elected follower lacks.
+    /// True if this broker was elected although it may lack committed records, and has not led since. The bucket may have them.
     pub(super) fn may_lack_tiered(
         &self,
-        before: Option<&Arc<HostedTopic>>,
-        (index, now): (i32, &PartitionImage),
+        local: Option<&Log>,
+        image: &PartitionImage,
         config: &TopicConfig,
     ) -> bool {
-        let before = before.and_then(|topic| topic.image.partition(index));
-        // It may have left the ISR in a state that this broker never saw.
-        let before = before.filter(|before| before.partition_epoch + 1 >= now.partition_epoch);
-        let had_all = before.is_some_and(|before| {
-            before.isr.contains(&self.node_id) || before.eligible().contains(&self.node_id)
-        });
-        may_be_unclean(now) && !had_all && self.is_tiered(config)
+        local.and_then(Log::latest_epoch) < image.unclean_epoch() && self.is_tiered(config)
     }
 
     fn is_tiered(&self, config: &TopicConfig) -> bool {
         self.tier.is_some() && config.remote_storage_enable
     }
-}
-
-/// After an unclean election the leader is alone in the ISR, and no replica is eligible.
-fn may_be_unclean(image: &PartitionImage) -> bool {
-    image.isr.len() == 1 && image.eligible().is_empty()
 }

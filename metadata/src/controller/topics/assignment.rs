@@ -114,6 +114,7 @@ pub(super) fn new_partitions(
             eligible: BrokerList::default(),
             reassignment: None,
             former: BrokerList::default(),
+            unclean_epoch: None,
         })
     })
 }

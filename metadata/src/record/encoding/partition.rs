@@ -1,4 +1,5 @@
-//! Bytes of the two records about partitions. Version 2 adds the eligible replicas, and version 3 reassignments.
+//! Bytes of the two records about partitions. Version 2 adds the eligible replicas, and version 3 reassignments and
+//! unclean elections.
 
 use strandline_replication::Reassignment;
 use strandline_types::{BrokerId, BrokerList, TopicId};
@@ -7,7 +8,8 @@ use crate::codec::{DecodeError, Reader, Writer};
 use crate::record::{PartitionChangeRecord, PartitionRecord};
 
 pub(super) fn version(record: &PartitionRecord) -> u64 {
-    if record.reassignment.is_some() || !record.former.is_empty() {
+    if record.reassignment.is_some() || !record.former.is_empty() || record.unclean_epoch.is_some()
+    {
         3
     } else if record.eligible.is_empty() {
         0
@@ -17,10 +19,12 @@ pub(super) fn version(record: &PartitionRecord) -> u64 {
 }
 
 pub(super) fn change_version(record: &PartitionChangeRecord) -> u64 {
-    match (&record.reassignment, &record.eligible) {
-        (Some(_), _) => 3,
-        (None, Some(_)) => 2,
-        (None, None) => 0,
+    if record.reassignment.is_some() || record.is_unclean {
+        3
+    } else if record.eligible.is_some() {
+        2
+    } else {
+        0
     }
 }
 
@@ -38,6 +42,7 @@ pub(super) fn encode(record: &PartitionRecord, out: &mut Writer) {
     if version(record) >= 3 {
         encode_reassignment(record.reassignment.as_deref(), out);
         encode_list(&record.former, out);
+        out.varint(record.unclean_epoch.unwrap_or(-1).into());
     }
 }
 
@@ -53,6 +58,7 @@ pub(super) fn decode(version: u64, from: &mut Reader<'_>) -> Result<PartitionRec
         eligible: BrokerList::default(),
         reassignment: None,
         former: BrokerList::default(),
+        unclean_epoch: None,
     };
     if version >= 1 {
         record.eligible = decode_list(from)?;
@@ -64,6 +70,7 @@ pub(super) fn decode(version: u64, from: &mut Reader<'_>) -> Result<PartitionRec
     if version >= 3 {
         record.reassignment = decode_reassignment(from)?;
         record.former = decode_list(from)?;
+        record.unclean_epoch = Some(from.i32()?).filter(|epoch| *epoch >= 0);
     }
     Ok(record)
 }
@@ -79,6 +86,10 @@ pub(super) fn encode_change(record: &PartitionChangeRecord, out: &mut Writer) {
     }
     if change_version(record) >= 2 {
         encode_opt_list(record.eligible.as_ref(), out);
+    }
+    if change_version(record) >= 3 {
+        out.bool(record.is_unclean);
+        out.bool(record.reassignment.is_some());
     }
     if let Some(reassignment) = &record.reassignment {
         encode_reassignment(reassignment.as_deref(), out);
@@ -103,7 +114,11 @@ pub(super) fn decode_change(
         decode_opt_list(from)?;
     }
     if version >= 3 {
-        record.reassignment = Some(decode_reassignment(from)?);
+        record.is_unclean = from.bool()?;
+        record.reassignment = from
+            .bool()?
+            .then(|| decode_reassignment(from))
+            .transpose()?;
     }
     Ok(record)
 }

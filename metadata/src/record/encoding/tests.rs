@@ -75,6 +75,7 @@ fn bytes_of_version_0_stay_as_they_are() {
         eligible: BrokerList::default(),
         reassignment: None,
         former: BrokerList::default(),
+        unclean_epoch: None,
     });
     let tail = [6, 2, 2, 4, 2, 2, 4, 1, 8, 10];
     assert_eq!(
