@@ -42,6 +42,7 @@ def ours(what):
 
 
 ONE_BROKER = {"cluster": "it looks into one broker: its socket, files or memory"}
+READS_ALL_LOGS = {"few_replicas": "it reads all partitions from the disk of one broker"}
 OWN_CLUSTER = {**ours("it is about this broker's replication"), "cluster": "it starts a cluster of its own"}
 
 
@@ -53,17 +54,16 @@ SUITES = [
     Suite("java-transactions", "clients/java/suite.py", "TransactionSuite"),
     Suite("transactions", "stories/transactions.py"),
     Suite("transactions-tiers", "stories/transactions_tiers.py", limit=450, quick=False, **NO_COLD_TIER),
-    Suite("transactions-tools", "stories/transactions_tools.py", quick=False, **ONE_BROKER),
+    Suite("transactions-tools", "stories/transactions_tools.py", quick=False, **READS_ALL_LOGS),
     Suite("cluster-transactions", "stories/cluster_transactions.py", limit=400, **ours("it starts a cluster of this broker"),
           cluster="it starts a cluster of its own"),
     Suite("streams", "stories/streams.py", limit=600, quick=False, **NOTHING_COLD),
     Suite("kafka-tools", "clients/kafka_tools/suite.py", limit=300, quick=False),
-    Suite("dump-log", "stories/dump_log.py", **ONE_BROKER),
-    Suite("compaction", "stories/compaction.py", limit=400, **NOTHING_COLD, **ONE_BROKER),
+    Suite("dump-log", "stories/dump_log.py", quick=False, **READS_ALL_LOGS),
+    Suite("compaction", "stories/compaction.py", limit=400, quick=False, **NOTHING_COLD, **READS_ALL_LOGS),
     Suite("connect", "stories/connect.py", limit=500, quick=False, **NOTHING_COLD),
-    Suite("flights-file", "stories/flights.py", "--store", "file", limit=400, **NO_COLD_TIER, **ONE_BROKER),
-    Suite("flights-s3", "stories/flights.py", "--store", "s3", limit=400, quick=False, **ours("Kafka has no tier on S3 of its own"),
-          **ONE_BROKER),
+    Suite("flights-file", "stories/flights.py", "--store", "file", limit=400, **NO_COLD_TIER),
+    Suite("flights-s3", "stories/flights.py", "--store", "s3", limit=400, quick=False, **ours("Kafka has no tier on S3 of its own")),
     Suite("cluster-faults", "stories/cluster_faults.py", limit=300, **ours("it is about this broker's quorum"),
           cluster="it starts a cluster of its own"),
     Suite("cluster-roles", "stories/cluster_roles.py", **ours("it starts a cluster of this broker"), cluster="it starts a cluster of its own"),
@@ -164,6 +164,9 @@ def main():
     os.environ.update({"STRANDLINE_TEST_REPLICAS": chosen.replicas or "", "STRANDLINE_TEST_RESTLESS": "1" if chosen.restless else ""})
     asked = [each for each in SUITES if (each.quick or not chosen.quick or chosen.only)
              and (not chosen.only or any(part in each.name for part in chosen.only))]
+    for each in asked:
+        if chosen.replicas in ("1", "2") and "few-replicas" in each.cannot:
+            each.cannot["cluster"] = each.cannot["few-replicas"]
     suites = [each for each in asked if chosen.broker not in each.cannot]
     skipped = [each for each in asked if chosen.broker in each.cannot]
     if chosen.list:

@@ -73,6 +73,8 @@ class Broker:
 
     http = None
     start_timeout = 20
+    # A suite holds this while no node of a restless cluster may be lost.
+    changing = contextlib.nullcontext()
 
     @property
     def bootstrap(self):

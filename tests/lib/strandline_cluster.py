@@ -30,9 +30,11 @@ class StrandlineCluster:
     http = None
 
     def __init__(self, settings=None, env=None, data_dir=None):
-        if env or data_dir:
-            raise Failed("suites that choose a directory or an environment run against one broker")
+        if data_dir:
+            raise Failed("suites that choose a directory run against one broker")
         self.cluster = Cluster(len(NODES), {**DEFAULTS, **replicas(), **(settings or {})})
+        for node in self.nodes:
+            node.env = dict(env or {})
         # held by whoever stops or starts nodes
         self.changing = threading.RLock()
         self.closed = threading.Event()
@@ -62,6 +64,7 @@ class StrandlineCluster:
                 self.cluster.brokers[number].terminate() if losses % 2 else self.cluster.kill(number)
                 self.cluster.start(number)
                 losses += 1
+                print(f"     node {number} was lost, and is back", flush=True)
 
     @property
     def running(self):
@@ -105,6 +108,10 @@ class StrandlineCluster:
 
     def log_tail(self, lines=25):
         return "\n".join(node.log_tail(lines) for node in self.nodes)
+
+    def log_dir(self):
+        """With three replicas each node has every partition."""
+        return self.nodes[0].log_dir()
 
     def log_files(self, topic):
         """Of each partition, those of the replica that has most."""

@@ -1,6 +1,7 @@
 """A few Kafka requests by hand, for what no client can be made to send: old and new versions, and broken bytes."""
 
 import collections
+import contextlib
 import socket
 import struct
 
@@ -183,7 +184,7 @@ class OffsetError(Exception):
         self.code = code
 
 
-NOT_LEADER_OR_FOLLOWER = 6
+NOT_LEADER_OR_FOLLOWER, NOT_COORDINATOR = 6, 16
 
 
 def list_offset(address, topic, partition, timestamp, isolation=0, version=9, want_timestamp=False):
@@ -382,3 +383,23 @@ def partitions(address, timeout=5):
             replicas, isr = ([reader.int32() for _ in range(reader.int32())] for _ in range(2))
             found[topic, index] = Partition(leader, replicas, isr)
     return found
+
+
+def leader_of(address, topic, partition=0):
+    """Of several brokers, the address of the one that leads a partition."""
+    for each in address.split(","):
+        with contextlib.suppress(OffsetError):
+            list_offset(each, topic, partition, EARLIEST)
+            return each
+    raise AssertionError(f"no broker leads {topic}-{partition}")
+
+
+def init_producer_id(address, transactional_id):
+    """(error code, producer id, epoch) from the first of several brokers that coordinates the id."""
+    for each in address.split(","):
+        with Connection(each) as connection:
+            answer = connection.ask(22, 1, string(transactional_id) + struct.pack(">i", 60000))
+        answer.int32()
+        if (error := answer.int16()) != NOT_COORDINATOR:
+            break
+    return error, answer.int64(), answer.int16()

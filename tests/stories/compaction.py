@@ -145,7 +145,7 @@ def traffic(broker, table):
 
 
 def end_offset(broker, topic):
-    return wire.list_offset(broker.bootstrap, topic, 0, wire.LATEST)
+    return load.offset(broker, topic, 0, wire.LATEST)
 
 
 def is_cleaning(broker, topic):
@@ -251,10 +251,7 @@ def transactions(broker):
     long_id, last = "x" * 3000, -1
 
     def initialise():
-        with wire.Connection(broker.bootstrap) as connection:
-            answer = connection.ask(22, 1, wire.string(long_id) + (60000).to_bytes(4, "big"))
-            answer.int32()
-            return answer.int16(), answer.int64(), answer.int16()
+        return wire.init_producer_id(broker.bootstrap, long_id)
 
     for _ in range(1600):
         error, pid, epoch = initialise()
@@ -283,7 +280,7 @@ def main():
         table = Table(broker, "table")
         with suite.check("create", needed=True):
             load.create(broker, "table", **{name.replace(".", "_"): value for name, value in TABLE.items()})
-        with suite.check("contradicting settings are refused with INVALID_CONFIG"):
+        with suite.check("contradicting settings are refused with INVALID_CONFIG"), broker.changing:
             refusals(broker)
         with suite.check("Kafka's tools create, fill and read a compacted topic"):
             tools(broker)
@@ -311,11 +308,11 @@ def main():
             kills(broker, table)
         with suite.check("__consumer_offsets is compacted and forgets nothing"):
             committed_offsets(broker)
-        with suite.check("transactions in a compacted topic; __transaction_state is compacted and forgets nothing"):
+        with suite.check("transactions in a compacted topic; __transaction_state is compacted and forgets nothing"), broker.changing:
             transactions(broker)
         with suite.check("DumpLogSegments reads every file, the decoders of offsets and of transactions included"):
             broker.terminate()  # a file that is cleaned away while the tool looks for it would be its end
-            found = dump_log_dir(broker.log_dir(), gaps=True, kafkas=broker.kind != "strandline")
+            found = dump_log_dir(broker.log_dir(), gaps=True, kafkas=broker.kind.startswith("kafka"))
             require(0 < found["table-0"] < table.version * KEYS, f"{found['table-0']} records dumped")
             transaction_log(broker)
         with suite.check("everything is there after a clean stop"):

@@ -41,10 +41,10 @@ def main():
             load.create(broker, "small-segments", segment_bytes=1048576, retention_ms=-1, remote_storage_enable="false")
             load.create(broker, "two-partitions", partitions=2, retention_ms=-1, message_timestamp_type="LogAppendTime")
             fill(broker, 0)
-        with suite.check("dump while the broker runs"):
+        with suite.check("dump while the broker runs"), broker.changing:
             expect(broker, 1, "live")
         with suite.check("dump after a clean stop"):
-            equal(broker.terminate(), 0 if broker.kind == "strandline" else 143, "exit code")
+            equal(broker.terminate(), 143 if broker.kind.startswith("kafka") else 0, "exit code")
             expect(broker, 1, "after a stop")
         with suite.check("dump after kill -9, recovery and more records"):
             broker.start()

@@ -285,7 +285,7 @@ def faults(suite, story, kills):
         median, most = pauses[kills // 2], pauses[(99 * kills - 1) // 100]
         print(f"     median {median * 1000:.0f} ms, p99 {most * 1000:.0f} ms, longest {pauses[-1] * 1000:.0f} ms", flush=True)
     with suite.check("leaders are stopped, and hand over"):
-        for _ in range(2):
+        for _ in range(max(2, kills // 10)):
             story.lose_leader(lambda number: equal(nodes[number].terminate(), 0, "exit code"), cluster.start, STUCK_S)
     with suite.check("a leader freezes, and comes back believing that it leads"):
         story.lose_leader(send(signal.SIGSTOP), send(signal.SIGCONT), SESSION_S + STUCK_S)

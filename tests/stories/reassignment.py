@@ -52,7 +52,7 @@ def numbers(cluster, topic):
 
 
 def copied_bytes(cluster):
-    return sum(node.metric("strandline_replication_bytes_out_total") for node in cluster.brokers.values())
+    return sum(node.metric("strandline_replication_bytes_out_total") for node in cluster.brokers.values() if node.running)
 
 
 def under_load(cluster):

@@ -38,11 +38,9 @@ def send(made, topic, *values):
 
 def hang(broker, topic):
     """A transactional record that no transaction knows, as a client without AddPartitionsToTxn sends it; returns its producer id."""
-    with wire.Connection(broker.bootstrap) as connection:
-        init = connection.ask(22, 1, wire.string("ghost") + (60000).to_bytes(4, "big"))
-        init.int32()
-        equal(init.int16(), 0, "InitProducerId")
-        pid, epoch = init.int64(), init.int16()
+    error, pid, epoch = wire.init_producer_id(broker.bootstrap, "ghost")
+    equal(error, 0, "InitProducerId")
+    with wire.Connection(wire.leader_of(broker.bootstrap, topic)) as connection:
         records = wire.batch(wire.record(0, b"k", b"v"), attributes=0x10, base_timestamp=OLD, producer=(pid, epoch, 0))
         body = (wire.compact("ghost") + (-1).to_bytes(2, "big", signed=True) + (10000).to_bytes(4, "big") + wire.uvarint(2) + wire.compact(topic)
                 + wire.uvarint(2) + (0).to_bytes(4, "big") + wire.compact_bytes(records) + b"\0\0\0")
@@ -92,7 +90,7 @@ def run(suite, broker):
         equal(sorted(row["CurrentTransactionStartOffset"] for row in found.values()), ["5", "None", "None"], "starts of open transactions")
     with check("kafka-transactions find-hanging finds nothing in a healthy topic"):
         equal(rows(transactions("find-hanging", "--topic", "first")), [], "hanging transactions")
-    with check("a transaction that hangs is found, counted, and aborted"):
+    with check("a transaction that hangs is found, counted, and aborted"), broker.changing:
         pid = hang(broker, "second")
         equal(wire.list_offset(broker.bootstrap, "second", 0, wire.LATEST, isolation=1), 0, "the last stable offset")
         if broker.kind == "strandline":

@@ -24,17 +24,6 @@ def create(cluster, topic, partitions):
     clients.wait_answers(cluster, topic, partitions)
 
 
-def leader_of(cluster, topic):
-    """The address at which partition 0 answers."""
-    for broker in cluster.brokers.values():
-        try:
-            wire.list_offset(broker.bootstrap, topic, 0, wire.LATEST)
-            return Leader(broker.bootstrap)
-        except wire.OffsetError:
-            continue
-    raise Failed(f"nobody leads {topic}")
-
-
 def measured(cluster):
     first, *others = (broker.process.pid for broker in cluster.brokers.values())
     return accounting.measured(first, others)
@@ -55,7 +44,7 @@ def run(bench, kind):
         del metrics["peak_mib"]
         metrics.pop("system_share", None)
         create(cluster, "due", 1)
-        driver = clients.produce_at_fixed_times(leader_of(cluster, "due"), "due", sizes.latency_s, max(1, sizes.latency_s // 3), partitions=1,
+        driver = clients.produce_at_fixed_times(Leader(wire.leader_of(cluster.bootstrap, "due")), "due", sizes.latency_s, max(1, sizes.latency_s // 3), partitions=1,
                                                 rate=sizes.latency_rate // 2, connections=CONNECTIONS)
         latency = driver.result()["latency_ms"]
         return {**metrics, **{f"{name}_ms": latency[name] for name in ("p50", "p99", "p999", "max")}}
