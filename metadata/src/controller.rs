@@ -9,7 +9,7 @@ pub(crate) mod partitions;
 pub(crate) mod placement;
 pub(crate) mod producer_ids;
 pub(crate) mod reassignments;
-mod throttles;
+pub(crate) mod throttles;
 pub(crate) mod topics;
 
 use crate::error::RequestError;

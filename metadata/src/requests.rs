@@ -18,7 +18,7 @@ use crate::controller::reassignments::{self, Reassign};
 use crate::controller::topics::{
     self, CreateTopics, CreatedTopic, DeletedTopic, NewPartitions, PerTopic, TopicRef,
 };
-use crate::controller::{ConfigValidator, Decision};
+use crate::controller::{ConfigValidator, Decision, throttles};
 use crate::error::RequestError;
 use crate::image::Image;
 use crate::record::{BucketRecord, FeatureLevelRecord, Listener, Record};
@@ -62,7 +62,7 @@ macro_rules! requests {
             const IS_REPEATABLE: bool = $repeatable;
             fn decide(&self, $image: &Image, $validator: &dyn ConfigValidator) -> Decision<$reply> {
                 let $request = self;
-                $decide
+                throttles::lift($image, $decide)
             }
             fn into_any(self) -> AnyRequest {
                 AnyRequest::$name(self)

@@ -18,6 +18,7 @@ EXPECTED_IN_A_CLUSTER = (
     r"the metadata quorum has no controller",
     r"no other voter took over",
     r"cannot fetch from a leader",
+    r"partitions have no leader, because only absent brokers",
 )
 
 # What a suite also allows that freezes nodes, cuts them off, or takes their data.

@@ -2,7 +2,6 @@
 
 import contextlib
 import json
-import re
 import shutil
 import signal
 import socket
@@ -180,16 +179,31 @@ def silent_store(suite):
             equal(broker.terminate(10), 0, "exit code")
 
 
+@contextlib.contextmanager
+def snapshot(folder):
+    """Rolls a folder back at the end. As with a file system's snapshot, files that did not change keep their inode and times."""
+    def contents():
+        return {path: path.read_bytes() for path in folder.rglob("*") if path.is_file() and "cache" not in path.relative_to(folder).parts}
+
+    before = contents()
+    yield
+    after = contents()
+    for path in after.keys() - before.keys():
+        path.unlink()
+    for path, data in before.items() - after.items():
+        path.write_bytes(data)
+
+
 def starts_without(suite, s3):
     """Three brokers start while the store is frozen: with a lost log, with the wrong bucket, and rolled back."""
     sent = ledger.rows(0, 200)
     three = [Strandline(s3.settings(f"s3://strandline/{name}"), s3.environment()) for name in ("late", "wrong", "rolled-back")]
     with three[0] as broker, three[1] as wrong, three[2] as rolled_back, suite.story():
-        def tiered(topic, count):
+        def tiered(topic, count, broker=broker):
             wait_until(lambda: wire.list_offset(broker.bootstrap, topic, 0, wire.LATEST_TIERED) == count - 1, f"{topic} to be tiered", 60)
 
         with suite.check("store down at the start: only the log that was lost takes no records", needed=True):
-            for each, topic in ((wrong, "kept"), (broker, "kept"), (broker, "lost")):
+            for each, topic in ((wrong, "kept"), (rolled_back, "kept"), (broker, "kept"), (broker, "lost")):
                 load.create(each, topic, retention_ms=-1, strandline_tier_max_delay_ms=300)
                 load.send(each, topic, sent[:100])
             tiered("lost", 100)
@@ -197,14 +211,17 @@ def starts_without(suite, s3):
                 each.terminate()
             shutil.rmtree(broker.log_dir() / "lost-0")
             wrong.settings["strandline.store.url"] = "s3://strandline/empty"
-            listed = s3.request("GET", "/strandline?prefix=rolled-back")[1].decode()
-            s3.request("PUT", "/strandline/" + re.search(r"<Key>([^<]*last-run[^<]*)<", listed)[1], b"1000 ended")
+            with snapshot(rolled_back.dir / "data"):
+                load.send(rolled_back.start(), "kept", sent[100:])
+                tiered("kept", 200, rolled_back)
+                rolled_back.terminate()
             s3.process.send_signal(signal.SIGSTOP)
             try:
                 for each in three:
                     each.spawn()
                 wait_until(lambda: all(each.ready() for each in three), "the brokers to be ready")
                 load.send(broker, "kept", sent[100:])
+                load.send(rolled_back, "kept", sent[:10])
                 ledger.compare(load.read_all(broker, "kept"), sent)
                 with wire.Connection(broker.bootstrap) as connection:
                     equal(wire.produce(connection, "lost", 0, wire.batch(wire.record(0, None, b"x")))[0], wire.NOT_LEADER_OR_FOLLOWER, "error")
@@ -217,10 +234,11 @@ def starts_without(suite, s3):
         with suite.check("store back: the wrong bucket gets no records"):
             wait_until(lambda: "is empty here" in wrong.log_tail(), "a line about the bucket", 90)
             equal(wrong.metric("strandline_uploaded_bytes_total") or 0, 0, "uploaded bytes")
-        with suite.check("store back: a broker whose later run it knows stops, and compares its logs at the next start"):
+        with suite.check("store back: a broker that was rolled back stops, and then sets its conflicting records aside"):
             equal(rolled_back.process.wait(60), 1, "exit code")
             require("a restored snapshot?" in rolled_back.log_tail(), rolled_back.log_tail())
-            rolled_back.start()
+            ledger.compare(load.read_all(rolled_back.start(), "kept"), sent)
+            equal(len(list(rolled_back.log_dir().glob("kept-0*-stray"))), 1, "logs that were set aside")
 
 
 def away(suite, s3):

@@ -40,7 +40,7 @@ def play(seed, history, store, keep):
             workload = Workload(world.cluster, with_java=seed % 10 == 0)
             world.play(history)
             recovery_s = world.await_recovery()
-            records = workload.verify(may_lose_unflushed=all_lose_power)
+            records = workload.verify(world.all_lost_power_at)
         except BaseException:
             for number, node in world.cluster.brokers.items() if keep else ():
                 shutil.copy(node.log_path, Path(keep) / f"seed-{seed}-node-{number}.log")

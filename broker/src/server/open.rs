@@ -1,5 +1,6 @@
 //! Opens everything that lies on disks and in the bucket, and registers the broker.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -85,7 +86,7 @@ pub(crate) async fn open(
         Arc::clone(&log_dirs),
         tier,
         broken,
-        run.do_logs_vouch,
+        run.doubtful_dirs.clone(),
         clock.clone(),
     );
     let (controller, applied_sender) = controller(&metadata, node_id, &run, &clock);
@@ -106,7 +107,7 @@ pub(crate) async fn open(
         cleaner: CleanerThreads::new(host.clone(), Arc::clone(&metrics.cleaner)),
         node_id,
         broker_epoch: run.broker_epoch,
-        vouches_without_bucket: run.do_logs_vouch && !run.has_asked_bucket,
+        vouches_without_bucket: run.doubtful_dirs.is_empty() && !run.has_asked_bucket,
         cluster_id,
         config: host.config,
         clock: host.clock,
@@ -151,8 +152,8 @@ struct Run {
     broker_epoch: i64,
     /// What the broker registered with.
     token: Uuid,
-    /// No log directory may lack records.
-    do_logs_vouch: bool,
+    /// The log directories that may lack records.
+    doubtful_dirs: Vec<PathBuf>,
     has_asked_bucket: bool,
 }
 
@@ -218,15 +219,17 @@ async fn begin_run(
             url.clone(),
         );
         used.await?;
+    } else if config.settings.remote_log_storage_system_enable && config.voters.len() < 2 {
+        vouching::leave_lost_epochs(metadata, node_id, broker_epoch).await?;
     }
-    let do_logs_vouch = vouching::begin_run(log_dirs, last_epoch, has_ended, broker_epoch);
+    let doubtful_dirs = vouching::begin_run(log_dirs, last_epoch, has_ended, broker_epoch);
     if let Some((tier, _)) = &bucket {
         if_reachable(tier, url, bucket_check::unlock(tier, broker_epoch)).await?;
     }
     Ok(Run {
         broker_epoch,
         token,
-        do_logs_vouch,
+        doubtful_dirs,
         has_asked_bucket: bucket.is_some(),
     })
 }

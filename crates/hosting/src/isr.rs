@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use strandline_env::Shutdown;
+use strandline_telemetry::Throttle;
 
 use crate::host::Host;
 use crate::partition::Partition;
@@ -18,8 +19,10 @@ const REST: Duration = Duration::from_millis(5);
 /// Reports after which a log line says who is missing.
 const WAITS_BETWEEN_LINES: u32 = 20;
 
-/// Time between two log lines about partitions without a leader.
-const ABSENT_LINE_INTERVAL: Duration = Duration::from_secs(15);
+/// Time between two checks for partitions without a leader.
+const LEADER_CHECK_INTERVAL: Duration = Duration::from_secs(5);
+/// Time between two log lines about them, in ms.
+const NO_LEADER_LINE_INTERVAL_MS: i64 = 30_000;
 
 /// Works until shutdown.
 pub fn start(host: &Host, shutdown: &Shutdown) {
@@ -63,11 +66,11 @@ async fn report_ends(host: &Host, waits: &mut u32) {
 
 /// Tells the operator about partitions that stay without a leader, and how to end the wait.
 async fn log_absent_leaders(host: &Host) {
-    let mut has_waited = false;
+    let (lines, mut has_waited) = (Throttle::new(NO_LEADER_LINE_INTERVAL_MS), false);
     loop {
-        host.clock.sleep(ABSENT_LINE_INTERVAL).await;
+        host.clock.sleep(LEADER_CHECK_INTERVAL).await;
         let (partitions, awaited) = host.replicas.waiting_for_brokers();
-        if has_waited && partitions > 0 {
+        if has_waited && partitions > 0 && lines.pass(host.clock.monotonic_ms()).is_some() {
             tracing::warn!(
                 partitions,
                 ?awaited,

@@ -5,7 +5,7 @@ mod restoring;
 mod stopping;
 
 use std::collections::{BTreeMap, HashMap, HashSet};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
@@ -82,7 +82,7 @@ pub struct Stopped {
 struct Restoring {
     /// The metadata is applied for the first time: what it names existed before.
     is_first_time: bool,
-    do_logs_vouch: bool,
+    doubtful_dirs: Vec<PathBuf>,
     waiting: HashSet<TopicPartition>,
 }
 
@@ -110,20 +110,20 @@ pub struct ReplicaManager {
 }
 
 impl ReplicaManager {
-    /// Without any partition yet. `broken` are those whose logs cannot be opened; `do_logs_vouch` says that no log
-    /// directory may lack records.
+    /// Without any partition yet. `broken` are those whose logs cannot be opened; `doubtful_dirs` are the log
+    /// directories that may lack records.
     pub fn new(
         node_id: BrokerId,
         config: Arc<LiveConfig>,
         log_dirs: Arc<LogDirs>,
         tier: Option<Arc<RemoteTier>>,
         broken: HashSet<TopicPartition>,
-        do_logs_vouch: bool,
+        doubtful_dirs: Vec<PathBuf>,
         clock: Clock,
     ) -> Self {
         let restoring = Restoring {
             is_first_time: true,
-            do_logs_vouch,
+            doubtful_dirs,
             ..Restoring::default()
         };
         let store = config.get();

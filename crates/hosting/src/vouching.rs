@@ -6,6 +6,7 @@
 //! log directory that cannot vouch for its records is compared with the bucket before it takes any.
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use strandline_log::{Log, LogDir};
@@ -40,29 +41,28 @@ fn vouches(dir: &LogDir, last_epoch: Option<i64>, has_ended: bool) -> bool {
 }
 
 /// Begins a run of the broker in its log directories. `last_epoch` is the epoch of the run before, which `has_ended`
-/// cleanly or not. True if all of them
-/// vouch for their records; otherwise the bucket must be asked first.
+/// cleanly or not. Returns those that do not vouch for their records: the bucket must be asked about their logs first.
 pub fn begin_run(
     dirs: &LogDirs,
     last_epoch: Option<i64>,
     has_ended: bool,
     broker_epoch: i64,
-) -> bool {
-    let mut do_all_vouch = true;
+) -> Vec<PathBuf> {
+    let mut doubtful = Vec::new();
     for dir in dirs.all() {
         let vouches = vouches(dir, last_epoch, has_ended);
         if !vouches {
+            doubtful.push(dir.path().to_owned());
             let dir = dir.path().display();
             tracing::warn!(%dir, "the log directory may lack records (copied, restored, or the machine went down): \
                                   comparing it with the bucket");
-            do_all_vouch = false;
         }
         if let Err(error) = dir.begin_run(broker_epoch, vouches) {
             let dir = dir.path().display();
             tracing::warn!(%dir, %error, "the next start compares the log directory with the bucket");
         }
     }
-    do_all_vouch
+    doubtful
 }
 
 /// Compares the log directories with the last run that the bucket knows, after a start without the bucket. Returns false if one was
@@ -77,7 +77,7 @@ pub async fn confirm(host: &Host, run: LastRun) -> bool {
             .iter()
             .filter(|dir| !dir.is_offline() && dir.last_broker_epoch() >= 0);
         used.all(|dir| vouches(dir, Some(run.broker_epoch), has_ended))
-            || begin_run(&dirs, Some(run.broker_epoch), has_ended, broker_epoch)
+            || begin_run(&dirs, Some(run.broker_epoch), has_ended, broker_epoch).is_empty()
     };
     host.io.run(compare).await.unwrap_or(false)
 }
@@ -113,6 +113,21 @@ pub async fn outrank_logs(
     Ok(())
 }
 
+/// Raises the leader epochs of a single node that starts without its bucket by a random number.
+///
+/// Its file system may have been rolled back, metadata included. With the next epochs, its new records would then pass for those that
+/// the lost run uploaded, and their local copies would be deleted.
+pub async fn leave_lost_epochs(
+    metadata: &Metadata,
+    node_id: BrokerId,
+    broker_epoch: i64,
+) -> Result<(), RequestError> {
+    let by = 256 + u32::from(strandline_env::random::<u8>());
+    metadata
+        .raise_leader_epochs(node_id, broker_epoch, by)
+        .await
+}
+
 /// The bucket was asked about everything that it has, so all log directories vouch for their records again.
 pub(super) async fn vouch_again(host: &Host) {
     // In a cluster the controller knows of the doubts, and others lead until this broker has everything.
@@ -136,8 +151,6 @@ pub(super) async fn vouch_again(host: &Host) {
 
 #[cfg(test)]
 mod tests {
-    use std::path::PathBuf;
-
     use strandline_log::{LogConfig, LogDirOptions, TailBudget};
     use strandline_types::{TopicName, TopicPartition};
 
@@ -154,7 +167,7 @@ mod tests {
         let paths = ["a", "b"].map(|name| folder.path().join(name));
         let (topic_id, topic) = (TopicId::random(), TopicName::new("t").unwrap());
         let dirs = open(&paths);
-        assert!(begin_run(&dirs, None, false, 5));
+        assert!(begin_run(&dirs, None, false, 5).is_empty());
         for (index, dir) in (0..).zip(dirs.all()) {
             let partition = TopicPartition::new(topic.clone(), index);
             let log = dir.create_log(partition, topic_id, LogConfig::default());

@@ -8,7 +8,7 @@ use strandline_replication::{AlterError, LogEnd, PartitionState};
 use strandline_types::{BrokerId, TopicId};
 
 use crate::controller::cluster::check_epoch;
-use crate::controller::{ConfigValidator, Decision, ReplicaRules, throttles};
+use crate::controller::{ConfigValidator, Decision, ReplicaRules};
 use crate::error::RequestError;
 use crate::image::{ClusterImage, Image, PartitionImage, TopicImage};
 use crate::record::{PartitionChangeRecord, Record};
@@ -175,7 +175,6 @@ pub(crate) fn alter(
         is_accepted
     });
     let accepted = accepted.collect();
-    records.extend(throttles::lift(image, &records));
     Ok((records, accepted))
 }
 

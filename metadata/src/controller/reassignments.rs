@@ -7,7 +7,7 @@ use strandline_replication::{CancelError, PartitionState};
 use strandline_types::{BrokerId, BrokerList};
 
 use crate::controller::topics::{check_replicas, check_room};
-use crate::controller::{Decision, MAX_RECORDS_PER_USER_OP, partitions, throttles};
+use crate::controller::{Decision, MAX_RECORDS_PER_USER_OP, partitions};
 use crate::error::RequestError;
 use crate::image::Image;
 use crate::record::Record;
@@ -47,7 +47,6 @@ pub(crate) fn reassign(
         results.push(record.map(|record| records.extend(record)));
     }
     check_room(records.len(), MAX_RECORDS_PER_USER_OP)?;
-    records.extend(throttles::lift(image, &records));
     Ok((records, results))
 }
 
@@ -68,8 +67,8 @@ fn decide(
         Some(target) => begin(image, &state, target.as_slice().into(), may_change_factor)?,
         None => state.cancelled().map_err(|error| match error {
             CancelError::NotInProgress => RequestError::NoReassignmentInProgress,
-            CancelError::NoOriginalInSync => RequestError::InvalidReplicaAssignment(
-                "none of the original replicas is in sync: cancelling now could lose committed records".to_owned(),
+            CancelError::TooFewOriginals => RequestError::InvalidReplicaAssignment(
+                "too few original replicas are in sync: cancelling now could lose committed records".to_owned(),
             ),
         })?,
     };

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use strandline_types::TopicId;
 
+use crate::controller::Decision;
 use crate::image::Image;
 use crate::record::{ConfigRecord, ConfigResource, Record};
 
@@ -16,10 +17,11 @@ const THROTTLED_REPLICAS: [&str; 2] = [
     "follower.replication.throttled.replicas",
 ];
 
-/// The records that remove the throttles of the reassignments that `changes` end.
-pub(super) fn lift(image: &Image, changes: &[Record]) -> Vec<Record> {
+/// Adds to a decision the records that remove the throttles of the reassignments that it ends. Any change of an ISR may end one.
+pub(crate) fn lift<T>(image: &Image, decision: Decision<T>) -> Decision<T> {
+    let (mut changes, reply) = decision?;
     let mut ended: BTreeMap<TopicId, BTreeSet<i32>> = BTreeMap::new();
-    for record in changes {
+    for record in &changes {
         // A reassignment that adds no replica begins and ends in one record.
         if let Record::PartitionChange(change) = record
             && change
@@ -36,7 +38,8 @@ pub(super) fn lift(image: &Image, changes: &[Record]) -> Vec<Record> {
     let records = ended.iter().flat_map(|(topic_id, partitions)| {
         THROTTLED_REPLICAS.map(|name| without(image, *topic_id, name, partitions))
     });
-    records.flatten().collect()
+    changes.extend(records.flatten());
+    Ok((changes, reply))
 }
 
 /// The record that removes partitions from one list. `None` if it names none of them.

@@ -8,6 +8,7 @@ import contextlib
 import random
 import signal
 import threading
+import time
 
 import wire
 
@@ -166,6 +167,8 @@ def cut_power(world, nodes):
             for machine in machines:
                 machine.disk.fail()
                 machine.reboot()
+            if nodes == NODES:
+                world.all_lost_power_at = time.monotonic()
             yield
 
 

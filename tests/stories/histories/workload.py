@@ -103,8 +103,8 @@ class Workload:
             each.start()
         wait_until(lambda: self.committed.highest > 0 and self.tail.seen, "the clients to work", 60)
 
-    def verify(self, may_lose_unflushed):
-        """Returns the number of records that it checked."""
+    def verify(self, all_lost_power_at):
+        """Returns the number of records that it checked. Unflushed records from before a power cut of all brokers may be lost."""
         cluster, mover = self.cluster, self.mover
         self.unflushed.done.set()
         self.writer.finish()
@@ -115,15 +115,15 @@ class Workload:
         self.tail.verify(self.writer)
         equal(read_committed(cluster, "output"), list(range(mover.count)), "what the transactions moved")
         self.committed.verify()
-        lost = self.unflushed.lost()
-        require(may_lose_unflushed or not lost, f"acknowledged records of {UNFLUSHED} are lost: {sorted(lost)[:5]}")
+        lost = [offset for offset, sent_at in self.unflushed.lost() if float(sent_at) > all_lost_power_at]
+        require(not lost, f"acknowledged records of {UNFLUSHED} are lost: {sorted(lost)[:5]}")
         if self.java:
             self.java.verify()
         for (topic, partition), state in wire.partitions(cluster.bootstrap).items():
             if topic in (TOPIC, UNFLUSHED, "output"):
                 self.verify_copies(topic, partition, state.replicas)
         lines = [line for line in cluster.complaints() if any(text in line for text in ANOMALIES)
-                 or "lacks committed records" in line and not (may_lose_unflushed and UNFLUSHED in line)]
+                 or "lacks committed records" in line and not (all_lost_power_at and UNFLUSHED in line)]
         require(not lines, "\n".join(lines[:10]))
         return self.writer.sent + mover.count + len(self.unflushed.acknowledged)
 

@@ -62,6 +62,7 @@ class World:
         self.cluster = stack.enter_context(contextlib.closing(Cluster(len(NODES), settings, self.hosts, FOUR_BROKERS)))
         memory = stack.enter_context(SmallDisk(1024))
         self.machines, self.partitions, self.counts = {}, [], collections.Counter()
+        self.all_lost_power_at = 0
         for number, node in self.cluster.brokers.items():
             node.settings["broker.rack"] = f"rack-{number}"
             node.env = SeaweedFS.environment()

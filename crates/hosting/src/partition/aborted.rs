@@ -29,6 +29,10 @@ impl Partition {
         from: Offset,
         to: Offset,
     ) -> Result<Vec<Aborted>, PartitionError> {
+        if self.remote.leadership.epoch().is_none() && to > self.log.offsets().last_stable {
+            // The bucket is ahead of this follower, and only the leader may know how the transactions there ended.
+            return Err(PartitionError::NotLeader);
+        }
         // This tier first: what leaves it is in the other one before.
         let mut found = if self.log.may_have_aborted_from(from) {
             let partition = Arc::clone(self);

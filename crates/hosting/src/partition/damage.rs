@@ -33,7 +33,7 @@ impl Partition {
     /// Checks the batch that a follower cannot get past. Blocks on the disk.
     pub(crate) fn check_batch(&self, offset: Offset) {
         if self.log.is_damaged_at(offset) {
-            let hands_over = !self.has_damage_returned() && self.leave_damage_to_others();
+            let hands_over = self.leave_damage_to_others();
             tracing::error!(
                 partition = %self.id, offset, hands_over,
                 "a follower cannot copy a batch that is damaged on this disk: if another replica is in sync, it will lead"
@@ -44,7 +44,7 @@ impl Partition {
     /// True if this broker left the damage to others in an earlier leadership, and leads again: they may be damaged, too.
     pub(super) fn has_damage_returned(&self) -> bool {
         let damaged_in = self.damaged_in.load(Ordering::Relaxed);
-        damaged_in >= 0 && damaged_in < self.leader_epoch()
+        damaged_in >= 0 && !self.has_led_since(damaged_in)
     }
 
     /// True if the log here has failed or is damaged, and the controller could let another replica take its place.
@@ -53,7 +53,7 @@ impl Partition {
         let members = image.isr.iter().chain(image.eligible());
         let counts = image.isr.contains(me) || image.eligible().contains(me);
         let damaged_in = self.damaged_in.load(Ordering::Relaxed);
-        let is_damaged = self.remote.leadership.epoch() == Some(damaged_in);
+        let is_damaged = damaged_in >= 0 && self.has_led_since(damaged_in);
         let has_failed = self.log.is_offline() || is_damaged;
         has_failed && counts && members.count() > 1 || self.must_leave_before_copy()
     }

@@ -29,7 +29,7 @@ pub struct FollowerPosition {
     pub offset: Offset,
     /// Epoch of the last record here, -1 for none.
     pub last_epoch: LeaderEpoch,
-    /// First offset of the log here.
+    /// First offset that this replica can serve.
     pub log_start: Offset,
     /// The log here is damaged: the follower must not fetch, and begins a new log.
     pub needs_copy: bool,
@@ -120,7 +120,7 @@ impl Partition {
             leader_epoch,
             offset,
             last_epoch: last_epoch.unwrap_or(-1),
-            log_start: self.log.log_start_offset(),
+            log_start: self.first_servable_offset(),
         })
     }
 

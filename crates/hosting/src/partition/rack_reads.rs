@@ -26,6 +26,17 @@ impl Partition {
             .then_some(epoch)
     }
 
+    /// The log start that this follower reports. Its leader sends it no consumer that needs an earlier offset.
+    pub(super) fn first_servable_offset(&self) -> Offset {
+        if self.is_damaged() {
+            Offset::MAX
+        } else if self.remote.is_locked() {
+            self.log.local_log_start_offset()
+        } else {
+            self.log.log_start_offset()
+        }
+    }
+
     /// Sends consumers back to the leader until it answers this follower again.
     pub fn stop_serving_consumers(&self) {
         if self.confirmed_in.swap(-1, Ordering::AcqRel) >= 0 {

@@ -206,6 +206,11 @@ impl RemoteHalf {
         self.tier.is_some()
     }
 
+    /// True until a broker that started without its bucket has checked it.
+    pub(super) fn is_locked(&self) -> bool {
+        self.tier.as_ref().is_some_and(|tier| tier.is_locked())
+    }
+
     /// Last offset in the bucket (inclusive), as far as it is known and is of this log.
     pub fn highest_offset(&self) -> Option<Offset> {
         if self.leadership.epoch().is_none() {

@@ -198,8 +198,14 @@ impl ReplicaManager {
         let restoring = self.restoring.lock();
         // No folder, a folder that may lack what was not flushed, or one that does not know where
         // the tiered history begins.
-        let is_known = local.is_some_and(Log::is_log_start_known);
-        let is_doubtful = restoring.is_first_time && (!is_known || !restoring.do_logs_vouch);
+        let is_complete = local.is_some_and(|log| {
+            log.is_log_start_known()
+                && restoring
+                    .doubtful_dirs
+                    .iter()
+                    .all(|dir| dir != log.log_dir())
+        });
+        let is_doubtful = restoring.is_first_time && !is_complete;
         is_doubtful && self.is_tiered(config)
             || self.may_lack_tiered(local, image, config)
             || restoring.waiting.contains(id)

@@ -31,8 +31,8 @@ impl Reassignment {
 pub enum CancelError {
     /// There is none.
     NotInProgress,
-    /// No original replica is in sync, so committed records could be lost.
-    NoOriginalInSync,
+    /// It would delete the only copy of committed records, or their second copy.
+    TooFewOriginals,
 }
 
 impl PartitionState {
@@ -62,13 +62,19 @@ impl PartitionState {
             .reassignment
             .as_ref()
             .ok_or(CancelError::NotInProgress)?;
+        let needed = self
+            .complete_among(&self.replicas)
+            .min(moving.original.len())
+            .min(2);
+        let has_enough = self.complete_among(&moving.original) >= needed;
         self.reduced_to(&moving.original)
-            .ok_or(CancelError::NoOriginalInSync)
+            .filter(|_| has_enough)
+            .ok_or(CancelError::TooFewOriginals)
     }
 
     /// Finishes the reassignment if all new replicas are in sync. The controller calls this on every new state.
     ///
-    /// It also waits while the target has fewer replicas in sync than the original and could have more. So a reassignment never
+    /// It also waits while the target has fewer complete copies than the original and could have more. So a reassignment never
     /// takes a partition below `min.insync.replicas`.
     pub fn finish_reassignment(self) -> Self {
         let Some(moving) = &self.reassignment else {
@@ -76,7 +82,10 @@ impl PartitionState {
         };
         let in_sync = |list: &BrokerList| list.iter().filter(|id| self.isr.contains(id)).count();
         let is_ready = moving.adding().all(|id| self.isr.contains(&id))
-            && in_sync(&moving.target) >= in_sync(&moving.original).min(moving.target.len());
+            && in_sync(&moving.target)
+                >= self
+                    .complete_among(&moving.original)
+                    .min(moving.target.len());
         self.reduced_to(&moving.target)
             .filter(|_| is_ready)
             .unwrap_or(self)
@@ -85,6 +94,12 @@ impl PartitionState {
     /// True if the step to `next` begins a new leader epoch: the leader changes, or a replica is removed.
     pub fn needs_new_epoch(&self, next: &Self) -> bool {
         self.leader != next.leader || self.replicas.iter().any(|id| !next.replicas.contains(id))
+    }
+
+    /// How many of these replicas have all committed records.
+    fn complete_among(&self, replicas: &BrokerList) -> usize {
+        let complete = self.isr.iter().chain(self.eligible.iter());
+        complete.filter(|id| replicas.contains(id)).count()
     }
 
     /// The state with only these replicas. `None` if none of them is in sync.

@@ -155,8 +155,8 @@ fn old_replicas_leave_when_all_new_ones_are_in_sync() {
         Ok(state(&[1, 2, 3], &[]))
     );
     assert_eq!(
-        with_isr(moving, &[4]).cancelled(),
-        Err(CancelError::NoOriginalInSync)
+        with_isr(moving, &[1, 4]).cancelled(),
+        Err(CancelError::TooFewOriginals)
     );
     assert_eq!(done.cancelled(), Err(CancelError::NotInProgress));
 }
@@ -168,6 +168,9 @@ fn a_reassignment_never_stops_commits() {
     // Broker 2 is down. Without broker 3, only one replica would be in sync.
     let shrinking = state(&[1, 3], &[]).reassigned(list(&[1, 2]));
     assert!(with_isr(shrinking, &[1, 3]).reassignment.is_some());
+    // Broker 3 restarts, and is eligible in the meantime.
+    let shrinking = state(&[1], &[3]).reassigned(list(&[1, 2]));
+    assert!(with_isr(shrinking, &[1]).reassignment.is_some());
     let replacing = state(&[1, 3], &[]).reassigned(list(&[1, 2, 4]));
     assert_eq!(with_isr(replacing, &[1, 3, 4]).isr, list(&[1, 4]));
 }
