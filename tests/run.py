@@ -72,7 +72,7 @@ SUITES = [
     Suite("replica-repairs", "stories/replica_repairs.py", **OWN_CLUSTER),
     Suite("reassignment", "stories/reassignment.py", **OWN_CLUSTER),
     Suite("rack-reads", "stories/rack_reads.py", **OWN_CLUSTER),
-    Suite("fault-histories", "stories/fault_histories.py", limit=900, quick=False, **OWN_CLUSTER),
+    Suite("fault-histories", "stories/fault_histories.py", "--seed", "139", limit=900, quick=False, **OWN_CLUSTER),
     Suite("kill-loop", "stories/kill_loop.py", "--kills", "10", limit=400),
     Suite("rebalance", "stories/rebalance.py", quick=False),
     Suite("everyday", "stories/everyday.py", **ONE_BROKER),

@@ -167,7 +167,7 @@ pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) {
             let now_ms = broker.clock.now_ms();
             for partition in broker.replicas.led_and_followed() {
                 if let Err(e) = partition.apply_local_retention(now_ms)
-                    && !partition.log.is_deleted()
+                    && !partition.log.is_offline()
                 {
                     tracing::error!(partition = %partition.id, error = %e, "retention");
                 }

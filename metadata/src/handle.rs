@@ -143,7 +143,12 @@ impl Metadata {
             inner: Arc::new(Inner { directory, member }),
         };
         let features = options.bootstrap_features;
-        match metadata.inner.member.ask(Bootstrap { features }).await {
+        match metadata
+            .inner
+            .member
+            .ask_until_decided(Bootstrap { features })
+            .await
+        {
             Ok(()) => Ok(metadata),
             Err(error) => {
                 metadata.shutdown().await;
@@ -177,7 +182,7 @@ impl Metadata {
     /// Registers a broker and returns its epoch. A new incarnation fences the previous one and
     /// begins a new leadership of every partition that the broker leads.
     pub async fn register_broker(&self, request: BrokerRegistration) -> Result<i64, RequestError> {
-        self.inner.member.ask(request).await
+        self.inner.member.ask_until_decided(request).await
     }
 
     /// Says which bucket a broker uses, and from which ones that was copied. Errors: the data of the cluster are in another
@@ -195,7 +200,7 @@ impl Metadata {
             originals,
             url,
         };
-        self.inner.member.ask(request).await
+        self.inner.member.ask_until_decided(request).await
     }
 
     /// Makes a broker that registered as fenced part of the cluster.

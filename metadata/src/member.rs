@@ -46,6 +46,17 @@ impl Member {
         }
     }
 
+    /// Repeats a request that a start needs until a controller has decided it.
+    pub(crate) async fn ask_until_decided<R: Request>(
+        &self,
+        request: R,
+    ) -> Result<R::Reply, RequestError> {
+        match self {
+            Self::Voter(quorum) => quorum.ask_until_decided(request).await,
+            Self::Observer(observer) => observer.ask_until_decided(request).await,
+        }
+    }
+
     /// True if this node leads the quorum.
     pub(crate) fn is_controller(&self) -> bool {
         match self {

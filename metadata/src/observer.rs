@@ -17,6 +17,7 @@ use crate::directory::Directory;
 use crate::error::{OpenError, RequestError};
 use crate::image::Image;
 use crate::peers::Peers;
+use crate::quorum::retry::until_decided;
 use crate::quorum::{ask_status, call_leader, describe_at, remove_voter_at, unless_replaced};
 use crate::raft::{
     ImageStore, KnownLeader, PULL_WAIT, Published, QuorumState, pull_request, take_pulled,
@@ -74,9 +75,8 @@ impl Observer {
         tasks.spawn("pull the metadata", async move {
             until.run_until(of.pull()).await;
         });
-        while let Err(error) = observer.ask(CatchUp).await {
-            tracing::warn!(%error, "waiting for the controller");
-        }
+        let caught_up = observer.ask_until_decided(CatchUp).await;
+        caught_up.map_err(|error| OpenError::Raft(error.to_string()))?;
         Ok(observer)
     }
 
@@ -121,6 +121,19 @@ impl Observer {
             .timeout(self.request_timeout, asked)
             .await
             .unwrap_or(Err(RequestError::Timeout))
+    }
+
+    /// As [`Observer::ask`], without a time limit.
+    pub(crate) async fn ask_until_decided<R: Request>(
+        &self,
+        request: R,
+    ) -> Result<R::Reply, RequestError> {
+        until_decided(
+            || self.ask(request.clone()),
+            std::future::pending(),
+            &self.peers.clock,
+        )
+        .await
     }
 
     /// Who votes, as the leader says.

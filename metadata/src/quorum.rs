@@ -13,6 +13,7 @@ mod formation;
 pub(crate) mod messages;
 mod namesakes;
 mod options;
+pub(crate) mod retry;
 mod returning;
 mod service;
 mod start;
@@ -134,14 +135,20 @@ impl Quorum {
 
     /// Waits until a leader is known and the image of this node has all that is committed now. Errors: this node stopped.
     async fn catch_up(self: &Arc<Self>) -> Result<(), RequestError> {
-        loop {
-            match self.ask(CatchUp).await {
-                Err(RequestError::Timeout) => {
-                    tracing::warn!("the metadata quorum has no controller: waiting for one");
-                }
-                answer => return answer,
-            }
-        }
+        self.ask_until_decided(CatchUp).await
+    }
+
+    /// As [`Quorum::ask`], without a time limit.
+    pub(crate) async fn ask_until_decided<R: Request>(
+        self: &Arc<Self>,
+        request: R,
+    ) -> Result<R::Reply, RequestError> {
+        retry::until_decided(
+            || self.ask(request.clone()),
+            self.node.stopped(),
+            &self.peers.clock,
+        )
+        .await
     }
 
     /// Waits until the image of this node has the entry at `offset`.

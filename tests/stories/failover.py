@@ -15,6 +15,7 @@ import sys
 import tempfile
 import threading
 import time
+import traceback
 from collections import Counter
 from pathlib import Path
 
@@ -145,7 +146,8 @@ class Mover(threading.Thread):
                 client.join(0.5)
             if client.is_alive():
                 # the next one fences it, as after a restart of the application
-                self.trouble["a call that does not return"] += 1
+                stuck = traceback.extract_stack(sys._current_frames().get(client.ident))[-1].line
+                self.trouble[f"no return from {stuck}"] += 1
 
     def work(self):
         try:
@@ -158,7 +160,7 @@ class Mover(threading.Thread):
         common = {"bootstrap.servers": self.cluster.bootstrap, "socket.timeout.ms": 5000, **load.RECONNECTS_QUICKLY}
         producer = Producer({**common, "transactional.id": "mover", "transaction.timeout.ms": 10000})
         consumer = Consumer({**common, "group.id": "mover", "enable.auto.commit": False, "auto.offset.reset": "earliest",
-                             "isolation.level": "read_committed", "session.timeout.ms": 6000})
+                             "isolation.level": "read_committed", "session.timeout.ms": 6000, "max.poll.interval.ms": 25000})
         producer.init_transactions(30)
         consumer.subscribe(["input"])
         try:

@@ -10,7 +10,7 @@ use strandline_hosting::{
     CleanerThreads, Controller, Host, LogDirs, ProducerIds, ReplicaManager, vouching,
 };
 use strandline_metadata::{
-    BrokerRegistration, Listener as RegisteredListener, Metadata, RequestError,
+    BrokerRegistration, Listener as RegisteredListener, Metadata,
     SecurityProtocol as RegisteredProtocol,
 };
 use strandline_net::{BoundListener, Network, NetworkMetrics, OpenListeners};
@@ -199,15 +199,7 @@ async fn begin_run(
         last_epoch: seen_epoch,
         vouches_for: vouching::vouched(log_dirs, last_epoch, has_ended),
     };
-    let broker_epoch = loop {
-        match metadata.register_broker(registration.clone()).await {
-            // The earlier process of this broker may count as running until its session is over.
-            Err(RequestError::Timeout) => {
-                tracing::warn!("the controller has not registered this broker yet: asking again");
-            }
-            answer => break answer?,
-        }
-    };
+    let broker_epoch = metadata.register_broker(registration).await?;
     vouching::outrank_logs(metadata, log_dirs, node_id, broker_epoch).await?;
     let url = &config.store_url;
     if let Some((_, Found { identity, .. })) = &bucket {

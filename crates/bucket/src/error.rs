@@ -17,6 +17,8 @@ pub enum BucketErrorKind {
     Conflict,
     /// Credentials missing, wrong or without the permission.
     Denied,
+    /// The clock of this machine is too far from the store's.
+    ClockSkew,
     /// The store asks for fewer requests (503 SlowDown, 429).
     Throttled,
     /// No answer in time.
@@ -40,7 +42,12 @@ impl BucketErrorKind {
     pub fn is_retriable(self) -> bool {
         matches!(
             self,
-            Self::Throttled | Self::Timeout | Self::Unreachable | Self::Server | Self::Conflict
+            Self::Throttled
+                | Self::Timeout
+                | Self::Unreachable
+                | Self::Server
+                | Self::Conflict
+                | Self::ClockSkew
         )
     }
 
@@ -50,6 +57,7 @@ impl BucketErrorKind {
             Self::NotFound => "not_found",
             Self::Conflict => "conflict",
             Self::Denied => "denied",
+            Self::ClockSkew => "clock_skew",
             Self::Throttled => "throttled",
             Self::Timeout => "timeout",
             Self::Unreachable => "unreachable",
@@ -147,6 +155,7 @@ impl fmt::Display for BucketError {
             BucketErrorKind::NotFound => "not found",
             BucketErrorKind::Conflict => "already exists or is being written",
             BucketErrorKind::Denied => "access denied",
+            BucketErrorKind::ClockSkew => "the clock of this machine is wrong",
             BucketErrorKind::Throttled => "the store asks to slow down",
             BucketErrorKind::Timeout => "no answer in time",
             BucketErrorKind::Unreachable => "the store cannot be reached",
@@ -189,6 +198,10 @@ fn root_text(error: &(dyn StdError + 'static)) -> String {
 
 fn classify(error: &object_store::Error) -> BucketErrorKind {
     use object_store::Error as E;
+    // S3 sends it with status 403, but it ends when the clock is set.
+    if root_text(error).contains("<Code>RequestTimeTooSkewed</Code>") {
+        return BucketErrorKind::ClockSkew;
+    }
     match error {
         E::NotFound { .. } => BucketErrorKind::NotFound,
         E::AlreadyExists { .. } | E::Precondition { .. } | E::NotModified { .. } => {
@@ -261,6 +274,9 @@ mod tests {
         assert_eq!(kind("status code: 500 Internal"), BucketErrorKind::Server);
         assert_eq!(kind("status code: 400 Bad"), BucketErrorKind::Invalid);
         assert_eq!(kind("<Code>SlowDown</Code>"), BucketErrorKind::Throttled);
+        assert!(
+            kind("status code: 403 Forbidden: <Code>RequestTimeTooSkewed</Code>").is_retriable()
+        );
         assert_eq!(kind("no credential found"), BucketErrorKind::Denied);
     }
 

@@ -350,7 +350,7 @@ impl LogDir {
         }
         let mut kept = self.shared.kept.lock();
         kept.forget(partition);
-        self.shared.note_change();
+        self.shared.owe_checkpoints();
         Ok(())
     }
 

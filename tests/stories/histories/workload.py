@@ -17,7 +17,7 @@ UNFLUSHED = "unflushed"
 QUICKLY_COLD = {"segment_ms": 4000, "strandline_tier_max_delay_ms": 4000, "local_retention_ms": 3000}
 STEP_S = 0.15
 # Log lines that no fault may cause.
-ANOMALIES = ("panicked", "another cluster uses", "metadata are older", "set aside", "that cannot be", "was taken away", "is damaged")
+ANOMALIES = ("panicked", "another cluster uses", "metadata are older", "set aside", "that cannot be", "was taken away", "is damaged", "is corrupt")
 
 
 class Writer(kill_loop.Writer):

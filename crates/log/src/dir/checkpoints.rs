@@ -83,18 +83,22 @@ impl DirShared {
                 .iter()
                 .try_for_each(|checkpoint| self.write_checkpoint(checkpoint, logs, written));
             if all.is_err() {
-                self.note_change();
+                self.owe_checkpoints();
             }
-            self.is_checkpoint_owed
-                .store(all.is_err(), Ordering::Release);
             all
         })
     }
 
-    /// Writes those that could not be written last time: what they say of a log that is gone must not meet a
-    /// new one of its name.
+    /// Notes that the checkpoints may name a log that is gone.
+    pub(crate) fn owe_checkpoints(&self) {
+        self.note_change();
+        self.is_checkpoint_owed.store(true, Ordering::Release);
+    }
+
+    /// Writes the checkpoints before a log is created, if they may name one that is gone. After a crash, the new log would get its
+    /// offsets.
     pub(crate) fn write_owed_checkpoints(&self) -> Result<(), LogError> {
-        if self.is_checkpoint_owed.load(Ordering::Acquire) {
+        if self.is_checkpoint_owed.swap(false, Ordering::AcqRel) {
             self.write_checkpoints()?;
         }
         Ok(())

@@ -298,7 +298,7 @@ impl Log {
         {
             let mut logs = self.dir.logs.write();
             logs.remove(&self.partition);
-            self.dir.note_change();
+            self.dir.owe_checkpoints();
         }
         sys::rename(&self.folder, &target)
             .map_err(|e| LogError::io("rename", self.folder.to_path_buf(), e))?;

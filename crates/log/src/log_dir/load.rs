@@ -4,6 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use strandline_types::{TopicId, TopicName, TopicPartition};
@@ -41,6 +42,10 @@ pub struct LoadedLogs {
     pub strays: Vec<PathBuf>,
 }
 
+/// How long a start waits for space to recover its logs in, and the time between two attempts.
+const SPACE_WAIT: Duration = Duration::from_secs(10);
+const SPACE_RETRY: Duration = Duration::from_millis(100);
+
 impl LogDir {
     /// Loads every partition folder, several at once, and recovers what a crash left (L-20…L-26).
     /// `config_of` gives the settings, or `None` for a partition that this broker no longer has.
@@ -61,7 +66,8 @@ impl LogDir {
                         let Some((partition, folder)) = folders.lock().pop() else {
                             return;
                         };
-                        let outcome = self.load_one(&partition, &folder, &checkpoints, config_of);
+                        let load = || self.load_one(&partition, &folder, &checkpoints, config_of);
+                        let outcome = self.with_space(began, load);
                         let mut loaded = loaded.lock();
                         match outcome {
                             Ok(Some(log)) => loaded.logs.push(log),
@@ -113,6 +119,23 @@ impl LogDir {
             "log directory loaded"
         );
         Ok(loaded)
+    }
+
+    /// Repeats `load` for a while if the disk is full. A log that fails to load stays offline until the next start.
+    fn with_space<T>(
+        &self,
+        began: Instant,
+        load: impl Fn() -> Result<T, LogError>,
+    ) -> Result<T, LogError> {
+        let clock = &self.shared.clock;
+        loop {
+            match load() {
+                Err(error) if error.is_disk_full() && clock.since(began) < SPACE_WAIT => {
+                    clock.block_for(SPACE_RETRY)
+                }
+                result => return result,
+            }
+        }
     }
 
     /// Partition folders; those on their way out are removed in the background.

@@ -101,6 +101,7 @@ fn make_folder(
 
 fn write_files(folder: &Path, topic_id: TopicId, start: &RemoteStart) -> Result<(), LogError> {
     partition_metadata::write(folder, topic_id)?;
+    sys::sync_path(&folder.join(partition_metadata::FILE_NAME))?;
     let put = |path: std::path::PathBuf, bytes: &[u8]| {
         let write = |file| sys::write_all_at(&file, bytes, 0).and_then(|()| sys::sync_data(&file));
         let written = sys::create(&path).and_then(write);

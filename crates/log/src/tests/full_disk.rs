@@ -332,3 +332,39 @@ fn a_flush_that_fails_takes_the_directory_offline_also_for_want_of_space() {
     until(|| dir.is_offline());
     assert!(append(&log).is_err());
 }
+
+#[test]
+fn recovery_waits_for_space() {
+    let (folder, dir, log) = begin(LogConfig::default());
+    append(&log).unwrap();
+    written(&log, 1);
+    drop((log, dir));
+    let (dir, full) = (open(folder.path()), parking_lot::Mutex::new(None));
+    // The disk is full during the first attempt only.
+    let loaded = dir.load_logs(&|partition, _| {
+        let mut full = full.lock();
+        if full.take().is_none() {
+            *full = Some(FullDisk::below(
+                &folder.path().join(partition.to_string()),
+                0,
+            ));
+        }
+        Some(LogConfig::default())
+    });
+    assert_eq!(loaded.unwrap().logs[0].log_end_offset(), 1);
+    assert!(full.lock().is_none(), "the first attempt succeeded");
+}
+
+// a replica moves away and comes back.
+#[test]
+fn a_new_log_does_not_get_the_checkpointed_offsets_of_a_deleted_one() {
+    let (folder, dir, log) = begin(LogConfig::default());
+    append(&log).unwrap();
+    written(&log, 1);
+    log.set_high_watermark(1);
+    log.set_log_start_offset(1).unwrap();
+    dir.checkpoint().unwrap();
+    log.delete().unwrap();
+    drop((create(&dir, 0, LogConfig::default()), log, dir));
+    assert_eq!(offsets_after_restart(folder.path()), 0);
+}

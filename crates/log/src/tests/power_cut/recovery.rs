@@ -3,7 +3,7 @@
 use super::*;
 use crate::checkpoint::CLEANED_TO;
 use crate::segment::SegmentFile;
-use crate::sys;
+use crate::{LeaderEpochs, RemoteStart, sys};
 
 /// A log of several segments that are on the device, the second of them damaged; its base offsets.
 fn damaged(root: &Path, history: &mut History) -> Vec<Offset> {
@@ -276,4 +276,29 @@ fn a_producer_whose_batches_were_deleted_survives_a_power_cut() {
         assert_eq!((log.log_start_offset(), log.log_end_offset()), (1, 1));
         assert!(log.producers().contains_key(&PRODUCERS[0]));
     }
+}
+
+// S-31
+#[test]
+fn a_log_that_begins_at_the_tiered_end_survives_a_power_cut() {
+    let (root, target) = (TempDir::new().unwrap(), TempDir::new().unwrap());
+    journal::begin(root.path());
+    let start = RemoteStart {
+        next_offset: 40,
+        log_start_offset: 0,
+        leader_epochs: LeaderEpochs::new([(0, 0)]),
+        producer_snapshot: bytes::Bytes::new(),
+    };
+    let dir = open(root.path());
+    dir.create_log_at(
+        partition("tiered"),
+        TopicId::random(),
+        config("tiered"),
+        &start,
+    )
+    .unwrap();
+    let ops = journal::end(root.path());
+    let disk = Disk::after_cut(&ops, ops.len(), &mut |_| 0);
+    disk.write_to(root.path(), target.path()).unwrap();
+    assert_eq!(load(&open(target.path()))[0].log_end_offset(), 40);
 }
