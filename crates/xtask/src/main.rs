@@ -27,6 +27,7 @@ usage: cargo xtask <command>
   ci                             what CI runs: formatting, lints, the checks of the house, tests, fuzzers, budgets
   checks                         formatting, the checks of the house, lints
   tidy                           the checks of the house alone
+  files                          writes docs/FILES.md, the list of all source files
   fuzz [SECONDS]                 runs every fuzz target for so long (60)
   bench [scenario] [options]     measures a release build; see docs/benchmarks/README.md
   budgets [--update]             counts the instructions of hot functions against their budgets
@@ -44,6 +45,7 @@ fn main() -> ExitCode {
         "ci" => ci(),
         "checks" => checks::run(),
         "tidy" => tidy::run(),
+        "files" => tidy::write_index(),
         "fuzz" => fuzz::run(rest.first().and_then(|s| s.parse().ok()).unwrap_or(60)),
         "bench" => bench::run(rest),
         "budgets" => budgets::run(rest),

@@ -3,6 +3,7 @@
 mod circles;
 mod files;
 mod imports;
+mod index;
 mod merges;
 mod words;
 
@@ -21,6 +22,7 @@ pub(crate) struct Finding {
 pub(crate) fn run() -> Result<(), Failure> {
     let all = files::all(&root())?;
     let mut findings = merges::check(&all);
+    findings.extend(index::check(&all));
     let sources: Vec<_> = all.into_iter().filter(|f| f.is_rust()).collect();
     findings.extend(files::check(&sources));
     findings.extend(words::check(&sources));
@@ -33,4 +35,11 @@ pub(crate) fn run() -> Result<(), Failure> {
         return Ok(());
     }
     Err(Failure(format!("{} findings of tidy", findings.len())))
+}
+
+/// Writes the page that lists every source file.
+pub(crate) fn write_index() -> Result<(), Failure> {
+    let page = index::render(&files::all(&root())?);
+    std::fs::write(root().join(index::PAGE), page)
+        .map_err(|e| Failure(format!("write {}: {e}", index::PAGE)))
 }

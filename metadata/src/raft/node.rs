@@ -1,4 +1,4 @@
-//! A raft node: opened, written to, stopped.
+//! Opens, writes to and stops a raft node, and sets its heartbeat interval and election timeouts.
 
 use std::collections::BTreeMap;
 use std::fs;

@@ -155,7 +155,7 @@ settings! {
     offsets_retention_check_interval_ms: i64 = long("offsets.retention.check.interval.ms", "600000").at_least(1);
     "Partitions of `__consumer_offsets`; not to be changed once it exists."
     offsets_topic_num_partitions: i32 = int("offsets.topic.num.partitions", "50").at_least(1);
-    "Replicas of `__consumer_offsets`; as many as there are brokers if those are fewer. Where the voters are no brokers, a new cluster waits half a minute for three."
+    "Replicas of `__consumer_offsets`; as many as there are brokers if those are fewer. A broker that does not vote waits for three brokers: for half a minute, or without a limit if there are three voters or more."
     offsets_topic_replication_factor: i16 = short("offsets.topic.replication.factor", "3").at_least(1);
     "Largest segment of `__consumer_offsets`, in bytes. One that is appended to ends at 2 MiB, so that what is dead in it is cleaned soon; cleaned ones are joined up to this size."
     offsets_topic_segment_bytes: i32 = int("offsets.topic.segment.bytes", "104857600").at_least(1_048_576);
@@ -163,7 +163,7 @@ settings! {
     // Transactions.
     "Partitions of `__transaction_state`; not to be changed once it exists."
     transaction_state_log_num_partitions: i32 = int("transaction.state.log.num.partitions", "50").at_least(1);
-    "Replicas of `__transaction_state`; as many as there are brokers if those are fewer. Where the voters are no brokers, a new cluster waits half a minute for three."
+    "Replicas of `__transaction_state`; as many as there are brokers if those are fewer. A broker that does not vote waits for three brokers: for half a minute, or without a limit if there are three voters or more."
     transaction_state_log_replication_factor: i16 = short("transaction.state.log.replication.factor", "3").at_least(1);
     "Replicas that must have a record of `__transaction_state`; as many as it has if those are fewer."
     transaction_state_log_min_isr: i32 = int("transaction.state.log.min.isr", "2").at_least(1);

@@ -1,4 +1,4 @@
-//! What stays of a batch and of a record (L-41…L-44); pure.
+//! Decides which records, tombstones and markers compaction keeps (L-41…L-44); pure.
 
 use strandline_records::{BatchHeader, KeyedRecord};
 use strandline_types::Offset;

@@ -1,4 +1,4 @@
-//! One segment at start: a cheap check of its indexes, or its recovery batch by batch (L-20, L-21).
+//! Checks the indexes of one segment at start, or recovers it batch by batch and cuts a torn end (L-20, L-21).
 
 use std::fs::{self, File, Metadata};
 use std::io;
