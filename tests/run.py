@@ -133,7 +133,8 @@ def run_all(suites, broker, lanes):
                 suite = waiting.pop(0)
             except IndexError:
                 return
-            print(f"--- {suite.name}", flush=True)
+            with printing:
+                print(f"--- {suite.name}", flush=True)
             if lanes == 1:
                 results[suite.name] = run(suite, broker, lane, lambda line: print(line, flush=True))
                 continue

@@ -85,7 +85,10 @@ def dump_log_dir(log_dir, live=False, gaps=False, kafkas=False):
 
 def check_small_files(folder):
     """The two text files of a partition folder, in Kafka's formats."""
-    lines = (folder / "leader-epoch-checkpoint").read_text().splitlines()
+    epochs = folder / "leader-epoch-checkpoint"
+    # a follower learns its first epoch from its first record
+    is_unused = not epochs.exists() and not any(path.stat().st_size for path in folder.glob("*.log"))
+    lines = ["0", "0"] if is_unused else epochs.read_text().splitlines()
     if lines[0] != "0" or int(lines[1]) != len(lines) - 2 or any(not re.fullmatch(r"\d+ \d+", line) for line in lines[2:]):
         raise Failed(f"{folder.name}/leader-epoch-checkpoint: {lines}")
     text = (folder / "partition.metadata").read_text()

@@ -38,6 +38,7 @@ class StrandlineCluster:
         # held by whoever stops or starts nodes
         self.changing = threading.RLock()
         self.closed = threading.Event()
+        self.expected = ()
         self.dir = Path(tempfile.mkdtemp(prefix="strandline-cluster-"))
 
     @property
@@ -77,6 +78,8 @@ class StrandlineCluster:
 
     def terminate(self, timeout=30):
         """SIGTERM to each node, one after the other; returns the worst exit code."""
+        # the last node has no quorum to hand over to
+        self.expected = ("other brokers do not lead the partitions of this one yet", "did not take a heartbeat")
         with self.changing:
             return max((node.terminate(timeout) for node in self.nodes), key=abs)
 
@@ -104,7 +107,7 @@ class StrandlineCluster:
             self.cluster.close()
 
     def complaints(self, allow=()):
-        return self.cluster.complaints(allow)
+        return self.cluster.complaints((*allow, *self.expected))
 
     def log_tail(self, lines=25):
         return "\n".join(node.log_tail(lines) for node in self.nodes)

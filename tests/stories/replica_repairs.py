@@ -29,6 +29,7 @@ EXPECTED = (
     "cannot write what the leader sent",
     "the log was cut at its last valid batch",
     "the bucket is ahead of the disk",
+    "the longest log continues",  # the damaged disk may have held the last replica in sync of another topic
 )
 
 

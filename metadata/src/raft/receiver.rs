@@ -1,4 +1,4 @@
-//! Answers what other voters send.
+//! Receives the votes, entries and snapshots that other voters send. openraft decides whether to grant or accept them.
 //!
 //! **Crash safety.** A snapshot that is received is a `.tmp` file until it is complete; the next start removes it.
 

@@ -94,7 +94,7 @@ fn make_folder(
 ) -> Result<(), LogError> {
     sys::create_dir(draft).map_err(|e| LogError::io("create", draft, e))?;
     write_files(draft, topic_id, start)?;
-    sys::sync_folder(&draft.join("."))?;
+    sys::sync_folder(&draft.join(partition_metadata::FILE_NAME))?;
     sys::rename(draft, folder).map_err(|e| LogError::io("rename", draft, e))?;
     sys::sync_folder(folder)
 }
