@@ -41,7 +41,7 @@ def main():
             create(cluster, TOPIC, [1, 2, 3], segment_bytes=str(int(size * 0.1012)), remote_storage_enable=str(is_tiered).lower())
             await_replicas(cluster, TOPIC, [1, 2, 3])
             cluster.kill(3)
-            count = clients.produce(cluster, TOPIC, size)["messages"]
+            count = clients.produce(cluster.brokers[1], TOPIC, size)["messages"]
             if is_tiered:
                 wait_until(lambda: wire.list_offset(cluster.bootstrap, TOPIC, 0, wire.LATEST_TIERED) > 0.85 * count, "nine segments", LIMIT_S)
         with suite.check("it returns, and all replicas are in sync"):

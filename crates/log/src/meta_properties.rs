@@ -78,7 +78,7 @@ pub(crate) fn claim(dir: &Path, cluster_id: &str, node_id: i32) -> Result<String
 pub(crate) fn take_clean_marker(dir: &Path) -> Result<bool, LogError> {
     let path = dir.join(CLEAN_MARKER);
     match sys::remove_file(&path) {
-        Ok(()) => sys::sync_folder(&path).map(|()| true),
+        Ok(()) => sys::sync_parent(&path).map(|()| true),
         Err(e) if e.kind() == std::io::ErrorKind::NotFound => Ok(false),
         Err(e) => Err(LogError::io("remove", path, e)),
     }
@@ -118,7 +118,7 @@ pub(crate) fn note_boot(dir: &Path, was_clean: bool) -> Result<bool, LogError> {
 pub(crate) fn forget_power_loss(dir: &Path) -> Result<(), LogError> {
     let path = dir.join(POWER_LOST);
     match sys::remove_file(&path) {
-        Ok(()) => sys::sync_folder(&path),
+        Ok(()) => sys::sync_parent(&path),
         Err(e) if e.kind() == std::io::ErrorKind::NotFound => Ok(()),
         Err(e) => Err(LogError::io("remove", path, e)),
     }

@@ -79,7 +79,7 @@ pub(crate) fn set_len(file: &File, len: u64) -> io::Result<()> {
     Ok(())
 }
 
-/// Makes what was written to a file durable; its name is another matter, see [`sync_folder`].
+/// Makes what was written to a file durable; its name is another matter, see [`sync_parent`].
 /// Errors: never those of a full disk, see [`flush_failed`].
 pub(crate) fn sync_data(file: &File) -> io::Result<()> {
     #[cfg(test)]
@@ -241,16 +241,18 @@ pub(crate) fn replace_file(path: &Path, content: &[u8], sync: bool) -> Result<()
     }
     rename(&temporary, path).map_err(fail("rename"))?;
     if sync {
-        sync_folder(path)?;
+        sync_parent(path)?;
     }
     Ok(())
 }
 
-/// Makes the names in the folder of `path` durable.
-pub(crate) fn sync_folder(path: &Path) -> Result<(), LogError> {
-    let Some(folder) = path.parent() else {
-        return Ok(());
-    };
+/// Makes the name of a file or folder durable, with all other names beside it.
+pub(crate) fn sync_parent(path: &Path) -> Result<(), LogError> {
+    path.parent().map_or(Ok(()), sync_folder)
+}
+
+/// Makes the names in a folder durable.
+pub(crate) fn sync_folder(folder: &Path) -> Result<(), LogError> {
     let open = open_to_flush(folder).map_err(|e| LogError::io("open", folder, e))?;
     #[cfg(test)]
     let until = journal::position(folder);

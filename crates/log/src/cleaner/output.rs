@@ -130,7 +130,7 @@ impl<'l> CleanedSegment<'l> {
             let bytes: Vec<u8> = encoded.flatten().collect();
             self.put(SegmentFile::TransactionIndex, &bytes)?;
         }
-        sys::sync_folder(&self.path(SegmentFile::Log))?;
+        sys::sync_parent(&self.path(SegmentFile::Log))?;
         let mut segment = self.segment;
         segment.offset_index.written(offsets.count);
         segment.time_index.written(times.count);
@@ -165,7 +165,7 @@ impl<'l> CleanedSegment<'l> {
             }
         }
         if is_changed {
-            sys::sync_folder(&folder.join("."))?;
+            sys::sync_folder(folder)?;
         }
         Ok(())
     }

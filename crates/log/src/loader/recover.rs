@@ -333,7 +333,7 @@ fn write_transaction_index(
     }
     sys::remove_if_there(&path)?;
     if sync {
-        sys::sync_folder(&path)
+        sys::sync_parent(&path)
     } else {
         Ok(())
     }

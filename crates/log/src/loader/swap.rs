@@ -40,7 +40,7 @@ pub(super) fn finish_swaps(folder: &Path) -> Result<(), LogError> {
         is_changed = true;
     }
     if is_changed {
-        sync(folder)?;
+        sys::sync_folder(folder)?;
     }
     for name in others {
         sys::remove_if_there(&folder.join(name))?;
@@ -49,10 +49,6 @@ pub(super) fn finish_swaps(folder: &Path) -> Result<(), LogError> {
     let mut bases: Vec<Offset> = swaps.filter_map(|n| base_of(n)).collect();
     bases.dedup();
     bases.into_iter().try_for_each(|base| finish(folder, base))
-}
-
-fn sync(folder: &Path) -> Result<(), LogError> {
-    sys::sync_folder(&folder.join("."))
 }
 
 /// Completes the swap of the segment at `base`.
@@ -67,7 +63,7 @@ fn finish(folder: &Path, base: Offset) -> Result<(), LogError> {
     for kind in CLEANED_KINDS {
         rename_file(&swapped(kind), &kind.path(folder, base), false)?;
     }
-    sync(folder)
+    sys::sync_folder(folder)
 }
 
 /// Removes the segments that the swapped one at `base` replaces: those that begin inside it.
@@ -91,5 +87,5 @@ fn remove_covered(folder: &Path, base: Offset, file: &std::fs::File) -> Result<(
             sys::remove_if_there(&folder.join(name))?;
         }
     }
-    sync(folder)
+    sys::sync_folder(folder)
 }

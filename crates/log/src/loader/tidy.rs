@@ -62,7 +62,7 @@ pub(crate) fn remove_segments(folder: &Path, bases: &[Offset]) -> Result<(), Log
     if bases.is_empty() {
         return Ok(());
     }
-    sys::sync_folder(&SegmentFile::Log.path(folder, 0))
+    sys::sync_folder(folder)
 }
 
 /// The newest readable snapshot at or below `log_end` with its offset. Snapshots above it, damaged

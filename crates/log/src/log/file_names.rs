@@ -6,7 +6,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::error::LogError;
 use crate::files::FileCache;
-use crate::segment::SegmentFile;
 use crate::{leader_epochs, partition_metadata, sys};
 
 /// The names of a log's files.
@@ -64,15 +63,14 @@ impl FileNames {
             self.flush_if_there(files, &self.folder.join(leader_epochs::FILE_NAME))?;
         }
         self.flush_folder(files)?;
-        files.spare(|| sys::sync_folder(&self.folder))?;
+        files.spare(|| sys::sync_parent(&self.folder))?;
         self.durable.fetch_max(made, Ordering::Release);
         Ok(())
     }
 
     /// Makes the names in the folder durable.
     pub(crate) fn flush_folder(&self, files: &FileCache) -> Result<(), LogError> {
-        let any = SegmentFile::Log.path(&self.folder, 0);
-        files.spare(|| sys::sync_folder(&any))
+        files.spare(|| sys::sync_folder(&self.folder))
     }
 
     /// Flushes a file that need not be there.

@@ -94,9 +94,9 @@ fn make_folder(
 ) -> Result<(), LogError> {
     sys::create_dir(draft).map_err(|e| LogError::io("create", draft, e))?;
     write_files(draft, topic_id, start)?;
-    sys::sync_folder(&draft.join(partition_metadata::FILE_NAME))?;
+    sys::sync_folder(draft)?;
     sys::rename(draft, folder).map_err(|e| LogError::io("rename", draft, e))?;
-    sys::sync_folder(folder)
+    sys::sync_parent(folder)
 }
 
 fn write_files(folder: &Path, topic_id: TopicId, start: &RemoteStart) -> Result<(), LogError> {
