@@ -1,5 +1,6 @@
 //! Asks the controller to add replicas to the ISR of partitions that this broker leads, or to remove them. Rules.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -125,16 +126,20 @@ async fn work(host: &Host) {
         }
         host.clock.sleep(REST).await;
         let mut partitions = Vec::new();
-        let mut proposals = Vec::new();
+        let (mut proposals, mut lagging) = (Vec::new(), BTreeSet::new());
         for partition in host.replicas.led() {
             check_stuck_follower(host, &partition);
             if let Some(proposal) = partition.propose_isr() {
+                lagging.extend(partition.leaving(&proposal));
                 proposals.push(proposal);
                 partitions.push(Arc::clone(&partition));
             }
         }
         if proposals.is_empty() {
             continue;
+        }
+        if !lagging.is_empty() {
+            tracing::info!(brokers = ?lagging, "followers are more than replica.lag.time.max.ms behind: asking to remove them from the ISR");
         }
         let accepted = match host.controller.alter_partitions(proposals).await {
             Ok(accepted) => accepted,

@@ -75,8 +75,9 @@ struct Follower {
     caught_up_ms: i64,
     /// A fetch after this time that asks for the same records again shows that it is stuck.
     stuck_after_ms: i64,
-    /// Its last fetch, and the end of the leader's log then.
-    last_fetch: (i64, Offset),
+    last_fetch_ms: i64,
+    /// The time of an earlier fetch, and the end of the leader's log then. It stays until the follower has got there.
+    goal: (i64, Offset),
 }
 
 /// One leadership of one partition.
@@ -155,7 +156,8 @@ impl LeaderState {
                     log_start: -1,
                     caught_up_ms: now_ms,
                     stuck_after_ms: i64::MAX,
-                    last_fetch: (now_ms, Offset::MAX),
+                    last_fetch_ms: now_ms,
+                    goal: (now_ms, 0),
                 })
             })
             .collect();
@@ -167,12 +169,14 @@ impl LeaderState {
         let Some(follower) = follower.filter(|f| f.broker_epoch <= fetch.broker_epoch) else {
             return false;
         };
-        let (last_ms, last_end) = follower.last_fetch;
-        //
-        if fetch.offset >= fetch.leader_end {
-            follower.caught_up_ms = follower.caught_up_ms.max(fetch.now_ms);
-        } else if fetch.offset >= last_end {
-            follower.caught_up_ms = follower.caught_up_ms.max(last_ms);
+        // R-2, but not only for the previous fetch. Producers pipeline their requests here, so a follower that is a fraction of a
+        // second behind may always be many fetches behind.
+        let (goal_ms, goal_end) = follower.goal;
+        if fetch.offset >= goal_end {
+            let is_at_end = fetch.offset >= fetch.leader_end;
+            let reached_ms = if is_at_end { fetch.now_ms } else { goal_ms };
+            follower.caught_up_ms = follower.caught_up_ms.max(reached_ms);
+            follower.goal = (fetch.now_ms, fetch.leader_end);
         }
         if fetch.offset != follower.written_end || fetch.offset >= fetch.leader_end {
             follower.stuck_after_ms = fetch.now_ms + STUCK_MS;
@@ -180,7 +184,7 @@ impl LeaderState {
         follower.broker_epoch = fetch.broker_epoch;
         follower.written_end = fetch.offset;
         follower.log_start = fetch.log_start;
-        follower.last_fetch = (fetch.now_ms, fetch.leader_end);
+        follower.last_fetch_ms = fetch.now_ms;
         true
     }
 
@@ -215,8 +219,8 @@ impl LeaderState {
     /// An offset that a follower keeps asking for. The leader's copy of that batch may be damaged.
     pub fn take_stuck_offset(&mut self) -> Option<Offset> {
         let mut followers = self.followers.iter_mut();
-        let stuck = followers.find(|follower| follower.last_fetch.0 > follower.stuck_after_ms)?;
-        stuck.stuck_after_ms = stuck.last_fetch.0 + STUCK_REPORT_INTERVAL_MS;
+        let stuck = followers.find(|follower| follower.last_fetch_ms > follower.stuck_after_ms)?;
+        stuck.stuck_after_ms = stuck.last_fetch_ms + STUCK_REPORT_INTERVAL_MS;
         Some(stuck.written_end)
     }
 

@@ -133,6 +133,18 @@ impl Partition {
         })
     }
 
+    /// The followers that a proposal removes from the ISR.
+    pub(crate) fn leaving(&self, proposal: &AlterPartition) -> Vec<BrokerId> {
+        let leaves = |id: &BrokerId| proposal.members.iter().all(|(member, _)| member != id);
+        self.replicas
+            .load()
+            .in_sync
+            .iter()
+            .copied()
+            .filter(leaves)
+            .collect()
+    }
+
     /// The controller did not take the last proposal.
     pub(crate) fn isr_was_refused(&self) {
         if let Some(leader) = &mut *self.leader.lock() {

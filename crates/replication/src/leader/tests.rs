@@ -121,3 +121,14 @@ fn a_follower_that_left_counts_again_when_it_fetches() {
     assert!(leader.fetched(&fetch(2, 110, 110, 4)));
     assert!(leader.propose(110, 110, &at(4, 1)).is_some());
 }
+
+//
+#[test]
+fn a_follower_that_is_always_a_few_fetches_behind_stays_in_sync() {
+    let mut leader = leader(&[1, 2], &[]);
+    for now_ms in (0..5000).step_by(10) {
+        let (offset, log_end) = (100 + now_ms, 200 + now_ms);
+        assert!(leader.fetched(&fetch(2, offset, log_end, now_ms)));
+        assert_eq!(leader.propose(log_end, offset, &at(now_ms, 2)), None);
+    }
+}
