@@ -101,6 +101,23 @@ pub async fn report_failed(host: &Host) {
     }
 }
 
+/// Raises the leader epochs if older metadata made this broker a leader with an epoch that its log has passed. Followers take no
+/// records of a later epoch than the leader's.
+pub async fn raise_missing_epochs(host: &Host) {
+    let missing = &host.replicas.neighbours().missing_epochs;
+    let by = missing.swap(0, Ordering::Relaxed);
+    if by == 0 {
+        return;
+    }
+    tracing::warn!(
+        by,
+        "the metadata are older than the logs (a restored backup?): raising the leader epochs"
+    );
+    if host.controller.raise_leader_epochs(by).await.is_err() {
+        missing.fetch_max(by, Ordering::Relaxed);
+    }
+}
+
 /// Checks in the background whether a damaged batch holds a follower up.
 fn check_stuck_follower(host: &Host, partition: &Arc<Partition>) {
     if let Some(offset) = partition.take_stuck_offset() {
@@ -122,6 +139,7 @@ async fn work(host: &Host) {
         if host.clock.instant() >= next_report {
             report_ends(host, &mut waits).await;
             report_failed(host).await;
+            raise_missing_epochs(host).await;
             next_report = host.clock.after(LOOK);
         }
         host.clock.sleep(REST).await;

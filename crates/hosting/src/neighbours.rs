@@ -1,7 +1,7 @@
 //! What the partitions of this broker know of the other brokers.
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, AtomicU32};
 
 use arc_swap::ArcSwap;
 use strandline_config::LiveConfig;
@@ -20,6 +20,8 @@ pub(crate) struct Neighbours {
     pub(crate) isr_may_change: Notify,
     /// A leader here lost records that other replicas have.
     pub(crate) has_damage: AtomicBool,
+    /// By how much the leader epochs must rise to be above those in the logs of new leaders.
+    pub(crate) missing_epochs: AtomicU32,
 }
 
 impl Neighbours {
@@ -30,6 +32,7 @@ impl Neighbours {
             config,
             isr_may_change: Notify::new(),
             has_damage: AtomicBool::new(false),
+            missing_epochs: AtomicU32::new(0),
         }
     }
 

@@ -142,6 +142,11 @@ impl Partition {
         self.stop_following();
         let is_new = self.leader_epoch() != epoch;
         self.replicas.store(Arc::new(Replicas::of(image)));
+        if is_new && let Some(seen) = self.log.latest_epoch().filter(|seen| *seen > epoch) {
+            self.neighbours
+                .missing_epochs
+                .fetch_max(seen.abs_diff(epoch) + 1, Ordering::Relaxed);
+        }
         // The log first: an append with the old epoch must not follow one with the new.
         if is_new && let Err(e) = self.log.begin_leadership(epoch) {
             tracing::error!(partition = %self.id, error = %e, "leader epoch is not recorded");

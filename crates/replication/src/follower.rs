@@ -34,6 +34,14 @@ pub fn should_skip_tiered(local: Range<Offset>, tiered_end: Offset) -> bool {
     tiered_end - local.end > local.end - local.start
 }
 
+/// True if a follower may take records of `epoch` into its log while it follows a leader of `followed_epoch`.
+///
+/// A new epoch can begin between the leader's check of a fetch and its read, and the bucket can be ahead, too. The follower waits for
+/// the metadata of that epoch, in which it may no longer be a replica.
+pub fn may_take(epoch: LeaderEpoch, followed_epoch: LeaderEpoch) -> bool {
+    epoch <= followed_epoch
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

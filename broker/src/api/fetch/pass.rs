@@ -90,6 +90,11 @@ pub(super) async fn read(context: &RequestContext, wanted: &[Wanted], limits: &L
     if limits.is_follower {
         for (w, read) in wanted.iter().zip(&mut pass.reads) {
             let partition = w.partition.as_ref().ok();
+            // A leader that was deposed during the read may have truncated its log, and read records of another history.
+            if let Some(Err(error)) = partition.map(|p| p.check_epoch(w.fetch.current_leader_epoch))
+            {
+                (*read, pass.must_answer) = (PartitionRead::refused(error), true);
+            }
             let highest = partition.and_then(|partition| partition.remote.highest_offset());
             read.tiered_end = highest.map(|highest| highest + 1);
         }

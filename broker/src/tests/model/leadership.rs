@@ -165,3 +165,14 @@ async fn a_greater_epoch_of_the_same_leader_ends_no_wait() {
     let again = partition.acknowledged(&appended, RequiredAcks::All, Duration::ZERO);
     assert_eq!(again.await, Ok(()));
 }
+
+#[tokio::test]
+async fn a_leader_whose_log_has_later_epochs_than_the_metadata_raises_them() {
+    let world = world_of(SETUP).await;
+    let (partition, host) = (world.partition(TIERED), world.broker().host());
+    let seen = partition.leader_epoch() + 10;
+    partition.log.begin_leadership(seen).unwrap();
+    host.controller.raise_leader_epochs(1).await.unwrap();
+    strandline_hosting::isr::raise_missing_epochs(&host).await;
+    assert_eq!(partition.leader_epoch(), seen + 1);
+}

@@ -8,10 +8,10 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
-use strandline_log::{AppendError, EpochEnd, LogError};
+use strandline_log::{AppendError, EpochEnd, LogError, RemoteStart};
 use strandline_metadata::{PartitionImage, ReplicaEnd};
 use strandline_records::{Batch, BatchHeader, LOG_OVERHEAD_BYTES};
-use strandline_replication::{EpochPosition, should_skip_tiered, truncation_offset};
+use strandline_replication::{EpochPosition, may_take, should_skip_tiered, truncation_offset};
 use strandline_types::{BrokerId, LeaderEpoch, Offset};
 
 use crate::partition::followed_leader::FollowedLeader;
@@ -163,6 +163,9 @@ impl Partition {
         }
         while let Some(size) = batch_size(&records) {
             let batch = Batch::from_bytes(records.split_to(size))?;
+            if !may_take(batch.header().partition_leader_epoch, position.leader_epoch) {
+                break;
+            }
             self.log.append_as_follower(batch, now_ms)?;
         }
         following.committed = offsets.high_watermark;
@@ -197,15 +200,22 @@ impl Partition {
     pub(crate) fn delete_for_restart(
         &self,
         position: &FollowerPosition,
-        start: Offset,
+        start: &RemoteStart,
     ) -> Result<bool, LogError> {
         let following = self.following.lock();
         let end = self.log.log_end_offset();
         let is_safe = match position.needs_copy {
             true => !self.is_counted_on(&following),
-            false => end == position.offset || end < start,
+            false => end == position.offset || end < start.next_offset,
         };
-        if !is_safe || following.leader != Some((position.leader, position.leader_epoch)) {
+        let is_known = start
+            .leader_epochs
+            .latest()
+            .is_none_or(|epoch| may_take(epoch, position.leader_epoch));
+        if !is_safe
+            || !is_known
+            || following.leader != Some((position.leader, position.leader_epoch))
+        {
             return Ok(false);
         }
         self.delete().map(|()| true)

@@ -108,7 +108,7 @@ impl ReplicaManager {
             return Ok(None);
         };
         let (from, to) = (old.log.log_end_offset(), start.next_offset);
-        if !old.delete_for_restart(position, to)? {
+        if !old.delete_for_restart(position, start)? {
             return Ok(None);
         }
         tracing::info!(partition = %id, from, to, "the log of a follower begins anew");

@@ -1,7 +1,7 @@
 //! One broker: its disk, and what its process knows.
 
 use strandline_replication::{
-    EpochPosition, IsrProposal, LeaderState, LogEnd, ReplicaFetch, Surroundings,
+    EpochPosition, IsrProposal, LeaderState, LogEnd, ReplicaFetch, Surroundings, may_take,
     should_skip_tiered, truncation_offset,
 };
 use strandline_types::{BrokerId, Offset};
@@ -47,6 +47,8 @@ pub(crate) struct Fetched {
 #[derive(Debug)]
 pub(crate) struct Leadership {
     pub(crate) epoch: i32,
+    /// The epoch from which this broker has led without a break.
+    since: i32,
     pub(crate) state: LeaderState,
 }
 
@@ -126,7 +128,10 @@ impl Broker {
 
     /// A follower that is far behind continues after the tiered records.
     pub(crate) fn skip(&mut self, tiered: &[Entry]) {
-        if self.fetch().is_some()
+        if self
+            .fetch()
+            .zip(tiered.last())
+            .is_some_and(|((_, fetch), last)| may_take(last.epoch, fetch.leader_epoch))
             && should_skip_tiered(0..offset(self.log.len()), offset(tiered.len()))
         {
             self.restart_after(tiered);
@@ -153,6 +158,9 @@ impl Broker {
                 let log_end = offset(self.log.len());
                 *leadership = Some(Leadership {
                     epoch: image.leader_epoch,
+                    since: leadership
+                        .as_ref()
+                        .map_or(image.leader_epoch, |old| old.since),
                     state: LeaderState::new(self.id, partition, epoch, log_end, now_ms),
                 });
             }
@@ -160,6 +168,10 @@ impl Broker {
         }
         if !image.partition.replicas.contains(&self.id) {
             // The replica moved to another broker.
+            assert!(
+                self.last_epoch() < image.leader_epoch,
+                "the log looks newer than its removal, and would stay"
+            );
             self.restart_after(&[]);
         }
         self.image = Some(image);
@@ -213,7 +225,8 @@ impl Broker {
         let leader_end = offset(self.log.len());
         let end = self.end_of(fetch.last_epoch);
         let leadership = self.leadership.as_mut()?;
-        if fetch.leader_epoch != leadership.epoch {
+        // A fetch of an earlier epoch was checked just before the new one began, and is read now.
+        if !(leadership.since..=leadership.epoch).contains(&fetch.leader_epoch) {
             return None;
         }
         // F-23
@@ -222,14 +235,16 @@ impl Broker {
         let found = if parts_ways {
             Err(end)
         } else {
-            leadership.state.fetched(&ReplicaFetch {
-                from: fetch.from,
-                broker_epoch: fetch.broker_epoch,
-                offset: offset(fetch.offset),
-                log_start: 0,
-                leader_end,
-                now_ms,
-            });
+            if fetch.leader_epoch == leadership.epoch {
+                leadership.state.fetched(&ReplicaFetch {
+                    from: fetch.from,
+                    broker_epoch: fetch.broker_epoch,
+                    offset: offset(fetch.offset),
+                    log_start: 0,
+                    leader_end,
+                    now_ms,
+                });
+            }
             let all = &self.log[fetch.offset..];
             Ok(all[..all.len().min(most)].to_vec())
         };
@@ -260,7 +275,8 @@ impl Broker {
         }
         match fetched.found {
             Ok(entries) => {
-                self.log.extend(entries);
+                let is_known = |entry: &Entry| may_take(entry.epoch, now.leader_epoch);
+                self.log.extend(entries.into_iter().take_while(is_known));
                 let known = fetched.high_watermark.min(self.written);
                 self.high_watermark = self.high_watermark.max(known);
             }
