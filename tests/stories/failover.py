@@ -1,7 +1,7 @@
 """Three brokers with three replicas of everything. Leaders are killed, frozen, cut off, stopped and emptied under an idempotent producer, a
 consumer group and transactional movers, of librdkafka and of Java: no acknowledged record is lost or there twice, and producers notice little.
 
-    failover.py [--kills 5] [--seed N] [--acks 1]
+    failover.py [--kills 5] [--stops 2] [--seed N] [--acks 1]
 
 With --acks 1 it must fail: a leader that is killed takes records with it that only it had.
 """
@@ -279,7 +279,7 @@ class Story:
 STUCK_S = 15
 
 
-def faults(suite, story, kills):
+def faults(suite, story, kills, stops):
     cluster, hosts, nodes = story.cluster, story.hosts, story.nodes
     send = lambda signal_: lambda number: nodes[number].process.send_signal(signal_)  # noqa: E731
     with suite.check(f"leaders are killed, {kills} times"):
@@ -287,7 +287,7 @@ def faults(suite, story, kills):
         median, most = pauses[kills // 2], pauses[(99 * kills - 1) // 100]
         print(f"     median {median * 1000:.0f} ms, p99 {most * 1000:.0f} ms, longest {pauses[-1] * 1000:.0f} ms", flush=True)
     with suite.check("leaders are stopped, and hand over"):
-        for _ in range(max(2, kills // 10)):
+        for _ in range(stops):
             story.lose_leader(lambda number: equal(nodes[number].terminate(), 0, "exit code"), cluster.start, STUCK_S)
     with suite.check("a leader freezes, and comes back believing that it leads"):
         story.lose_leader(send(signal.SIGSTOP), send(signal.SIGCONT), SESSION_S + STUCK_S)
@@ -307,6 +307,7 @@ def faults(suite, story, kills):
 def main():
     options = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     options.add_argument("--kills", type=int, default=5)
+    options.add_argument("--stops", type=int, default=2)
     options.add_argument("--seed", type=int, default=int(time.time()))
     options.add_argument("--acks", choices=("all", "1"), default="all")
     chosen = options.parse_args()
@@ -330,7 +331,7 @@ def main():
                 each.start()
             java = JavaPipeline(cluster)
             story.writer.start()
-            faults(suite, story, chosen.kills)
+            faults(suite, story, chosen.kills, chosen.stops)
             with suite.check("everything sent is acknowledged in the end", needed=True):
                 story.writer.finish()
                 print(f"     {story.writer.sent} records", flush=True)

@@ -96,7 +96,10 @@ def story(suite, broker):
     with suite.check("kill -9 and restart", needed=True):
         broker.kill()
         broker.start()
-        equal(broker.wait_cold(TOPIC, PARTITIONS), state, "(local start, end) of each partition")
+        after = broker.wait_cold(TOPIC, PARTITIONS)
+        # retention may have rolled and tiered the active segments in the meantime
+        require(all(local <= later and end == same for (local, end), (later, same) in zip(state, after)),
+                f"(local start, end) of each partition were {state}, and are {after}")
     with suite.check("replay from the beginning in a group, every record compared"):
         replay(broker, flights, places, "replay")
     if broker.kind == "strandline":
