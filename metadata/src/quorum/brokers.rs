@@ -7,6 +7,7 @@
 use std::any::Any;
 use std::collections::HashMap;
 use std::net::IpAddr;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -50,6 +51,8 @@ pub(crate) struct Sessions {
     /// Nodes whose last connection ended.
     lost: Mutex<Vec<BrokerId>>,
     lost_some: Notify,
+    /// When the controller last restarted all sessions.
+    restarted: Mutex<Option<Instant>>,
     /// Where the logs of partitions end that nobody can lead, as brokers said it with these epochs.
     ends: Mutex<HashMap<BrokerId, (i64, Vec<ReplicaEnd>)>>,
 }
@@ -120,7 +123,17 @@ impl Sessions {
             Some((predecessor, heard)) if predecessor == id => heard.min(since),
             _ => since,
         };
-        heard.unwrap_or(began).max(began)
+        let latest = heard.max(*self.restarted.lock());
+        latest.unwrap_or(began).max(began)
+    }
+
+    /// Restarts all sessions after a long gap between two confirmations of the leadership.
+    ///
+    /// The controller was frozen or cut off during such a gap, so healthy brokers look silent.
+    fn restart_after_gap(&self, gap: Range<Instant>, timeout: Duration) {
+        if gap.end - gap.start > LOOK + timeout / 3 {
+            *self.restarted.lock() = Some(gap.end);
+        }
     }
 }
 
@@ -153,8 +166,15 @@ impl Quorum {
             others.cloned().collect::<Vec<_>>()
         };
         let silent = async {
+            let mut confirmed = since;
             loop {
                 clock.sleep(timeout.min(LOOK)).await;
+                if self.node.confirm_leadership().await.is_err() {
+                    continue;
+                }
+                let previous = std::mem::replace(&mut confirmed, clock.instant());
+                self.sessions
+                    .restart_after_gap(previous..confirmed, timeout);
                 for broker in others() {
                     if clock.since(self.sessions.last_heard(broker.id, since)) > timeout {
                         self.fence(&broker, "it was not heard for broker.session.timeout.ms")
@@ -306,5 +326,18 @@ mod tests {
         // The one that led until now was silent before.
         *sessions.predecessor.lock() = Some((id, heard));
         assert_eq!(sessions.last_heard(id, newer), heard);
+    }
+
+    #[test]
+    fn controller_that_was_cut_off_restarts_all_sessions() {
+        let (sessions, id) = (Sessions::default(), BrokerId(1));
+        let start = strandline_env::Clock::manual(0).0.instant();
+        let at = |seconds| start + Duration::from_secs(seconds);
+        let timeout = Duration::from_secs(9);
+        *sessions.predecessor.lock() = Some((id, start));
+        sessions.restart_after_gap(at(0)..at(1), timeout);
+        assert_eq!(sessions.last_heard(id, start), start);
+        sessions.restart_after_gap(at(1)..at(20), timeout);
+        assert_eq!(sessions.last_heard(id, start), at(20));
     }
 }

@@ -344,8 +344,10 @@ fn config(snapshot_entries: u64) -> Result<Arc<Config>, OpenError> {
     let config = Config {
         cluster_name: "strandline".to_owned(),
         heartbeat_interval: 250,
-        election_timeout_min: 1000,
-        election_timeout_max: 2000,
+        // A voter first waits for the leader's lease, which lasts `election_timeout_max`, and then
+        // for its election timeout. Together they take about two seconds, as in Kafka.
+        election_timeout_min: 700,
+        election_timeout_max: 1000,
         install_snapshot_timeout: 10_000,
         enable_pre_vote: Some(true),
         // `RaftNode::take_part` switches them on.
