@@ -1,12 +1,15 @@
 """Three brokers with three replicas of everything. Leaders are killed, frozen, cut off, stopped and emptied under an idempotent producer, a
 consumer group and transactional movers, of librdkafka and of Java: no acknowledged record is lost or there twice, and producers notice little.
 
-    failover.py [--kills 5] [--stops 2] [--seed N] [--acks 1]
+    failover.py [--kills 5] [--stops 2] [--silences 1] [--seed N] [--acks 1]
 
 With --acks 1 it must fail: a leader that is killed takes records with it that only it had.
 """
 
 import argparse
+import bisect
+import gc
+import os
 import random
 import shutil
 import signal
@@ -34,6 +37,8 @@ from confluent_kafka import OFFSET_INVALID, Consumer, KafkaException, Producer, 
 from confluent_kafka.admin import AdminClient, NewTopic  # noqa: E402
 from hosts import Hosts  # noqa: E402
 
+# With STRANDLINE_TEST_DEBUG=cgrp,topic,fetch the mover's consumer prints librdkafka's debug log.
+DEBUG = {"debug": contexts, "log_level": 7} if (contexts := os.environ.get("STRANDLINE_TEST_DEBUG")) else {}
 NODES = (1, 2, 3)
 SESSION_S = 3
 TOPIC, PARTITIONS = kill_loop.TOPIC, kill_loop.PARTITIONS
@@ -63,7 +68,7 @@ class Writer(kill_loop.Writer):
 
     def pause(self, partition, since):
         """Longest time without an acknowledgement from shortly before `since` on."""
-        moments = [moment for moment in self.moments[partition] if moment > since - 0.5]
+        moments = self.moments[partition][bisect.bisect(self.moments[partition], since) - 1:]
         return max((later - earlier for earlier, later in zip(moments, moments[1:])), default=0)
 
     def await_progress(self, partition):
@@ -78,11 +83,12 @@ class Source(threading.Thread):
         super().__init__(daemon=True)
         self.producer = load.producer(cluster.bootstrap, delivery_timeout_ms=300_000, request_timeout_ms=3000, socket_timeout_ms=4000)
         self.topic, self.pause, self.count, self.done = topic, pause, 0, threading.Event()
+        self.failures = []
 
     def run(self):
         while not self.done.wait(self.pause):
             for _ in range(5):
-                self.producer.produce(self.topic, str(self.count), partition=0)
+                self.producer.produce(self.topic, str(self.count), partition=0, on_delivery=lambda error, _: error and self.failures.append(error))
                 self.count += 1
             self.producer.poll(0)
 
@@ -91,6 +97,7 @@ class Source(threading.Thread):
         self.done.set()
         self.join()
         equal(self.producer.flush(60), 0, "records without an answer")
+        equal(self.failures, [], f"failed produces to {self.topic}")
         return self.count
 
 
@@ -132,7 +139,7 @@ class Mover(threading.Thread):
 
     def __init__(self, cluster):
         super().__init__(daemon=True)
-        self.cluster, self.trouble = cluster, Counter()
+        self.cluster, self.trouble, self.state = cluster, Counter(), "never idle"
         # how many there are, once that is known
         self.count = None
         self.progress, self.done = time.monotonic(), threading.Event()
@@ -149,6 +156,14 @@ class Mover(threading.Thread):
                 stuck = traceback.extract_stack(sys._current_frames().get(client.ident))[-1].line
                 self.trouble[f"no return from {stuck}"] += 1
 
+    def verify(self, count):
+        """Checks that the input has `count` records, and that the transactions moved each of them once."""
+        self.count = count
+        equal(read_committed(self.cluster, "input"), list(range(count)), "the input of the transactions")
+        self.join(120)
+        require(not self.is_alive(), f"the mover has not moved all {count} records: {self.state}, errors {dict(self.trouble)}")
+        equal(read_committed(self.cluster, "output"), list(range(count)), "the output of the transactions")
+
     def work(self):
         try:
             if self.move():
@@ -160,15 +175,19 @@ class Mover(threading.Thread):
         common = {"bootstrap.servers": self.cluster.bootstrap, "socket.timeout.ms": 5000, **load.RECONNECTS_QUICKLY}
         producer = Producer({**common, "transactional.id": "mover", "transaction.timeout.ms": 10000})
         consumer = Consumer({**common, "group.id": "mover", "enable.auto.commit": False, "auto.offset.reset": "earliest",
-                             "isolation.level": "read_committed", "session.timeout.ms": 6000, "max.poll.interval.ms": 25000})
+                             "isolation.level": "read_committed", "session.timeout.ms": 6000, "max.poll.interval.ms": 25000, **DEBUG})
         producer.init_transactions(30)
         consumer.subscribe(["input"])
         try:
             while True:
-                records = [record for record in consumer.consume(20, 1.0) if not record.error()]
+                records = consumer.consume(20, 1.0)
+                # If the coordinator moves just after a rebalance, librdkafka reports the failed OffsetFetch and never fetches the partition.
+                for error in filter(None, (record.error() for record in records)):
+                    raise KafkaException(error)
                 self.progress = time.monotonic()
                 if not records:
                     place = consumer.committed([TopicPartition("input", 0)], 10)[0]
+                    self.state = f"committed {place}, position {consumer.position(consumer.assignment())}"
                     if place.offset == self.count:
                         return True
                     continue
@@ -279,7 +298,7 @@ class Story:
 STUCK_S = 15
 
 
-def faults(suite, story, kills, stops):
+def faults(suite, story, kills, stops, silences):
     cluster, hosts, nodes = story.cluster, story.hosts, story.nodes
     send = lambda signal_: lambda number: nodes[number].process.send_signal(signal_)  # noqa: E731
     with suite.check(f"leaders are killed, {kills} times"):
@@ -290,13 +309,16 @@ def faults(suite, story, kills, stops):
         for _ in range(stops):
             story.lose_leader(lambda number: equal(nodes[number].terminate(), 0, "exit code"), cluster.start, STUCK_S)
     with suite.check("a leader freezes, and comes back believing that it leads"):
-        story.lose_leader(send(signal.SIGSTOP), send(signal.SIGCONT), SESSION_S + STUCK_S)
+        for _ in range(silences):
+            story.lose_leader(send(signal.SIGSTOP), send(signal.SIGCONT), SESSION_S + STUCK_S)
     with suite.check("a leader is cut off"):
-        story.lose_leader(hosts.cut, hosts.join, SESSION_S + STUCK_S)
+        for _ in range(silences):
+            story.lose_leader(hosts.cut, hosts.join, SESSION_S + STUCK_S)
     with suite.check("a leader loses its disk"):
         story.lose_leader(story.empty, cluster.start, STUCK_S)
     with suite.check("a leader's machine is replaced by an empty one before it is missed"):
-        story.lose_leader(story.vanish, story.replace, SESSION_S + STUCK_S)
+        for _ in range(silences):
+            story.lose_leader(story.vanish, story.replace, SESSION_S + STUCK_S)
     with suite.check("all are killed at once"):
         for number in NODES:
             cluster.kill(number)
@@ -308,10 +330,13 @@ def main():
     options = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     options.add_argument("--kills", type=int, default=5)
     options.add_argument("--stops", type=int, default=2)
+    options.add_argument("--silences", type=int, default=1, help="how often a leader is frozen, cut off and replaced")
     options.add_argument("--seed", type=int, default=int(time.time()))
     options.add_argument("--acks", choices=("all", "1"), default="all")
     chosen = options.parse_args()
     acks = {"acks": 1, "enable_idempotence": False} if chosen.acks == "1" else {}
+    # A collection over millions of acknowledgements would stop the producer, and look like a pause of the brokers.
+    gc.disable()
     suite = Suite("failover")
     hosts = Hosts(len(NODES))
     cluster = Cluster(len(NODES), SETTINGS, hosts=hosts)
@@ -331,17 +356,14 @@ def main():
                 each.start()
             java = JavaPipeline(cluster)
             story.writer.start()
-            faults(suite, story, chosen.kills, chosen.stops)
+            faults(suite, story, chosen.kills, chosen.stops, chosen.silences)
             with suite.check("everything sent is acknowledged in the end", needed=True):
                 story.writer.finish()
                 print(f"     {story.writer.sent} records", flush=True)
             with suite.check("no acknowledged record lost, none twice, offsets dense, in order"):
                 kill_loop.verify(cluster, story.writer)
             with suite.check("each record is moved once, whatever the transactions met"):
-                mover.count = source.finish()
-                mover.join(120)
-                require(not mover.is_alive(), f"the mover is not done: {dict(mover.trouble)}")
-                equal(read_committed(cluster, "output"), list(range(mover.count)), "what was moved")
+                mover.verify(source.finish())
                 print(f"     {mover.count} records; transactions began anew for {dict(mover.trouble)}", flush=True)
             with suite.check("no committed offset went back"):
                 committed.verify()

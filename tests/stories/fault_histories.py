@@ -73,6 +73,8 @@ def main(chosen):
                 require(figures, f"{said}\n--seed {seed} --count 1 --history '{json.dumps(histories[seed])}'")
                 recoveries.append(figures.pop("recovery_s"))
                 totals.update(figures)
+            if not figures and chosen.keep:
+                (Path(chosen.keep) / f"seed-{seed}-clients.log").write_text(said)
             if not figures and not chosen.no_shrink:
                 found = shortest(histories[seed], lambda history: not attempt(seed, history, s3.settings(), None)[0])
                 print(f"     the shortest history of seed {seed} that fails: --history '{json.dumps(found)}'", flush=True)

@@ -108,6 +108,10 @@ def verify(broker, writer):
         places[number] = (partition, offset)
     lost = [number for number in writer.acknowledged if number not in places]
     require(not lost, f"{len(lost)} acknowledged records are lost, the first: {lost[0] if lost else ''} at {writer.acknowledged.get(lost[0]) if lost else ''}")
+    # When a later batch is acknowledged, librdkafka also reports earlier batches as delivered, but without an offset.
+    for number, (partition, offset) in writer.acknowledged.items():
+        if offset is None:
+            writer.acknowledged[number] = (partition, places[number][1])
     moved = [number for number, place in writer.acknowledged.items() if places[number] != place]
     require(not moved, f"{len(moved)} records lie elsewhere than acknowledged: {[(n, writer.acknowledged[n], places[n]) for n in moved[:3]]}")
     for partition in range(PARTITIONS):

@@ -9,7 +9,7 @@ import logfile
 import wire
 from checks import equal, require, wait_until
 from confluent_kafka import Consumer, KafkaError, TopicPartition
-from failover import Committed, JavaPipeline, Mover, Source, read_committed
+from failover import Committed, JavaPipeline, Mover, Source
 
 TOPIC, PARTITIONS = kill_loop.TOPIC, kill_loop.PARTITIONS
 UNFLUSHED = "unflushed"
@@ -108,12 +108,10 @@ class Workload:
         cluster, mover = self.cluster, self.mover
         self.unflushed.done.set()
         self.writer.finish()
-        mover.count = self.source.finish()
-        mover.join(120)
-        require(not mover.is_alive(), f"the mover is not done: {dict(mover.trouble)}")
+        count = self.source.finish()
         kill_loop.verify(cluster, self.writer)
         self.tail.verify(self.writer)
-        equal(read_committed(cluster, "output"), list(range(mover.count)), "what the transactions moved")
+        mover.verify(count)
         self.committed.verify()
         lost = [offset for offset, sent_at in self.unflushed.lost() if float(sent_at) > all_lost_power_at]
         require(not lost, f"acknowledged records of {UNFLUSHED} are lost: {sorted(lost)[:5]}")
