@@ -41,7 +41,6 @@ def ours(what):
     return {"kafka": what, "kafka_tiered": what}
 
 
-ONE_BROKER = {"cluster": "it looks into one broker: its socket, files or memory"}
 READS_ALL_LOGS = {"few_replicas": "it reads all partitions from the disk of one broker"}
 OWN_CLUSTER = {**ours("it is about this broker's replication"), "cluster": "it starts a cluster of its own"}
 
@@ -75,13 +74,13 @@ SUITES = [
     Suite("fault-histories", "stories/fault_histories.py", "--seed", "139", limit=900, quick=False, **OWN_CLUSTER),
     Suite("kill-loop", "stories/kill_loop.py", "--kills", "10", limit=400),
     Suite("rebalance", "stories/rebalance.py", quick=False),
-    Suite("everyday", "stories/everyday.py", **ONE_BROKER),
-    Suite("bad-input-frames", "stories/bad_input_frames.py", **ONE_BROKER),
-    Suite("bad-input-batches", "stories/bad_input_batches.py", **ONE_BROKER),
-    Suite("bad-input-disk", "stories/bad_input_disk.py", limit=500, **ours("Kafka ends when a disk is full"), **ONE_BROKER),
-    Suite("bad-input-start", "stories/bad_input_start.py", **ours("it gives settings and buckets that only this broker has"), **ONE_BROKER),
-    Suite("tier-edges", "stories/tier_edges.py", quick=False, **ours("it watches and breaks this broker's bucket"), **ONE_BROKER),
-    Suite("corruption", "stories/corruption.py", quick=False, **ours("it damages this broker's own files"), **ONE_BROKER),
+    Suite("everyday", "stories/everyday.py"),
+    Suite("bad-input-frames", "stories/bad_input_frames.py"),
+    Suite("bad-input-batches", "stories/bad_input_batches.py"),
+    Suite("bad-input-disk", "stories/bad_input_disk.py", limit=500, **ours("Kafka ends when a disk is full")),
+    Suite("bad-input-start", "stories/bad_input_start.py", **ours("it gives settings and buckets that only this broker has")),
+    Suite("tier-edges", "stories/tier_edges.py", quick=False, **ours("it watches and breaks this broker's bucket")),
+    Suite("corruption", "stories/corruption.py", quick=False, **ours("it damages this broker's own files")),
 ]
 
 

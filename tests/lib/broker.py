@@ -71,6 +71,18 @@ class Broker:
         """The folder that holds one folder per partition."""
         raise NotImplementedError
 
+    def change_leaders(self):
+        """Moves the leaderships to other brokers and back. A single broker does nothing."""
+
+    def await_leadership(self, only=None):
+        """Waits until the broker leads all its partitions, or `only` these (topic, index) pairs. A single broker always does."""
+
+    def start_degraded(self):
+        """Starts a broker whose disk may keep it from leading its partitions."""
+        self.start()
+
+    # The replicas of new topics and the other nodes, if this broker is part of a cluster. See leading_node.py.
+    assignment, followers = None, ()
     http = None
     start_timeout = 20
     # A suite holds this while no node of a restless cluster may be lost.

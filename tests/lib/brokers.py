@@ -5,6 +5,7 @@ import os
 
 from checks import require
 from kafka_peer import Kafka, TieredKafka
+from leading_node import LeadingNode
 from strandline import Strandline
 from strandline_cluster import StrandlineCluster
 
@@ -17,6 +18,11 @@ def chosen():
 
 def make(settings=None, env=None, data_dir=None, kind=None):
     return KINDS[kind or chosen()](settings=settings, env=env, data_dir=data_dir)
+
+
+def inspected(settings=None, env=None, data_dir=None):
+    """Returns a broker whose process and files a story can inspect. In a cluster, it is the leader of the story's topics."""
+    return (LeadingNode if chosen() == "cluster" else make)(settings, env, data_dir)
 
 
 # For suites that damage things on purpose: WARN and ERROR are right there, a panic is not.

@@ -20,7 +20,8 @@ def producer(bootstrap, **settings):
 
 def create(broker, topic, partitions=1, **configs):
     """Creates a topic and waits until its partitions answer."""
-    code, message = wire.create_topic(broker.bootstrap, topic, partitions, {name.replace("_", "."): str(value) for name, value in configs.items()})
+    configs = {name.replace("_", "."): str(value) for name, value in configs.items()}
+    code, message = wire.create_topic(broker.bootstrap, topic, partitions, configs, assignment=getattr(broker, "assignment", None))
     if code:
         raise Failed(f"create {topic}: error {code} {message}")
     for partition in range(partitions):

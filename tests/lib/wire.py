@@ -218,10 +218,14 @@ def list_offset_at(address, topic, partition, timestamp, isolation, version, wan
         return (offset, found) if want_timestamp else offset
 
 
-def create_topic(address, topic, partitions=1, configs=None, version=5, replicas=-1, timeout=30):
+def create_topic(address, topic, partitions=1, configs=None, version=5, replicas=-1, timeout=30, assignment=None):
     """CreateTopics at one broker; returns (error code, message)."""
     entries = b"".join(compact(name) + compact(value) + b"\0" for name, value in (configs or {}).items())
-    body = (uvarint(2) + compact(topic) + struct.pack(">ih", partitions, replicas) + uvarint(1) + uvarint(len(configs or {}) + 1)
+    placement = struct.pack(">ih", partitions, replicas) + uvarint(1)
+    if assignment:
+        ids = uvarint(len(assignment) + 1) + struct.pack(f">{len(assignment)}i", *assignment) + b"\0"
+        placement = struct.pack(">ih", -1, -1) + uvarint(partitions + 1) + b"".join(struct.pack(">i", index) + ids for index in range(partitions))
+    body = (uvarint(2) + compact(topic) + placement + uvarint(len(configs or {}) + 1)
             + entries + b"\0" + struct.pack(">ib", 1000 * timeout, 0) + b"\0")
     with Connection(address, timeout=timeout + 1) as connection:
         reader = connection.ask(19, version, body)
@@ -363,6 +367,12 @@ def reassign(address, topic, partition, replicas, may_change_factor=True, timeou
         reader.uvarint()
         reader.int32()
         return reader.int16()
+
+
+def elect_preferred_leaders(address):
+    """Sends ElectLeaders for all partitions."""
+    with Connection(address) as connection:
+        connection.ask(43, 0, struct.pack(">ii", -1, 5000))
 
 
 Partition = collections.namedtuple("Partition", "leader replicas isr")

@@ -17,7 +17,7 @@ import snappy  # noqa: E402
 import wire  # noqa: E402
 import zstandard  # noqa: E402
 from bad_input_frames import MIB, Memory  # noqa: E402
-from checks import Suite, equal, require, wait_until  # noqa: E402
+from checks import Suite, equal, require  # noqa: E402
 from confluent_kafka.admin import AdminClient  # noqa: E402
 from kafka_tools import dump_log_dir  # noqa: E402
 from wire import Connection, batch, produce, record, uvarint, varint  # noqa: E402
@@ -174,9 +174,7 @@ class Story:
             dump_log_dir(self.broker.log_dir())
 
     def compacted(self):
-        code, message = wire.create_topic(self.broker.bootstrap, "compacted", 1, {"cleanup.policy": "compact"})
-        equal(code, 0, f"create ({message})")
-        wait_until(lambda: wire.list_offset(self.broker.bootstrap, "compacted", 0, wire.LATEST) == 0, "the topic", 20)
+        load.create(self.broker, "compacted", cleanup_policy="compact")
         with Connection(self.broker.bootstrap) as connection:
             equal(produce(connection, "compacted", 0, batch(record(0, None, b"x")))[0], INVALID, "error")
             equal(produce(connection, "compacted", 0, batch(GOOD))[0], 0, "error with a key")
@@ -231,7 +229,7 @@ class Story:
 
 def main():
     suite = Suite("bad-input-batches")
-    broker = brokers.make()
+    broker = brokers.inspected()
     with suite.story(), broker:
         with suite.story():
             Story(suite, broker).run()

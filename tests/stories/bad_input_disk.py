@@ -22,6 +22,11 @@ from wire import Connection, batch, produce, record  # noqa: E402
 STORAGE_ERROR = 56
 
 
+def degraded_error(broker):
+    """Returns the error for a partition that cannot be written after a start. In a cluster, another replica leads it."""
+    return wire.NOT_LEADER_OR_FOLLOWER if broker.followers else STORAGE_ERROR
+
+
 def value(n):
     return n.to_bytes(4, "big") + random.Random(n).randbytes(200_000)
 
@@ -74,7 +79,7 @@ def verify(broker, topic, places, refused, partition=0):
 
 def hot(suite):
     """Only the log directory is full."""
-    with SmallDisk(48) as disk, brokers.make(settings={"log.dirs": str(disk.path / "log")}) as broker, suite.story():
+    with SmallDisk(48) as disk, brokers.inspected(settings={"log.dirs": str(disk.path / "log")}) as broker, suite.story():
         load.create(broker, "full", retention_ms=-1, remote_storage_enable="false", segment_bytes=4 << 20)
         with suite.check("full log directory: produce is refused with KAFKA_STORAGE_ERROR", needed=True):
             places, error = fill(broker, "full", 0)
@@ -110,7 +115,7 @@ def hot(suite):
 
 def pipelined(suite):
     """Many requests are under way when the directory fails: each gets its answer (P-81, P-84)."""
-    with SmallDisk(24) as disk, brokers.make(settings={"log.dirs": str(disk.path / "log")}) as broker, suite.story():
+    with SmallDisk(24) as disk, brokers.inspected(settings={"log.dirs": str(disk.path / "log")}) as broker, suite.story():
         load.create(broker, "rushed", partitions=2, retention_ms=-1, remote_storage_enable="false")
         for acks in (1, -1):
             with suite.check(f"full log directory: every one of many requests with acks={acks} is answered", needed=True):
@@ -125,7 +130,7 @@ def pipelined(suite):
 
 def everything(suite):
     """Log, metadata, cache and bucket lie on the same full disk, and uploads run."""
-    with SmallDisk(64) as disk, brokers.make(data_dir=disk.path / "broker") as broker, suite.story():
+    with SmallDisk(64) as disk, brokers.inspected(data_dir=disk.path / "broker") as broker, suite.story():
         load.create(broker, "tiered", retention_ms=-1, local_retention_ms=1000, segment_bytes=1 << 20, remote_storage_enable="true")
         with suite.check("full data directory, with uploads: produce is refused", needed=True):
             places, error = fill(broker, "tiered", 0)
@@ -146,8 +151,8 @@ def everything(suite):
 
 def freed(suite):
     """Everything is on one disk that is full to the last byte, as with the default settings: the broker starts, and deletions free the disk."""
-    with SmallDisk(96) as disk, brokers.make(data_dir=disk.path / "broker") as broker, suite.story():
-        admin = AdminClient({"bootstrap.servers": broker.bootstrap})
+    with SmallDisk(96) as disk, brokers.inspected(data_dir=disk.path / "broker") as broker, suite.story():
+        admin = AdminClient({"bootstrap.servers": broker.bootstrap, "log_level": 0})
         ballast = disk.path / "of-another-program"
 
         def fill_up(topic, first):
@@ -165,16 +170,17 @@ def freed(suite):
             with ballast.open("wb", buffering=0) as file, contextlib.suppress(OSError):
                 while True:
                     file.write(bytes(4096))
-            broker.start()
+            broker.start_degraded()
             # local segments that were tiered before the stop are deleted at the start, which makes room for more
             more, error = fill(broker, "kept", 3000)
-            equal(error, STORAGE_ERROR, f"error after {len(more)} records")
+            equal(error, degraded_error(broker), f"error after {len(more)} records")
             kept |= more
             refused = 3000 + len(more)
-            verify(broker, "large", places, {max(places) + 1})
+            verify(broker.cluster if broker.followers else broker, "large", places, {max(places) + 1})
         with suite.check("full data directory: deleting a topic frees it", needed=True):
             for future in admin.delete_topics(["large"]).values():
                 future.result(30)
+            broker.await_leadership()
             kept |= wait_for_space(broker, "kept", 9998)
             verify(broker, "kept", kept, {refused})
         with suite.check("full data directory: lowering the retention frees it", needed=True):
@@ -188,12 +194,12 @@ def freed(suite):
 
 def failing(suite):
     """The log directory fails under a running broker."""
-    with SmallDisk(100) as disk, brokers.make(settings={"log.dirs": str(disk.path / "log")}) as broker, suite.story():
+    with SmallDisk(100) as disk, brokers.inspected(settings={"log.dirs": str(disk.path / "log")}) as broker, suite.story():
         load.create(broker, "frozen", retention_ms=-1, remote_storage_enable="false", segment_bytes=1 << 20)
         with suite.check("a partition whose folder cannot be made is served once it can"):
             obstacle = broker.log_dir() / "obstructed-0"
             obstacle.write_text("in the way")
-            equal(wire.create_topic(broker.bootstrap, "obstructed", 1)[0], 0, "create")
+            equal(wire.create_topic(broker.bootstrap, "obstructed", assignment=broker.assignment)[0], 0, "create")
             with Connection(broker.bootstrap) as connection:
                 equal(produce(connection, "obstructed", 0, batch(record(0, None, value(0))))[0], STORAGE_ERROR, "error")
             obstacle.unlink()
@@ -212,7 +218,7 @@ def failing(suite):
             equal(broker.process.wait(30), 1, "exit code")
         with suite.check("failing log directory: after a start all is there"):
             broker.start()
-            verify(broker, "frozen", places | more, {max([*places, *more]) + 1})
+            verify(broker, "frozen", places | more, {100 + len(more)})
         brokers.check_log(suite, broker, allow=brokers.ONLY_PANICS)
 
 
@@ -228,7 +234,7 @@ def restart_with_two(broker, disk):
 
 def one_of_two(suite):
     """Two log directories, of which one is full: its partitions take nothing, the others serve on."""
-    with SmallDisk(48) as disk, brokers.make() as broker, suite.story():
+    with SmallDisk(48) as disk, brokers.inspected() as broker, suite.story():
         roomy, small = restart_with_two(broker, disk)
         with suite.check("two log directories: partitions are spread", needed=True):
             load.create(broker, "spread", partitions=2, retention_ms=-1, remote_storage_enable="false", segment_bytes=4 << 20)
@@ -264,14 +270,15 @@ def one_of_two(suite):
             disk.resize(60)
             small.rename(hidden)
             small.write_text("no directory")
-            broker.start()
+            broker.start_degraded()
+            broker.await_leadership(only=[("spread", kept)])
             equal(broker.metric("strandline_offline_log_directories"), 1, "offline directories")
             with Connection(broker.bootstrap, timeout=60) as connection:
-                equal(produce(connection, "spread", lost, batch(record(0, None, value(1))))[0], STORAGE_ERROR, "error of the missing one")
+                equal(produce(connection, "spread", lost, batch(record(0, None, value(1))))[0], degraded_error(broker), "error of the missing one")
                 error, base, _ = produce(connection, "spread", kept, batch(record(0, None, value(7777))))
                 equal(error, 0, "error of the other")
                 places[kept][7777] = base
-            admin = AdminClient({"bootstrap.servers": broker.bootstrap})
+            admin = AdminClient({"bootstrap.servers": broker.bootstrap, "log_level": 0})
             for future in admin.delete_topics(["gone"]).values():
                 future.result(30)
             broker.terminate()
@@ -292,7 +299,7 @@ def late_marker(suite):
     """A transaction ends while one of its partitions is on a full disk: the end is decided, the others have their markers, and a WARN line says
     that one is late; it comes when there is space."""
     settings = {"transaction.state.log.num.partitions": "1", "offsets.topic.num.partitions": "1"}
-    with SmallDisk(48) as disk, brokers.make(settings=settings) as broker, suite.story():
+    with SmallDisk(48) as disk, brokers.inspected(settings=settings) as broker, suite.story():
         producer = Producer({"bootstrap.servers": broker.bootstrap, "transactional.id": "split", "log_level": 0, "transaction.timeout.ms": 600_000})
         producer.init_transactions(30)  # its state lies in the directory that stays
         roomy, small = restart_with_two(broker, disk)

@@ -168,8 +168,7 @@ class Story:
     def mutations(self):
         """good requests with a few bytes changed"""
         chance = random.Random(SEED + 1)
-        code, message = wire.create_topic(self.address, "mutated")
-        equal(code, 0, f"create topic ({message})")
+        load.create(self.broker, "mutated")
         batch = wire.batch(wire.record(0, b"key", b"value"))
         metadata = uvarint(2) + bytes(16) + compact("mutated") + b"\0" + b"\1\0\0"
         offsets = struct.pack(">ib", -1, 0) + uvarint(2) + compact("mutated") + uvarint(2) + struct.pack(">iiq", 0, -1, -1) + b"\0\0\0"
@@ -219,6 +218,7 @@ class Story:
         """clients that ask for everything and never read: memory stays bounded"""
         load.create(self.broker, "unread", retention_ms=-1)
         load.send(self.broker, "unread", ledger.rows(0, 20000), batch_size=500_000)
+        self.broker.change_leaders()
         fetch = wire.fetch_body("unread", max_bytes=50 * MIB)
         with self.within(256, "unread answers"):
             waiting = [Connection(self.address) for _ in range(20)]
@@ -314,7 +314,7 @@ IDLE_S = 1.5
 
 def idle(suite):
     """W-10: an answer that is being taken is no idleness, however long it takes."""
-    with brokers.make(settings={"connections.max.idle.ms": str(int(IDLE_S * 1000))}) as broker, suite.story():
+    with brokers.inspected(settings={"connections.max.idle.ms": str(int(IDLE_S * 1000))}) as broker, suite.story():
         load.create(broker, "long", retention_ms=-1)
         load.send(broker, "long", ledger.rows(0, 40000), batch_size=500_000)
         fetch = wire.fetch_body("long", max_bytes=50 * MIB)
@@ -328,7 +328,7 @@ def idle(suite):
                 time.sleep(3 * IDLE_S / 20)
         with suite.check("idle connections: one whose answer is not taken is closed"), slow(broker) as connection:
             connection.send(1, 12, fetch)
-            wait_until(lambda: broker.metric("strandline_connections") == 0, "the end of the connection", 20)
+            wait_until(lambda: broker.metric("strandline_connections") == len(broker.followers), "the end of the connection", 20)
         with suite.check("idle connections: a silent one is closed"), Connection(broker.bootstrap) as connection:
             require(connection.closed(), "an idle connection was answered")
 
@@ -340,7 +340,7 @@ def slow(broker):
 
 def main():
     suite = Suite("bad-input-frames")
-    broker = brokers.make()
+    broker = brokers.inspected()
     with suite.story(), broker:
         Story(suite, broker).run()
         # hostile clients are a reason for a warning, not for an error

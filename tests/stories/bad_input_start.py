@@ -14,7 +14,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 import ledger  # noqa: E402
 import load  # noqa: E402
 import wire  # noqa: E402
-from brokers import ONLY_PANICS, check_log  # noqa: E402
+from brokers import ONLY_PANICS, check_log, inspected  # noqa: E402
 from checks import Suite, equal, require, wait_until  # noqa: E402
 from mounts import SmallDisk  # noqa: E402
 from seaweed import SeaweedFS  # noqa: E402
@@ -244,7 +244,7 @@ def starts_without(suite, s3):
 def away(suite, s3):
     """The store goes away under a running broker, and comes back."""
     sent = ledger.rows(0, 6000)
-    with Strandline(s3.settings("s3://strandline/away"), s3.environment()) as broker, suite.story():
+    with inspected(s3.settings("s3://strandline/away"), s3.environment()) as broker, suite.story():
         with suite.check("store gone: produce and hot consume go on, nothing is deleted locally", needed=True):
             load.create(broker, "patient", segment_bytes=1048576, retention_ms=-1, local_retention_ms=1000, remote_storage_enable="true")
             load.send(broker, "patient", sent[:3000])
@@ -254,11 +254,13 @@ def away(suite, s3):
             load.create(broker, "near", retention_ms=-1, remote_storage_enable="false")
             load.send(broker, "near", sent)
             s3.stop()
+            broker.change_leaders()
             load.send(broker, "patient", sent[3000:])
             equal(wire.list_offset(broker.bootstrap, "patient", 0, wire.LATEST), 6000, "end")
             local = wire.list_offset(broker.bootstrap, "patient", 0, wire.EARLIEST_LOCAL)
-            got = load.read_all(broker, "patient") if local == 0 else None
-            require(got is None or len(got) == 6000, "hot records")
+            require(local <= 3000, f"records that are not tiered left the disk: it starts at {local}")
+            with wire.Connection(broker.bootstrap) as connection:
+                require(wire.fetch(connection, "patient", 3000)[2], "a fetch of hot records returned nothing")
             equal(broker.get("/livez")[0], 200, "/livez")
         with suite.check("store gone: a cold partition takes nothing from the hot one behind it (F-62)"):
             with wire.Connection(broker.bootstrap, timeout=60) as connection:

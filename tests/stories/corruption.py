@@ -199,7 +199,10 @@ class Story:
 
     def lost_log_start(self):
         """a lost log-start-offset-checkpoint neither hides nor deletes what is tiered"""
-        before = self.broker.metric("strandline_tiered_bytes", topic="cold")
+        def tiered_bytes():
+            return wait_until(lambda: self.broker.metric("strandline_tiered_bytes", topic="cold"), "the leader to read the manifest")
+
+        before = tiered_bytes()
         for how in (lambda path: path.write_bytes(b"\xff\xfenonsense\n"), lambda path: path.unlink()):
             self.stopped(kill=True)
             path = self.broker.log_dir() / "log-start-offset-checkpoint"
@@ -207,7 +210,7 @@ class Story:
                 how(path)
             self.start()
             equal(wire.list_offset(self.broker.bootstrap, "cold", 0, wire.EARLIEST), 0, "log start")
-            equal(self.broker.metric("strandline_tiered_bytes", topic="cold"), before, "tiered bytes")
+            equal(tiered_bytes(), before, "tiered bytes")
             self.all_right("cold")
 
     def checkpoints(self):
@@ -262,7 +265,7 @@ class Story:
 
 def main():
     suite = Suite("corruption")
-    broker = brokers.make()
+    broker = brokers.inspected()
     with suite.story(), broker:
         with suite.story():
             Story(suite, broker).run()

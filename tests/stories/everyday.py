@@ -1,6 +1,7 @@
 """What a user meets in the first afternoon: retention that happens, empty partitions, quiet logs, few requests, no open doors."""
 
 import os
+import re
 import struct
 import sys
 import time
@@ -43,7 +44,7 @@ class Story:
             names += ["tiered_retention_by_size", "tiered_retention_by_time", "tiered_delete_records"]
         names += ["empty_partitions", "fetch_progress"]
         if self.strandline:
-            names += ["requests", "deleted_while_tiered", "ready", "quiet_log", "idle", "doors"]
+            names += ["requests", "deleted_while_tiered", "group_failover" if self.broker.followers else "ready", "quiet_log", "idle", "doors"]
         for name in names:
             body = getattr(self, name)
             with self.suite.story(), self.suite.check(body.__doc__):
@@ -237,6 +238,15 @@ class Story:
                 reader.int32(), reader.string(), reader.int32(), reader.int32()
                 equal((reader.int64(), reader.string(), reader.int16(), reader.int16()), (1, "", 0, 0), "the answer about the group")
 
+    def group_failover(self):
+        """a group keeps its offsets when leaders change"""
+        load.create(self.broker, "grouped")
+        consumer = Consumer({"bootstrap.servers": self.broker.bootstrap, "group.id": "ready", "log_level": 0})
+        consumer.commit(offsets=[TopicPartition("grouped", 0, 1)], asynchronous=False)
+        self.broker.change_leaders()
+        equal(wait_until(lambda: consumer.committed([TopicPartition("grouped", 0)], 5), "the coordinator")[0].offset, 1, "committed offset")
+        consumer.close()
+
     def quiet_log(self):
         """requests leave no lines in the log"""
         before = len(self.broker.log_path.read_text().splitlines())
@@ -273,12 +283,13 @@ class Story:
                 if fields[3] == "0A" and fields[9] in inodes:
                     address, port = fields[1].split(":")
                     listening.add((address, int(port, 16)))
-        equal(listening, {("0100007F", self.broker.port), ("0100007F", self.broker.second_port)}, "listening sockets")
+        ports = {self.broker.port, self.broker.second_port, *map(int, re.findall(r":(\d+)", self.broker.settings.get("listeners", "")))}
+        equal(listening, {("0100007F", port) for port in ports}, "listening sockets")
 
 
 def main():
     suite = Suite("everyday")
-    broker = brokers.make()
+    broker = brokers.inspected()
     with suite.story(), broker:
         Story(suite, broker).run()
         brokers.check_log(suite, broker)

@@ -126,7 +126,7 @@ class Story:
         trim = 2 * COUNT + 900
         for future in self.admin.delete_records([TopicPartition("trimmed", 0, trim)]).values():
             future.result(20)
-        wait_until(lambda: len(self.broker.log_files("trimmed")) < 7, "local segments below the start to go", 30)
+        wait_until(lambda: len(self.broker.log_files("trimmed")["trimmed-0"]) < 7, "local segments below the start to go", 30)
         self.alter("trimmed", remote_log_copy_disable="false", local_retention_ms=1000)
         load.send(self.broker, "trimmed", ledger.rows(3 * COUNT, 4 * COUNT))
         self.broker.wait_cold("trimmed")
@@ -203,7 +203,7 @@ def copy_bucket(source, target, settings=None, env=None):
 def copied_bucket(suite):
     """A single node gets a copy of its bucket in another directory, then on S3, and serves every record from it."""
     rows = ledger.rows(0, COUNT)
-    with brokers.make() as broker, SeaweedFS() as s3:
+    with brokers.make(kind="strandline") as broker, SeaweedFS() as s3:
 
         def start_and_compare(**settings):
             # without its local copy, the partition has only the bucket
@@ -241,7 +241,7 @@ def main():
     suite = Suite("tier-edges")
     with suite.story():
         copied_bucket(suite)
-    broker = brokers.make()
+    broker = brokers.inspected()
     with suite.story(), broker:
         with suite.story():
             Story(suite, broker).run()
