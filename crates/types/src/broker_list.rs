@@ -1,6 +1,6 @@
-//! A list of broker ids that costs 24 bytes and no allocation up to five ids.
+//! A compact list of broker ids that stores up to five ids in 24 bytes without allocating.
 //!
-//! A million partitions hold two of them each.
+//! The size matters because a cluster may have a million partitions with two lists each.
 
 use std::fmt;
 use std::ops::Deref;
@@ -20,7 +20,7 @@ enum Repr {
 }
 
 impl BrokerList {
-    /// The ids as a slice.
+    /// Returns the ids as a slice.
     pub fn as_slice(&self) -> &[BrokerId] {
         match &self.0 {
             Repr::Inline { len, ids } => ids.get(..usize::from(*len)).unwrap_or_default(),
@@ -28,7 +28,7 @@ impl BrokerList {
         }
     }
 
-    /// True if all ids differ.
+    /// Returns `true` if the list has no duplicates.
     pub fn is_distinct(&self) -> bool {
         let ids = self.as_slice();
         ids.iter()

@@ -8,7 +8,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-/// Id of a broker (`node.id`), never negative for a real one.
+/// A broker's `node.id`. Real brokers never have a negative id.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, Default,
 )]
@@ -20,8 +20,9 @@ impl fmt::Display for BrokerId {
     }
 }
 
-/// Id of a topic: a recreated topic has a new one (rule A-23). Shown as Kafka shows it, URL-safe
-/// base64 without padding.
+/// A topic's unique id. A recreated topic gets a new id (rule A-23).
+///
+/// It is displayed as URL-safe base64 without padding, as in Kafka.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, Default,
 )]
@@ -31,8 +32,9 @@ impl TopicId {
     /// The id that means "none" on the wire.
     pub const ZERO: Self = Self(Uuid::nil());
 
-    /// A fresh id; never one whose text begins with `-`, which command lines would take for a flag
-    /// (Kafka avoids it too), and never one of the reserved small numbers.
+    /// Generates a random id that is not one of Kafka's reserved values.
+    ///
+    /// As in Kafka, its text never starts with `-`, which would look like a command-line flag.
     #[expect(
         clippy::disallowed_methods,
         reason = "the one source of random topic ids"
@@ -46,7 +48,7 @@ impl TopicId {
         }
     }
 
-    /// True for the id that means "none".
+    /// Returns `true` for [`Self::ZERO`].
     pub fn is_zero(self) -> bool {
         self.0.is_nil()
     }
@@ -58,7 +60,7 @@ impl fmt::Display for TopicId {
     }
 }
 
-/// The text is not the base64 of 16 bytes.
+/// The error returned when a string is not 16 bytes in URL-safe base64.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("not a topic id: expected 22 characters of URL-safe base64")]
 pub struct ParseTopicIdError;

@@ -1,4 +1,4 @@
-//! Small enumerations of the protocol.
+//! Protocol enums: isolation level, required acks and timestamp type.
 
 /// Which records a reader may see (rules F-10, F-30).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
@@ -11,7 +11,8 @@ pub enum IsolationLevel {
 }
 
 impl IsolationLevel {
-    /// Wire value 1 is read_committed; Kafka treats every other value as an error, we as 0.
+    /// Converts the wire value. Every value except 1 means `ReadUncommitted`, although Kafka
+    /// rejects unknown values.
     pub fn from_wire(value: i8) -> Self {
         if value == 1 {
             Self::ReadCommitted
@@ -28,12 +29,12 @@ pub enum RequiredAcks {
     None,
     /// 1: after the leader's append.
     Leader,
-    /// -1: after the whole ISR has it.
+    /// -1: after all in-sync replicas have the records.
     All,
 }
 
 impl RequiredAcks {
-    /// Reads the wire value; `None` is rule P-1.
+    /// Converts the wire value. Returns `None` if it is invalid (rule P-1).
     pub fn from_wire(value: i16) -> Option<Self> {
         match value {
             0 => Some(Self::None),
@@ -44,12 +45,12 @@ impl RequiredAcks {
     }
 }
 
-/// Who set a batch's timestamps (attribute bit 3).
+/// The source of a batch's timestamps (attribute bit 3).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
 pub enum TimestampType {
-    /// The producer.
+    /// The producer set the timestamps.
     #[default]
     CreateTime,
-    /// The broker, at append.
+    /// The broker set the timestamp when it appended the batch.
     LogAppendTime,
 }

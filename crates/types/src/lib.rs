@@ -1,6 +1,6 @@
-//! The vocabulary of Strandline: identifiers, offsets and enumerations that every other crate speaks.
+//! Identifiers, offsets and enums shared by the Strandline crates.
 //!
-//! No logic beyond validation and display, no I/O, no async.
+//! This crate only validates and displays values. It has no I/O or async code.
 
 mod broker_list;
 mod id;

@@ -6,18 +6,18 @@
 
 /// Position of a record in a partition; the first is 0.
 pub type Offset = i64;
-/// Number of a partition's leadership; grows by one with each change of leader.
+/// A partition's leader epoch, which increases with each change of leader.
 pub type LeaderEpoch = i32;
 /// Cluster-wide unique id of an idempotent or transactional producer.
 pub type ProducerId = i64;
 /// Fencing epoch of a producer id.
 pub type ProducerEpoch = i16;
 
-/// "No offset" in responses.
+/// The offset in a response that has no offset to report.
 pub const UNKNOWN_OFFSET: Offset = -1;
-/// "No timestamp" of a record, in ms since the Unix epoch otherwise.
+/// The timestamp value of a record without a timestamp.
 pub const NO_TIMESTAMP: i64 = -1;
-/// "No leader epoch known".
+/// The value for an unknown leader epoch.
 pub const NO_PARTITION_LEADER_EPOCH: LeaderEpoch = -1;
 /// The producer id of a batch that is not idempotent.
 pub const NO_PRODUCER_ID: ProducerId = -1;
@@ -26,10 +26,10 @@ pub const NO_PRODUCER_EPOCH: ProducerEpoch = -1;
 /// The base sequence of a batch that is not idempotent.
 pub const NO_SEQUENCE: i32 = -1;
 
-/// What a ListOffsets request asks for.
+/// The target of a ListOffsets lookup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ListOffsetsTimestamp {
-    /// -1: the end that the reader may see (high watermark or last stable offset).
+    /// -1: the high watermark or the last stable offset, depending on the isolation level.
     Latest,
     /// -2: the log start offset over both tiers.
     Earliest,
@@ -46,7 +46,7 @@ pub enum ListOffsetsTimestamp {
 }
 
 impl ListOffsetsTimestamp {
-    /// Reads the wire value; `None` for a negative number without a meaning.
+    /// Converts the wire value. Returns `None` for an unknown negative value.
     pub fn from_wire(value: i64) -> Option<Self> {
         Some(match value {
             -1 => Self::Latest,

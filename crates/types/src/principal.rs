@@ -1,14 +1,14 @@
-//! Who sends a request.
+//! The identity of the client that sent a request.
 
 use std::fmt;
 use std::sync::Arc;
 
-/// A client as access rules know it, in Kafka's form: `User:alice`. Clones are one text.
+/// A client's identity for access control, in Kafka's format: `User:alice`. Cheap to clone.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Principal(Arc<str>);
 
 impl Principal {
-    /// A client that did not log in.
+    /// Returns the principal of an unauthenticated client.
     pub fn anonymous() -> Self {
         Self("User:ANONYMOUS".into())
     }

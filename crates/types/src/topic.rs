@@ -16,7 +16,7 @@ pub const SHARE_GROUP_STATE_TOPIC: &str = "__share_group_state";
 
 const MAX_NAME_LENGTH: usize = 249;
 
-/// True for the topics that belong to the broker (A-28, P-7).
+/// Returns `true` if `name` is an internal topic (A-28, P-7).
 pub fn is_internal_topic(name: &str) -> bool {
     matches!(
         name,
@@ -29,25 +29,25 @@ pub fn is_internal_topic(name: &str) -> bool {
 #[serde(try_from = "String", into = "String")]
 pub struct TopicName(Arc<str>);
 
-/// Why a topic name was refused (rule D-1); the text is for the client.
+/// The reason why a topic name is invalid (rule D-1). The message is sent to the client.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidTopicName {
-    /// Empty name.
+    /// The name is empty.
     #[error("the topic name is empty")]
     Empty,
-    /// `.` or `..`, which would leave the log directory.
+    /// The name is `.` or `..`, which is unsafe in a path.
     #[error("a topic cannot be named '.' or '..'")]
     Dots,
-    /// Longer than 249 characters.
+    /// The name is longer than 249 characters.
     #[error("the topic name is {0} characters long, more than 249")]
     TooLong(usize),
-    /// Something besides letters, digits, `.`, `_` and `-`.
+    /// The name contains a character other than ASCII letters, digits, `.`, `_` and `-`.
     #[error("the topic name contains a character other than ASCII letters, digits, '.', '_', '-'")]
     Character,
 }
 
 impl TopicName {
-    /// Checks a name (rule D-1).
+    /// Validates `name` and creates a topic name (rule D-1).
     pub fn new(name: &str) -> Result<Self, InvalidTopicName> {
         if name.is_empty() {
             return Err(InvalidTopicName::Empty);
@@ -65,17 +65,18 @@ impl TopicName {
         Ok(Self(name.into()))
     }
 
-    /// The name as text.
+    /// Returns the name as a string slice.
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// The form in which two names collide (rule D-2): metric names cannot tell `.` from `_`.
+    /// Returns a key that is equal for colliding names (rule D-2). Names collide if they differ
+    /// only in `.` and `_`, because metric names do not distinguish these characters.
     pub fn collision_key(&self) -> String {
         self.0.replace('.', "_")
     }
 
-    /// True for the topics that belong to the broker.
+    /// Returns `true` for an internal topic.
     pub fn is_internal(&self) -> bool {
         is_internal_topic(&self.0)
     }
@@ -126,7 +127,8 @@ impl TryFrom<&str> for TopicName {
     }
 }
 
-/// One partition of a topic, by name. Its text is Kafka's folder name, `topic-partition`.
+/// A topic name and a partition index. It is displayed as Kafka's directory name,
+/// `topic-partition`.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct TopicPartition {
     /// Name of the topic.
@@ -136,7 +138,7 @@ pub struct TopicPartition {
 }
 
 impl TopicPartition {
-    /// Builds the pair.
+    /// Creates a topic partition.
     pub fn new(topic: TopicName, partition: i32) -> Self {
         Self { topic, partition }
     }
@@ -154,7 +156,7 @@ mod tests {
 
     // D-1
     #[test]
-    fn names_are_checked() {
+    fn invalid_names_are_rejected() {
         assert!(TopicName::new("a.b_c-D9").is_ok());
         assert_eq!(TopicName::new(""), Err(InvalidTopicName::Empty));
         assert_eq!(TopicName::new(".."), Err(InvalidTopicName::Dots));

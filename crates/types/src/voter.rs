@@ -1,11 +1,11 @@
-//! How a voter is named: `id@host:port`, as in `controller.quorum.voters`.
+//! Voter addresses in the `id@host:port` format of `controller.quorum.voters`.
 
 use std::fmt;
 use std::str::FromStr;
 
 use crate::id::BrokerId;
 
-/// A voter of the metadata quorum, as `controller.quorum.voters` names it.
+/// One entry of `controller.quorum.voters`.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct VoterAddress {
     /// `node.id` of the voter.
@@ -14,7 +14,7 @@ pub struct VoterAddress {
     pub address: String,
 }
 
-/// The text is not `id@host:port`.
+/// The error returned when a string does not have the format `id@host:port`.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("'{0}' is not a voter: expected id@host:port, such as 1@10.0.0.1:9093")]
 pub struct ParseVoterError(String);
@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn voters_are_written_as_in_the_setting() {
+    fn valid_addresses_round_trip_and_invalid_ones_are_rejected() {
         for text in ["1@localhost:9093", "3000@[::1]:19093"] {
             let voter: VoterAddress = text.parse().unwrap();
             assert_eq!(voter.to_string(), text);
