@@ -1,4 +1,5 @@
-//! What time it is, and waiting for later: on the machine's clock, or on one that a test moves.
+//! The current time, sleeps and timeouts, using either the system clock or a manual clock for
+//! tests.
 //!
 //! This is the only file of the workspace that asks the system for the time. Components get a [`Clock`] through their
 //! constructor or their options.
@@ -14,9 +15,9 @@ use parking_lot::{Condvar, MutexGuard};
 use tokio::sync::watch;
 
 /// Replaces a wait that is too long for an [`Instant`].
-const FAR: Duration = Duration::from_secs(30 * 365 * 24 * 3600);
-/// How often a blocked thread checks a clock that a test moves.
-const MANUAL_LOOK: Duration = Duration::from_millis(1);
+const FAR_FUTURE: Duration = Duration::from_secs(30 * 365 * 24 * 3600);
+/// How often a blocked thread polls a manual clock.
+const MANUAL_POLL_INTERVAL: Duration = Duration::from_millis(1);
 
 /// The deadline passed before the future was ready.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -33,91 +34,95 @@ impl From<TimedOut> for std::io::Error {
 #[derive(Debug, Clone)]
 pub struct Clock {
     start: Instant,
-    /// `None`: the machine's clock.
-    hands: Option<Arc<Hands>>,
+    /// `None` for the system clock.
+    manual: Option<Arc<ManualState>>,
 }
 
 #[derive(Debug)]
-struct Hands {
+struct ManualState {
     wall_ms: AtomicI64,
-    /// Time since the clock was made.
+    /// Time since the clock was created.
     monotonic: watch::Sender<Duration>,
-    /// Waits also end after the same time on the machine's clock.
-    do_waits_end: bool,
+    /// Whether waits also end after their duration has passed in real time.
+    has_real_waits: bool,
 }
 
 impl Clock {
-    /// The machine's clock; its monotonic time begins now. In a tokio runtime whose time is paused, it follows that.
+    /// Returns the system clock, with monotonic time starting now. It follows tokio's time if a
+    /// test has paused that.
     pub fn system() -> Self {
         Self {
             start: system_instant(),
-            hands: None,
+            manual: None,
         }
     }
 
-    /// A clock that moves only when told, with its wall time at `start_ms`.
+    /// Creates a clock that only the returned handle advances. Its wall time starts at `start_ms`.
     pub fn manual(start_ms: i64) -> (Self, ManualClock) {
-        Self::with_hands(start_ms, false)
+        Self::new_manual(start_ms, false)
     }
 
-    /// As [`Clock::manual`], but a sleep and a timeout also end after the same time on the machine's clock. For tests
-    /// of a whole broker, which retries things in the background while the test waits for them.
+    /// Like [`Clock::manual`], but sleeps and timeouts also end after their duration has passed in
+    /// real time. Tests of a whole broker need this, because they wait for the broker's background
+    /// retries.
     pub fn manual_with_real_waits(start_ms: i64) -> (Self, ManualClock) {
-        Self::with_hands(start_ms, true)
+        Self::new_manual(start_ms, true)
     }
 
-    fn with_hands(start_ms: i64, do_waits_end: bool) -> (Self, ManualClock) {
-        let hands = Arc::new(Hands {
+    fn new_manual(start_ms: i64, has_real_waits: bool) -> (Self, ManualClock) {
+        let manual = Arc::new(ManualState {
             wall_ms: AtomicI64::new(start_ms),
             monotonic: watch::Sender::new(Duration::ZERO),
-            do_waits_end,
+            has_real_waits,
         });
         let clock = Self {
             start: system_instant(),
-            hands: Some(Arc::clone(&hands)),
+            manual: Some(Arc::clone(&manual)),
         };
-        (clock, ManualClock(hands))
+        (clock, ManualClock(manual))
     }
 
-    /// Wall time in ms since the Unix epoch: for timestamps. It may jump, also backwards.
+    /// Returns the wall time in ms since the Unix epoch, for timestamps. It may jump in either
+    /// direction.
     pub fn now_ms(&self) -> i64 {
-        match &self.hands {
+        match &self.manual {
             None => system_wall_ms(),
-            Some(hands) => hands.wall_ms.load(Ordering::Acquire),
+            Some(manual) => manual.wall_ms.load(Ordering::Acquire),
         }
     }
 
-    /// Time since the clock was made: for durations and deadlines. It never goes backwards.
+    /// Returns the time since the clock was created, for durations and deadlines. It never goes
+    /// backwards.
     pub fn monotonic(&self) -> Duration {
-        match &self.hands {
+        match &self.manual {
             None => system_instant().saturating_duration_since(self.start),
-            Some(hands) => *hands.monotonic.borrow(),
+            Some(manual) => *manual.monotonic.borrow(),
         }
     }
 
-    /// [`Clock::monotonic`] in whole ms, for logic that counts in ms as Kafka's does.
+    /// Returns [`Clock::monotonic`] in whole ms, for logic that counts in ms like Kafka.
     pub fn monotonic_ms(&self) -> i64 {
         i64::try_from(self.monotonic().as_millis()).unwrap_or(i64::MAX)
     }
 
-    /// The monotonic time as an [`Instant`]. Compare it only with instants of the same clock, and do not call
-    /// [`Instant::elapsed`] on it, which asks the machine: use [`Clock::since`].
+    /// Returns the monotonic time as an [`Instant`]. Compare it only with instants of the same
+    /// clock. Use [`Clock::since`] instead of [`Instant::elapsed`], which reads the system clock.
     pub fn instant(&self) -> Instant {
-        match &self.hands {
+        match &self.manual {
             None => system_instant(),
             Some(_) => self.start + self.monotonic(),
         }
     }
 
-    /// Time that has passed since `began`, zero if `began` is in the future.
+    /// Returns the time since `began`, or zero if `began` is in the future.
     pub fn since(&self, began: Instant) -> Duration {
         self.instant().saturating_duration_since(began)
     }
 
-    /// The instant that is `time` from now; decades from now if `time` is too long for an [`Instant`].
+    /// Returns the instant `time` from now. On overflow, returns an instant decades from now.
     pub fn after(&self, time: Duration) -> Instant {
         let now = self.instant();
-        now.checked_add(time).unwrap_or_else(|| now + FAR)
+        now.checked_add(time).unwrap_or_else(|| now + FAR_FUTURE)
     }
 
     /// Waits for `time`.
@@ -127,7 +132,7 @@ impl Clock {
 
     /// Waits until `deadline`.
     pub fn sleep_until(&self, deadline: Instant) -> impl Future<Output = ()> + Send + use<> {
-        match &self.hands {
+        match &self.manual {
             None => Either::Left(system_sleep_until(deadline)),
             Some(_) => Either::Right(self.manual_sleep_until(deadline)),
         }
@@ -140,12 +145,12 @@ impl Clock {
         let clock = self.clone();
         let left = deadline.saturating_duration_since(clock.instant());
         Box::pin(async move {
-            let Some(hands) = &clock.hands else { return };
+            let Some(manual) = &clock.manual else { return };
             let is_over = |passed: &Duration| clock.start + *passed >= deadline;
-            let mut moves = hands.monotonic.subscribe();
+            let mut moves = manual.monotonic.subscribe();
             // The sender lives as long as `clock`, so this cannot end early.
             let moved = moves.wait_for(is_over).map(drop);
-            if hands.do_waits_end {
+            if manual.has_real_waits {
                 tokio::select! {
                     () = moved => {}
                     () = system_sleep_until(system_instant() + left) => {}
@@ -165,17 +170,18 @@ impl Clock {
         self.timeout_at(self.after(time), future)
     }
 
-    /// Waits for `future` until `deadline`. A future that is ready at once is ready, even after the deadline.
+    /// Waits for `future` until `deadline`. A future that is immediately ready succeeds even after
+    /// the deadline.
     pub fn timeout_at<F: Future>(
         &self,
         deadline: Instant,
         future: F,
     ) -> impl Future<Output = Result<F::Output, TimedOut>> + use<F> {
-        if self.hands.is_none() {
+        if self.manual.is_none() {
             return Either::Left(system_timeout_at(deadline, future).map_err(|_| TimedOut));
         }
         let over = self.manual_sleep_until(deadline);
-        // In a box, so that this arm, which only tests use, does not make the other one larger.
+        // Boxed so that this test-only branch does not enlarge the future in production.
         Either::Right(Box::pin(async move {
             tokio::select! {
                 biased;
@@ -185,42 +191,47 @@ impl Clock {
         }))
     }
 
-    /// Blocks this thread for `time`. Not for async workers.
+    /// Blocks this thread for `time`. Do not call this on an async worker.
     pub fn block_for(&self, time: Duration) {
-        if self.hands.as_ref().is_none_or(|hands| hands.do_waits_end) {
+        if self
+            .manual
+            .as_ref()
+            .is_none_or(|manual| manual.has_real_waits)
+        {
             return system_block_for(time);
         }
         let deadline = self.after(time);
         while self.instant() < deadline {
-            system_block_for(MANUAL_LOOK);
+            system_block_for(MANUAL_POLL_INTERVAL);
         }
     }
 
-    /// Blocks this thread until `condvar` is notified or `deadline` has passed; true in the latter case. As with any
-    /// [`Condvar`], it may return for no reason.
-    #[expect(clippy::disallowed_methods, reason = "the clock of the machine")]
+    /// Blocks this thread until `condvar` is notified or `deadline` has passed. Returns `true` on
+    /// timeout. As with any [`Condvar`], spurious wakeups are possible.
+    #[expect(clippy::disallowed_methods, reason = "implements the system clock")]
     pub fn wait_until<T>(
         &self,
         condvar: &Condvar,
         guard: &mut MutexGuard<'_, T>,
         deadline: Instant,
     ) -> bool {
-        if self.hands.is_none() {
+        if self.manual.is_none() {
             return condvar.wait_until(guard, deadline).timed_out();
         }
         if self.instant() < deadline {
-            condvar.wait_for(guard, MANUAL_LOOK);
+            condvar.wait_for(guard, MANUAL_POLL_INTERVAL);
         }
         self.instant() >= deadline
     }
 }
 
-/// Moves a clock made by [`Clock::manual`].
+/// Controls a clock created by [`Clock::manual`].
 #[derive(Debug, Clone)]
-pub struct ManualClock(Arc<Hands>);
+pub struct ManualClock(Arc<ManualState>);
 
 impl ManualClock {
-    /// Moves both the wall time and the monotonic time on, and wakes those whose deadlines have passed.
+    /// Advances the wall time and the monotonic time, and wakes the waiters whose deadlines have
+    /// passed.
     pub fn advance(&self, by: Duration) {
         let ms = i64::try_from(by.as_millis()).unwrap_or(i64::MAX);
         self.0.wall_ms.fetch_add(ms, Ordering::AcqRel);
@@ -229,19 +240,19 @@ impl ManualClock {
             .send_modify(|passed| *passed = passed.saturating_add(by));
     }
 
-    /// Sets the wall time alone, as an operator or NTP does.
+    /// Sets only the wall time, as an operator or NTP does.
     pub fn set_wall_ms(&self, now_ms: i64) {
         self.0.wall_ms.store(now_ms, Ordering::Release);
     }
 }
 
-/// The machine's monotonic time; tokio's, which is the same unless a test has paused it.
-#[expect(clippy::disallowed_methods, reason = "the clock of the machine")]
+/// Returns tokio's monotonic time, which equals the system's unless a test has paused it.
+#[expect(clippy::disallowed_methods, reason = "implements the system clock")]
 pub(crate) fn system_instant() -> Instant {
     tokio::time::Instant::now().into_std()
 }
 
-#[expect(clippy::disallowed_methods, reason = "the clock of the machine")]
+#[expect(clippy::disallowed_methods, reason = "implements the system clock")]
 fn system_wall_ms() -> i64 {
     match SystemTime::now().duration_since(UNIX_EPOCH) {
         Ok(since) => i64::try_from(since.as_millis()).unwrap_or(i64::MAX),
@@ -249,17 +260,17 @@ fn system_wall_ms() -> i64 {
     }
 }
 
-#[expect(clippy::disallowed_methods, reason = "the clock of the machine")]
+#[expect(clippy::disallowed_methods, reason = "implements the system clock")]
 fn system_sleep_until(deadline: Instant) -> tokio::time::Sleep {
     tokio::time::sleep_until(deadline.into())
 }
 
-#[expect(clippy::disallowed_methods, reason = "the clock of the machine")]
+#[expect(clippy::disallowed_methods, reason = "implements the system clock")]
 fn system_timeout_at<F: Future>(deadline: Instant, future: F) -> tokio::time::Timeout<F> {
     tokio::time::timeout_at(deadline.into(), future)
 }
 
-#[expect(clippy::disallowed_methods, reason = "the clock of the machine")]
+#[expect(clippy::disallowed_methods, reason = "implements the system clock")]
 fn system_block_for(time: Duration) {
     std::thread::sleep(time);
 }
@@ -275,13 +286,13 @@ mod tests {
     const SECOND: Duration = Duration::from_secs(1);
 
     #[test]
-    fn a_manual_clock_moves_when_told() {
-        let (clock, hands) = Clock::manual(1_000);
+    fn manual_clock_advances_on_request() {
+        let (clock, manual) = Clock::manual(1_000);
         let (other, began) = (clock.clone(), clock.instant());
-        hands.advance(Duration::from_millis(250));
+        manual.advance(Duration::from_millis(250));
         assert_eq!((other.now_ms(), other.monotonic_ms()), (1_250, 250));
         assert_eq!(other.since(began), Duration::from_millis(250));
-        hands.set_wall_ms(5);
+        manual.set_wall_ms(5);
         assert_eq!((clock.now_ms(), clock.monotonic_ms()), (5, 250));
     }
 
@@ -294,49 +305,49 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn moving_a_manual_clock_wakes_those_whose_time_has_come() {
-        let (clock, hands) = Clock::manual(0);
+    async fn advancing_a_manual_clock_fires_expired_timers() {
+        let (clock, manual) = Clock::manual(0);
         let mut short = Box::pin(clock.sleep(SECOND));
         let mut long = Box::pin(clock.sleep(2 * SECOND));
         let mut bounded = std::pin::pin!(clock.timeout(SECOND, pending::<()>()));
         assert!((&mut short).now_or_never().is_none());
         assert!(bounded.as_mut().now_or_never().is_none());
         let waiting = crate::spawn("sleeps", clock.sleep(SECOND));
-        hands.advance(SECOND);
+        manual.advance(SECOND);
         assert_eq!(waiting.join().await, Some(Ok(())));
         assert_eq!(short.now_or_never(), Some(()));
         assert_eq!(bounded.now_or_never(), Some(Err(TimedOut)));
         assert!((&mut long).now_or_never().is_none());
-        // What is ready counts, however late.
+        // A ready future succeeds even after the deadline.
         let late = clock.timeout_at(clock.instant(), async { 1 });
         assert_eq!(late.now_or_never(), Some(Ok(1)));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn real_waits_end_although_the_time_of_the_test_stands_still() {
-        let (clock, hands) = Clock::manual_with_real_waits(0);
+    async fn real_waits_end_without_advancing_the_manual_clock() {
+        let (clock, manual) = Clock::manual_with_real_waits(0);
         clock.sleep(SECOND).await;
         assert_eq!(clock.monotonic(), Duration::ZERO);
-        let waiting = crate::spawn("sleeps", clock.sleep(FAR));
-        hands.advance(FAR);
+        let waiting = crate::spawn("sleeps", clock.sleep(FAR_FUTURE));
+        manual.advance(FAR_FUTURE);
         assert_eq!(waiting.join().await, Some(Ok(())));
     }
 
     #[test]
     fn moving_a_manual_clock_wakes_threads() {
-        let (clock, hands) = Clock::manual(0);
+        let (clock, manual) = Clock::manual(0);
         let (lock, condvar) = (Mutex::new(()), Condvar::new());
         let deadline = clock.after(SECOND);
         std::thread::scope(|scope| {
             let waiting =
                 scope.spawn(|| while !clock.wait_until(&condvar, &mut lock.lock(), deadline) {});
-            hands.advance(SECOND / 2);
+            manual.advance(SECOND / 2);
             assert!(!waiting.is_finished());
-            hands.advance(SECOND / 2);
+            manual.advance(SECOND / 2);
             waiting.join().unwrap();
             let blocked = scope.spawn(|| clock.block_for(SECOND));
             while !blocked.is_finished() {
-                hands.advance(SECOND);
+                manual.advance(SECOND);
                 std::thread::yield_now();
             }
         });

@@ -1,8 +1,8 @@
-//! Memory that was freed goes back to the system once the process has become quiet.
+//! Returns freed memory to the operating system when the process becomes idle.
 //!
-//! An allocator keeps what was freed for the next request, and gives it back while it works: the one of the broker
-//! looks at it each ten thousand slow allocations. After the last request of a burst nobody asks it for anything any
-//! more, and a broker whose topics were deleted stayed at 100 MiB.
+//! An allocator keeps freed memory for reuse and releases it only while it is being called. The
+//! broker's allocator checks once every ten thousand slow-path allocations. An idle broker stops
+//! allocating, so without this module it would keep 100 MiB even after its topics were deleted.
 
 use std::sync::OnceLock;
 
@@ -10,24 +10,26 @@ use parking_lot::Mutex;
 
 use crate::huge_pages;
 
-/// Fewer bytes than this between two looks are no work: to get the memory for them again costs nothing.
-const QUIET_BYTES: u64 = 1 << 20;
+/// The process counts as idle if it transfers fewer than this many bytes between two checks.
+/// Allocating that much again is cheap.
+const IDLE_THRESHOLD_BYTES: u64 = 1 << 20;
 
 static GIVE_BACK: OnceLock<fn()> = OnceLock::new();
-static LOOK: Mutex<Look> = Mutex::new(Look::new());
+static IDLE_CHECK: Mutex<IdleCheck> = Mutex::new(IdleCheck::new());
 
-/// Says how the allocator of this program gives memory back. Without it, nothing is done.
+/// Sets the function that makes the allocator release memory. Without it, [`give_back`] does
+/// nothing.
 pub fn give_back_with(how: fn()) {
-    // A second one is for the same allocator.
+    // A second call would refer to the same allocator.
     let _ = GIVE_BACK.set(how);
 }
 
-/// Whether it is time for [`give_back`]; to be asked each few seconds.
+/// Returns `true` if it is time to call [`give_back`]. Call this every few seconds.
 pub fn is_due() -> bool {
-    LOOK.lock().is_due(huge_pages::moved_bytes())
+    IDLE_CHECK.lock().is_due(huge_pages::moved_bytes())
 }
 
-/// Gives back what was freed. Takes milliseconds when there is much.
+/// Releases freed memory. This can take milliseconds.
 pub fn give_back() {
     if let Some(give_back) = GIVE_BACK.get() {
         give_back();
@@ -35,27 +37,27 @@ pub fn give_back() {
 }
 
 #[derive(Debug)]
-struct Look {
+struct IdleCheck {
     moved: u64,
-    /// Something moved since it was last due with nothing moving.
-    is_owed: bool,
+    /// Whether the previous check saw any traffic.
+    had_traffic: bool,
 }
 
-impl Look {
+impl IdleCheck {
     const fn new() -> Self {
         Self {
             moved: 0,
-            is_owed: false,
+            had_traffic: false,
         }
     }
 
-    /// Due when hardly anything moved since the last look, and once more when nothing did: what
-    /// the last request freed, a deleted topic say, it may have freed after its answer.
+    /// Returns `true` if there was little traffic since the last check, and once more after traffic
+    /// has stopped. The last request, such as a topic deletion, may free memory after its response.
     fn is_due(&mut self, moved: u64) -> bool {
         let since = moved.wrapping_sub(self.moved);
         self.moved = moved;
-        let was_owed = std::mem::replace(&mut self.is_owed, since > 0);
-        since < QUIET_BYTES && (since > 0 || was_owed)
+        let had_traffic = std::mem::replace(&mut self.had_traffic, since > 0);
+        since < IDLE_THRESHOLD_BYTES && (since > 0 || had_traffic)
     }
 }
 
@@ -64,17 +66,24 @@ mod tests {
     use super::*;
 
     #[test]
-    fn memory_goes_back_after_work_and_not_during_it() {
-        let mut look = Look::new();
+    fn memory_is_released_only_when_idle() {
+        let mut check = IdleCheck::new();
         let mut moved = 0;
         let mut after = |more| {
             moved += more;
-            look.is_due(moved)
+            check.is_due(moved)
         };
         assert_eq!([0, 0].map(&mut after), [false; 2], "nothing was done yet");
-        assert_eq!([QUIET_BYTES, 3 << 30].map(&mut after), [false; 2]);
-        assert_eq!([QUIET_BYTES - 1, 1, 0].map(&mut after), [true; 3]);
-        assert_eq!([0, 0].map(&mut after), [false; 2], "nothing since");
-        assert_eq!([QUIET_BYTES, 0, 0].map(&mut after), [false, true, false]);
+        assert_eq!([IDLE_THRESHOLD_BYTES, 3 << 30].map(&mut after), [false; 2]);
+        assert_eq!([IDLE_THRESHOLD_BYTES - 1, 1, 0].map(&mut after), [true; 3]);
+        assert_eq!(
+            [0, 0].map(&mut after),
+            [false; 2],
+            "no traffic since the last release"
+        );
+        assert_eq!(
+            [IDLE_THRESHOLD_BYTES, 0, 0].map(&mut after),
+            [false, true, false]
+        );
     }
 }

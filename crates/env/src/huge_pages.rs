@@ -1,9 +1,10 @@
-//! Huge pages only for a process that moves data as fast as it can.
+//! Enables transparent huge pages only while throughput is high.
 //!
-//! Two megabytes at a time, memory comes cheaper from the kernel (a tenth of what a produced byte costs), but each
-//! corner that a quiet process touches takes two megabytes as well: 33 MiB resident instead of 16. And while they are
-//! allowed the kernel makes them behind the process's back (`khugepaged`): it takes a core for tens of milliseconds,
-//! for which requests wait that would take a tenth of one.
+//! Memory is cheaper to get from the kernel in 2 MiB pages, which cuts the cost of producing by a
+//! tenth. But every region that an idle process touches then takes 2 MiB too: 33 MiB are resident
+//! instead of 16. While huge pages are enabled, the kernel also builds them in the background
+//! (`khugepaged`). That occupies a core for tens of milliseconds and delays requests that normally
+//! take 0.1 ms.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -12,31 +13,33 @@ use parking_lot::Mutex;
 
 use crate::clock::system_instant;
 
-/// The pace is looked at each time so many bytes were moved.
+/// Throughput is measured over windows of this many bytes.
 const WINDOW_BYTES: u64 = 4 << 20;
-/// A window that took at most so long is fast: 512 MiB/s, half of what a core can move.
+/// A window of at most this duration is fast: 512 MiB/s, half the throughput of one core.
 const FAST: Duration = Duration::from_micros(7_800);
-/// One that took at least so long is slow: 256 MiB/s. Between the two everything stays as it is.
+/// A window of at least this duration is slow: 256 MiB/s. Windows between fast and slow leave the
+/// setting unchanged.
 const SLOW: Duration = Duration::from_micros(15_600);
-/// Fast windows in a row that it takes: requests come in bursts.
+/// Consecutive fast windows needed to enable huge pages. A single window may be just a burst.
 const FAST_WINDOWS: u32 = 3;
 
 static MOVED: AtomicU64 = AtomicU64::new(0);
-static PACE: Mutex<Pace> = Mutex::new(Pace::new());
+static MONITOR: Mutex<ThroughputMonitor> = Mutex::new(ThroughputMonitor::new());
 
 #[derive(Debug)]
-struct Pace {
+struct ThroughputMonitor {
     window_ended: Option<Instant>,
     fast_windows: u32,
     is_allowed: bool,
 }
 
-/// Does without huge pages until [`moved`] has seen enough. Where the system cannot, nothing changes.
+/// Disables huge pages until [`moved`] sees high throughput. Does nothing on systems without
+/// support.
 pub fn hold_back() {
     set(false);
 }
 
-/// Tells that bytes were received or sent, or that memory is about to be taken for them.
+/// Records that bytes were received or sent, or that memory is about to be allocated for them.
 #[inline]
 pub fn moved(bytes: usize) {
     let bytes = bytes as u64;
@@ -46,32 +49,32 @@ pub fn moved(bytes: usize) {
     }
 }
 
-/// All that was told by [`moved`] so far.
+/// Returns the total bytes recorded by [`moved`].
 pub(crate) fn moved_bytes() -> u64 {
     MOVED.load(Ordering::Relaxed)
 }
 
-/// Notices that nothing moves any more; to be called each few seconds.
+/// Disables huge pages if traffic has stopped. Call this every few seconds.
 pub fn look() {
-    let mut pace = PACE.lock();
-    if let Some(ended) = pace.window_ended
+    let mut monitor = MONITOR.lock();
+    if let Some(ended) = monitor.window_ended
         && system_instant().saturating_duration_since(ended) >= SLOW
     {
-        let allow = pace.decide(None);
-        pace.apply(allow);
+        let allow = monitor.decide(None);
+        monitor.apply(allow);
     }
 }
 
 #[cold]
 fn end_window() {
     let now = system_instant();
-    let mut pace = PACE.lock();
-    let ended = pace.window_ended.replace(now);
-    let allow = pace.decide(ended.map(|at| now.duration_since(at)));
-    pace.apply(allow);
+    let mut monitor = MONITOR.lock();
+    let ended = monitor.window_ended.replace(now);
+    let allow = monitor.decide(ended.map(|at| now.duration_since(at)));
+    monitor.apply(allow);
 }
 
-impl Pace {
+impl ThroughputMonitor {
     const fn new() -> Self {
         Self {
             window_ended: None,
@@ -80,7 +83,8 @@ impl Pace {
         }
     }
 
-    /// Whether to have huge pages after a window that took so long; the first one has no time.
+    /// Returns whether to enable huge pages after a window of duration `took`. `None`, as for the
+    /// first window, counts as slow.
     fn decide(&mut self, took: Option<Duration>) -> bool {
         match took {
             Some(took) if took <= FAST => {
@@ -109,7 +113,7 @@ impl Pace {
 fn set(allow: bool) {
     #[cfg(target_os = "linux")]
     if let Err(error) = rustix::thread::disable_transparent_huge_pages(!allow) {
-        tracing::debug!(%error, "cannot choose the size of pages");
+        tracing::debug!(%error, "cannot switch transparent huge pages on or off");
     }
     #[cfg(not(target_os = "linux"))]
     let _ = allow;
@@ -120,11 +124,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn some_fast_windows_in_a_row_allow_them_and_a_slow_one_ends_that() {
-        let mut pace = Pace::new();
+    fn consecutive_fast_windows_enable_huge_pages_and_a_slow_window_disables_them() {
+        let mut monitor = ThroughputMonitor::new();
         let mut after = |ms| {
-            pace.is_allowed = pace.decide(Some(Duration::from_millis(ms)));
-            pace.is_allowed
+            monitor.is_allowed = monitor.decide(Some(Duration::from_millis(ms)));
+            monitor.is_allowed
         };
         assert_eq!([7, 7, 12, 7, 7].map(&mut after), [false; 5]);
         assert_eq!([7, 12, 7, 15].map(&mut after), [true; 4]);
@@ -133,21 +137,22 @@ mod tests {
 
     #[cfg(target_os = "linux")]
     #[test]
-    fn a_process_that_moves_data_gets_huge_pages_as_long_as_it_does() {
-        let held_back = || rustix::thread::transparent_huge_pages_are_disabled().unwrap();
+    fn huge_pages_are_enabled_only_while_throughput_is_high() {
+        let is_disabled = || rustix::thread::transparent_huge_pages_are_disabled().unwrap();
         hold_back();
         moved(1000);
-        assert!(held_back());
-        // The first window has no beginning. A machine that stands still makes one slow.
+        assert!(is_disabled());
+        // Repeat, because the first window has no start time and a pause of the machine makes a
+        // window slow.
         for _ in 0..1000 {
             moved(WINDOW_BYTES as usize);
-            if !held_back() {
+            if !is_disabled() {
                 break;
             }
         }
-        assert!(!held_back());
-        PACE.lock().window_ended = system_instant().checked_sub(SLOW);
+        assert!(!is_disabled());
+        MONITOR.lock().window_ended = system_instant().checked_sub(SLOW);
         look();
-        assert!(held_back());
+        assert!(is_disabled());
     }
 }

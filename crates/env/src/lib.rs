@@ -1,7 +1,8 @@
-//! The outside world as a parameter: time, randomness, threads, tasks, stopping, waiting again, the machine.
+//! Access to the environment: time, randomness, threads, tasks, shutdown, back-off and machine
+//! resources.
 //!
-//! Nothing here knows Kafka. Components take what they need through their constructors, so that
-//! tests decide what time it is and who runs.
+//! Nothing here is specific to Kafka. Components receive these dependencies through their
+//! constructors, so that tests can control time and scheduling.
 #![cfg_attr(
     test,
     allow(clippy::disallowed_methods, reason = "tests may use the real time")

@@ -1,12 +1,13 @@
-//! What the machine has: memory (of the container, if there is one), free disk, its name.
+//! Queries the machine or container for its memory, free disk space, open file limit and host name.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Assumed where the system does not say.
+/// Fallback if the system does not report its memory.
 const UNKNOWN_MEMORY_BYTES: u64 = 2 << 30;
 
-/// Memory that this process may use, in bytes: the machine's, or less where a control group says.
+/// Returns the bytes of memory available to this process: the machine's total or the cgroup limit,
+/// whichever is lower.
 pub fn memory_bytes() -> u64 {
     let machine = meminfo_total(&fs::read_to_string("/proc/meminfo").unwrap_or_default());
     let group = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
@@ -18,8 +19,8 @@ pub fn memory_bytes() -> u64 {
         .unwrap_or(UNKNOWN_MEMORY_BYTES)
 }
 
-/// Free bytes of the file system that holds `path` or its nearest parent that exists; 0 if the
-/// system does not say.
+/// Returns the free bytes of the file system that holds `path` or its nearest existing parent, or 0
+/// if unknown.
 pub fn disk_free_bytes(path: &Path) -> u64 {
     let stat = path.ancestors().find_map(|path| {
         let path = if path.as_os_str().is_empty() {
@@ -32,7 +33,7 @@ pub fn disk_free_bytes(path: &Path) -> u64 {
     stat.map_or(0, |stat| stat.f_bavail.saturating_mul(stat.f_frsize))
 }
 
-/// Files and sockets that this process may have open, after asking for as many as it may ask for.
+/// Tries to raise the open file limit to the hard limit, and returns the resulting limit.
 pub fn open_file_limit() -> u64 {
     use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
     let limit = getrlimit(Resource::Nofile);
@@ -47,7 +48,7 @@ pub fn open_file_limit() -> u64 {
     limit.current.unwrap_or(u64::MAX)
 }
 
-/// Name of the machine in its network; `localhost` if it has none.
+/// Returns the host name, or `localhost` if there is none.
 pub fn host_name() -> String {
     let name = rustix::system::uname();
     match name.nodename().to_str() {
@@ -64,14 +65,14 @@ fn meminfo_total(text: &str) -> Option<u64> {
     Some(kib * 1024)
 }
 
-/// The lowest limit of a process's control groups and their parents. `group` is the text of
+/// Returns the lowest memory limit of a process's cgroups and their parents. `group` is the text of
 /// `/proc/self/cgroup`.
 fn group_limit(group: &str, root: &Path) -> Option<u64> {
     let folders = group.lines().filter_map(|line| {
         let mut parts = line.splitn(3, ':');
         let (_, controllers, path) = (parts.next()?, parts.next()?, parts.next()?);
         let path = path.trim_start_matches('/');
-        // Version 2 has one hierarchy without a name, version 1 one for each controller.
+        // cgroup v2 has one unnamed hierarchy. v1 has a hierarchy per controller.
         match controllers {
             "" => Some((root.join(path), root.to_path_buf(), "memory.max")),
             "memory" => {
@@ -106,7 +107,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_limit_of_open_files_is_raised_as_far_as_it_goes() {
+    fn open_file_limit_is_raised_to_the_hard_limit() {
         use rustix::process::{Resource, getrlimit};
         let limit = open_file_limit();
         let now = getrlimit(Resource::Nofile);
@@ -115,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn memory_is_the_least_of_machine_and_groups() {
+    fn memory_is_the_minimum_of_machine_and_cgroup_limits() {
         assert_eq!(
             meminfo_total("A: 1 kB\nMemTotal:   24684 kB\n"),
             Some(24684 * 1024)
@@ -134,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn free_disk_of_a_path_that_does_not_exist_yet() {
+    fn free_disk_space_is_reported_for_a_missing_path() {
         let dir = tempfile::tempdir().unwrap();
         assert!(disk_free_bytes(&dir.path().join("a/b/c")) > 0);
         assert!(disk_free_bytes(Path::new("surely/not/here")) > 0);

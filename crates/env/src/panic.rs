@@ -1,8 +1,8 @@
-//! The text of a panic.
+//! Extracts the message from a panic payload.
 
 use std::any::Any;
 
-/// What `panic!` was given, as far as it is text.
+/// Returns the panic message, or a placeholder if the payload is not a string.
 pub(crate) fn message(payload: &(dyn Any + Send)) -> String {
     let text = payload
         .downcast_ref::<&str>()

@@ -1,8 +1,8 @@
-//! Threads of their own for work that would hold up the async workers: files, compression, hashing.
+//! Thread pools for work that would block the async workers: file I/O, compression and hashing.
 //!
-//! A pool has a fixed number of threads and a bounded queue: a caller waits for room before its
-//! work is taken. **Cancellation**: work that was taken runs to its end even if nobody waits for it
-//! any more. A panic in the work is logged and reaches the caller; the thread lives on.
+//! A pool has a fixed number of threads and a bounded queue. Callers wait while the queue is full.
+//! **Cancellation**: a queued job runs to completion even if the caller stops waiting. A panic in a
+//! job is logged and returned to the caller, and the thread keeps running.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -15,26 +15,26 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
 use crate::panic::message;
 
-/// How a pool is made.
+/// Settings of a pool.
 #[derive(Debug, Clone)]
 pub struct PoolOptions {
     /// Name of the threads and of the pool in log lines.
     pub name: &'static str,
     /// Number of threads, at least 1.
     pub threads: usize,
-    /// Pieces of work that may wait beside those that run.
+    /// Maximum number of queued jobs, not counting running jobs.
     pub queue: usize,
-    /// How far the threads stand back for others, 0 to 19 (Linux only).
+    /// Nice value of the threads, 0 to 19 (Linux only).
     pub niceness: i32,
 }
 
-/// Why work gave no result.
+/// Why a job returned no result.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum PoolError {
-    /// The pool was stopped before it took the work: it was not done.
+    /// The pool was stopped before it accepted the job. The job did not run.
     #[error("the pool {0} is stopped")]
     Stopped(&'static str),
-    /// The work panicked.
+    /// The job panicked.
     #[error("work in the pool {pool} panicked: {message}")]
     Panicked {
         /// Name of the pool.
@@ -50,7 +50,7 @@ type Job = Box<dyn FnOnce() + Send>;
 #[derive(Clone)]
 pub struct Pool(Arc<Owner>);
 
-/// What the handles share. The threads hold only `shared`, so that dropping the last handle ends
+/// State shared by the handles. The threads hold only `shared`, so dropping the last handle stops
 /// them.
 struct Owner {
     name: &'static str,
@@ -78,7 +78,7 @@ impl fmt::Debug for Pool {
 }
 
 impl Pool {
-    /// Starts the threads; an error is the system's refusal to start one.
+    /// Starts the threads. Fails if the system cannot create a thread.
     pub fn start(options: &PoolOptions) -> std::io::Result<Self> {
         let shared = Arc::new(Shared {
             queue: Mutex::new(Queue {
@@ -99,7 +99,7 @@ impl Pool {
             let thread = std::thread::Builder::new()
                 .name(format!("{}-{index}", options.name))
                 .spawn(move || {
-                    stand_back(niceness);
+                    lower_priority(niceness);
                     shared.work();
                 })?;
             pool.0.threads.lock().push(thread);
@@ -126,7 +126,7 @@ impl Pool {
                     message,
                 }
             });
-            // Nobody waits any more: the work is done all the same.
+            // The caller may have stopped waiting.
             let _ = reply.send(outcome);
         });
         if !self.0.shared.push(job, permit) {
@@ -135,13 +135,13 @@ impl Pool {
         result.await.unwrap_or(Err(PoolError::Stopped(name)))
     }
 
-    /// Takes no more work, finishes what was taken, and waits for the threads to end. Blocks: not
-    /// for async workers. Must not be called from a thread of the pool.
+    /// Rejects new jobs, finishes the accepted jobs, and waits for the threads to exit. This
+    /// blocks, so do not call it on an async worker or on a thread of the pool.
     pub fn stop(&self) {
         self.0.close();
         let threads = std::mem::take(&mut *self.0.threads.lock());
         for thread in threads {
-            // A thread cannot panic: the work is caught.
+            // The thread cannot panic, because jobs catch their panics.
             let _ = thread.join();
         }
     }
@@ -162,7 +162,7 @@ impl Drop for Owner {
 }
 
 impl Shared {
-    /// False if the pool is stopped.
+    /// Queues a job. Returns `false` if the pool is stopped.
     fn push(&self, job: Job, permit: OwnedSemaphorePermit) -> bool {
         let mut queue = self.queue.lock();
         if !queue.is_open {
@@ -193,8 +193,8 @@ impl Shared {
     }
 }
 
-/// On Linux the niceness belongs to the calling thread.
-fn stand_back(niceness: i32) {
+/// Lowers the priority of the calling thread. On Linux the nice value is per thread.
+fn lower_priority(niceness: i32) {
     #[cfg(target_os = "linux")]
     if niceness > 0
         && let Err(error) = rustix::process::setpriority_process(None, niceness)
@@ -242,7 +242,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_queue_is_bounded_and_stop_finishes_what_was_taken() {
+    async fn queue_is_bounded_and_stop_finishes_accepted_jobs() {
         let pool = pool(1, 1);
         let (go, gate) = mpsc::channel::<()>();
         let done = Arc::new(AtomicUsize::new(0));
@@ -263,12 +263,12 @@ mod tests {
         assert!(futures::poll!(&mut queued).is_pending());
         assert!(futures::poll!(&mut waiting).is_pending());
         assert_eq!(pool.0.room.available_permits(), 0);
-        // Dropped while it runs: it is done all the same.
+        // The job completes although its future is dropped.
         drop(running);
         go.send(()).unwrap();
         pool.stop();
         assert!(queued.await.is_ok());
-        // It was given room before the stop, or refused after it: never left hanging.
+        // The third job is either accepted before the stop or rejected after it. It never hangs.
         let refused = waiting.await.is_err();
         assert_eq!(done.load(Ordering::SeqCst), if refused { 2 } else { 3 });
         assert_eq!(pool.run(|| 1).await, Err(PoolError::Stopped("test")));

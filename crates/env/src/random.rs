@@ -1,10 +1,10 @@
-//! The one source of random values. Decisions get them as parameters, so that a test can repeat them. Their callers get
-//! them here.
+//! The only source of random values. Callers pass the values to decision logic as parameters, so
+//! that tests are reproducible.
 
 use rand::distr::{Distribution, StandardUniform};
 use uuid::Uuid;
 
-/// A random value that differs from run to run.
+/// Returns a random value that differs from run to run.
 #[expect(clippy::disallowed_methods, reason = "the one source of random values")]
 pub fn random<T>() -> T
 where
@@ -13,7 +13,7 @@ where
     rand::random()
 }
 
-/// A random id (version 4).
+/// Returns a random UUID (version 4).
 pub fn random_uuid() -> Uuid {
     uuid::Builder::from_random_bytes(random()).into_uuid()
 }

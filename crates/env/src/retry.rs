@@ -1,22 +1,23 @@
-//! How long to wait before the next attempt: exponential, with jitter, repeatable by a seed.
+//! Exponential back-off with jitter, reproducible with a seed.
 
 use std::time::Duration;
 
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 
-/// Shape of the waits.
+/// Settings of a back-off.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct BackoffOptions {
-    /// First wait.
+    /// The first delay.
     pub base: Duration,
-    /// Longest wait before jitter.
+    /// The maximum delay before jitter is applied.
     pub max: Duration,
-    /// Each wait is drawn from `wait * (1 - jitter) ..= wait * (1 + jitter)`; 0 to 1.
+    /// A value from 0 to 1. Each delay is multiplied by a random factor in `1 - jitter ..= 1 +
+    /// jitter`.
     pub jitter: f64,
 }
 
-/// The waits of one sequence of attempts.
+/// Generates the delays for one sequence of attempts.
 #[derive(Debug)]
 pub struct Backoff {
     options: BackoffOptions,
@@ -25,12 +26,12 @@ pub struct Backoff {
 }
 
 impl Backoff {
-    /// Waits that differ from run to run.
+    /// Creates a back-off with a random seed.
     pub fn new(options: BackoffOptions) -> Self {
         Self::with_seed(options, crate::random())
     }
 
-    /// Waits that a seed repeats.
+    /// Creates a back-off whose delays are determined by `seed`.
     pub fn with_seed(options: BackoffOptions, seed: u64) -> Self {
         Self {
             options,
@@ -39,7 +40,7 @@ impl Backoff {
         }
     }
 
-    /// The next wait.
+    /// Returns the next delay.
     pub fn next_delay(&mut self) -> Duration {
         let doublings = self.attempt.min(63);
         self.attempt = self.attempt.saturating_add(1);
@@ -50,12 +51,12 @@ impl Backoff {
         Duration::try_from_secs_f64(delay * factor).unwrap_or(self.options.max)
     }
 
-    /// Waits that were handed out since the start or the last reset.
+    /// Returns the number of delays generated since creation or the last reset.
     pub fn attempts(&self) -> u32 {
         self.attempt
     }
 
-    /// Begins anew after a success.
+    /// Restarts from the first delay. Call this after a success.
     pub fn reset(&mut self) {
         self.attempt = 0;
     }
@@ -90,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn a_seed_repeats_itself() {
+    fn same_seed_gives_the_same_delays() {
         let waits = |seed| {
             let mut backoff = Backoff::with_seed(OPTIONS, seed);
             (0..10).map(|_| backoff.next_delay()).collect::<Vec<_>>()

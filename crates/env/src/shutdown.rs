@@ -1,10 +1,10 @@
-//! One signal to stop, heard by whoever holds a clone.
+//! A shutdown signal that tasks can share and wait for.
 
 use std::sync::Arc;
 
 use tokio::sync::watch;
 
-/// A signal that is given once and stays. Cheap to clone; all clones are the same signal.
+/// A signal that stays set once it is set. Cheap to clone; all clones share the same signal.
 #[derive(Debug, Clone)]
 pub struct Shutdown(Arc<watch::Sender<bool>>);
 
@@ -15,30 +15,30 @@ impl Default for Shutdown {
 }
 
 impl Shutdown {
-    /// A signal that was not given yet.
+    /// Creates a signal that is not set.
     pub fn new() -> Self {
         Self(Arc::new(watch::Sender::new(false)))
     }
 
-    /// Gives the signal; again is harmless.
+    /// Sets the signal. Further calls have no effect.
     pub fn cancel(&self) {
         self.0.send_replace(true);
     }
 
-    /// Whether the signal was given.
+    /// Returns `true` if the signal is set.
     pub fn is_cancelled(&self) -> bool {
         *self.0.borrow()
     }
 
-    /// Waits for the signal; at once if it was given. Safe to drop and call again (in `select!`).
+    /// Waits until the signal is set. This method is cancel safe, so it can be used in `select!`.
     pub async fn cancelled(&self) {
         let mut receiver = self.0.subscribe();
         // The sender lives as long as `self`, so this cannot end without the signal.
         let _ = receiver.wait_for(|is_cancelled| *is_cancelled).await;
     }
 
-    /// Runs `future` until it ends (`Some`) or the signal comes first (`None`, the future is
-    /// dropped).
+    /// Runs `future` and returns its output. If the signal is set first, drops the future and
+    /// returns `None`.
     pub async fn run_until<F: Future>(&self, future: F) -> Option<F::Output> {
         tokio::select! {
             biased;
@@ -53,7 +53,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn every_clone_hears_the_signal_once_and_for_all() {
+    async fn signal_reaches_every_clone_and_stays_set() {
         let shutdown = Shutdown::new();
         let other = shutdown.clone();
         assert_eq!(shutdown.run_until(async { 1 }).await, Some(1));

@@ -1,4 +1,4 @@
-//! Tasks with names, whose panics are logged and reach their owner.
+//! Named tasks whose panics are logged and reported to their owner.
 
 use std::any::Any;
 use std::panic::AssertUnwindSafe;
@@ -27,7 +27,7 @@ pub struct Task<T> {
     handle: JoinHandle<Result<T, TaskPanic>>,
 }
 
-/// Starts a task whose result is wanted. A panic is logged when it happens.
+/// Spawns a task and returns a handle to its result. A panic is logged immediately.
 #[expect(clippy::disallowed_methods, reason = "the task catches its panics")]
 pub fn spawn<F>(name: &'static str, future: F) -> Task<F::Output>
 where
@@ -41,12 +41,11 @@ where
 }
 
 impl<T> Task<T> {
-    /// Waits for the result. A task that was aborted, by its owner or by the end of the runtime,
-    /// gives `None`.
+    /// Waits for the result. Returns `None` if the owner aborted the task or the runtime shut down.
     pub async fn join(self) -> Option<Result<T, TaskPanic>> {
         match self.handle.await {
             Ok(result) => Some(result),
-            // Dropping the future's locals may panic too, after the future itself was guarded.
+            // Dropping the future can also panic, and `guarded` does not catch that.
             Err(error) => {
                 let payload = error.try_into_panic().ok()?;
                 Some(Err(panicked(self.name, payload.as_ref())))
@@ -60,8 +59,8 @@ impl<T> Task<T> {
     }
 }
 
-/// A set of tasks without results, such as the connections of a listener: counts them, and tells
-/// its owner of the first panic. Cheap to clone.
+/// A set of tasks without results, such as the connections of a listener. It counts the tasks and
+/// reports the first panic to its owner. Cheap to clone.
 #[derive(Debug, Clone, Default)]
 pub struct Tasks(Arc<watch::Sender<State>>);
 
@@ -71,7 +70,7 @@ struct State {
     first_panic: Option<TaskPanic>,
 }
 
-/// Counts down when a task ends, however it ends.
+/// Decrements the task count when dropped.
 struct Running(Tasks);
 
 impl Drop for Running {
@@ -81,7 +80,7 @@ impl Drop for Running {
 }
 
 impl Tasks {
-    /// An empty set.
+    /// Creates an empty set.
     pub fn new() -> Self {
         Self::default()
     }
@@ -104,14 +103,14 @@ impl Tasks {
         }));
     }
 
-    /// Tells the owner of a panic that happened elsewhere, on behalf of a task.
+    /// Reports a panic from work that ran outside this set on behalf of one of its tasks.
     pub fn note_panic(&self, panic: TaskPanic) {
         self.0.send_modify(|state| {
             state.first_panic.get_or_insert(panic);
         });
     }
 
-    /// Number of tasks that have not ended.
+    /// Returns the number of running tasks.
     pub fn running(&self) -> usize {
         self.0.borrow().running
     }
@@ -123,7 +122,7 @@ impl Tasks {
         let _ = state.wait_for(|state| state.running == 0).await;
     }
 
-    /// Waits for the first panic; at once if there was one.
+    /// Waits for the first panic. Returns immediately if a task has already panicked.
     pub async fn panicked(&self) -> TaskPanic {
         let mut state = self.0.subscribe();
         loop {
@@ -131,14 +130,15 @@ impl Tasks {
                 return panic;
             }
             if state.changed().await.is_err() {
-                // Cannot be: the sender lives as long as `self`.
+                // Unreachable: the sender lives as long as `self`.
                 std::future::pending::<()>().await;
             }
         }
     }
 }
 
-/// No `async fn`: it would hold the future twice, and there is a task for each connection.
+/// Catches and logs panics. An `async fn` would store the future twice, which matters with one task
+/// per connection.
 fn guarded<F: Future>(
     name: &'static str,
     future: F,
@@ -161,7 +161,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_panic_reaches_who_waits_for_the_task() {
+    async fn join_returns_the_panic_of_the_task() {
         assert_eq!(spawn("adds", async { 1 + 1 }).join().await, Some(Ok(2)));
         let panic = spawn("breaks", async { panic!("why {}", 1) }).join().await;
         let expected = TaskPanic {
@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_set_counts_its_tasks_and_tells_of_the_first_panic() {
+    async fn set_counts_its_tasks_and_reports_the_first_panic() {
         let tasks = Tasks::new();
         let (go, gate) = tokio::sync::oneshot::channel::<()>();
         tasks.spawn("waits", async move {
