@@ -81,7 +81,7 @@ fn batch(codec: Compression, count: i64) -> io::Result<Bytes> {
                 state = state
                     .wrapping_mul(6_364_136_223_846_793_005)
                     .wrapping_add(1);
-                // Half of the bits: compresses like text.
+                // Four random bits per byte, so the value compresses like text.
                 b'a' + ((state >> 60) as u8)
             })
             .collect();
@@ -98,7 +98,7 @@ fn report(name: &str, batch: &Bytes, options: &ValidateOptions) -> io::Result<()
     })
 }
 
-/// The fastest of many runs in µs, and their median.
+/// Runs `run` many times and prints the best and the median time in µs.
 fn measure<T>(name: &str, mut run: impl FnMut() -> Option<T>) -> io::Result<()> {
     let mut times: Vec<u128> = Vec::new();
     let start = Instant::now();
@@ -107,7 +107,7 @@ fn measure<T>(name: &str, mut run: impl FnMut() -> Option<T>) -> io::Result<()> 
         let done = black_box(run());
         times.push(begin.elapsed().as_nanos() / 100);
         if done.is_none() {
-            return Err(io::Error::other(format!("{name} was refused")));
+            return Err(io::Error::other(format!("{name} was rejected")));
         }
     }
     times.sort_unstable();

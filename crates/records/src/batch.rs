@@ -1,4 +1,4 @@
-//! The 61-byte header of a record batch: view and patch.
+//! Reads and updates the 61-byte header of a record batch.
 
 use std::fmt;
 
@@ -9,7 +9,7 @@ use crate::error::BatchError;
 
 /// Length of a batch header, in bytes.
 pub const BATCH_HEAD_BYTES: usize = 61;
-/// Bytes in front of what the length field counts: base offset and the field itself.
+/// Size of the base offset and the length field, which the batch length does not include.
 pub const LOG_OVERHEAD_BYTES: usize = 12;
 
 const LENGTH: usize = 8;
@@ -28,7 +28,7 @@ const RECORD_COUNT: usize = 57;
 /// Codec of the records of a batch (attribute bits 0 to 2).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Compression {
-    /// Plain records.
+    /// No compression.
     None,
     /// gzip.
     Gzip,
@@ -41,7 +41,7 @@ pub enum Compression {
 }
 
 impl Compression {
-    /// The attribute bits.
+    /// Returns the codec's attribute bits.
     pub fn bits(self) -> u8 {
         match self {
             Self::None => 0,
@@ -63,7 +63,7 @@ impl Attributes {
     const CONTROL: i16 = 1 << 5;
     const DELETE_HORIZON: i16 = 1 << 6;
 
-    /// Codec of the records.
+    /// Returns the codec of the records.
     pub fn compression(self) -> Result<Compression, BatchError> {
         Ok(match self.0 & 7 {
             0 => Compression::None,
@@ -75,7 +75,7 @@ impl Attributes {
         })
     }
 
-    /// Who set the timestamps.
+    /// Returns the timestamp type.
     pub fn timestamp_type(self) -> TimestampType {
         if self.0 & Self::LOG_APPEND_TIME != 0 {
             TimestampType::LogAppendTime
@@ -84,28 +84,28 @@ impl Attributes {
         }
     }
 
-    /// Part of a transaction.
+    /// Returns true if the batch is part of a transaction.
     pub fn is_transactional(self) -> bool {
         self.0 & Self::TRANSACTIONAL != 0
     }
 
-    /// Holds a control record.
+    /// Returns true if the batch holds a control record.
     pub fn is_control(self) -> bool {
         self.0 & Self::CONTROL != 0
     }
 
-    /// The base timestamp is a delete horizon (L-43).
+    /// Returns true if the base timestamp is a delete horizon (L-43).
     pub fn has_delete_horizon(self) -> bool {
         self.0 & Self::DELETE_HORIZON != 0
     }
 
-    /// The same bits, and the base timestamp is a delete horizon (L-43).
+    /// Returns these attributes with the delete horizon flag set (L-43).
     #[must_use]
     pub fn with_delete_horizon(self) -> Self {
         Self(self.0 | Self::DELETE_HORIZON)
     }
 
-    /// Builds the bits.
+    /// Creates attributes from a codec and flags.
     pub fn new(
         compression: Compression,
         timestamp_type: TimestampType,
@@ -164,8 +164,8 @@ fn array<const N: usize>(bytes: &[u8], at: usize) -> [u8; N] {
 }
 
 impl BatchHeader {
-    /// Reads the header at the front of `bytes`, which may go on behind the batch or stop before
-    /// its end. Errors: too few bytes for a header, a length below the minimum, another magic.
+    /// Parses the header at the start of `bytes`, which may be longer or shorter than the batch.
+    /// Fails if the header is incomplete, the length is below the minimum, or the magic is not 2.
     pub fn parse(bytes: &[u8]) -> Result<Self, BatchError> {
         if bytes.len() < BATCH_HEAD_BYTES {
             return Err(BatchError::Truncated {
@@ -208,7 +208,7 @@ impl BatchHeader {
             .wrapping_add(i64::from(self.last_offset_delta))
     }
 
-    /// Offset after the batch.
+    /// Returns the first offset after the batch.
     pub fn next_offset(&self) -> Offset {
         self.last_offset().wrapping_add(1)
     }
@@ -222,21 +222,21 @@ impl BatchHeader {
             as i32
     }
 
-    /// From when on (ms) its tombstones, or its marker, may go; `None` before the first cleaning
-    /// (L-43).
+    /// Returns the time in ms from which the batch's tombstones or marker may be removed. It is
+    /// `None` until the cleaner sets it (L-43).
     pub fn delete_horizon_ms(&self) -> Option<i64> {
         let is_set = self.attributes.has_delete_horizon();
         is_set.then_some(self.base_timestamp)
     }
 
-    /// True when the batch carries a producer id.
+    /// Returns true if the batch has a producer id.
     pub fn has_producer_id(&self) -> bool {
         self.producer_id >= 0
     }
 }
 
-/// One whole batch that will be stored or served: an own copy of its header, which the broker
-/// patches, and the records as the bytes that arrived.
+/// A complete record batch. It owns a copy of the header, which the broker updates, and shares the
+/// record bytes as they were received.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Batch {
     head: [u8; BATCH_HEAD_BYTES],
@@ -244,8 +244,8 @@ pub struct Batch {
 }
 
 impl Batch {
-    /// Takes exactly one batch. Errors: as [`BatchHeader::parse`], and bytes missing or left over.
-    /// The checksum is not looked at, see [`Batch::verify_crc`].
+    /// Parses exactly one batch. Fails like [`BatchHeader::parse`], or if `bytes` is shorter or
+    /// longer than the batch. It does not check the CRC; see [`Batch::verify_crc`].
     pub fn from_bytes(bytes: Bytes) -> Result<Self, BatchError> {
         let header = BatchHeader::parse(&bytes)?;
         if header.size_in_bytes() != bytes.len() {
@@ -262,7 +262,7 @@ impl Batch {
         })
     }
 
-    /// The decoded header.
+    /// Returns the decoded header.
     pub fn header(&self) -> BatchHeader {
         let h = &self.head;
         BatchHeader {
@@ -282,17 +282,17 @@ impl Batch {
         }
     }
 
-    /// The header's bytes.
+    /// Returns the encoded header.
     pub fn head(&self) -> &[u8; BATCH_HEAD_BYTES] {
         &self.head
     }
 
-    /// The records' bytes, compressed if the codec says so.
+    /// Returns the encoded records, without decompressing them.
     pub fn body(&self) -> &Bytes {
         &self.body
     }
 
-    /// Replaces the records' bytes by an equal copy, so that a large receive buffer can go.
+    /// Copies the records into their own allocation, so that a large receive buffer can be freed.
     pub fn detach_body(&mut self) {
         self.body = Bytes::copy_from_slice(&self.body);
     }
@@ -302,7 +302,7 @@ impl Batch {
         BATCH_HEAD_BYTES + self.body.len()
     }
 
-    /// Compares the checksum with the bytes (P-22).
+    /// Verifies the checksum (P-22).
     pub fn verify_crc(&self) -> Result<(), BatchError> {
         let stored = u32::from_be_bytes(array(&self.head, CRC));
         let computed = self.compute_crc();
@@ -317,14 +317,14 @@ impl Batch {
         crc32c::crc32c_append(crc32c::crc32c(&self.head[ATTRIBUTES..]), &self.body)
     }
 
-    /// Sets the two fields outside the checksum (2.3).
+    /// Sets the base offset and the leader epoch, which the checksum does not cover (section 2.3).
     pub fn set_offset_and_epoch(&mut self, base_offset: Offset, epoch: LeaderEpoch) {
         self.head[..8].copy_from_slice(&base_offset.to_be_bytes());
         self.head[LEADER_EPOCH..LEADER_EPOCH + 4].copy_from_slice(&epoch.to_be_bytes());
     }
 
-    /// Sets the greatest timestamp and who sets timestamps, and renews the checksum if either
-    /// differed (2.3).
+    /// Sets the timestamp type and the maximum timestamp. Recomputes the checksum if either changed
+    /// (section 2.3).
     pub fn set_timestamps(&mut self, kind: TimestampType, max_timestamp: i64) {
         let old = self.header();
         if old.max_timestamp == max_timestamp && old.attributes.timestamp_type() == kind {
@@ -340,8 +340,8 @@ impl Batch {
         self.head[CRC..CRC + 4].copy_from_slice(&crc.to_be_bytes());
     }
 
-    /// Builds a batch from a header and its records' bytes; length and checksum are computed, the
-    /// header's own are ignored.
+    /// Builds a batch from a header and encoded records. It computes the length and checksum and
+    /// ignores those in `header`.
     pub fn build(header: &BatchHeader, body: Bytes) -> Self {
         let mut head = [0; BATCH_HEAD_BYTES];
         let mut put = |at: usize, bytes: &[u8]| head[at..at + bytes.len()].copy_from_slice(bytes);
@@ -364,7 +364,7 @@ impl Batch {
         batch
     }
 
-    /// One contiguous copy of the whole batch.
+    /// Returns a contiguous copy of the whole batch.
     pub fn to_bytes(&self) -> Bytes {
         let mut out = BytesMut::with_capacity(self.size_in_bytes());
         out.extend_from_slice(&self.head);
@@ -420,7 +420,7 @@ mod tests {
 
     // 2.3
     #[test]
-    fn offset_and_epoch_lie_outside_the_checksum_and_timestamps_inside() {
+    fn checksum_covers_timestamps_but_not_offset_and_epoch() {
         let mut batch = Batch::build(&header(), Bytes::from_static(b"records"));
         batch.set_offset_and_epoch(1 << 40, 12);
         assert!(batch.verify_crc().is_ok());
@@ -436,7 +436,7 @@ mod tests {
 
     // P-22
     #[test]
-    fn damage_is_seen() {
+    fn corruption_is_detected() {
         let bytes = Batch::build(&header(), Bytes::from_static(b"records")).to_bytes();
         let mut bad = bytes.to_vec();
         bad[62] ^= 1;

@@ -1,4 +1,4 @@
-//! Builds the batches that the broker writes itself, and those of tests.
+//! Builds record batches for the broker's own records and for tests.
 
 use bytes::Bytes;
 use strandline_types::{
@@ -11,10 +11,10 @@ use crate::compression::compress;
 use crate::error::{BatchError, RecordFault};
 use crate::varint::{put_varint, put_varlong, varint_len, varlong_len};
 
-/// Most bytes of a batch; its length field has 31 bits.
+/// Maximum batch size, limited by the 31-bit length field.
 const MAX_BATCH_BYTES: usize = i32::MAX as usize;
 
-/// Collects records and makes them one batch, with dense offsets from the base offset.
+/// Builds one batch from records with consecutive offsets.
 #[derive(Debug, Clone)]
 pub struct BatchBuilder {
     header: BatchHeader,
@@ -24,7 +24,7 @@ pub struct BatchBuilder {
 }
 
 impl BatchBuilder {
-    /// An empty batch whose first record will have `base_offset`.
+    /// Creates an empty builder. The first record gets `base_offset`.
     pub fn new(
         compression: Compression,
         timestamp_type: TimestampType,
@@ -60,7 +60,7 @@ impl BatchBuilder {
         self
     }
 
-    /// Sets the epoch of the leader that appends.
+    /// Sets the partition leader epoch.
     #[must_use]
     pub fn with_leader_epoch(mut self, epoch: LeaderEpoch) -> Self {
         self.header.partition_leader_epoch = epoch;
@@ -99,8 +99,8 @@ impl BatchBuilder {
         self
     }
 
-    /// Adds a record; `timestamp` in ms. Errors: the batch would be larger than its length field
-    /// can say, or the timestamp is too far from the first one. Then nothing was added.
+    /// Adds a record with a timestamp in ms. Fails without changing the builder if the batch length
+    /// or the timestamp delta would overflow.
     pub fn append(
         &mut self,
         timestamp: i64,
@@ -151,22 +151,22 @@ impl BatchBuilder {
         Ok(())
     }
 
-    /// Number of records so far.
+    /// Returns the number of records added.
     pub fn record_count(&self) -> i32 {
         self.header.record_count
     }
 
-    /// True before the first record.
+    /// Returns true if no record was added.
     pub fn is_empty(&self) -> bool {
         self.header.record_count == 0
     }
 
-    /// Size of the batch in bytes if it were not compressed.
+    /// Returns the uncompressed size of the batch in bytes.
     pub fn size_in_bytes(&self) -> usize {
         BATCH_HEAD_BYTES + self.records.len()
     }
 
-    /// Makes the batch. Errors: no records, or the codec failed.
+    /// Builds the batch. Fails if there are no records or if compression fails.
     pub fn build(self) -> Result<Batch, BatchError> {
         if self.is_empty() {
             return Err(BatchError::Empty);
@@ -202,7 +202,7 @@ mod tests {
     use crate::record::records;
 
     #[test]
-    fn a_built_batch_has_dense_offsets_and_the_greatest_timestamp() {
+    fn built_batch_has_consecutive_offsets_and_the_max_timestamp() {
         let mut builder = BatchBuilder::new(Compression::Zstd, TimestampType::CreateTime, 40)
             .with_level(1)
             .with_leader_epoch(6)
@@ -235,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_written_is_refused_and_leaves_no_trace() {
+    fn invalid_input_is_rejected_without_changing_the_builder() {
         let mut builder = BatchBuilder::new(Compression::None, TimestampType::CreateTime, 0);
         assert_eq!(builder.clone().build(), Err(BatchError::Empty));
         builder.append(i64::MIN, None, None, &[]).unwrap();

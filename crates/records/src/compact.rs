@@ -1,8 +1,7 @@
-//! What compaction does to one batch: which of its records stay, when tombstones and markers may go,
-//! an empty batch that only keeps its producer's place (L-41…L-44).
+//! Compacts one batch: filters its records, sets its delete horizon, or empties it (L-41…L-44).
 //!
-//! Offsets, sequences and epochs stay as they are; a record is copied as it was written, unless the
-//! base timestamp becomes a delete horizon, which its timestamp is then relative to.
+//! Offsets, sequences and epochs do not change. Records are copied byte for byte, unless the base
+//! timestamp becomes a delete horizon. In that case their timestamp deltas are recomputed.
 #![cfg_attr(not(test), deny(clippy::indexing_slicing))]
 
 use bytes::Bytes;
@@ -13,14 +12,14 @@ use crate::compression::{compress, decompress};
 use crate::error::{BatchError, RecordFault};
 use crate::varint::{Cursor, put_varint, put_varlong, varint_len, varlong_len};
 
-/// A batch whose records lie open: decompressed, if they were compressed.
+/// A batch together with its decompressed records.
 #[derive(Debug)]
 pub struct OpenBatch {
     batch: Batch,
     records: Bytes,
 }
 
-/// A record as far as compaction looks at it.
+/// The fields of a record that compaction needs.
 #[derive(Debug, Clone, Copy)]
 pub struct KeyedRecord<'a> {
     /// Offset in the partition.
@@ -31,43 +30,44 @@ pub struct KeyedRecord<'a> {
     pub has_value: bool,
 }
 
-/// When what is kept for a while may go (L-43).
+/// The time from which retained tombstones or a marker may be removed (L-43).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct DeleteHorizon {
-    /// From this time on (ms).
+    /// The time in ms.
     pub at_ms: i64,
-    /// Also if no tombstone is kept: the batch is a marker whose transaction is gone.
+    /// True if the batch is a marker whose transaction has no records left. The horizon is then set
+    /// even without a tombstone.
     pub is_for_marker: bool,
 }
 
-/// What compaction leaves of a batch.
+/// The result of compacting a batch.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Compacted {
-    /// All of it, as it is.
+    /// The batch is kept as it is.
     Unchanged,
-    /// This batch in its place.
+    /// This batch replaces the original.
     Rewritten(Batch),
-    /// No record; see [`Batch::emptied`].
+    /// No record remains. See [`Batch::emptied`].
     Nothing,
 }
 
-/// A record's bytes and what was read of them.
+/// A record's bytes and its parsed fields.
 struct RecordSlice<'a> {
-    seen: KeyedRecord<'a>,
+    keyed: KeyedRecord<'a>,
     attributes: u8,
     offset_delta: i32,
-    /// The record's own timestamp, whoever sets those of the batch.
+    /// The record's own timestamp, regardless of the batch's timestamp type.
     timestamp: i64,
-    /// Position of the record among the batch's records, its length field included.
+    /// Byte position of the record's length field in the decompressed records.
     begin: usize,
     end: usize,
-    /// The key and all behind it.
+    /// The encoded key, value and headers.
     payload: &'a [u8],
 }
 
 impl OpenBatch {
-    /// Opens a batch. Errors: it cannot be decompressed to at most `max_decompressed_bytes`, or
-    /// claims a negative number of records.
+    /// Decompresses a batch. Fails if the data is corrupt, exceeds `max_decompressed_bytes`, or has
+    /// a negative record count.
     pub fn new(batch: Batch, max_decompressed_bytes: usize) -> Result<Self, BatchError> {
         let header = batch.header();
         if header.record_count < 0 {
@@ -75,22 +75,23 @@ impl OpenBatch {
         }
         let records = match header.attributes.compression()? {
             Compression::None => batch.body().clone(),
-            // An empty batch keeps its codec's bits without the codec's frame.
+            // An empty batch may name a codec but has no compressed frame.
             _ if header.record_count == 0 => Bytes::new(),
             codec => decompress(codec, batch.body(), max_decompressed_bytes)?.into(),
         };
         Ok(Self { batch, records })
     }
 
-    /// The batch as it was.
+    /// Returns the original batch.
     pub fn batch(&self) -> &Batch {
         &self.batch
     }
 
-    /// Shows each record. Errors: a record is malformed, or bytes follow the last one.
+    /// Calls `visit` for each record. Fails if a record is malformed or if bytes follow the last
+    /// record.
     pub fn each(&self, mut visit: impl FnMut(&KeyedRecord<'_>)) -> Result<(), BatchError> {
         self.walk(|record| {
-            visit(&record.seen);
+            visit(&record.keyed);
             Ok(())
         })
     }
@@ -114,8 +115,10 @@ impl OpenBatch {
         Ok(())
     }
 
-    /// The batch with those records for which `keep` holds. `horizon` is for a batch that has none
-    /// yet; it is set when it is needed. Errors: as [`OpenBatch::each`], or the codec's.
+    /// Keeps only the records for which `keep` returns true.
+    ///
+    /// Pass `horizon` only if the batch has no delete horizon yet. It is applied if a tombstone
+    /// remains or `is_for_marker` is set. Fails like [`OpenBatch::each`], or if compression fails.
     pub fn compact(
         &self,
         mut keep: impl FnMut(&KeyedRecord<'_>) -> bool,
@@ -124,7 +127,7 @@ impl OpenBatch {
         let header = self.batch.header();
         let mut kept = Kept::default();
         self.walk(|record| {
-            if keep(&record.seen) {
+            if keep(&record.keyed) {
                 kept.add(record);
             }
             Ok(())
@@ -132,7 +135,7 @@ impl OpenBatch {
         if kept.count == 0 {
             return Ok(Compacted::Nothing);
         }
-        let horizon = horizon.filter(|h| kept.needs(h));
+        let horizon = horizon.filter(|h| kept.needs_horizon(h));
         if kept.count == header.record_count && horizon.is_none() {
             return Ok(Compacted::Unchanged);
         }
@@ -167,7 +170,7 @@ impl OpenBatch {
         pieces.concat()
     }
 
-    /// The kept records with timestamps relative to `base`.
+    /// Copies the kept records with timestamp deltas relative to `base`.
     fn copy_relative_to(&self, base: i64, kept: &Kept) -> Result<Vec<u8>, BatchError> {
         let header = self.batch.header();
         let mut out = Vec::with_capacity(self.records.len());
@@ -184,7 +187,7 @@ impl OpenBatch {
 
 impl RecordSlice<'_> {
     fn put_relative_to(&self, base: i64, out: &mut Vec<u8>) -> Result<(), BatchError> {
-        let delta = self.timestamp.wrapping_sub(base); // `Kept::needs` saw that it does not wrap
+        let delta = self.timestamp.wrapping_sub(base); // `Kept::needs_horizon` ruled out an overflow
         let head = 1 + varlong_len(delta) + varint_len(self.offset_delta);
         let max = i32::MAX as usize;
         let length = i32::try_from(head + self.payload.len());
@@ -197,10 +200,10 @@ impl RecordSlice<'_> {
     }
 }
 
-/// The records that stay.
+/// The records to keep.
 #[derive(Default)]
 struct Kept {
-    /// Where they lie, neighbours together.
+    /// Byte ranges of the kept records. Adjacent records share a range.
     runs: Vec<(usize, usize)>,
     count: i32,
     min_timestamp: i64,
@@ -220,20 +223,20 @@ impl Kept {
             _ => (self.min_timestamp.min(time), self.max_timestamp.max(time)),
         };
         self.count += 1;
-        self.has_tombstone |= !record.seen.has_value;
+        self.has_tombstone |= !record.keyed.has_value;
     }
 
-    /// True if the horizon is to be set. Not where a timestamp is so far from it that the
-    /// difference cannot be written: such a batch waits as it is.
-    fn needs(&self, horizon: &DeleteHorizon) -> bool {
-        let can = |time: i64| time.checked_sub(horizon.at_ms).is_some();
+    /// Returns true if the horizon should be set. If a timestamp delta would overflow, the batch
+    /// stays without a horizon.
+    fn needs_horizon(&self, horizon: &DeleteHorizon) -> bool {
+        let delta_fits = |time: i64| time.checked_sub(horizon.at_ms).is_some();
         (self.has_tombstone || horizon.is_for_marker)
-            && can(self.min_timestamp)
-            && can(self.max_timestamp)
+            && delta_fits(self.min_timestamp)
+            && delta_fits(self.max_timestamp)
     }
 }
 
-/// Reads the record at `begin` of the open records.
+/// Parses the record at position `begin` of the decompressed records.
 fn read<'a>(
     header: &BatchHeader,
     records: &'a [u8],
@@ -262,7 +265,7 @@ fn read<'a>(
     let key = field(&mut cursor, bytes)?;
     let has_value = field(&mut cursor, bytes)?.is_some();
     Ok(RecordSlice {
-        seen: KeyedRecord {
+        keyed: KeyedRecord {
             offset: header.base_offset.wrapping_add(i64::from(offset_delta)),
             key,
             has_value,
@@ -291,8 +294,8 @@ fn field<'a>(cursor: &mut Cursor<'_>, bytes: &'a [u8]) -> Result<Option<&'a [u8]
 }
 
 impl Batch {
-    /// The batch without its records: it keeps the place of its producer's last sequence, or of the
-    /// last offset (L-42).
+    /// Returns the batch without its records. The empty batch preserves the producer's last
+    /// sequence and the last offset (L-42).
     pub fn emptied(&self) -> Self {
         let header = self.header();
         let old = header.attributes;

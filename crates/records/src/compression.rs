@@ -1,8 +1,8 @@
-//! The codecs of record batches behind one door, with a cap on every decompression (P-32, P-33,
-//! P-42).
+//! A common interface to all compression codecs, with a size limit on every decompression (P-32,
+//! P-33, P-42).
 //!
-//! A decoder hands out pieces, so that a walk needs a window and not the whole; the memory it
-//! takes grows with the output that really came, never with what a header claims.
+//! A decoder produces its output in pieces, so a reader does not need the whole batch in memory.
+//! Memory use depends on the actual output and never on an unchecked size in a header.
 #![cfg_attr(not(test), deny(clippy::indexing_slicing))]
 
 mod buffer;
@@ -16,26 +16,26 @@ use crate::batch::Compression;
 use crate::error::BatchError;
 pub(crate) use buffer::Buffer;
 
-/// Piece in which streaming codecs are read, in bytes.
+/// Size of one read from a streaming codec, in bytes.
 const PIECE_BYTES: usize = 64 * 1024;
 
-/// Decompresses `data`. Errors: the output would exceed `max` bytes, or the bytes are not what the
-/// codec wrote, including bytes behind its end.
+/// Decompresses `data`. Fails if the output would exceed `max` bytes, or if the input is corrupt or
+/// has trailing bytes.
 pub fn decompress(codec: Compression, data: &[u8], max: usize) -> Result<Vec<u8>, BatchError> {
     let mut decoder = Decoder::new(codec, data, max)?;
     let mut buffer = Buffer::new();
     let mut out = Vec::new();
     while decoder.read_more(&mut buffer)? {
-        let piece = buffer.ahead();
-        let passed = piece.len();
+        let piece = buffer.unread();
+        let consumed = piece.len();
         out.extend_from_slice(piece);
-        buffer.advance(passed);
+        buffer.advance(consumed);
     }
     Ok(out)
 }
 
-/// Compresses `data`. `level` is the codec's own scale, clamped to it; `None` is its default, and
-/// snappy and LZ4 have one level only.
+/// Compresses `data`. `level` is clamped to the codec's range, and `None` selects its default.
+/// Snappy and LZ4 have only one level.
 pub fn compress(
     codec: Compression,
     level: Option<i32>,
@@ -46,7 +46,7 @@ pub fn compress(
     encoder.finish()
 }
 
-/// Decompresses piece by piece, and never more than its cap.
+/// A streaming decoder with a limit on its total output.
 pub(crate) struct Decoder<'a> {
     codec: Compression,
     inner: Inner<'a>,
@@ -62,11 +62,11 @@ enum Inner<'a> {
     Zstd(zstd::Decoder<'a>),
 }
 
-/// Why a codec stopped.
+/// An error from a decoder.
 pub(crate) enum CodecError {
-    /// More output than allowed.
+    /// The output exceeds the limit.
     TooLarge,
-    /// Not the codec's bytes.
+    /// The input is not valid for this codec.
     Corrupt(String),
 }
 
@@ -81,7 +81,7 @@ fn corrupt(reason: &str) -> CodecError {
 }
 
 impl<'a> Decoder<'a> {
-    /// Begins to decompress `data` to at most `max` bytes.
+    /// Creates a decoder that produces at most `max` bytes.
     pub(crate) fn new(codec: Compression, data: &'a [u8], max: usize) -> Result<Self, BatchError> {
         let inner = match codec {
             Compression::None => Ok(Inner::Plain(data)),
@@ -101,9 +101,10 @@ impl<'a> Decoder<'a> {
         }
     }
 
-    /// Appends the next piece to `out`; false at the end of the data, with nothing appended.
+    /// Appends the next piece to `out`. At the end of the data, it appends nothing and returns
+    /// false.
     pub(crate) fn read_more(&mut self, out: &mut Buffer) -> Result<bool, BatchError> {
-        let before = out.ahead().len();
+        let before = out.unread().len();
         let more = match &mut self.inner {
             Inner::Plain(data) => {
                 let more = !data.is_empty();
@@ -121,7 +122,7 @@ impl<'a> Decoder<'a> {
             Inner::Zstd(decoder) => decoder.read_more(out, self.left),
         };
         let more = more.map_err(|error| batch_error(self.codec, self.max, error))?;
-        match self.left.checked_sub(out.ahead().len() - before) {
+        match self.left.checked_sub(out.unread().len() - before) {
             Some(left) => self.left = left,
             None => return Err(BatchError::DecompressedTooLarge { max: self.max }),
         }
@@ -136,8 +137,8 @@ fn batch_error(codec: Compression, max: usize, error: CodecError) -> BatchError 
     }
 }
 
-/// Appends one read of a streaming codec to `out`; false at its end. It reads at most one byte
-/// more than `limit`, enough to see that the limit is exceeded.
+/// Appends one read from a streaming codec to `out` and returns false at the end. Reads at most
+/// `limit + 1` bytes, which is enough to detect an exceeded limit.
 fn read_piece(
     reader: &mut impl std::io::Read,
     out: &mut Buffer,
@@ -148,7 +149,7 @@ fn read_piece(
     Ok(read > 0)
 }
 
-/// Compresses piece by piece.
+/// A streaming encoder.
 pub(crate) struct Encoder {
     codec: Compression,
     inner: EncoderInner,
@@ -163,7 +164,7 @@ enum EncoderInner {
 }
 
 impl Encoder {
-    /// Begins to compress; `size` is the exact number of bytes to come, if it is known.
+    /// Creates an encoder. `size` is the exact input size, if known.
     pub(crate) fn new(
         codec: Compression,
         level: Option<i32>,
@@ -197,7 +198,7 @@ impl Encoder {
         .map_err(|error| failed(self.codec, &error))
     }
 
-    /// Bytes that have come out so far; the codec may hold back more.
+    /// Returns the size of the output so far. The codec may have buffered more.
     pub(crate) fn output_len(&self) -> usize {
         match &self.inner {
             EncoderInner::Plain(out) => out.len(),
@@ -208,7 +209,7 @@ impl Encoder {
         }
     }
 
-    /// Ends the data and returns all output.
+    /// Finishes the stream and returns all output.
     pub(crate) fn finish(self) -> Result<Vec<u8>, BatchError> {
         match self.inner {
             EncoderInner::Plain(out) => Ok(out),

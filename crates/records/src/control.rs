@@ -9,22 +9,23 @@ use crate::record::records;
 
 const KEY_VERSION: i16 = 0;
 const VALUE_VERSION: i16 = 0;
-/// A control record is a few bytes and never compressed; a batch that is larger is none of ours.
+/// Decompression limit for control batches. Strandline's own control batches are uncompressed and
+/// much smaller.
 const MAX_CONTROL_BYTES: usize = 4096;
 
-/// What a control record says.
+/// The type of a control record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ControlRecordType {
     /// The transaction is aborted.
     Abort,
     /// The transaction is committed.
     Commit,
-    /// A type that has no meaning in a partition of a topic (2 to 6 are KRaft's own).
+    /// A type that is not used in topic partitions. Types 2 to 6 belong to KRaft.
     Other(i16),
 }
 
 impl ControlRecordType {
-    /// The number on disk.
+    /// Returns the type's number in the record key.
     pub fn id(self) -> i16 {
         match self {
             Self::Abort => 0,
@@ -33,8 +34,8 @@ impl ControlRecordType {
         }
     }
 
-    /// Reads the key of a control record. Errors: too short, or a negative version. Later versions
-    /// begin alike and are read.
+    /// Parses the key of a control record. Fails if the key is too short or has a negative version.
+    /// Later versions start with the same fields and are accepted.
     pub fn from_key(key: &[u8]) -> Result<Self, BatchError> {
         let (version, rest) = split_i16(key, "its key is too short")?;
         if version < KEY_VERSION {
@@ -58,7 +59,7 @@ pub struct EndTransactionMarker {
 }
 
 impl EndTransactionMarker {
-    /// The control batch of this marker, to be appended as it is; `timestamp` in ms.
+    /// Builds the marker's control batch, ready to append. `timestamp` is in ms.
     pub fn to_batch(
         self,
         producer_id: ProducerId,
@@ -81,8 +82,9 @@ impl EndTransactionMarker {
         builder.build()
     }
 
-    /// Reads the marker of a control batch; `None` for a batch with data, with another control
-    /// record, or emptied by compaction. Errors: the control record is malformed.
+    /// Reads the marker from a control batch. Returns `None` for a data batch, another type of
+    /// control record, or a batch that compaction emptied. Fails if the control record is
+    /// malformed.
     pub fn of_batch(batch: &Batch) -> Result<Option<Self>, BatchError> {
         if !batch.header().attributes.is_control() {
             return Ok(None);
@@ -125,7 +127,7 @@ mod tests {
 
     // 0.4, T-41
     #[test]
-    fn a_marker_is_a_control_batch_with_kafkas_bytes() {
+    fn marker_matches_kafka_encoding() {
         for committed in [false, true] {
             let marker = EndTransactionMarker {
                 committed,
@@ -156,7 +158,7 @@ mod tests {
 
     // 0.4
     #[test]
-    fn other_control_records_are_no_markers_and_broken_ones_are_errors() {
+    fn other_control_records_are_ignored_and_malformed_ones_fail() {
         let value = [0, 0, 0, 0, 0, 9];
         let of = |key: Option<&[u8]>, value| EndTransactionMarker::of_batch(&control(key, value));
         assert_eq!(of(Some(&[0, 0, 0, 2]), Some(&value)), Ok(None));
@@ -165,7 +167,7 @@ mod tests {
         assert!(of(None, Some(&value)).is_err());
         assert!(of(Some(&[0, 0, 0, 1]), None).is_err());
         assert!(of(Some(&[0, 0, 0, 1]), Some(&value[..5])).is_err());
-        // A later version may have grown.
+        // A later version may have additional fields.
         let grown = [0, 1, 0, 0, 0, 9, 8, 8];
         let read = of(Some(&[0, 1, 0, 1, 7]), Some(&grown));
         assert_eq!(

@@ -1,14 +1,14 @@
-//! Why bytes are not a record batch, and what is wrong with a record (P-5, P-22, P-24, P-33).
+//! Errors in reading or writing record batches and records (P-5, P-22, P-24, P-33).
 
 use crate::batch::Compression;
 
-/// A batch that cannot be trusted, or that cannot be written.
+/// An error in reading or writing a batch.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum BatchError {
-    /// Fewer bytes than a header, or than the header's length field claims.
+    /// The input is shorter than a header, or does not match the header's length field.
     #[error("the batch is truncated: {have} bytes of {need}")]
     Truncated {
-        /// Bytes at hand.
+        /// Bytes available.
         have: usize,
         /// Bytes needed.
         need: usize,
@@ -16,26 +16,26 @@ pub enum BatchError {
     /// The length field is smaller than a header.
     #[error("the batch length {0} is smaller than a batch header")]
     Length(i32),
-    /// Not format version 2.
+    /// The format version is not 2.
     #[error("record format version {0} is not supported, only 2 is")]
     Magic(i8),
-    /// The checksum of the header and the bytes differ.
-    #[error("the batch's CRC-32C is {stored:#010x}, its bytes give {computed:#010x}")]
+    /// The stored checksum does not match the computed checksum.
+    #[error("the batch's CRC-32C is {stored:#010x}, but the computed value is {computed:#010x}")]
     Crc {
         /// Checksum in the header.
         stored: u32,
         /// Checksum of the bytes.
         computed: u32,
     },
-    /// The codec bits have no meaning.
+    /// The attributes name an unknown codec.
     #[error("compression codec {0} is unknown")]
     Codec(u8),
-    /// The codec refused the bytes.
+    /// Decompression failed.
     #[error("the records cannot be decompressed with {codec:?}: {reason}")]
     Decompress {
         /// Codec of the batch.
         codec: Compression,
-        /// What the codec said.
+        /// The codec's error message.
         reason: String,
     },
     /// Decompression was stopped at the limit (P-32).
@@ -53,20 +53,20 @@ pub enum BatchError {
         fault: RecordFault,
     },
     /// Bytes follow the last record (P-33).
-    #[error("bytes follow the last of the batch's {records} records")]
+    #[error("unexpected bytes follow the last of the batch's {records} records")]
     TrailingBytes {
         /// The record count of the header.
         records: i32,
     },
-    /// The header claims a negative number of records.
-    #[error("the batch claims {0} records")]
+    /// The header has a negative record count.
+    #[error("the batch has an invalid record count of {0}")]
     RecordCount(i32),
     /// The codec could not compress.
     #[error("the records cannot be compressed with {codec:?}: {reason}")]
     Compress {
-        /// Codec asked for.
+        /// The requested codec.
         codec: Compression,
-        /// What the codec said.
+        /// The codec's error message.
         reason: String,
     },
     /// The batch to be written would be larger than allowed.
@@ -75,19 +75,19 @@ pub enum BatchError {
         /// The limit in bytes.
         max: usize,
     },
-    /// A batch without records is not written by us.
+    /// A batch cannot be built without records.
     #[error("the batch has no records")]
     Empty,
-    /// A control batch does not hold what it must (0.4).
+    /// A control record is malformed (section 0.4).
     #[error("the control record is malformed: {0}")]
     Control(&'static str),
 }
 
-/// What is wrong with one record.
+/// The reason why a record is malformed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum RecordFault {
-    /// The records end inside the record.
-    #[error("its bytes end too early")]
+    /// The data ends in the middle of the record.
+    #[error("it is truncated")]
     Truncated,
     /// A variable-length integer is longer than its value needs, or overflows.
     #[error("it holds an overlong variable-length integer")]
@@ -102,7 +102,7 @@ pub enum RecordFault {
     #[error("it holds a field of length {0}")]
     FieldLength(i32),
     /// The number of headers is negative.
-    #[error("it claims {0} headers")]
+    #[error("its header count is {0}")]
     HeaderCount(i32),
     /// A header without a key.
     #[error("it holds a header whose key has length {0}")]
@@ -110,8 +110,8 @@ pub enum RecordFault {
     /// Base timestamp plus delta overflows.
     #[error("its timestamp delta {0} overflows")]
     Timestamp(i64),
-    /// The offset lies outside the batch.
-    #[error("its offset delta {0} lies outside the batch")]
+    /// The offset is outside the batch.
+    #[error("its offset delta {0} is outside the batch")]
     OffsetDelta(i32),
 }
 

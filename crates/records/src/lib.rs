@@ -1,7 +1,7 @@
-//! Record batches as bytes: header view and patch, walking, validation, codecs, building. No I/O.
+//! Parses, validates, compresses and builds Kafka record batches, without I/O.
 //!
-//! Only format version 2 ("magic 2") exists here. Bytes come from anyone: no input
-//! makes this crate panic, or take memory out of proportion to what the input really holds.
+//! Only format version 2 ("magic 2") is supported. All input is untrusted. No input makes this
+//! crate panic or allocate memory out of proportion to its actual content.
 #![forbid(unsafe_code)]
 
 mod batch;

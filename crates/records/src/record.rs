@@ -1,4 +1,4 @@
-//! Records with their payloads, as slices of the batch's bytes.
+//! Iterates over the records of a batch, with keys, values and headers as slices of its bytes.
 //!
 //! Header keys are bytes: they may repeat, and they need not be UTF-8.
 #![cfg_attr(not(test), deny(clippy::indexing_slicing))]
@@ -17,7 +17,7 @@ use crate::walk::record_timestamp;
 pub struct Record {
     /// Offset in the partition.
     pub offset: Offset,
-    /// Timestamp in ms, the batch's own if the broker sets timestamps; -1 for none.
+    /// Timestamp in ms, or -1 for none. With `LogAppendTime` it is the batch's timestamp.
     pub timestamp: i64,
     /// Key, `None` for null.
     pub key: Option<Bytes>,
@@ -27,9 +27,11 @@ pub struct Record {
     pub headers: Vec<(Bytes, Option<Bytes>)>,
 }
 
-/// The records of `batch` in order. Payloads are slices of the batch's body, or of one
-/// decompressed copy of it. Errors: decompression fails or would give more than
-/// `max_decompressed_bytes`. The iterator ends behind the first malformed record, with its error.
+/// Returns an iterator over the records of `batch`. Payloads are slices of the batch's body or of
+/// one decompressed copy.
+///
+/// Fails if decompression fails or would exceed `max_decompressed_bytes`. The iterator yields an
+/// error for the first malformed record and then ends.
 pub fn records(batch: &Batch, max_decompressed_bytes: usize) -> Result<Records, BatchError> {
     let header = batch.header();
     if header.record_count < 0 {
@@ -75,7 +77,7 @@ impl Iterator for Records {
     }
 
     fn size_hint(&self) -> (usize, Option<usize>) {
-        // A record takes seven bytes at least: what the header claims is no reason to allocate.
+        // The record count is untrusted. A record has at least seven bytes, which bounds the hint.
         let left = usize::try_from(self.header.record_count - self.next).unwrap_or(0);
         (0, Some(left.min(self.rest.len() / 7).saturating_add(1)))
     }
@@ -94,7 +96,7 @@ impl Records {
         }
         let bytes = self.rest.slice(begin..begin + size);
         let record = read_record(&self.header, &bytes).map_err(|fault| match fault {
-            // The bytes are there, so what runs short is the record's own length.
+            // All `length` bytes are present, so the record's length field is too small.
             RecordFault::Truncated => RecordFault::LengthMismatch(length),
             other => other,
         })?;
@@ -115,7 +117,7 @@ fn read_record(header: &BatchHeader, bytes: &Bytes) -> Result<Record, RecordFaul
     let value = field(&mut cursor, bytes)?;
     let count = cursor.varint()?;
     let count = usize::try_from(count).map_err(|_| RecordFault::HeaderCount(count))?;
-    // A header takes two bytes at least.
+    // A header has at least two bytes.
     let mut headers = Vec::with_capacity(count.min(cursor.remaining() / 2));
     for _ in 0..count {
         let key = field(&mut cursor, bytes)?.ok_or(RecordFault::HeaderKey(-1))?;

@@ -1,3 +1,3 @@
-//! What the tests of this crate share.
+//! Helpers shared by the tests of the records crate.
 
 pub(crate) mod batches;

@@ -1,7 +1,7 @@
-//! What a leader checks and corrects before it appends a producer's batch (P-5, P-20…P-22,
-//! P-24…P-36, P-42, section 2.3). A batch is taken or refused as a whole.
+//! Validates and corrects a producer's batch before the leader appends it (P-5, P-20…P-22,
+//! P-24…P-36, P-42, section 2.3). A batch is accepted or rejected as a whole.
 //!
-//! Sequences, transactions and the size of a segment are judged where their state is, at the log.
+//! The log checks sequences, transactions and the segment size, because it holds that state.
 #![cfg_attr(not(test), deny(clippy::indexing_slicing))]
 
 use std::ops::ControlFlow;
@@ -21,10 +21,11 @@ mod rewrite;
 use findings::Findings;
 pub use reject::{RejectKind, RejectedBatch};
 
-/// How a batch is to be judged and stored: settings of its topic and of the broker.
+/// The topic and broker settings that control how a batch is validated and stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ValidateOptions {
-    /// `max.message.bytes`: most bytes of a batch, header included, as sent and as stored.
+    /// `max.message.bytes`: the maximum batch size including the header. It applies both as sent
+    /// and as stored.
     pub max_message_bytes: usize,
     /// `cleanup.policy` contains `compact`: every record needs a key.
     pub compacted: bool,
@@ -36,11 +37,11 @@ pub struct ValidateOptions {
     pub after_max_ms: i64,
     /// `compression.type` with its level.
     pub compression: TargetCompression,
-    /// Most bytes that the records of a batch may have when decompressed.
+    /// Maximum decompressed size of a batch's records, in bytes.
     pub max_decompressed_bytes: usize,
-    /// How far a compressed batch is checked.
+    /// How thoroughly a compressed batch is checked.
     pub check: CheckDepth,
-    /// The batch comes from the broker itself and may be a control batch.
+    /// Whether control batches are allowed. Set it only for batches from the broker itself.
     pub allow_control: bool,
 }
 
@@ -64,9 +65,10 @@ impl Default for ValidateOptions {
 /// The codec that a topic stores.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TargetCompression {
-    /// Whatever the producer chose.
+    /// Keep the producer's codec.
     Producer,
-    /// This codec; a batch that has it already is kept, whatever its level.
+    /// Store with this codec. A batch that already uses it is not recompressed, regardless of its
+    /// level.
     Codec {
         /// The codec; [`Compression::None`] is `uncompressed`.
         compression: Compression,
@@ -75,20 +77,20 @@ pub enum TargetCompression {
     },
 }
 
-/// How far compressed batches are checked. Plain batches are always checked in full.
+/// How thoroughly compressed batches are checked. Uncompressed batches are always checked in full.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum CheckDepth {
     /// Decompress and walk the records, as Kafka does.
     #[default]
     Full,
-    /// Trust the producer with what the header does not show, where nothing else needs the
-    /// records: not on a compacted topic, not when the codec changes.
+    /// Check only the header and the checksum. The records are still checked if the topic is
+    /// compacted or the codec changes.
     HeaderOnly,
 }
 
-/// Judges the `records` of one partition of a Produce request, which must be exactly one batch.
-/// The result has its final timestamps, codec and checksum; offset and leader epoch are set by the
-/// log. `now_ms` is the wall clock.
+/// Validates the `records` of one partition in a Produce request. They must be exactly one batch.
+/// The result has its final timestamps, codec and checksum; the log sets the offset and leader
+/// epoch. `now_ms` is the wall-clock time.
 ///
 /// Records that are neither changed nor recompressed are shared with the input, not copied.
 pub fn validate_produce(
@@ -96,7 +98,7 @@ pub fn validate_produce(
     options: &ValidateOptions,
     now_ms: i64,
 ) -> Result<Batch, RejectedBatch> {
-    let batch = envelope::only_batch(records)?;
+    let batch = envelope::single_batch(records)?;
     let header = batch.header();
     let codec = envelope::check(&batch, &header, options)?;
     let target = target_codec(&header, codec, options);
@@ -117,11 +119,11 @@ pub fn validate_produce(
     if codec == target {
         let limit = options.max_decompressed_bytes;
         walk_body(&header, batch.body(), limit, &mut NoSink, |head| {
-            findings.note(head);
+            findings.check_record(head);
             Ok(ControlFlow::Continue(()))
         })?;
-        findings.verdict()?;
-        if findings.offsets_are_dense() {
+        findings.reject_if_invalid()?;
+        if findings.offsets_are_consecutive() {
             return Ok(with_timestamps(
                 batch,
                 options,
@@ -134,7 +136,7 @@ pub fn validate_produce(
     rewrite::rewrite(&batch, target, options, findings, now_ms)
 }
 
-/// The codec to store with. Control records are never compressed (0.4).
+/// Returns the codec for storing the batch. Control records are never compressed (section 0.4).
 fn target_codec(
     header: &BatchHeader,
     codec: Compression,
@@ -148,7 +150,8 @@ fn target_codec(
     }
 }
 
-/// Section 2.3; the checksum is renewed only if something differs.
+/// Sets the batch's final timestamp fields and recomputes the checksum if they changed (section
+/// 2.3).
 fn with_timestamps(
     mut batch: Batch,
     options: &ValidateOptions,
@@ -176,8 +179,8 @@ impl From<BatchError> for RejectedBatch {
             | BatchError::Decompress { .. } => RejectKind::CorruptMessage,
             BatchError::Codec(_) => RejectKind::UnsupportedCompression,
             BatchError::TooLarge { .. } => RejectKind::MessageTooLarge,
-            // P-32, P-33 and P-5: a resend of the same bytes would fare no better. A codec of
-            // ours that fails to compress is in the list because no bytes are known to do it.
+            // P-32, P-33, P-5: resending the same bytes would fail again. Compression errors are
+            // also listed here, because no input is known to cause them.
             BatchError::Magic(_)
             | BatchError::DecompressedTooLarge { .. }
             | BatchError::Record { .. }

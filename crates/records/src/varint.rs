@@ -1,4 +1,5 @@
-//! Zig-zag variable-length integers of records, strict: one encoding per value.
+//! The zig-zag variable-length integers in records. Only the shortest encoding of a value is
+//! accepted.
 #![cfg_attr(not(test), deny(clippy::indexing_slicing))]
 
 use crate::error::RecordFault;
@@ -8,8 +9,8 @@ pub(crate) const MAX_VARINT_BYTES: usize = 5;
 /// Longest encoding of a 64-bit value, in bytes.
 pub(crate) const MAX_VARLONG_BYTES: usize = 10;
 
-/// Reads a 32-bit value from the front of `bytes`: the value and the bytes it took. Errors: the
-/// bytes end, the value overflows, or a shorter encoding exists.
+/// Reads a 32-bit value from the start of `bytes`. Returns the value and its encoded length. Fails
+/// if the input is truncated, the value overflows, or a shorter encoding exists.
 #[inline]
 pub fn read_varint(bytes: &[u8]) -> Result<(i32, usize), RecordFault> {
     let (raw, used) = read_unsigned(bytes, MAX_VARINT_BYTES)?;
@@ -17,7 +18,7 @@ pub fn read_varint(bytes: &[u8]) -> Result<(i32, usize), RecordFault> {
     Ok((((raw >> 1) as i32) ^ -((raw & 1) as i32), used))
 }
 
-/// Reads a 64-bit value, as [`read_varint`].
+/// Like [`read_varint`], but reads a 64-bit value.
 #[inline]
 pub fn read_varlong(bytes: &[u8]) -> Result<(i64, usize), RecordFault> {
     let (raw, used) = read_unsigned(bytes, MAX_VARLONG_BYTES)?;
@@ -26,7 +27,8 @@ pub fn read_varlong(bytes: &[u8]) -> Result<(i64, usize), RecordFault> {
 
 #[inline]
 fn read_unsigned(bytes: &[u8], longest: usize) -> Result<(u64, usize), RecordFault> {
-    // Nearly all that a record has is one to three bytes long; a last byte of zero is overlong.
+    // Fast path: most values have one to three bytes. A trailing zero byte means an overlong
+    // encoding.
     let bits = |byte: u8, at: u32| u64::from(byte & 0x7f) << (7 * at);
     match *bytes {
         [only, ..] if only < 0x80 => Ok((u64::from(only), 1)),
@@ -85,12 +87,12 @@ fn put_unsigned(out: &mut Vec<u8>, mut value: u64) {
     out.push(value as u8);
 }
 
-/// Bytes that [`put_varint`] appends.
+/// Returns the number of bytes that [`put_varint`] appends.
 pub fn varint_len(value: i32) -> usize {
     unsigned_len(u64::from(zigzag32(value)))
 }
 
-/// Bytes that [`put_varlong`] appends.
+/// Returns the number of bytes that [`put_varlong`] appends.
 pub fn varlong_len(value: i64) -> usize {
     unsigned_len(zigzag64(value))
 }
@@ -190,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn overlong_and_overflowing_values_are_refused() {
+    fn overlong_and_overflowing_values_are_rejected() {
         assert_eq!(read_varint(&[0x80, 0]), Err(RecordFault::Varint));
         assert_eq!(
             read_varint(&[0xff, 0xff, 0xff, 0xff, 0x1f]),
@@ -220,7 +222,7 @@ mod tests {
             prop_assert_eq!(read_varlong(&out), Ok((long, out.len())));
         }
 
-        // One encoding per value: what is read is what would be written.
+        // Each value has one encoding, so re-encoding a decoded value gives the same bytes.
         #[test]
         fn reading_is_strict(bytes in prop::collection::vec(any::<u8>(), 0..12)) {
             if let Ok((value, used)) = read_varlong(&bytes) {

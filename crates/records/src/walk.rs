@@ -1,7 +1,7 @@
-//! Walks the records of a batch by their heads: lengths, offsets, timestamps and which fields are
-//! null, without copying a payload (P-28…P-35).
+//! Scans the records of a batch for lengths, offsets, timestamps and null fields, without copying
+//! payloads (P-28…P-35).
 //!
-//! Compressed records pass through a window; a walk's memory does not grow with the batch.
+//! Compressed records are streamed through a buffer, so memory use does not grow with the batch.
 #![cfg_attr(not(test), deny(clippy::indexing_slicing))]
 
 use std::ops::ControlFlow;
@@ -23,10 +23,10 @@ pub use lookup::{
 use source::{DecoderSource, SliceSource, Source};
 pub(crate) use source::{NoSink, Sink};
 
-/// Length, attributes, timestamp delta and offset delta at their longest.
+/// Maximum size of a record's head: its length, attributes, timestamp delta and offset delta.
 const MAX_HEAD_BYTES: usize = MAX_VARINT_BYTES + 1 + MAX_VARLONG_BYTES + MAX_VARINT_BYTES;
 
-/// What a walk tells about a record.
+/// The metadata of one record, without its payload.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RecordHead {
     /// Position in the batch, from 0.
@@ -35,19 +35,21 @@ pub struct RecordHead {
     pub offset: Offset,
     /// Offset relative to the batch's base offset.
     pub offset_delta: i32,
-    /// Timestamp in ms, the batch's own if the broker sets timestamps; -1 for none.
+    /// Timestamp in ms, or -1 for none. With `LogAppendTime` it is the batch's timestamp.
     pub timestamp: i64,
-    /// Bytes of the key, `None` for null.
+    /// Key size in bytes, or `None` for null.
     pub key_size: Option<usize>,
-    /// Bytes of the value, `None` for null.
+    /// Value size in bytes, or `None` for null.
     pub value_size: Option<usize>,
     /// Number of headers.
     pub header_count: i32,
 }
 
-/// Shows each record of `batch` to `visit`, until it breaks. Errors: decompression fails or would
-/// give more than `max_decompressed_bytes`; a record is malformed or outside the batch; bytes
-/// follow the last record. After a break the rest is not looked at.
+/// Calls `visit` for each record of `batch` until it returns `Break`. Later records are not
+/// checked.
+///
+/// Fails if decompression fails or would exceed `max_decompressed_bytes`. Also fails for a
+/// malformed record, an offset outside the batch, or bytes after the last record.
 pub fn walk(
     batch: &Batch,
     max_decompressed_bytes: usize,
@@ -72,7 +74,7 @@ pub fn walk(
 /// The first fields of a record as they are written.
 #[derive(Clone, Copy)]
 pub(crate) struct RawHead {
-    /// Bytes behind the length field.
+    /// Number of bytes after the length field.
     pub(crate) length: i32,
     pub(crate) attributes: u8,
     pub(crate) timestamp_delta: i64,
@@ -104,14 +106,14 @@ impl RawHead {
     }
 }
 
-/// Bytes that a head took.
+/// The encoded size of a record's head.
 struct HeadSize {
     length_field: usize,
     all: usize,
 }
 
-/// Walks records that may be compressed; what `visit` returns ends the walk. Offset deltas are not
-/// judged.
+/// Walks records that may be compressed, until `visit` returns `Break` or an error. Does not
+/// validate offset deltas.
 pub(crate) fn walk_body(
     header: &BatchHeader,
     body: &[u8],
@@ -139,15 +141,16 @@ fn walk_source<K: Sink>(
         return Err(BatchError::RecordCount(header.record_count));
     }
     for index in 0..header.record_count {
-        let quick = if K::LOOKS {
+        let quick = if K::NEEDS_INPUT {
             None
         } else {
             quick_record(header, &mut source, index)
         };
         let head = match quick {
             Some(head) => head,
-            None => walk_record(header, &mut source, sink, index)
-                .map_err(|trouble| trouble.at(index))?,
+            None => {
+                walk_record(header, &mut source, sink, index).map_err(|error| error.at(index))?
+            }
         };
         if visit(&head)?.is_break() {
             return Ok(());
@@ -161,13 +164,13 @@ fn walk_source<K: Sink>(
     Ok(())
 }
 
-/// Why a record's walk ended.
-enum Trouble {
+/// An error while reading one record.
+enum WalkError {
     Record(RecordFault),
     Batch(BatchError),
 }
 
-impl Trouble {
+impl WalkError {
     fn at(self, index: i32) -> BatchError {
         match self {
             Self::Record(fault) => fault.at(index),
@@ -176,22 +179,23 @@ impl Trouble {
     }
 }
 
-impl From<RecordFault> for Trouble {
+impl From<RecordFault> for WalkError {
     fn from(fault: RecordFault) -> Self {
         Self::Record(fault)
     }
 }
 
-impl From<BatchError> for Trouble {
+impl From<BatchError> for WalkError {
     fn from(error: BatchError) -> Self {
         Self::Batch(error)
     }
 }
 
-/// A common record; `None` leaves the source where it was.
+/// Reads a record on the fast path. Returns `None` without consuming input if it needs the slow
+/// path.
 #[inline]
 fn quick_record(header: &BatchHeader, source: &mut impl Source, index: i32) -> Option<RecordHead> {
-    let quick = quick::read(source.at_hand())?;
+    let quick = quick::read(source.buffered())?;
     let timestamp = record_timestamp(header, quick.raw.timestamp_delta).ok()?;
     source.advance(quick.size);
     Some(RecordHead {
@@ -212,7 +216,7 @@ fn walk_record<S: Source, K: Sink>(
     source: &mut S,
     sink: &mut K,
     index: i32,
-) -> Result<RecordHead, Trouble> {
+) -> Result<RecordHead, WalkError> {
     let (raw, size) = RawHead::read(source.peek(MAX_HEAD_BYTES)?)?;
     source.advance(size.all);
     sink.head(index, &raw)?;
@@ -230,7 +234,7 @@ fn walk_record<S: Source, K: Sink>(
     if header_count < 0 {
         return Err(RecordFault::HeaderCount(header_count).into());
     }
-    // Each header takes two bytes at least, so the record's length bounds the loop.
+    // Each header has at least two bytes, so the record's length bounds the loop.
     for _ in 0..header_count {
         if fields.field()?.is_none() {
             return Err(RecordFault::HeaderKey(-1).into());
@@ -251,7 +255,7 @@ fn walk_record<S: Source, K: Sink>(
     })
 }
 
-/// Timestamp of a record in ms: the batch's own if the broker set it (O-5).
+/// Returns a record's timestamp in ms. With `LogAppendTime` it is the batch's timestamp (O-5).
 pub(crate) fn record_timestamp(header: &BatchHeader, delta: i64) -> Result<i64, RecordFault> {
     let own = header
         .base_timestamp
@@ -263,7 +267,7 @@ pub(crate) fn record_timestamp(header: &BatchHeader, delta: i64) -> Result<i64, 
     })
 }
 
-/// The fields behind a record's head.
+/// Reads the fields after a record's head.
 struct Fields<'a, S, K> {
     source: &'a mut S,
     sink: &'a mut K,
@@ -283,7 +287,7 @@ impl<S: Source, K: Sink> Fields<'_, S, K> {
     }
 
     #[inline]
-    fn varint(&mut self) -> Result<i32, Trouble> {
+    fn varint(&mut self) -> Result<i32, WalkError> {
         let bytes = self.source.peek(MAX_VARINT_BYTES)?;
         let (value, used) = crate::varint::read_varint(bytes)?;
         self.sink.bytes(bytes.get(..used).unwrap_or_default())?;
@@ -292,9 +296,9 @@ impl<S: Source, K: Sink> Fields<'_, S, K> {
         Ok(value)
     }
 
-    /// Moves over a field with its length; its size, `None` for null.
+    /// Skips a length-prefixed field. Returns its size, or `None` for null.
     #[inline]
-    fn field(&mut self) -> Result<Option<usize>, Trouble> {
+    fn field(&mut self) -> Result<Option<usize>, WalkError> {
         let size = self.varint()?;
         let Ok(count) = usize::try_from(size) else {
             let null = size == -1;

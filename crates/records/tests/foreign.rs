@@ -1,4 +1,4 @@
-//! Batches that other implementations wrote: kafka-python with each codec, and with the variants
+//! Tests with batches from other implementations: kafka-python with each codec, and the variants
 //! that librdkafka and streaming encoders produce.
 
 use bytes::Bytes;
@@ -59,7 +59,7 @@ fn check(name: &str, records: &[Record]) {
 
 // 0.4, P-35, X-65
 #[test]
-fn foreign_batches_are_taken_as_they_are() {
+fn foreign_batches_are_accepted_unchanged() {
     for (name, bytes) in BATCHES {
         let bytes = Bytes::from_static(bytes);
         let stored = validate_produce(bytes.clone(), &ValidateOptions::default(), NOW_MS);
@@ -93,7 +93,7 @@ fn foreign_batches_can_be_stored_with_another_codec() {
     }
 }
 
-// The plain records of all are the same bytes.
+// All batches contain the same uncompressed bytes.
 #[test]
 fn foreign_codecs_decompress_to_the_same_records() {
     let plain = &BATCHES[0].1[61..];

@@ -41,16 +41,16 @@ fn rewritten(compacted: Compacted) -> Batch {
 }
 
 proptest! {
-    // L-42: what stays is as it was, offset for offset
+    // L-42: kept records are unchanged and keep their offsets.
     #[test]
-    fn records_that_stay_are_the_same_and_nothing_else_stays(
+    fn compaction_keeps_exactly_the_selected_records(
         specs in prop::collection::vec((0..6_u8, prop::option::of(any::<u8>()), 0..10_000_i64), 1..20),
         codec in 0..5_usize,
-        by_broker: bool,
+        log_append_time: bool,
         kept in prop::collection::vec(any::<bool>(), 20),
         horizon in prop::option::of(any::<i64>()),
     ) {
-        let kind = if by_broker { TimestampType::LogAppendTime } else { TimestampType::CreateTime };
+        let kind = if log_append_time { TimestampType::LogAppendTime } else { TimestampType::CreateTime };
         let batch = batch(CODECS[codec], kind, &specs);
         let keep = |r: &KeyedRecord<'_>| kept[(r.offset - 100) as usize];
         let horizon = horizon.map(|at_ms| DeleteHorizon { at_ms, is_for_marker: false });
@@ -60,9 +60,9 @@ proptest! {
             .filter(|r| kept[(r.offset - 100) as usize])
             .collect();
         let has_tombstone = expected.iter().any(|r| r.value.is_none());
-        let can = |t: i64, at: i64| t.checked_sub(at).is_some();
+        let delta_fits = |t: i64, at: i64| t.checked_sub(at).is_some();
         let own: Vec<i64> = specs.iter().zip(&kept).filter(|(_, k)| **k).map(|(s, _)| s.2).collect();
-        let is_set = horizon.is_some_and(|h| has_tombstone && own.iter().all(|t| can(*t, h.at_ms)));
+        let is_set = horizon.is_some_and(|h| has_tombstone && own.iter().all(|t| delta_fits(*t, h.at_ms)));
         match open.compact(keep, horizon).unwrap() {
             Compacted::Nothing => prop_assert!(expected.is_empty()),
             Compacted::Unchanged => {
@@ -85,7 +85,7 @@ proptest! {
         }
     }
 
-    // Bytes from a damaged file: errors, never a panic.
+    // Corrupt bytes may cause errors, but never a panic.
     #[test]
     fn damaged_records_are_errors(at in 0..200_usize, flip in 1..=255_u8) {
         let batch = batch(Compression::None, TimestampType::CreateTime, &[(1, Some(2), 3); 4]);
@@ -105,7 +105,7 @@ proptest! {
 
 // L-43
 #[test]
-fn a_horizon_is_set_for_tombstones_and_markers_only_and_stays() {
+fn delete_horizon_is_set_only_for_tombstones_and_markers_and_is_preserved() {
     let at = |at_ms, is_for_marker| {
         Some(DeleteHorizon {
             at_ms,
@@ -125,18 +125,22 @@ fn a_horizon_is_set_for_tombstones_and_markers_only_and_stays() {
     );
     let marker = rewritten(open(&plain).compact(|_| true, at(777, true)).unwrap());
     assert_eq!(marker.header().delete_horizon_ms(), Some(777));
-    let dead = batch(Compression::Zstd, kind, &[(1, None, 10), (2, Some(2), 20)]);
-    let once = rewritten(open(&dead).compact(|_| true, at(777, false)).unwrap());
+    let with_tombstone = batch(Compression::Zstd, kind, &[(1, None, 10), (2, Some(2), 20)]);
+    let once = rewritten(
+        open(&with_tombstone)
+            .compact(|_| true, at(777, false))
+            .unwrap(),
+    );
     assert_eq!(once.header().delete_horizon_ms(), Some(777));
-    // The second time nothing is given, and what is there stays.
+    // The second compaction passes no horizon, and the existing one is preserved.
     let twice = rewritten(open(&once).compact(|r| r.offset == 101, None).unwrap());
     assert_eq!(twice.header().delete_horizon_ms(), Some(777));
-    assert_eq!(read_all(&twice), &read_all(&dead)[1..]);
+    assert_eq!(read_all(&twice), &read_all(&with_tombstone)[1..]);
 }
 
 // L-42
 #[test]
-fn an_emptied_batch_keeps_its_producers_place() {
+fn emptied_batch_keeps_producer_and_last_sequence() {
     for codec in CODECS {
         let full = batch(
             codec,

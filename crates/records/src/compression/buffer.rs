@@ -1,36 +1,36 @@
-//! What a decoder writes to and a walk reads from. Each thread keeps one for the next batch, so
-//! that its pages are neither asked for nor zeroed again.
+//! The output buffer of a decoder. Each thread reuses one buffer to avoid allocating and zeroing
+//! memory for every batch.
 #![cfg_attr(not(test), deny(clippy::indexing_slicing))]
 
 use std::cell::Cell;
 
-/// Most bytes that a thread keeps: enough for blocks of 64 KiB, which is what Kafka's clients write,
-/// and a large record that lies across them.
-const KEPT_BYTES: usize = 256 * 1024;
+/// Maximum capacity that a thread keeps for reuse. It fits the 64 KiB blocks that Kafka's clients
+/// write, plus a large record that spans blocks.
+const MAX_CACHED_BYTES: usize = 256 * 1024;
 
 thread_local! {
-    static KEPT: Cell<Vec<u8>> = const { Cell::new(Vec::new()) };
+    static CACHED: Cell<Vec<u8>> = const { Cell::new(Vec::new()) };
 }
 
-/// Output of a decoder that was not looked at yet, behind output that was.
+/// Holds decoder output. The unread part is `bytes[begin..end]`.
 pub(crate) struct Buffer {
-    /// All of it may be written to; what is in it may be of another batch.
+    /// The initialised storage. It may contain stale data from another batch.
     bytes: Vec<u8>,
     begin: usize,
     end: usize,
 }
 
 impl Buffer {
-    /// An empty one.
+    /// Creates an empty buffer that reuses this thread's allocation.
     pub(crate) fn new() -> Self {
         Self {
-            bytes: KEPT.take(),
+            bytes: CACHED.take(),
             begin: 0,
             end: 0,
         }
     }
 
-    /// One that no other batch had.
+    /// Creates an empty buffer without reusing an allocation.
     #[cfg(test)]
     pub(crate) fn fresh() -> Self {
         Self {
@@ -45,19 +45,20 @@ impl Buffer {
         self.bytes.capacity()
     }
 
-    /// The output that was not passed yet.
+    /// Returns the unread output.
     #[inline]
-    pub(crate) fn ahead(&self) -> &[u8] {
+    pub(crate) fn unread(&self) -> &[u8] {
         self.bytes.get(self.begin..self.end).unwrap_or_default()
     }
 
-    /// Passes `count` bytes, or all that are there.
+    /// Consumes up to `count` bytes.
     #[inline]
     pub(crate) fn advance(&mut self, count: usize) {
         self.begin = self.end.min(self.begin.saturating_add(count));
     }
 
-    /// Room for `size` bytes behind the output; [`Self::grow`] says how many were written.
+    /// Returns `size` writable bytes after the output. Call [`Self::grow`] with the number of bytes
+    /// written.
     pub(super) fn room(&mut self, size: usize) -> &mut [u8] {
         self.bytes.copy_within(self.begin..self.end, 0);
         self.end -= self.begin;
@@ -69,7 +70,7 @@ impl Buffer {
         self.bytes.get_mut(self.end..all).unwrap_or_default()
     }
 
-    /// Takes `count` bytes of the room, or all of it, as output.
+    /// Marks `count` more bytes as output, up to the end of the storage.
     pub(super) fn grow(&mut self, count: usize) {
         self.end = self.bytes.len().min(self.end + count);
     }
@@ -83,8 +84,8 @@ impl Buffer {
 
 impl Drop for Buffer {
     fn drop(&mut self) {
-        if self.bytes.capacity() <= KEPT_BYTES {
-            KEPT.set(std::mem::take(&mut self.bytes));
+        if self.bytes.capacity() <= MAX_CACHED_BYTES {
+            CACHED.set(std::mem::take(&mut self.bytes));
         }
     }
 }
@@ -94,35 +95,35 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_ahead_survives_every_move_and_nothing_else_is_shown() {
+    fn buffer_returns_exactly_the_unread_output() {
         let mut buffer = Buffer::fresh();
         buffer.extend(b"abcdef");
         buffer.advance(4);
         buffer.extend(b"gh");
-        assert_eq!(buffer.ahead(), b"efgh");
+        assert_eq!(buffer.unread(), b"efgh");
         buffer.advance(9);
-        assert_eq!(buffer.ahead(), b"");
+        assert_eq!(buffer.unread(), b"");
         buffer.room(4).copy_from_slice(b"ijkl");
-        assert_eq!(buffer.ahead(), b"", "room is not output");
+        assert_eq!(buffer.unread(), b"", "reserved bytes are not output yet");
         buffer.grow(2);
-        assert_eq!(buffer.ahead(), b"ij");
+        assert_eq!(buffer.unread(), b"ij");
         buffer.grow(100);
         assert!(
-            buffer.ahead().starts_with(b"ij"),
-            "as much as there is room for"
+            buffer.unread().starts_with(b"ij"),
+            "growth stops at the end of the storage"
         );
     }
 
     #[test]
-    fn a_thread_keeps_a_small_one_and_no_large_one() {
-        KEPT.set(Vec::new());
-        Buffer::fresh().room(KEPT_BYTES + 1);
+    fn thread_reuses_only_small_buffers() {
+        CACHED.set(Vec::new());
+        Buffer::fresh().room(MAX_CACHED_BYTES + 1);
         assert_eq!(Buffer::new().capacity(), 0);
         let mut buffer = Buffer::fresh();
         buffer.extend(&[1; 1000]);
         drop(buffer);
         let mut buffer = Buffer::new();
-        assert!(buffer.ahead().is_empty());
+        assert!(buffer.unread().is_empty());
         assert_eq!(buffer.room(1000), [1; 1000]);
     }
 }

@@ -1,4 +1,4 @@
-//! gzip: members are read one after the other, one member is written.
+//! The gzip codec. It reads concatenated members and writes a single member.
 
 use flate2::bufread::MultiGzDecoder;
 use flate2::write::GzEncoder;
@@ -19,7 +19,7 @@ impl<'a> Decoder<'a> {
 
 pub(super) type Encoder = GzEncoder<Vec<u8>>;
 
-/// Levels 1 to 9; `None` and -1 are the library's default, as in Kafka.
+/// Creates an encoder with a level from 1 to 9. As in Kafka, `None` and -1 select the default.
 pub(super) fn encoder(level: Option<i32>) -> Encoder {
     let level = match level {
         None | Some(-1) => flate2::Compression::default(),

@@ -1,8 +1,10 @@
-//! LZ4 frames: read here block by block, with every checksum that the frame carries; written as
-//! Kafka's readers like them, independent blocks without checksums.
+//! The LZ4 frame codec.
 //!
-//! The library's own frame reader takes a missing end mark for an end, and allocates what the
-//! frame claims; so only its block decoder is used.
+//! The decoder reads block by block and verifies every checksum in the frame. The encoder writes
+//! independent blocks without checksums, which Kafka's clients expect.
+//!
+//! Only the library's block decoder is used. Its frame reader accepts a missing end mark and
+//! allocates the size that the frame declares.
 #![cfg_attr(not(test), deny(clippy::indexing_slicing))]
 
 use lz4_flex::block::{decompress_into, decompress_into_with_dict};
@@ -12,7 +14,7 @@ use super::xxh32::Xxh32;
 use super::{Buffer, CodecError, corrupt};
 
 const MAGIC: [u8; 4] = 0x184D_2204_u32.to_le_bytes();
-/// How far a linked block may reach back, in bytes.
+/// Maximum distance of a back-reference in a linked block, in bytes.
 const WINDOW_BYTES: usize = 64 * 1024;
 /// One byte of a block gives at most this many bytes of output.
 const MAX_EXPANSION: usize = 255;
@@ -28,7 +30,7 @@ pub(super) struct Decoder<'a> {
     block_bytes: usize,
     block_checksums: bool,
     is_linked: bool,
-    /// The last output, when blocks are linked.
+    /// The most recent output, kept only for linked blocks.
     window: Vec<u8>,
     content_checksum: Option<Xxh32>,
     content_size: Option<u64>,
@@ -38,13 +40,13 @@ pub(super) struct Decoder<'a> {
 
 impl<'a> Decoder<'a> {
     pub(super) fn new(data: &'a [u8]) -> Result<Self, CodecError> {
-        let cut = || corrupt("the frame header is cut off");
-        let (magic, after_magic) = data.split_first_chunk::<4>().ok_or_else(cut)?;
+        let truncated = || corrupt("the frame header is truncated");
+        let (magic, after_magic) = data.split_first_chunk::<4>().ok_or_else(truncated)?;
         if *magic != MAGIC {
             return Err(corrupt("the frame magic is wrong"));
         }
         let (&[flags, block_info], mut rest) =
-            after_magic.split_first_chunk::<2>().ok_or_else(cut)?;
+            after_magic.split_first_chunk::<2>().ok_or_else(truncated)?;
         if flags >> 6 != 1 || flags & 0b10 != 0 || block_info & 0b1000_1111 != 0 {
             return Err(corrupt("the frame version is unknown"));
         }
@@ -57,12 +59,12 @@ impl<'a> Decoder<'a> {
         };
         let mut content_size = None;
         if flags & FLAG_CONTENT_SIZE != 0 {
-            let (size, after) = rest.split_first_chunk::<8>().ok_or_else(cut)?;
+            let (size, after) = rest.split_first_chunk::<8>().ok_or_else(truncated)?;
             content_size = Some(u64::from_le_bytes(*size));
             rest = after;
         }
         let described = after_magic.len() - rest.len();
-        let (&checksum, rest) = rest.split_first().ok_or_else(cut)?;
+        let (&checksum, rest) = rest.split_first().ok_or_else(truncated)?;
         let described = after_magic.get(..described).unwrap_or_default();
         if checksum != (Xxh32::of(described) >> 8) as u8 {
             return Err(corrupt("the frame header's checksum is wrong"));
@@ -91,12 +93,12 @@ impl<'a> Decoder<'a> {
         }
         let size = (header & !(1 << 31)) as usize;
         if size > self.block_bytes {
-            return Err(corrupt("a block is larger than the frame says"));
+            return Err(corrupt("a block exceeds the frame's maximum block size"));
         }
         let (block, rest) = self
             .rest
             .split_at_checked(size)
-            .ok_or_else(|| corrupt("a block is cut off"))?;
+            .ok_or_else(|| corrupt("a block is truncated"))?;
         self.rest = rest;
         if self.block_checksums && self.take_u32()? != Xxh32::of(block) {
             return Err(corrupt("a block's checksum is wrong"));
@@ -134,7 +136,7 @@ impl<'a> Decoder<'a> {
             decompress_into(block, room).map_err(|error| corrupt(&error.to_string()))?
         };
         let output = room.get(..written).unwrap_or_default();
-        self.note(output);
+        self.track_output(output);
         if self.is_linked {
             self.window.extend_from_slice(output);
             let excess = self.window.len().saturating_sub(WINDOW_BYTES);
@@ -144,7 +146,7 @@ impl<'a> Decoder<'a> {
         Ok(())
     }
 
-    fn note(&mut self, output: &[u8]) {
+    fn track_output(&mut self, output: &[u8]) {
         self.produced = self.produced.saturating_add(output.len() as u64);
         if let Some(checksum) = &mut self.content_checksum {
             checksum.update(output);
@@ -162,7 +164,7 @@ impl<'a> Decoder<'a> {
         }
         // Kafka's readers stop at the first end mark and would miss a second frame.
         if !self.rest.is_empty() {
-            return Err(corrupt("bytes follow the frame"));
+            return Err(corrupt("unexpected bytes follow the frame"));
         }
         Ok(())
     }
@@ -170,7 +172,8 @@ impl<'a> Decoder<'a> {
 
 pub(super) type Encoder = FrameEncoder<Vec<u8>>;
 
-/// FLG 0x60: readers in the field differ on checksums (CRATES 1.5).
+/// Creates an encoder without checksums (FLG 0x60), because clients handle them inconsistently
+/// (CRATES 1.5).
 pub(super) fn encoder() -> Encoder {
     let info = FrameInfo::new()
         .block_mode(BlockMode::Independent)

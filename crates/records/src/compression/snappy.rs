@@ -1,19 +1,20 @@
-//! Snappy: raw blocks (librdkafka) and xerial's frames of blocks (Java) are read, xerial's frames
-//! are written.
+//! The Snappy codec. It reads raw blocks (librdkafka) and xerial frames (Java), and writes xerial
+//! frames.
 #![cfg_attr(not(test), deny(clippy::indexing_slicing))]
 
 use std::io;
 
 use super::{Buffer, CodecError, corrupt};
 
-/// A raw block cannot begin with these bytes: its first element would be a copy from nowhere.
+/// A valid raw block cannot start with these bytes, because its first element would be a
+/// back-reference.
 const XERIAL_MAGIC: [u8; 8] = [0x82, b'S', b'N', b'A', b'P', b'P', b'Y', 0];
-/// Version 1, readable by version 1.
+/// Format version 1 and minimum compatible version 1.
 const XERIAL_VERSIONS: [u8; 8] = [0, 0, 0, 1, 0, 0, 0, 1];
-/// Bytes of a block that we write, as Java does.
+/// Uncompressed size of the blocks that the encoder writes, as in Java.
 const BLOCK_BYTES: usize = 32 * 1024;
-/// No element of a block is longer than 64 bytes of output for 2 bytes of input, so a block that
-/// claims more than this per byte lies; its claim is not allocated.
+/// Snappy produces at most 64 output bytes per 2 input bytes. A block that declares a higher ratio
+/// is rejected before memory is allocated.
 const MAX_EXPANSION: usize = 32;
 
 pub(super) struct Decoder<'a> {
@@ -63,7 +64,7 @@ impl<'a> Decoder<'a> {
             return Err(CodecError::TooLarge);
         }
         if size > block.len().saturating_mul(MAX_EXPANSION) {
-            return Err(corrupt("the block claims more bytes than it can hold"));
+            return Err(corrupt("a block declares an impossible uncompressed size"));
         }
         let written = self
             .raw
@@ -73,22 +74,22 @@ impl<'a> Decoder<'a> {
         Ok(true)
     }
 
-    /// The next block; headers of concatenated streams in between are skipped.
+    /// Returns the next block, skipping the headers of concatenated streams.
     fn next_frame(&mut self) -> Result<Option<&'a [u8]>, CodecError> {
         while self.rest.starts_with(&XERIAL_MAGIC) {
             let header = XERIAL_MAGIC.len() + XERIAL_VERSIONS.len();
             self.rest = self
                 .rest
                 .get(header..)
-                .ok_or_else(|| corrupt("a header is cut off"))?;
+                .ok_or_else(|| corrupt("a header is truncated"))?;
         }
         if self.rest.is_empty() {
             return Ok(None);
         }
-        let cut = || corrupt("a block is cut off");
-        let (size, rest) = self.rest.split_first_chunk::<4>().ok_or_else(cut)?;
+        let truncated = || corrupt("a block is truncated");
+        let (size, rest) = self.rest.split_first_chunk::<4>().ok_or_else(truncated)?;
         let size = u32::from_be_bytes(*size) as usize;
-        let (block, rest) = rest.split_at_checked(size).ok_or_else(cut)?;
+        let (block, rest) = rest.split_at_checked(size).ok_or_else(truncated)?;
         self.rest = rest;
         Ok(Some(block))
     }

@@ -21,7 +21,7 @@ fn lz4_frame(info: FrameInfo, data: &[u8]) -> Vec<u8> {
 }
 
 #[test]
-fn every_codec_gives_back_what_it_took() {
+fn every_codec_round_trips() {
     for codec in CODECS {
         for size in [0, 1, 100, 32 * 1024, 32 * 1024 + 1, 300_000] {
             let data = text(size);
@@ -58,7 +58,7 @@ fn levels_are_used_and_clamped() {
 
 // P-32
 #[test]
-fn one_byte_above_the_cap_is_refused() {
+fn one_byte_above_the_cap_is_rejected() {
     for codec in CODECS {
         let packed = compress(codec, None, &text(100_000)).unwrap();
         assert!(decompress(codec, &packed, 100_000).is_ok());
@@ -71,22 +71,22 @@ fn one_byte_above_the_cap_is_refused() {
     }
 }
 
-/// What a decoder takes until it refuses: (largest buffer, result).
-fn appetite(codec: Compression, data: &[u8], max: usize) -> (usize, BatchError) {
+/// Decodes until the decoder fails. Returns the buffer's capacity and the error.
+fn decode_until_error(codec: Compression, data: &[u8], max: usize) -> (usize, BatchError) {
     let mut out = Buffer::fresh();
     let mut decoder = Decoder::new(codec, data, max).unwrap();
     loop {
         match decoder.read_more(&mut out) {
             Ok(true) => {}
-            Ok(false) => panic!("{codec:?} was not refused"),
+            Ok(false) => panic!("{codec:?} was not rejected"),
             Err(error) => return (out.capacity(), error),
         }
     }
 }
 
-// P-32: bombs
+// P-32: decompression bombs.
 #[test]
-fn a_bomb_is_refused_at_the_cap_without_being_inflated() {
+fn decompression_bomb_is_stopped_at_the_limit() {
     let zeros = vec![0; MIB];
     let mut gzip = gzip::encoder(None);
     let mut zstd = super::zstd::encoder(Some(1), None).unwrap();
@@ -97,25 +97,25 @@ fn a_bomb_is_refused_at_the_cap_without_being_inflated() {
         gzip.write_all(&zeros).unwrap();
     }
     let (gzip, zstd) = (gzip.finish().unwrap(), zstd.finish().unwrap());
-    // 512 MiB in some 16 KiB, and 64 MiB in 64 KiB.
+    // 512 MiB compress to about 16 KiB, and 64 MiB to 64 KiB.
     assert!(zstd.len() < 24 * 1024, "{}", zstd.len());
     for (codec, bomb) in [(Compression::Gzip, gzip), (Compression::Zstd, zstd)] {
-        let (taken, error) = appetite(codec, &bomb, MIB);
+        let (taken, error) = decode_until_error(codec, &bomb, MIB);
         assert_eq!(error, BatchError::DecompressedTooLarge { max: MIB });
-        assert!(taken <= 3 * MIB, "{codec:?} took {taken}");
+        assert!(taken <= 3 * MIB, "{codec:?} allocated {taken} bytes");
     }
 }
 
-// P-32: claims
+// P-32: sizes declared in headers.
 #[test]
-fn a_claimed_size_is_not_allocated() {
+fn declared_size_is_not_preallocated() {
     // Raw snappy that claims 2 GiB.
-    let liar = [0xff, 0xff, 0xff, 0xff, 0x07, 0, b'x'];
-    let (taken, error) = appetite(Compression::Snappy, &liar, usize::MAX);
+    let oversized = [0xff, 0xff, 0xff, 0xff, 0x07, 0, b'x'];
+    let (taken, error) = decode_until_error(Compression::Snappy, &oversized, usize::MAX);
     assert!(matches!(error, BatchError::Decompress { .. }), "{error:?}");
     assert_eq!(taken, 0);
     assert_eq!(
-        appetite(Compression::Snappy, &liar, MIB).1,
+        decode_until_error(Compression::Snappy, &oversized, MIB).1,
         BatchError::DecompressedTooLarge { max: MIB }
     );
     // An LZ4 frame with 4 MiB blocks and a hundred bytes in it.
@@ -130,7 +130,7 @@ fn a_claimed_size_is_not_allocated() {
 
 // 0.4, X-65
 #[test]
-fn snappy_is_read_raw_and_framed_and_written_framed() {
+fn snappy_reads_both_formats_and_writes_xerial_frames() {
     let data = text(100_000);
     let raw = snap::raw::Encoder::new().compress_vec(&data).unwrap();
     assert_eq!(decompress(Compression::Snappy, &raw, MIB), Ok(data.clone()));
@@ -174,7 +174,7 @@ fn lz4_is_read_with_linked_blocks_checksums_and_sizes() {
 }
 
 #[test]
-fn lz4_damage_is_seen_by_the_checksums() {
+fn lz4_checksums_detect_corruption() {
     let info = FrameInfo::new().content_checksum(true);
     let frame = lz4_frame(info, &text(1000));
     let damaged = |at: usize| {
@@ -189,7 +189,7 @@ fn lz4_damage_is_seen_by_the_checksums() {
 
 // P-33
 #[test]
-fn cut_off_data_is_refused() {
+fn truncated_data_is_rejected() {
     for codec in &CODECS[1..] {
         let packed = compress(*codec, None, &text(70_000)).unwrap();
         for keep in [
@@ -200,7 +200,7 @@ fn cut_off_data_is_refused() {
             packed.len() - 4,
             packed.len() - 1,
         ] {
-            // Nothing at all is no frame, which is an error where a walk wants a record.
+            // Empty input may decode to nothing. Reading the first record then reports the error.
             let result = decompress(*codec, &packed[..keep], MIB);
             assert!(result.is_err() || result == Ok(vec![]), "{codec:?} {keep}");
             assert!(keep == 0 || result.is_err(), "{codec:?} {keep}");
@@ -210,7 +210,7 @@ fn cut_off_data_is_refused() {
 
 // P-33
 #[test]
-fn bytes_behind_the_end_are_refused() {
+fn trailing_bytes_are_rejected() {
     for codec in &CODECS[1..] {
         let mut packed = compress(*codec, None, &text(70_000)).unwrap();
         packed.extend_from_slice(b"tail!");
@@ -223,7 +223,7 @@ fn bytes_behind_the_end_are_refused() {
 }
 
 #[test]
-fn gzip_members_and_zstd_frames_are_read_on() {
+fn concatenated_gzip_members_and_zstd_frames_are_read() {
     for codec in [Compression::Gzip, Compression::Zstd] {
         let one = compress(codec, None, b"one").unwrap();
         let two = compress(codec, None, b"two").unwrap();
@@ -238,7 +238,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(200))]
 
     #[test]
-    fn any_bytes_go_through(codec in any_codec(), data in prop::collection::vec(any::<u8>(), 0..5000)) {
+    fn arbitrary_bytes_round_trip(codec in any_codec(), data in prop::collection::vec(any::<u8>(), 0..5000)) {
         let packed = compress(codec, None, &data).unwrap();
         prop_assert_eq!(decompress(codec, &packed, data.len()), Ok(data));
     }

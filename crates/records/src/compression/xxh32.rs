@@ -30,7 +30,7 @@ impl Xxh32 {
         }
     }
 
-    /// The checksum of `data` alone.
+    /// Returns the checksum of `data`.
     pub(super) fn of(data: &[u8]) -> u32 {
         let mut hash = Self::new();
         hash.update(data);
@@ -118,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn pieces_give_the_same_sum_as_the_whole() {
+    fn incremental_checksum_matches_one_shot_checksum() {
         let data: Vec<u8> = (0..1000_u32).map(|i| (i * 7) as u8).collect();
         for piece in [1, 3, 15, 16, 17, 100] {
             let mut hash = Xxh32::new();

@@ -1,4 +1,4 @@
-//! Zstandard: any number of frames is read as a stream, one frame is written.
+//! The Zstandard codec. It reads any number of frames as a stream and writes a single frame.
 
 use std::cell::Cell;
 use std::io;
@@ -11,24 +11,24 @@ use super::{Buffer, CodecError, corrupt, read_piece};
 
 /// Kafka's default of `compression.zstd.level`.
 const DEFAULT_LEVEL: i32 = 3;
-/// Largest context that a thread keeps, in bytes: enough for the window of 2 MiB that a stream of
-/// the default level has, and its piece of input.
-const KEPT_BYTES: usize = 3 * 1024 * 1024;
+/// Maximum size in bytes of the context that a thread keeps for reuse. It fits the 2 MiB window of
+/// the default level and an input buffer.
+const MAX_CACHED_BYTES: usize = 3 * 1024 * 1024;
 
 thread_local! {
-    static KEPT: Cell<Option<DCtx<'static>>> = const { Cell::new(None) };
+    static CACHED: Cell<Option<DCtx<'static>>> = const { Cell::new(None) };
 }
 
-/// A context and its window: of another batch of this thread before, since making them costs a
-/// small batch as much as its decompression does.
+/// A decompression context that each thread reuses across batches. Creating one costs as much as
+/// decompressing a small batch.
 struct Context(Option<DCtx<'static>>);
 
 pub(super) struct Decoder<'a>(Reader<&'a [u8], Context>);
 
 impl<'a> Decoder<'a> {
     pub(super) fn new(data: &'a [u8]) -> Result<Self, CodecError> {
-        let context = KEPT.take().or_else(DCtx::try_create);
-        let context = context.ok_or_else(|| corrupt("there is no memory for its context"))?;
+        let context = CACHED.take().or_else(DCtx::try_create);
+        let context = context.ok_or_else(|| corrupt("cannot allocate a decompression context"))?;
         let mut context = Context(Some(context));
         context.reinit()?;
         Ok(Self(Reader::new(data, context)))
@@ -80,16 +80,17 @@ impl Operation for Context {
 impl Drop for Context {
     fn drop(&mut self) {
         if let Some(context) = self.0.take()
-            && context.sizeof() <= KEPT_BYTES
+            && context.sizeof() <= MAX_CACHED_BYTES
         {
-            KEPT.set(Some(context));
+            CACHED.set(Some(context));
         }
     }
 }
 
 pub(super) type Encoder = zstd::stream::write::Encoder<'static, Vec<u8>>;
 
-/// With the size in its header a frame asks its reader for no more memory than it needs.
+/// Creates an encoder. If `size` is known, it is stored in the frame header so that readers can
+/// allocate less memory.
 pub(super) fn encoder(level: Option<i32>, size: Option<usize>) -> io::Result<Encoder> {
     let range = zstd::compression_level_range();
     let level = level
@@ -109,7 +110,7 @@ mod tests {
             .map_err(|error| error.to_string())
     }
 
-    /// `log` is the window's size as a power of two.
+    /// Compresses `data` with a window of 2^`log` bytes.
     fn frame(data: &[u8], log: u32) -> Vec<u8> {
         use std::io::Write;
         let mut encoder = encoder(None, None).unwrap();
@@ -118,43 +119,40 @@ mod tests {
         encoder.finish().unwrap()
     }
 
-    fn kept() -> Option<usize> {
-        let context = KEPT.take();
+    fn cached_size() -> Option<usize> {
+        let context = CACHED.take();
         let size = context.as_ref().map(DCtx::sizeof);
-        KEPT.set(context);
+        CACHED.set(context);
         size
     }
 
     #[test]
-    fn a_thread_keeps_its_context_and_no_large_one() {
-        KEPT.set(None);
+    fn thread_reuses_only_small_contexts() {
+        CACHED.set(None);
         let data = vec![7; 300_000];
         assert_eq!(read(&frame(&data, 21)).unwrap(), data);
-        let size = kept().expect("one with the window of the default level is kept");
+        let size = cached_size().expect("a context with the default window size is kept");
         assert!(size > 1 << 21, "{size}");
         assert_eq!(read(&frame(&data, 21)).unwrap(), data);
-        assert_eq!(kept(), Some(size), "the same");
+        assert_eq!(cached_size(), Some(size), "the context is reused");
         assert_eq!(read(&frame(&data, 24)).unwrap(), data);
-        assert_eq!(kept(), None);
+        assert_eq!(cached_size(), None);
     }
 
     #[test]
-    fn what_a_batch_left_in_the_context_does_not_reach_the_next() {
+    fn reused_context_keeps_no_state_from_the_previous_batch() {
         let (one, two) = (vec![1; 100_000], vec![2; 100_000]);
         let (first, second) = (frame(&one, 21), frame(&two, 21));
         for cut in [1, 5, first.len() / 2, first.len() - 1] {
             read(&first[..cut]).unwrap_err();
-            assert!(
-                kept().is_some(),
-                "this is about a context that is used again"
-            );
+            assert!(cached_size().is_some(), "this test needs a reused context");
             assert_eq!(read(&second).unwrap(), two);
         }
         let mut damaged = first.clone();
         damaged[8] ^= 0xff;
         let _ = read(&damaged);
         assert_eq!(read(&second).unwrap(), two);
-        // Left in the middle, as by a limit.
+        // Abandon a decoder in the middle of a frame, as happens at the size limit.
         let mut decoder = Decoder::new(&first).ok().unwrap();
         assert!(matches!(
             decoder.read_more(&mut Buffer::fresh(), 10),

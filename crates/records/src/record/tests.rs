@@ -16,9 +16,9 @@ fn one(body: &[u8]) -> Result<Vec<Record>, BatchError> {
     read(&batch_of(&header(Compression::None, 1), &with_length(body)))
 }
 
-// 0.4, CRATES 1.5: repeated keys, keys that are no text
+// 0.4, CRATES 1.5: header keys may repeat and need not be UTF-8.
 #[test]
-fn headers_are_bytes_in_their_order() {
+fn headers_keep_their_bytes_and_order() {
     for codec in CODECS {
         let headers: Vec<(Vec<u8>, Option<Vec<u8>>)> = vec![
             (b"k".to_vec(), Some(b"1".to_vec())),
@@ -49,7 +49,7 @@ fn payloads_are_slices_of_a_plain_batch() {
 
 // P-33
 #[test]
-fn the_iterator_ends_behind_the_first_malformed_record() {
+fn iterator_ends_after_the_first_malformed_record() {
     let mut plain: Vec<u8> = dense(2).iter().flat_map(RawRecord::encode).collect();
     plain.extend_from_slice(&[0x01, 0, 0]);
     let mut all = records(&batch_of(&header(Compression::None, 4), &plain), MAX).unwrap();
@@ -94,7 +94,7 @@ fn malformed_records_are_errors() {
 }
 
 #[test]
-fn a_claimed_number_of_headers_is_not_allocated() {
+fn declared_counts_are_not_preallocated() {
     let mut body = vec![0, 0, 0, 1, 1];
     put_varint(&mut body, i32::MAX);
     body.extend_from_slice(&[0, 1]);

@@ -1,4 +1,4 @@
-//! Batches for tests: right ones, and ones that only a broken or hostile producer writes.
+//! Builds valid and malformed batches for tests.
 
 use bytes::Bytes;
 use proptest::prelude::*;
@@ -16,7 +16,7 @@ pub(crate) const CODECS: [Compression; 5] = [
     Compression::Zstd,
 ];
 
-/// A record as it is written, with deltas of any kind.
+/// A record's raw fields. The deltas may be invalid.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct RawRecord {
     pub(crate) timestamp_delta: i64,
@@ -72,19 +72,19 @@ pub(crate) fn header(codec: Compression, count: i32) -> BatchHeader {
     }
 }
 
-/// A batch of these records, whose header says what `header` says.
+/// Builds a batch from `header` and `records`, even if they are inconsistent.
 pub(crate) fn batch_with(header: &BatchHeader, records: &[RawRecord]) -> Batch {
     let plain: Vec<u8> = records.iter().flat_map(RawRecord::encode).collect();
     batch_of(header, &plain)
 }
 
-/// A batch of these bytes, compressed as the header says.
+/// Builds a batch from encoded records, compressed with the header's codec.
 pub(crate) fn batch_of(header: &BatchHeader, plain: &[u8]) -> Batch {
     let codec = header.attributes.compression().unwrap();
     Batch::build(header, Bytes::from(compress(codec, None, plain).unwrap()))
 }
 
-/// Records with dense offsets.
+/// Returns `count` records with consecutive offsets.
 pub(crate) fn dense(count: i32) -> Vec<RawRecord> {
     (0..count)
         .map(|i| RawRecord {

@@ -1,4 +1,4 @@
-//! Everything that a batch's header and checksum tell (P-5, P-20…P-22, P-24…P-27, P-31).
+//! Validates the header, size and checksum of a batch (P-5, P-20…P-22, P-24…P-27, P-31).
 #![cfg_attr(not(test), deny(clippy::indexing_slicing))]
 
 use bytes::Bytes;
@@ -7,15 +7,15 @@ use strandline_types::TimestampType;
 use super::{RejectKind, RejectedBatch, ValidateOptions};
 use crate::batch::{Batch, BatchHeader, Compression};
 
-/// Where every format version keeps its number.
+/// Position of the magic byte, which is the same in all format versions.
 const MAGIC_AT: usize = 16;
 
-/// Takes exactly one batch of version 2 (P-5, P-22).
-pub(super) fn only_batch(records: Bytes) -> Result<Batch, RejectedBatch> {
+/// Parses exactly one batch of version 2 (P-5, P-22).
+pub(super) fn single_batch(records: Bytes) -> Result<Batch, RejectedBatch> {
     if records.is_empty() {
         return Err(RejectedBatch::invalid("the partition's records are empty"));
     }
-    // Before anything else: older versions have shorter headers.
+    // Check the magic first, because older versions have shorter headers.
     if let Some(&magic) = records.get(MAGIC_AT)
         && magic != 2
     {
@@ -25,9 +25,9 @@ pub(super) fn only_batch(records: Bytes) -> Result<Batch, RejectedBatch> {
     let size = BatchHeader::parse(&records)?.size_in_bytes();
     match records.get(size..) {
         Some(rest) if looks_like_a_batch(rest) => Err(RejectedBatch::invalid(
-            "a partition takes exactly one batch in a request",
+            "a request must contain exactly one batch per partition",
         )),
-        // One byte missing or one too many: both mean that the length is not right.
+        // Missing bytes and extra bytes both mean that the length field is wrong.
         Some(_) | None => Ok(Batch::from_bytes(records)?),
     }
 }
@@ -36,7 +36,7 @@ fn looks_like_a_batch(bytes: &[u8]) -> bool {
     bytes.get(MAGIC_AT).is_some_and(|magic| *magic <= 2)
 }
 
-/// Checks what lies outside the records; the batch's codec.
+/// Checks everything except the records. Returns the batch's codec.
 pub(super) fn check(
     batch: &Batch,
     header: &BatchHeader,
@@ -71,27 +71,27 @@ pub(super) fn check(
     Ok(codec)
 }
 
-/// P-21, for a batch as sent and as stored.
+/// Checks `max.message.bytes`, which applies both as sent and as stored (P-21).
 pub(super) fn check_size(size: usize, options: &ValidateOptions) -> Result<(), RejectedBatch> {
     let max = options.max_message_bytes;
     if size <= max {
         return Ok(());
     }
-    let message = format!("the batch has {size} bytes, max.message.bytes allows {max}");
+    let message = format!("the batch has {size} bytes, but max.message.bytes allows {max}");
     Err(RejectedBatch::new(RejectKind::MessageTooLarge, message))
 }
 
-/// P-24
+/// Checks that the record count is positive and matches the last offset delta (P-24).
 fn check_counts(header: &BatchHeader) -> Result<(), RejectedBatch> {
     let (count, last) = (header.record_count, header.last_offset_delta);
     if count > 0 && i64::from(last) + 1 == i64::from(count) {
         return Ok(());
     }
-    let message = format!("the batch claims {count} records and a last offset delta of {last}");
+    let message = format!("invalid record count {count} for last offset delta {last}");
     Err(RejectedBatch::invalid(message))
 }
 
-/// P-26, P-27. Markers carry a producer but no sequence (T-41).
+/// Checks the producer id, epoch and sequence (P-26, P-27). Markers have no sequence (T-41).
 fn check_producer(header: &BatchHeader) -> Result<(), RejectedBatch> {
     if !header.has_producer_id() {
         if header.attributes.is_transactional() {
@@ -104,7 +104,7 @@ fn check_producer(header: &BatchHeader) -> Result<(), RejectedBatch> {
     let no_sequence = header.base_sequence < 0 && !header.attributes.is_control();
     if no_sequence || header.producer_epoch < 0 {
         let message = format!(
-            "a batch of producer {} has sequence {} and epoch {}",
+            "a batch of producer {} has sequence {} and epoch {}, but neither may be negative",
             header.producer_id, header.base_sequence, header.producer_epoch
         );
         return Err(RejectedBatch::invalid(message));

@@ -1,4 +1,4 @@
-//! What the walk of a producer's records finds: keys, timestamps, offsets (P-28…P-30, P-34, P-35).
+//! Checks the keys, timestamps and offsets of a producer's records (P-28…P-30, P-34, P-35).
 
 use strandline_types::{NO_TIMESTAMP, TimestampType};
 
@@ -6,23 +6,24 @@ use super::{RejectKind, RejectedBatch, ValidateOptions};
 use crate::batch::BatchHeader;
 use crate::walk::RecordHead;
 
-/// Most records that a refusal names: a response must not grow with what a batch decompresses to.
-const MAX_NAMED_RECORDS: usize = 1000;
+/// Maximum number of record errors in a response, so that its size does not grow with the
+/// decompressed batch.
+const MAX_RECORD_ERRORS: usize = 1000;
 
-/// Collects what is wrong, and what the header should say.
+/// Collects record errors and the correct values for the batch header.
 pub(super) struct Findings {
     allowed: Option<AllowedTimes>,
     compacted: bool,
     max_timestamp: i64,
-    dense: bool,
-    bad: u64,
-    bad_times: bool,
-    named: Vec<(i32, String)>,
-    /// Of the header, for the message.
+    is_consecutive: bool,
+    invalid_count: u64,
+    has_invalid_timestamp: bool,
+    errors: Vec<(i32, String)>,
+    /// The header's record count, used in the error message.
     record_count: i32,
 }
 
-/// P-30: both inclusive, in ms.
+/// The inclusive range of valid timestamps, in ms (P-30).
 #[derive(Clone, Copy)]
 struct AllowedTimes {
     earliest: i64,
@@ -30,7 +31,7 @@ struct AllowedTimes {
 }
 
 impl AllowedTimes {
-    /// `None` when the broker sets the timestamps.
+    /// Returns the range around `now_ms`, or `None` if the broker sets the timestamps.
     fn of(options: &ValidateOptions, now_ms: i64) -> Option<Self> {
         match options.timestamp_type {
             TimestampType::LogAppendTime => None,
@@ -48,11 +49,12 @@ impl AllowedTimes {
 
     fn message(self, timestamp: i64) -> String {
         let Self { earliest, latest } = self;
-        format!("timestamp {timestamp} is out of range, it must lie in [{earliest}, {latest}]")
+        format!("timestamp {timestamp} is out of range; it must be within [{earliest}, {latest}]")
     }
 }
 
-/// P-30 as far as the header shows it: when the greatest timestamp is too old, all are.
+/// Checks only the header's maximum timestamp (P-30). A record that is too old is detected only if
+/// the newest record is also too old.
 pub(super) fn check_header_time(
     header: &BatchHeader,
     options: &ValidateOptions,
@@ -73,62 +75,66 @@ impl Findings {
             allowed: AllowedTimes::of(options, now_ms),
             compacted: options.compacted,
             max_timestamp: NO_TIMESTAMP,
-            dense: true,
-            bad: 0,
-            bad_times: false,
-            named: Vec::new(),
+            is_consecutive: true,
+            invalid_count: 0,
+            has_invalid_timestamp: false,
+            errors: Vec::new(),
             record_count: header.record_count,
         }
     }
 
     #[inline]
-    pub(super) fn note(&mut self, head: &RecordHead) {
+    pub(super) fn check_record(&mut self, head: &RecordHead) {
         self.max_timestamp = self.max_timestamp.max(head.timestamp);
-        self.dense &= head.offset_delta == head.index;
+        self.is_consecutive &= head.offset_delta == head.index;
         if self.compacted && head.key_size.is_none() {
-            self.note_missing_key(head.index); // P-29
+            self.add_missing_key_error(head.index); // P-29
         } else if let Some(allowed) = self.allowed
             && !allowed.contains(head.timestamp)
         {
-            self.note_time(allowed, head); // P-30
+            self.add_timestamp_error(allowed, head); // P-30
         }
     }
 
     #[cold]
-    fn note_missing_key(&mut self, index: i32) {
-        self.name(index, || {
+    fn add_missing_key_error(&mut self, index: i32) {
+        self.add_error(index, || {
             "a record of a compacted topic needs a key".to_owned()
         });
     }
 
     #[cold]
-    fn note_time(&mut self, allowed: AllowedTimes, head: &RecordHead) {
-        self.bad_times = true;
-        self.name(head.index, || allowed.message(head.timestamp));
+    fn add_timestamp_error(&mut self, allowed: AllowedTimes, head: &RecordHead) {
+        self.has_invalid_timestamp = true;
+        self.add_error(head.index, || allowed.message(head.timestamp));
     }
 
-    fn name(&mut self, index: i32, message: impl FnOnce() -> String) {
-        self.bad += 1;
-        if self.named.len() < MAX_NAMED_RECORDS {
-            self.named.push((index, message()));
+    fn add_error(&mut self, index: i32, message: impl FnOnce() -> String) {
+        self.invalid_count += 1;
+        if self.errors.len() < MAX_RECORD_ERRORS {
+            self.errors.push((index, message()));
         }
     }
 
-    /// P-34: one bad record refuses the batch, and a bad timestamp names the error.
-    pub(super) fn verdict(&mut self) -> Result<(), RejectedBatch> {
-        if self.bad == 0 {
+    /// Rejects the batch if any record is invalid. A timestamp error takes precedence over other
+    /// errors (P-34).
+    pub(super) fn reject_if_invalid(&mut self) -> Result<(), RejectedBatch> {
+        if self.invalid_count == 0 {
             return Ok(());
         }
-        let kind = if self.bad_times {
+        let kind = if self.has_invalid_timestamp {
             RejectKind::InvalidTimestamp
         } else {
             RejectKind::InvalidRecord
         };
-        let message = format!("{} of {} records are refused", self.bad, self.record_count);
+        let message = format!(
+            "{} of {} records are invalid",
+            self.invalid_count, self.record_count
+        );
         Err(RejectedBatch {
             kind,
             message,
-            records: std::mem::take(&mut self.named),
+            records: std::mem::take(&mut self.errors),
         })
     }
 
@@ -137,8 +143,8 @@ impl Findings {
         self.max_timestamp
     }
 
-    /// P-28
-    pub(super) fn offsets_are_dense(&self) -> bool {
-        self.dense
+    /// Returns true if the offset deltas are 0, 1, 2, … (P-28).
+    pub(super) fn offsets_are_consecutive(&self) -> bool {
+        self.is_consecutive
     }
 }

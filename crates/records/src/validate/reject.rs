@@ -1,15 +1,15 @@
-//! Why a batch was refused, in the terms of a Produce response (P-34).
+//! The error for a rejected batch, as reported in a Produce response (P-34).
 
 use std::fmt;
 
-/// The error that the partition answers with.
+/// The partition's error code in the response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum RejectKind {
     /// INVALID_RECORD.
     InvalidRecord,
-    /// CORRUPT_MESSAGE; the producer sends again.
+    /// CORRUPT_MESSAGE. The producer retries.
     CorruptMessage,
-    /// MESSAGE_TOO_LARGE; the producer may split.
+    /// MESSAGE_TOO_LARGE. The producer may split the batch.
     MessageTooLarge,
     /// INVALID_TIMESTAMP.
     InvalidTimestamp,
@@ -17,15 +17,15 @@ pub enum RejectKind {
     UnsupportedCompression,
 }
 
-/// A refused batch: nothing of it may be appended.
+/// A rejected batch. None of its records may be appended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RejectedBatch {
     /// The partition's error.
     pub kind: RejectKind,
     /// The partition's error message.
     pub message: String,
-    /// Index in the batch and message of records at fault, in order and at most a thousand; empty
-    /// when the batch as a whole is at fault.
+    /// The index and error message of the first 1000 invalid records. Empty if the error concerns
+    /// the whole batch.
     pub records: Vec<(i32, String)>,
 }
 

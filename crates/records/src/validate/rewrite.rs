@@ -1,7 +1,7 @@
-//! Stores a batch with another codec, or with the offsets it should have had (P-28, P-42).
+//! Rewrites a batch with another codec or with corrected offset deltas (P-28, P-42).
 //!
-//! Records go from the old codec into the new one piece by piece, so that a small batch with a
-//! large content costs no more memory than the batch that it may become.
+//! Records are streamed from the decoder to the encoder. Memory use therefore depends on the size
+//! of the new batch and not on the decompressed size.
 
 use std::ops::ControlFlow;
 
@@ -17,8 +17,8 @@ use crate::walk::{RawHead, Sink, walk_body};
 
 const CODEC_BITS: i16 = 7;
 
-/// Encodes the records of `batch` anew with `codec` and offsets 0, 1, 2, …, and judges them on the
-/// way. Producer, epoch, sequence and all flags stay.
+/// Validates the records of `batch` and re-encodes them with `codec` and offset deltas 0, 1, 2, …
+/// The producer id, epoch, sequence and flags are preserved.
 pub(super) fn rewrite(
     batch: &Batch,
     codec: Compression,
@@ -38,11 +38,11 @@ pub(super) fn rewrite(
         options.max_decompressed_bytes,
         &mut rewriter,
         |head| {
-            findings.note(head);
+            findings.check_record(head);
             Ok(ControlFlow::Continue(()))
         },
     )?;
-    findings.verdict()?;
+    findings.reject_if_invalid()?;
     let body = rewriter.encoder.finish()?;
     envelope::check_size(BATCH_HEAD_BYTES + body.len(), options)?;
     let kept = Attributes::new(codec, options.timestamp_type, false, false).0;
@@ -63,14 +63,14 @@ fn level(options: &ValidateOptions) -> Option<i32> {
 
 struct Rewriter {
     encoder: Encoder,
-    /// Most bytes of output.
+    /// Maximum output size in bytes.
     max: usize,
     head: Vec<u8>,
 }
 
 impl Sink for Rewriter {
     fn head(&mut self, index: i32, head: &RawHead) -> Result<(), BatchError> {
-        // The offset delta may change its length, and with it the record's.
+        // The new offset delta may have a different encoded size, which changes the record length.
         let length = i64::from(head.length) - varint_len(head.offset_delta) as i64
             + varint_len(index) as i64;
         let length =

@@ -39,8 +39,8 @@ fn read(batch: &Batch) -> Vec<Record> {
     records(batch, MAX).unwrap().map(Result::unwrap).collect()
 }
 
-/// A header that differs from a right one in one place.
-fn off(change: impl FnOnce(&mut BatchHeader)) -> BatchHeader {
+/// Returns a valid header after applying `change` to it.
+fn changed_header(change: impl FnOnce(&mut BatchHeader)) -> BatchHeader {
     let mut header = header(Compression::None, 3);
     change(&mut header);
     header
@@ -50,13 +50,13 @@ fn flag(header: &mut BatchHeader, bit: i16) {
     header.attributes = Attributes(header.attributes.0 | bit);
 }
 
-/// A batch of three right records with that header.
-fn three(header: &BatchHeader) -> Batch {
+/// Builds a batch of three valid records with the given header.
+fn three_records(header: &BatchHeader) -> Batch {
     batch_with(header, &dense(3))
 }
 
-/// Right records; the header's greatest timestamp is right too.
-fn right(codec: Compression, count: i32) -> Batch {
+/// Builds a valid batch with the correct maximum timestamp.
+fn valid_batch(codec: Compression, count: i32) -> Batch {
     let max_timestamp = 1000 + i64::from(count - 1).min(6);
     batch_with(
         &BatchHeader {
@@ -68,9 +68,9 @@ fn right(codec: Compression, count: i32) -> Batch {
 }
 
 #[test]
-fn a_right_batch_passes_untouched_and_uncopied() {
+fn valid_batch_is_neither_changed_nor_copied() {
     for codec in CODECS {
-        let bytes = right(codec, 50).to_bytes();
+        let bytes = valid_batch(codec, 50).to_bytes();
         let batch = validate_produce(bytes.clone(), &options(), NOW).unwrap();
         assert_eq!(batch.to_bytes(), bytes);
         assert!(bytes.as_ptr_range().contains(&batch.body().as_ptr()));
@@ -79,8 +79,8 @@ fn a_right_batch_passes_untouched_and_uncopied() {
 
 // P-5
 #[test]
-fn exactly_one_batch_of_version_2_is_taken() {
-    let bytes = right(Compression::None, 3).to_bytes();
+fn exactly_one_batch_of_version_2_is_accepted() {
+    let bytes = valid_batch(Compression::None, 3).to_bytes();
     let reject = |bytes: &[u8]| validate_produce(Bytes::copy_from_slice(bytes), &options(), NOW);
     assert_eq!(reject(&[]).unwrap_err().kind, RejectKind::InvalidRecord);
     assert_eq!(
@@ -91,7 +91,7 @@ fn exactly_one_batch_of_version_2_is_taken() {
         let mut other = bytes.to_vec();
         other[16] = magic;
         assert_eq!(reject(&other).unwrap_err().kind, RejectKind::InvalidRecord);
-        // Older formats have less than a header's bytes.
+        // Older formats can be shorter than a v2 header.
         assert_eq!(
             reject(&other[..30]).unwrap_err().kind,
             RejectKind::InvalidRecord
@@ -102,14 +102,14 @@ fn exactly_one_batch_of_version_2_is_taken() {
 // P-20
 #[test]
 fn the_base_offset_must_be_zero() {
-    let batch = three(&off(|h| h.base_offset = 5));
+    let batch = three_records(&changed_header(|h| h.base_offset = 5));
     assert_eq!(kind(&batch, &options()), RejectKind::InvalidRecord);
 }
 
 // P-21
 #[test]
 fn the_size_is_checked_as_sent() {
-    let batch = right(Compression::Zstd, 3);
+    let batch = valid_batch(Compression::Zstd, 3);
     let exact = ValidateOptions {
         max_message_bytes: batch.size_in_bytes(),
         ..options()
@@ -125,8 +125,8 @@ fn the_size_is_checked_as_sent() {
 // P-21
 #[test]
 fn the_size_is_checked_again_as_stored() {
-    let batch = right(Compression::Zstd, 500);
-    let plain = right(Compression::None, 500).size_in_bytes();
+    let batch = valid_batch(Compression::Zstd, 500);
+    let plain = valid_batch(Compression::None, 500).size_in_bytes();
     for limit in [plain - 1, batch.size_in_bytes()] {
         let options = ValidateOptions {
             max_message_bytes: limit,
@@ -139,9 +139,9 @@ fn the_size_is_checked_again_as_stored() {
         ..to_codec(Compression::None)
     };
     assert!(validate(&batch, &enough).is_ok());
-    // A codec holds bytes back: the last word is the whole.
+    // An encoder buffers output, so the size must be checked again after it finishes.
     for codec in [Compression::Snappy, Compression::Lz4] {
-        let sent = right(Compression::Gzip, 500);
+        let sent = valid_batch(Compression::Gzip, 500);
         let stored = validate(&sent, &to_codec(codec)).unwrap();
         let size = stored.size_in_bytes();
         let exact = ValidateOptions {
@@ -160,8 +160,8 @@ fn the_size_is_checked_again_as_stored() {
 
 // P-22
 #[test]
-fn damaged_and_cut_batches_are_corrupt() {
-    let bytes = right(Compression::Lz4, 3).to_bytes();
+fn damaged_and_truncated_batches_return_corrupt_message() {
+    let bytes = valid_batch(Compression::Lz4, 3).to_bytes();
     let kind = |bytes: Vec<u8>| {
         validate_produce(bytes.into(), &options(), NOW)
             .unwrap_err()
@@ -201,7 +201,7 @@ fn record_count_and_last_offset_delta_must_agree() {
         (-1, -2),
         (i32::MIN, i32::MAX),
     ] {
-        let batch = three(&off(|h| {
+        let batch = three_records(&changed_header(|h| {
             h.record_count = count;
             h.last_offset_delta = last;
         }));
@@ -211,10 +211,10 @@ fn record_count_and_last_offset_delta_must_agree() {
             "{count} {last}"
         );
     }
-    // Both right to each other, and wrong to the records.
+    // The two fields match each other but not the actual records.
     for count in [2, 4, i32::MAX] {
         for codec in CODECS {
-            let batch = three(&header(codec, count));
+            let batch = three_records(&header(codec, count));
             assert_eq!(
                 kind(&batch, &options()),
                 RejectKind::InvalidRecord,
@@ -244,7 +244,7 @@ fn only_the_broker_writes_control_batches() {
 #[test]
 fn a_producer_needs_a_sequence_and_an_epoch() {
     let idempotent = |epoch, sequence| {
-        three(&off(|h| {
+        three_records(&changed_header(|h| {
             h.producer_id = 9;
             h.producer_epoch = epoch;
             h.base_sequence = sequence;
@@ -264,13 +264,13 @@ fn a_producer_needs_a_sequence_and_an_epoch() {
 // P-27
 #[test]
 fn a_transaction_needs_a_producer() {
-    let batch = three(&off(|h| flag(h, 1 << 4)));
+    let batch = three_records(&changed_header(|h| flag(h, 1 << 4)));
     assert_eq!(kind(&batch, &options()), RejectKind::InvalidRecord);
 }
 
 // P-28
 #[test]
-fn offsets_that_are_not_dense_are_written_anew() {
+fn non_consecutive_offsets_are_rewritten() {
     for codec in CODECS {
         for deltas in [
             [0, 0, 0],
@@ -328,14 +328,14 @@ fn a_compacted_topic_needs_keys() {
         raw[4].key = None;
         let batch = batch_with(&header(codec, 5), &raw);
         assert!(validate(&batch, &options()).is_ok());
-        // Keys are checked even for a trusted producer.
+        // Keys are checked even with `CheckDepth::HeaderOnly`.
         for check in [CheckDepth::Full, CheckDepth::HeaderOnly] {
             let refused = validate(&batch, &ValidateOptions { check, ..compacted }).unwrap_err();
             assert_eq!(refused.kind, RejectKind::InvalidRecord);
             let indexes: Vec<_> = refused.records.iter().map(|(index, _)| *index).collect();
             assert_eq!(indexes, [1, 4]);
         }
-        // An empty key is a key.
+        // An empty key is valid.
         raw[1].key = Some(vec![]);
         raw[4].key = Some(vec![]);
         assert!(validate(&batch_with(&header(codec, 5), &raw), &compacted).is_ok());
@@ -352,7 +352,7 @@ fn at(codec: Compression, times: &[i64]) -> Batch {
 
 // P-30, P-34
 #[test]
-fn timestamps_must_lie_within_the_bounds() {
+fn timestamps_must_be_within_the_bounds() {
     let bounds = ValidateOptions {
         before_max_ms: 100,
         after_max_ms: 50,
@@ -365,7 +365,7 @@ fn timestamps_must_lie_within_the_bounds() {
         assert_eq!(refused.kind, RejectKind::InvalidTimestamp);
         let indexes: Vec<_> = refused.records.iter().map(|(index, _)| *index).collect();
         assert_eq!(indexes, [1, 2, 3]);
-        // The broker's time replaces them all.
+        // LogAppendTime replaces all timestamps, so the bounds do not apply.
         let append = ValidateOptions {
             timestamp_type: TimestampType::LogAppendTime,
             ..bounds
@@ -396,7 +396,7 @@ fn extreme_bounds_and_timestamps_do_not_overflow() {
 
 // P-34
 #[test]
-fn a_bad_timestamp_names_the_error_and_all_bad_records_are_listed() {
+fn timestamp_error_takes_precedence_and_all_invalid_records_are_listed() {
     let mut raw = dense(3);
     raw[0].key = None;
     raw[2].timestamp_delta = NOW + 3_600_000;
@@ -414,12 +414,12 @@ fn a_bad_timestamp_names_the_error_and_all_bad_records_are_listed() {
         refused.records.iter().map(|(i, _)| *i).collect::<Vec<_>>(),
         [0, 2]
     );
-    assert_eq!(refused.to_string(), "2 of 3 records are refused");
+    assert_eq!(refused.to_string(), "2 of 3 records are invalid");
 }
 
 // P-34: a response must stay small
 #[test]
-fn at_most_a_thousand_records_are_named() {
+fn at_most_1000_record_errors_are_listed() {
     let records = vec![RawRecord::default(); 50_000];
     let batch = batch_with(&header(Compression::Zstd, 50_000), &records);
     let refused = validate(
@@ -431,25 +431,25 @@ fn at_most_a_thousand_records_are_named() {
     )
     .unwrap_err();
     assert_eq!(refused.records.len(), 1000);
-    assert_eq!(refused.message, "50000 of 50000 records are refused");
+    assert_eq!(refused.message, "50000 of 50000 records are invalid");
 }
 
 // P-31
 #[test]
-fn a_producer_may_not_claim_log_append_time() {
-    let batch = three(&off(|h| flag(h, 1 << 3)));
+fn a_producer_may_not_set_log_append_time() {
+    let batch = three_records(&changed_header(|h| flag(h, 1 << 3)));
     assert_eq!(kind(&batch, &options()), RejectKind::InvalidTimestamp);
 }
 
 #[test]
 fn a_producer_may_not_set_a_delete_horizon() {
-    let batch = three(&off(|h| flag(h, 1 << 6)));
+    let batch = three_records(&changed_header(|h| flag(h, 1 << 6)));
     assert_eq!(kind(&batch, &options()), RejectKind::InvalidRecord);
 }
 
 // P-32
 #[test]
-fn a_batch_that_inflates_too_far_is_refused() {
+fn batch_above_the_decompression_limit_is_rejected() {
     let record = RawRecord {
         value: Some(vec![0; 5 << 20]),
         ..RawRecord::default()
@@ -467,7 +467,7 @@ fn a_batch_that_inflates_too_far_is_refused() {
 
 // P-33
 #[test]
-fn undecodable_and_trailing_bytes_are_refused() {
+fn undecodable_and_trailing_bytes_are_rejected() {
     for codec in &CODECS[1..] {
         let garbage = Batch::build(&header(*codec, 3), Bytes::from_static(b"\xf0garbage"));
         assert_eq!(
@@ -487,7 +487,7 @@ fn undecodable_and_trailing_bytes_are_refused() {
         );
     }
     for bits in 5..8 {
-        let mut unknown = right(Compression::None, 3).header();
+        let mut unknown = valid_batch(Compression::None, 3).header();
         unknown.attributes = Attributes(bits);
         let batch = Batch::build(&unknown, Bytes::from_static(b"?"));
         assert_eq!(kind(&batch, &options()), RejectKind::UnsupportedCompression);
@@ -496,7 +496,7 @@ fn undecodable_and_trailing_bytes_are_refused() {
 
 // P-35, 2.3, X-41
 #[test]
-fn a_wrong_greatest_timestamp_is_corrected() {
+fn wrong_max_timestamp_is_corrected() {
     for codec in CODECS {
         for claimed in [-1, 0, 5, i64::MAX] {
             let header = BatchHeader {
@@ -538,7 +538,7 @@ fn log_append_time_is_set_on_the_batch() {
                 ..append
             },
         ] {
-            let stored = validate(&right(codec, 3), &options).unwrap();
+            let stored = validate(&valid_batch(codec, 3), &options).unwrap();
             let header = stored.header();
             assert_eq!(header.max_timestamp, NOW);
             assert_eq!(header.base_timestamp, 1000);
@@ -554,7 +554,7 @@ fn log_append_time_is_set_on_the_batch() {
 
 // P-42, 2.3
 #[test]
-fn a_topic_with_a_codec_of_its_own_stores_with_it() {
+fn batch_is_stored_with_the_topic_codec() {
     for from in CODECS {
         for to in CODECS {
             let sent = batch_with(
@@ -582,12 +582,12 @@ fn a_topic_with_a_codec_of_its_own_stores_with_it() {
 
 // P-42 with 2.3
 #[test]
-fn recompression_and_log_append_time_go_together() {
+fn recompression_sets_log_append_time() {
     let options = ValidateOptions {
         timestamp_type: TimestampType::LogAppendTime,
         ..to_codec(Compression::Gzip)
     };
-    let stored = validate(&right(Compression::Lz4, 9), &options).unwrap();
+    let stored = validate(&valid_batch(Compression::Lz4, 9), &options).unwrap();
     assert!(stored.verify_crc().is_ok());
     assert_eq!(
         stored.header().attributes.timestamp_type(),
@@ -597,9 +597,9 @@ fn recompression_and_log_append_time_go_together() {
     assert_eq!(read(&stored).len(), 9);
 }
 
-// P-29, P-30: judged on the way
+// P-29, P-30
 #[test]
-fn recompression_judges_the_records_too() {
+fn recompression_validates_the_records() {
     let mut raw = dense(3);
     raw[1].key = None;
     let batch = batch_with(&header(Compression::Gzip, 3), &raw);
@@ -610,9 +610,9 @@ fn recompression_judges_the_records_too() {
     assert_eq!(validate(&batch, &options).unwrap_err().records.len(), 1);
 }
 
-// P-35: the optional short way
+// P-35: the optional header-only check.
 #[test]
-fn header_only_does_not_decompress_but_keeps_the_rest() {
+fn header_only_skips_decompression_but_not_other_checks() {
     let trusting = ValidateOptions {
         check: CheckDepth::HeaderOnly,
         ..options()
@@ -632,8 +632,8 @@ fn header_only_does_not_decompress_but_keeps_the_rest() {
         ..trusting
     };
     assert_eq!(kind(&opaque(1000), &old), RejectKind::InvalidTimestamp);
-    // Plain batches and codec changes are walked.
-    let plain = three(&off(|h| {
+    // Records are still checked if the batch is uncompressed or its codec changes.
+    let plain = three_records(&changed_header(|h| {
         h.record_count = 4;
         h.last_offset_delta = 3;
     }));
@@ -645,7 +645,7 @@ fn header_only_does_not_decompress_but_keeps_the_rest() {
     assert_eq!(kind(&opaque(1000), &recompress), RejectKind::CorruptMessage);
 }
 
-/// Options of every kind.
+/// Generates arbitrary validation options.
 fn any_options() -> impl Strategy<Value = ValidateOptions> {
     let target = prop_oneof![
         Just(TargetCompression::Producer),
@@ -677,7 +677,7 @@ fn any_options() -> impl Strategy<Value = ValidateOptions> {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(300))]
 
-    // Build, validate, iterate: what went in comes out, whatever the topic does with it.
+    // Validation preserves the records under any topic settings.
     #[test]
     fn records_survive_validation(
         codec in any_codec(),
@@ -702,9 +702,9 @@ proptest! {
         }
     }
 
-    // Whatever is accepted is a batch that every reader can read, and nothing panics.
+    // Every accepted batch is readable, and no input causes a panic.
     #[test]
-    fn mutated_batches_never_panic_and_what_is_accepted_is_sound(
+    fn mutated_batches_never_panic_and_accepted_batches_are_readable(
         codec in any_codec(),
         raw in any_records(),
         options in any_options(),

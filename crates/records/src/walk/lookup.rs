@@ -1,5 +1,5 @@
-//! The two lookups by time inside a batch: the first record at or after a time, and the record
-//! with the greatest (O-5, O-9).
+//! Timestamp lookups within a batch: the first record at or after a time, and the record with the
+//! maximum timestamp (O-5, O-9).
 
 use std::ops::ControlFlow;
 
@@ -9,7 +9,7 @@ use super::{RecordHead, walk};
 use crate::batch::{Batch, BatchHeader};
 use crate::error::BatchError;
 
-/// A lookup does not look into a batch that decompresses to more bytes than this, in whichever tier it is.
+/// Maximum decompressed size of a batch that a lookup reads, in either tier.
 pub const MAX_LOOKUP_BYTES: usize = 256 * 1024 * 1024;
 
 impl RecordHead {
@@ -21,7 +21,7 @@ impl RecordHead {
     }
 }
 
-/// Where a lookup by time ended.
+/// The result of a timestamp lookup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RecordPosition {
     /// Offset of the record.
@@ -31,8 +31,10 @@ pub struct RecordPosition {
 }
 
 impl RecordPosition {
-    /// What stands for the first record at or after `from` where those of the batch cannot be read: they
-    /// were stored unchecked, or are too large. Else a lookup would never get past the batch.
+    /// Approximates the first record at or after `from` using only the header.
+    ///
+    /// This fallback keeps lookups from failing on a batch whose records are unreadable. Such a
+    /// batch was stored without validation or is too large to decompress.
     pub fn first_unread(header: &BatchHeader, from: Offset) -> Self {
         Self {
             offset: header.base_offset.max(from),
@@ -40,7 +42,7 @@ impl RecordPosition {
         }
     }
 
-    /// What stands there for the record with the greatest timestamp.
+    /// Approximates the record with the maximum timestamp for a batch whose records are unreadable.
     pub fn greatest_unread(header: &BatchHeader) -> Self {
         Self {
             offset: header.last_offset(),
@@ -49,8 +51,8 @@ impl RecordPosition {
     }
 }
 
-/// The first record of `batch` at or after both a timestamp and an offset (O-5), `None` when there
-/// is none. Errors as [`walk`].
+/// Returns the first record that is at or after both `timestamp` and the offset `from`, if any
+/// (O-5). Fails like [`walk`].
 pub fn first_record_at_or_after(
     batch: &Batch,
     timestamp: i64,
@@ -68,15 +70,15 @@ pub fn first_record_at_or_after(
     Ok(found)
 }
 
-/// Of the records of `batch` at or after an offset the first with the greatest timestamp (O-9),
-/// `None` when none has one. A record with the timestamp that the header names ends the search.
-/// Errors as [`walk`].
+/// Returns the first record with the maximum timestamp, ignoring offsets before `from` (O-9).
+/// Returns `None` if no such record has a timestamp. The search stops at a record with the header's
+/// maximum timestamp. Fails like [`walk`].
 pub fn max_timestamp_record(
     batch: &Batch,
     from: Offset,
     max_decompressed_bytes: usize,
 ) -> Result<Option<RecordPosition>, BatchError> {
-    let named = batch.header().max_timestamp;
+    let header_max = batch.header().max_timestamp;
     let mut found: Option<RecordPosition> = None;
     walk(batch, max_decompressed_bytes, |head| {
         if head.offset < from {
@@ -86,7 +88,7 @@ pub fn max_timestamp_record(
         if head.timestamp > so_far {
             found = Some(head.position());
         }
-        if head.timestamp == named {
+        if head.timestamp == header_max {
             ControlFlow::Break(())
         } else {
             ControlFlow::Continue(())

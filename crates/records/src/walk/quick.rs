@@ -1,26 +1,27 @@
-//! The common record in one go: lengths of at most three bytes, no headers, all of it at hand.
+//! The fast path for fully buffered records with no headers and with varints of at most three
+//! bytes.
 //!
-//! Small records cost what their heads cost. Whatever is unusual here is none of this file's business: the careful
-//! walk looks at it again, and says what is wrong.
+//! For small records, parsing these fields dominates the cost. Any other record falls back to the
+//! slow path, which also reports errors.
 #![cfg_attr(not(test), deny(clippy::indexing_slicing))]
 
 use super::RawHead;
 
-/// A record that was passed.
+/// A record parsed by the fast path.
 pub(super) struct Quick {
     pub(super) raw: RawHead,
     pub(super) key_size: Option<usize>,
     pub(super) value_size: Option<usize>,
-    /// Bytes of the record, its length field included.
+    /// Size of the record in bytes, including its length field.
     pub(super) size: usize,
 }
 
-/// The record at the front of `bytes`; `None` if it is not a common one.
+/// Parses the record at the start of `bytes`. Returns `None` if it needs the slow path.
 #[inline(always)]
 pub(super) fn read(bytes: &[u8]) -> Option<Quick> {
     let mut at = 0;
     let length = varint(bytes, &mut at)?;
-    let behind_length = at;
+    let after_length = at;
     let attributes = *bytes.get(at)?;
     at += 1;
     let timestamp_delta = varint(bytes, &mut at)?;
@@ -29,7 +30,7 @@ pub(super) fn read(bytes: &[u8]) -> Option<Quick> {
     let value_size = field(bytes, &mut at)?;
     let no_headers = *bytes.get(at)? == 0;
     at += 1;
-    let fits = usize::try_from(length).is_ok_and(|length| length == at - behind_length);
+    let fits = usize::try_from(length).is_ok_and(|length| length == at - after_length);
     (no_headers && fits).then_some(Quick {
         raw: RawHead {
             length,
@@ -43,7 +44,7 @@ pub(super) fn read(bytes: &[u8]) -> Option<Quick> {
     })
 }
 
-/// Moves over a field; that it ends within `bytes` shows with the byte behind it.
+/// Skips a field without a bounds check. Reading the next byte detects an overrun.
 #[inline(always)]
 fn field(bytes: &[u8], at: &mut usize) -> Option<Option<usize>> {
     match varint(bytes, at)? {
@@ -56,7 +57,7 @@ fn field(bytes: &[u8], at: &mut usize) -> Option<Option<usize>> {
     }
 }
 
-/// A value of one to three bytes in its shortest form.
+/// Reads a varint of one to three bytes in its shortest encoding.
 #[inline(always)]
 fn varint(bytes: &[u8], at: &mut usize) -> Option<i32> {
     let rest = bytes.get(*at..)?;

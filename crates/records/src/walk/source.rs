@@ -1,25 +1,26 @@
-//! Where a walk's bytes come from, whole or through a window, and who else sees them.
+//! The input of a record walk (a slice or a streaming decoder), and sinks that receive a copy of
+//! it.
 #![cfg_attr(not(test), deny(clippy::indexing_slicing))]
 
 use super::RawHead;
 use crate::compression::{Buffer, Decoder};
 use crate::error::BatchError;
 
-/// Takes a copy of what a walk passes.
+/// Receives the bytes that a walk reads.
 pub(crate) trait Sink {
-    /// False if nothing that it is shown matters.
-    const LOOKS: bool = true;
-    /// A record begins; its head is not shown again by [`Sink::bytes`].
+    /// False if the sink ignores its input, which enables the fast path.
+    const NEEDS_INPUT: bool = true;
+    /// Receives the head of a new record. The head is not passed to [`Sink::bytes`].
     fn head(&mut self, index: i32, head: &RawHead) -> Result<(), BatchError>;
-    /// The bytes behind the head, in pieces.
+    /// Receives the bytes after the head, in pieces.
     fn bytes(&mut self, bytes: &[u8]) -> Result<(), BatchError>;
 }
 
-/// For walks that only look.
+/// A sink that discards its input.
 pub(crate) struct NoSink;
 
 impl Sink for NoSink {
-    const LOOKS: bool = false;
+    const NEEDS_INPUT: bool = false;
 
     #[inline]
     fn head(&mut self, _index: i32, _head: &RawHead) -> Result<(), BatchError> {
@@ -32,15 +33,15 @@ impl Sink for NoSink {
     }
 }
 
-/// Bytes of records, whole or through a window.
+/// A source of uncompressed record bytes.
 pub(super) trait Source {
-    /// The next bytes, as far as they are there already.
-    fn at_hand(&self) -> &[u8];
-    /// The next bytes, at least `want` of them unless fewer are left.
+    /// Returns the bytes that are available without decoding more.
+    fn buffered(&self) -> &[u8];
+    /// Returns at least `want` bytes without consuming them, or fewer at the end of the data.
     fn peek(&mut self, want: usize) -> Result<&[u8], BatchError>;
-    /// Moves over bytes that were peeked at.
+    /// Consumes `count` bytes that are already buffered.
     fn advance(&mut self, count: usize);
-    /// Moves over bytes that `sink` sees; false if the data ends before.
+    /// Consumes `count` bytes and passes them to `sink`. Returns false if the data ends first.
     fn skip(&mut self, count: usize, sink: &mut impl Sink) -> Result<bool, BatchError>;
 }
 
@@ -48,7 +49,7 @@ pub(super) struct SliceSource<'a>(pub(super) &'a [u8]);
 
 impl Source for SliceSource<'_> {
     #[inline]
-    fn at_hand(&self) -> &[u8] {
+    fn buffered(&self) -> &[u8] {
         self.0
     }
 
@@ -93,13 +94,13 @@ impl<'a> DecoderSource<'a> {
 
 impl Source for DecoderSource<'_> {
     #[inline]
-    fn at_hand(&self) -> &[u8] {
-        self.window.ahead()
+    fn buffered(&self) -> &[u8] {
+        self.window.unread()
     }
 
     fn peek(&mut self, want: usize) -> Result<&[u8], BatchError> {
-        while self.window.ahead().len() < want && self.refill()? {}
-        Ok(self.window.ahead())
+        while self.window.unread().len() < want && self.refill()? {}
+        Ok(self.window.unread())
     }
 
     fn advance(&mut self, count: usize) {
@@ -108,8 +109,8 @@ impl Source for DecoderSource<'_> {
 
     fn skip(&mut self, mut count: usize, sink: &mut impl Sink) -> Result<bool, BatchError> {
         loop {
-            let ahead = self.window.ahead();
-            let now = ahead.get(..count).unwrap_or(ahead);
+            let unread = self.window.unread();
+            let now = unread.get(..count).unwrap_or(unread);
             let passed = now.len();
             sink.bytes(now)?;
             self.advance(passed);

@@ -71,7 +71,7 @@ fn lookup_by_time_finds_the_first_record_not_the_batch() {
         assert_eq!(find(11), position(501, 30));
         assert_eq!(find(40), position(503, 40));
         assert_eq!(find(41), Ok(None));
-        // Where the log begins inside the batch.
+        // The log start offset is inside the batch.
         let late = first_record_at_or_after(&batch, 11, 502, MAX);
         assert_eq!(late, position(502, 20));
     }
@@ -92,13 +92,13 @@ fn under_log_append_time_every_record_has_the_batch_time() {
 
 // O-9
 #[test]
-fn the_greatest_timestamp_leads_to_its_first_record() {
+fn max_timestamp_lookup_returns_the_first_match() {
     for codec in CODECS {
         let mut batch = timed(codec, TimestampType::CreateTime, &[10, 40, 20, 40]);
         assert_eq!(max_timestamp_record(&batch, 502, MAX), position(503, 40));
         assert_eq!(max_timestamp_record(&batch, 504, MAX), Ok(None));
         assert_eq!(max_timestamp_record(&batch, 0, MAX), position(501, 40));
-        // A header that is wrong costs a longer walk, not the answer.
+        // A wrong header makes the walk longer but does not change the result.
         batch.set_timestamps(TimestampType::CreateTime, 99);
         assert_eq!(max_timestamp_record(&batch, 0, MAX), position(501, 40));
         let none = timed(codec, TimestampType::CreateTime, &[-1, -1]);
@@ -108,7 +108,7 @@ fn the_greatest_timestamp_leads_to_its_first_record() {
 
 // L-42
 #[test]
-fn gaps_and_empty_batches_of_compaction_are_walked() {
+fn walk_accepts_offset_gaps_and_empty_batches() {
     let mut sparse = dense(2);
     sparse[0].offset_delta = 3;
     sparse[1].offset_delta = 8;
@@ -132,9 +132,9 @@ fn fault_of(codec: Compression, plain: &[u8]) -> BatchError {
     heads(&batch_of(&header(codec, 1), plain)).unwrap_err()
 }
 
-// P-33: what is wrong is named, whatever the codec
+// P-33: the error identifies the fault with every codec.
 #[test]
-fn malformed_records_are_refused() {
+fn malformed_records_are_rejected() {
     // attributes, timestamp delta, offset delta, key, value, headers
     let cases: [(Vec<u8>, RecordFault); 9] = [
         (vec![0x01], RecordFault::Length(-1)),
@@ -181,7 +181,7 @@ fn malformed_records_are_refused() {
 
 // P-35: Java's addition would wrap
 #[test]
-fn a_timestamp_that_overflows_is_refused() {
+fn a_timestamp_that_overflows_is_rejected() {
     let record = RawRecord {
         timestamp_delta: i64::MAX,
         ..RawRecord::default()
@@ -195,7 +195,7 @@ fn a_timestamp_that_overflows_is_refused() {
 
 // P-33
 #[test]
-fn missing_and_trailing_records_are_refused() {
+fn missing_and_trailing_records_are_rejected() {
     for codec in CODECS {
         let three = dense(3);
         let few = heads(&batch_with(&header(codec, 4), &three));
@@ -210,7 +210,7 @@ fn missing_and_trailing_records_are_refused() {
 }
 
 #[test]
-fn a_claimed_number_of_records_or_headers_costs_nothing() {
+fn invalid_record_and_header_counts_fail_fast() {
     let huge = header(Compression::Zstd, i32::MAX);
     assert_eq!(
         heads(&batch_with(&huge, &dense(1))),
@@ -230,7 +230,7 @@ fn a_claimed_number_of_records_or_headers_costs_nothing() {
     );
 }
 
-// P-32: a walk needs a window, not the whole
+// P-32: the decompression limit also applies to a streaming walk.
 #[test]
 fn a_walk_stops_at_the_cap() {
     for codec in &CODECS[1..] {
@@ -247,7 +247,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(200))]
 
     #[test]
-    fn a_walk_and_the_records_agree(codec in any_codec(), raw in any_records()) {
+    fn walk_and_record_iterator_agree(codec in any_codec(), raw in any_records()) {
         let batch = batch_with(&header(codec, raw.len() as i32), &raw);
         let heads = heads(&batch).unwrap();
         let records: Vec<_> = crate::records(&batch, MAX).unwrap().map(Result::unwrap).collect();
@@ -261,9 +261,9 @@ proptest! {
         }
     }
 
-    // Whatever the quick walk takes, the careful one takes as the same.
+    // The slow path returns the same result for every record that the fast path accepts.
     #[test]
-    fn the_quick_walk_and_the_careful_one_agree(
+    fn fast_path_and_slow_path_agree(
         mut raw in any_records(), keep_headers: bool, flips in prop::collection::vec((any::<u16>(), any::<u8>()), 0..3),
     ) {
         if !keep_headers {
@@ -275,19 +275,19 @@ proptest! {
             let at = usize::from(at) % bytes.len();
             bytes[at] ^= bits;
         }
-        let (mut quick, mut careful) = (SliceSource(&bytes), SliceSource(&bytes));
+        let (mut quick, mut slow) = (SliceSource(&bytes), SliceSource(&bytes));
         let mut taken = 0;
         for index in 0..raw.len() as i32 {
             let Some(head) = quick_record(&header, &mut quick, index) else { break };
-            let Ok(same) = walk_record(&header, &mut careful, &mut NoSink, index) else {
-                return Err(TestCaseError::fail("only the quick walk takes it"));
+            let Ok(same) = walk_record(&header, &mut slow, &mut NoSink, index) else {
+                return Err(TestCaseError::fail("only the fast path accepts the record"));
             };
             prop_assert_eq!(head, same);
-            prop_assert_eq!(quick.0.len(), careful.0.len());
+            prop_assert_eq!(quick.0.len(), slow.0.len());
             taken += 1;
         }
         if !keep_headers && bytes[..] == batch_with(&header, &raw).body()[..] {
-            prop_assert_eq!(taken, raw.len(), "it is for all common records");
+            prop_assert_eq!(taken, raw.len(), "the fast path must accept all common records");
         }
     }
 }
