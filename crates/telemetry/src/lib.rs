@@ -1,7 +1,7 @@
-//! What operators see: metrics and log lines.
+//! Metrics and logging.
 //!
-//! Each crate defines its own metrics and registers them in a [`MetricsRegistry`] that it is
-//! given; `/metrics` serves [`MetricsRegistry::encode`]. Log lines are `tracing` events.
+//! Each crate defines its own metrics and adds them to a shared [`MetricsRegistry`]. `/metrics`
+//! serves the output of [`MetricsRegistry::encode`]. Logging uses `tracing` events.
 
 mod registry;
 mod throttle;

@@ -1,4 +1,4 @@
-//! The set of all metrics of a process, and its text for Prometheus.
+//! The metrics registry and its text encoding for Prometheus.
 
 use std::fmt;
 use std::sync::Arc;
@@ -10,18 +10,19 @@ use prometheus_client::encoding::text::encode;
 use prometheus_client::metrics::MetricType;
 use prometheus_client::registry::{Metric, Registry};
 
-/// Content type of [`MetricsRegistry::encode`]. Prometheus asks for it and takes it.
+/// HTTP content type of the output of [`MetricsRegistry::encode`].
 pub const METRICS_CONTENT_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
-/// Upper bounds, in seconds, of the buckets of a histogram of latencies: from what a produce into
-/// memory takes to what a cold read may wait.
+/// Upper bounds of the latency histogram buckets, in seconds. They cover everything from an
+/// in-memory produce to a slow cold read.
 pub const LATENCY_BUCKETS: [f64; 16] = [
     0.000_1, 0.000_25, 0.000_5, 0.001, 0.002_5, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5,
     5.0, 30.0,
 ];
 
-/// The metrics of a process. Cheap to clone; clones are the same set. Registering is for the start
-/// of a component, not for a hot path.
+/// The metrics of a process.
+///
+/// Clones are cheap and share one registry. Register metrics at startup, not on a hot path.
 #[derive(Clone, Default)]
 pub struct MetricsRegistry(Arc<Mutex<Registry>>);
 
@@ -32,15 +33,17 @@ impl fmt::Debug for MetricsRegistry {
 }
 
 impl MetricsRegistry {
-    /// An empty set.
+    /// Creates an empty registry.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Adds a metric and gives it back. `name` is the name that dashboards see, units and `_total`
-    /// of a counter included; `help` is a phrase without a full stop.
+    /// Registers a metric and returns it.
+    ///
+    /// `name` is the full name, including the unit and a counter's `_total` suffix. `help` is a
+    /// phrase without a full stop.
     pub fn register<M: Metric + Clone>(&self, name: &str, help: &str, metric: M) -> M {
-        // The encoder adds `_total` to a counter by itself.
+        // The encoder appends `_total` to counter names.
         let is_counter = matches!(EncodeMetric::metric_type(&metric), MetricType::Counter);
         let name = if is_counter {
             name.strip_suffix("_total").unwrap_or(name)
@@ -51,17 +54,17 @@ impl MetricsRegistry {
         metric
     }
 
-    /// Adds a source of metrics whose values are computed when they are read.
+    /// Registers a collector that computes its metrics at each scrape.
     pub fn register_collector(&self, collector: Box<dyn Collector>) {
         self.0.lock().register_collector(collector);
     }
 
-    /// The registry itself, for crates that bring their own metrics.
+    /// Returns the underlying registry, for crates that register their metrics directly.
     pub fn raw(&self) -> Arc<Mutex<Registry>> {
         Arc::clone(&self.0)
     }
 
-    /// All metrics as OpenMetrics text.
+    /// Encodes all metrics as OpenMetrics text.
     pub fn encode(&self) -> Result<String, fmt::Error> {
         let mut text = String::with_capacity(16 << 10);
         encode(&mut text, &self.0.lock())?;

@@ -1,8 +1,8 @@
-//! At most one log line per interval for what may happen thousands of times a second.
+//! Rate limiting for log messages about frequent events.
 
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 
-/// Lets one event through per interval and counts the others. For a `static` or a field.
+/// Allows one event per interval and counts the suppressed events. Can be used in a `static`.
 ///
 /// ```
 /// # use strandline_telemetry::Throttle;
@@ -19,7 +19,7 @@ pub struct Throttle {
 }
 
 impl Throttle {
-    /// One event per `interval_ms`; the first passes.
+    /// Creates a throttle that allows one event per `interval_ms`. The first event always passes.
     pub const fn new(interval_ms: i64) -> Self {
         Self {
             interval_ms,
@@ -28,8 +28,10 @@ impl Throttle {
         }
     }
 
-    /// `Some` if the event at `now_ms` (monotonic) passes, with the number of events held back
-    /// since the last one that did.
+    /// Records an event at the monotonic time `now_ms`.
+    ///
+    /// Returns `None` if the event is suppressed. Otherwise returns the number of events suppressed
+    /// since the last one passed.
     pub fn pass(&self, now_ms: i64) -> Option<u64> {
         let next_ms = self.next_ms.load(Ordering::Relaxed);
         let after = now_ms.saturating_add(self.interval_ms);
@@ -51,7 +53,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_event_per_interval_passes_and_tells_of_the_others() {
+    fn one_event_per_interval_passes_with_the_suppressed_count() {
         let throttle = Throttle::new(100);
         assert_eq!(throttle.pass(0), Some(0));
         assert_eq!(throttle.pass(1), None);
@@ -61,7 +63,7 @@ mod tests {
     }
 
     #[test]
-    fn of_many_threads_one_passes() {
+    fn only_one_concurrent_event_passes() {
         let throttle = Throttle::new(1_000);
         let passed: usize = std::thread::scope(|scope| {
             let threads: Vec<_> = (0..4)

@@ -1,4 +1,4 @@
-//! Log lines on standard error, for people or as JSON.
+//! Sets up logging to standard error, as plain text or JSON.
 
 use std::io::IsTerminal as _;
 
@@ -7,17 +7,17 @@ use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::{SubscriberInitExt as _, TryInitError};
 use tracing_subscriber::{Layer, fmt, registry};
 
-/// Crates that say at info level what nobody asked for. A filter that names one of them wins.
+/// Default log levels for noisy dependencies. The user's filter can override them by name.
 ///
-/// `raft_inner` calls it an error when a message of another voter arrives while the node stops. It also returns all of its
-/// errors, and the caller reports those that matter.
-const QUIET: &str = "openraft=error,openraft::raft::raft_inner=off,object_store=warn,hyper=warn,hyper_util=warn,reqwest=warn,\
+/// `raft_inner` logs an error when another voter's message arrives during shutdown. It is safe to
+/// disable, because it also returns its errors and the caller logs the relevant ones.
+const DEPENDENCY_LEVELS: &str = "openraft=error,openraft::raft::raft_inner=off,object_store=warn,hyper=warn,hyper_util=warn,reqwest=warn,\
                      rustls=warn,h2=warn,foyer=warn,foyer_storage=warn,foyer_memory=warn";
 
-/// Form of the lines.
+/// Format of log lines.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum LineFormat {
-    /// For people; coloured on a terminal.
+    /// Plain text, coloured on a terminal.
     #[default]
     Human,
     /// One JSON object per line.
@@ -27,21 +27,22 @@ pub enum LineFormat {
 /// Logging could not be set up.
 #[derive(Debug, thiserror::Error)]
 pub enum InitError {
-    /// The filter cannot be read.
-    #[error("'{filter}' is not a level or filter of log lines")]
+    /// The filter is invalid.
+    #[error("'{filter}' is not a valid log level or filter")]
     Filter {
         /// The filter as given.
         filter: String,
-        /// What is wrong with it.
+        /// The parse error.
         source: ParseError,
     },
-    /// It was set up before.
-    #[error("log lines are set up already")]
+    /// Logging is already initialized.
+    #[error("logging is already initialized")]
     AlreadySet(#[from] TryInitError),
 }
 
-/// Sends the process's log lines to standard error from now on. `filter` is a level (`info`) or a
-/// list of them by target (`info,strandline_tiering=debug`). May be called once.
+/// Starts logging to standard error. Fails if called more than once.
+///
+/// `filter` is a level (`info`) or a list of levels by target (`info,strandline_tiering=debug`).
 pub fn init_tracing(format: LineFormat, filter: &str) -> Result<(), InitError> {
     let filter = build_filter(filter)?;
     let lines = fmt::layer().with_writer(std::io::stderr);
@@ -58,10 +59,12 @@ pub fn init_tracing(format: LineFormat, filter: &str) -> Result<(), InitError> {
 }
 
 fn build_filter(filter: &str) -> Result<EnvFilter, InitError> {
-    // Of two directives for one target the later one holds, so ours come first.
-    EnvFilter::try_new(format!("{QUIET},{}", filter.trim())).map_err(|source| InitError::Filter {
-        filter: filter.to_owned(),
-        source,
+    // The last directive for a target wins, so the defaults come first.
+    EnvFilter::try_new(format!("{DEPENDENCY_LEVELS},{}", filter.trim())).map_err(|source| {
+        InitError::Filter {
+            filter: filter.to_owned(),
+            source,
+        }
     })
 }
 
@@ -94,7 +97,7 @@ mod tests {
         }
     }
 
-    fn written(filter: &str) -> String {
+    fn log_output(filter: &str) -> String {
         let sink = Sink::default();
         let lines = fmt::layer().with_ansi(false).with_writer(sink.clone());
         let subscriber = registry().with(lines.with_filter(build_filter(filter).unwrap()));
@@ -112,7 +115,7 @@ mod tests {
 
     #[test]
     fn noisy_crates_are_quiet_unless_they_are_named() {
-        let text = written("info");
+        let text = log_output("info");
         assert!(
             text.contains("ours at info") && !text.contains("theirs at warn"),
             "{text}"
@@ -125,12 +128,12 @@ mod tests {
             text.contains("theirs at error") && !text.contains("returned to the caller"),
             "{text}"
         );
-        let text = written("debug");
+        let text = log_output("debug");
         assert!(
             text.contains("ours at debug") && !text.contains("theirs at info"),
             "{text}"
         );
-        let text = written("warn,openraft=info");
+        let text = log_output("warn,openraft=info");
         assert!(
             !text.contains("ours at info") && text.contains("theirs at info"),
             "{text}"
@@ -138,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wrong_filter_is_an_error() {
+    fn invalid_filter_is_rejected() {
         assert!(matches!(
             build_filter("a=loud"),
             Err(InitError::Filter { .. })
