@@ -1,4 +1,4 @@
-//! Measures the check of request bodies, and the decoder behind it.
+//! Benchmarks the validation and decoding of request bodies.
 //! Run with `cargo run --release -p strandline-wire --example check_speed`.
 #![allow(
     clippy::disallowed_methods,
@@ -99,7 +99,7 @@ fn report<T: Decodable + Encodable>(
         .encode(&mut body, version)
         .map_err(io::Error::other)?;
     let body = body.freeze();
-    let api = served(key).ok_or_else(|| io::Error::other("not served"))?;
+    let api = served(key).ok_or_else(|| io::Error::other("unsupported API"))?;
     let header = RequestHeader {
         api,
         version,
@@ -115,7 +115,8 @@ fn report<T: Decodable + Encodable>(
     )
 }
 
-/// Time of one call: the best of many rounds, since others share the machine.
+/// Returns the time of one call. Takes the best of many rounds to filter out other load on the
+/// machine.
 fn nanoseconds(mut run: impl FnMut() -> bool) -> f64 {
     let mut best = f64::MAX;
     for _ in 0..200 {

@@ -1,5 +1,5 @@
-//! Writes the frames from which the fuzzer starts: one for each version of each API, small, with
-//! most of its fields set. Run with `cargo run -p strandline-wire --example fuzz_seeds`.
+//! Writes the fuzzer's seed corpus: one small frame per API version, with most fields set. Run with
+//! `cargo run -p strandline-wire --example fuzz_seeds`.
 
 #[path = "../tests/requests/each.rs"]
 #[expect(dead_code, reason = "tests use the rest")]
@@ -17,7 +17,7 @@ use filler::Filler;
 
 /// Longest body of a seed, in bytes.
 const MAX_BYTES: usize = 200;
-/// The target's mode for whole frames.
+/// The mode byte that makes the fuzz target parse a whole frame.
 const ANY_FRAME: u8 = 0;
 
 fn main() -> io::Result<()> {

@@ -1,13 +1,13 @@
-//! Which APIs are served, in which versions (rules ).
+//! The table of supported APIs and versions (rules ).
 
 use kafka_protocol::messages as m;
 use kafka_protocol::protocol::Message;
 
 macro_rules! apis {
     ($($name:ident = $key:literal, $request:ident, min $min:literal, flexible $flexible:literal;)*) => {
-        /// An API that the broker serves completely.
+        /// An API that the broker fully supports.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-        #[expect(missing_docs, reason = "the names are Kafka's, and say it")]
+        #[expect(missing_docs, reason = "the variants use Kafka's names")]
         pub enum Api { $($name,)* }
 
         const SERVED: &[ServedApi] = &[$(ServedApi {
@@ -21,7 +21,7 @@ macro_rules! apis {
     };
 }
 
-// `min` is what clients in use need; the newest version is what the codec knows.
+// `min` is the oldest version that current clients need. The maximum is the codec's newest version.
 apis! {
     Produce = 0, ProduceRequest, min 3, flexible 9;
     Fetch = 1, FetchRequest, min 4, flexible 12;
@@ -67,26 +67,26 @@ apis! {
     RemoveRaftVoter = 81, RemoveRaftVoterRequest, min 0, flexible 0;
 }
 
-/// One row of the table of APIs.
+/// A supported API and its version range.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ServedApi {
-    /// Which.
+    /// The API.
     pub api: Api,
     /// Kafka's name.
     pub name: &'static str,
-    /// Number on the wire.
+    /// The API key.
     pub key: i16,
-    /// Oldest version that is served (inclusive).
+    /// Oldest supported version (inclusive).
     pub min: i16,
-    /// Newest version that is served (inclusive).
+    /// Newest supported version (inclusive).
     pub max: i16,
     /// First version with the flexible encoding (W-4).
     pub first_flexible: i16,
 }
 
 impl ServedApi {
-    /// The minimum that ApiVersions tells: old librdkafka reads "can compress" from a range of
-    /// Produce that reaches down to 0.
+    /// Returns the minimum version that ApiVersions advertises. Old librdkafka versions only
+    /// compress if the range for Produce starts at 0.
     pub fn advertised_min(&self) -> i16 {
         if self.api == Api::Produce {
             0
@@ -95,28 +95,28 @@ impl ServedApi {
         }
     }
 
-    /// True for a version that is served.
+    /// Returns `true` if the version is supported.
     pub fn serves(&self, version: i16) -> bool {
         (self.min..=self.max).contains(&version)
     }
 
-    /// True when the version has the flexible encoding.
+    /// Returns `true` if the version has the flexible encoding.
     pub fn is_flexible(&self, version: i16) -> bool {
         version >= self.first_flexible
     }
 
-    /// Version of the response header; ApiVersions always answers with version 0 (W-3).
+    /// Returns the version of the response header. ApiVersions always uses version 0 (W-3).
     pub fn response_header_version(&self, version: i16) -> i16 {
         i16::from(self.api != Api::ApiVersions && self.is_flexible(version))
     }
 }
 
-/// All APIs that are served, by ascending key.
+/// Returns all supported APIs, sorted by key.
 pub fn served_apis() -> &'static [ServedApi] {
     SERVED
 }
 
-/// The row of an API key; `None` when it is not served.
+/// Looks up an API by key. Returns `None` if it is not supported.
 pub fn served(key: i16) -> Option<&'static ServedApi> {
     SERVED
         .binary_search_by_key(&key, |row| row.key)
@@ -153,12 +153,12 @@ mod tests {
 
     //
     #[test]
-    fn ranges_that_old_clients_look_at() {
+    fn advertised_ranges_suit_old_clients() {
         assert_eq!(served(0).unwrap().advertised_min(), 0);
         assert_eq!(served(11).unwrap().advertised_min(), 0);
         assert!(
             served(68).is_none(),
-            "groups of the new protocol are not served"
+            "the new group protocol is not supported"
         );
         assert_eq!((served(8).unwrap().max, served(9).unwrap().max), (9, 9));
     }

@@ -1,10 +1,13 @@
-//! The check that a request body passes before the stock decoder sees it. Rules: W-4.
+//! Validates a message body before `kafka-protocol` decodes it. Rules: W-4.
 //!
-//! The decoder reserves memory for as many elements as a length claims, so ten bytes can ask for
-//! hundreds of gigabytes. [`check_body`] walks the body along a table of its fields and refuses
-//! what does not fit: lengths beyond the bytes that follow, malformed numbers, tags out of order,
-//! bytes left over in a tag, and frames whose elements would take far more memory than the frame, or whose
-//! answer would. It allocates nothing, and what it accepts the decoder accepts.
+//! The decoder allocates as many elements as a length field claims, so ten bytes can request
+//! hundreds of gigabytes. [`check_body`] walks the body using its schema and rejects:
+//!
+//! - lengths that exceed the remaining bytes, and malformed numbers
+//! - tags that are out of order or have trailing bytes
+//! - bodies whose decoded form or response would be far larger than the frame
+//!
+//! The check does not allocate. The decoder accepts every body that passes it.
 #![deny(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
 mod cursor;
@@ -18,29 +21,35 @@ use crate::api::ServedApi;
 use crate::error::WireError;
 use walker::{Limits, Walker};
 
-/// Decoded memory that every request may take, in bytes.
+/// Base memory allowance for decoding a request, in bytes.
 const BASE_BYTES: usize = 1 << 20;
-/// Decoded memory that each byte of a body adds to that. Requests of real clients need 2 to 7
-/// times their size, a crafted one more than 100 times.
+/// Extra allowance per byte of the body. Real requests decode to 2 to 7 times their size, and
+/// crafted requests to more than 100 times.
 const BYTES_PER_BYTE: usize = 16;
-/// What no request may exceed: some three million partitions of a fetch.
+/// Upper limit of the allowance. It is enough for a fetch of about three million partitions.
 const MAX_BYTES: usize = 256 << 20;
-/// The same as [`BASE_BYTES`] for the answer to what a request names: some 25,000 groups, however short
-/// their ids are.
-const ANSWER_BASE_BYTES: usize = 8 << 20;
+/// Base memory allowance for the response. It is enough for about 25,000 groups, even with very
+/// short ids.
+const RESPONSE_BASE_BYTES: usize = 8 << 20;
 
-/// Checks the body of a request, and returns how many bytes of memory the decoder will allocate
-/// for it at most; text and records are not among them, they stay in the frame. Errors: the body
-/// is malformed, it or its answer would take too much memory, or the version is not served.
+/// Validates a request body and returns an upper bound of the bytes that the decoder will allocate.
+/// Strings and records do not count because they stay in the frame.
+///
+/// Fails if the body is malformed, the version is unsupported, or the request or its response would
+/// need too much memory.
 pub fn check_body(api: &ServedApi, version: i16, body: &[u8]) -> Result<usize, WireError> {
     check(api, version, body, messages::request(api.api))
 }
 
-/// The same for the body of an answer that another broker sent. Errors also: answers to this API are not
-/// read here.
-pub(crate) fn check_answer(api: &ServedApi, version: i16, body: &[u8]) -> Result<usize, WireError> {
-    let answer = messages::answer(api.api).ok_or(WireError::UnknownApi(api.key))?;
-    check(api, version, body, answer)
+/// Like [`check_body`], but for a response from another broker. Also fails if the API has no
+/// response schema.
+pub(crate) fn check_response(
+    api: &ServedApi,
+    version: i16,
+    body: &[u8],
+) -> Result<usize, WireError> {
+    let response = messages::response(api.api).ok_or(WireError::UnknownApi(api.key))?;
+    check(api, version, body, response)
 }
 
 fn check(
@@ -61,7 +70,7 @@ fn check(
         api.is_flexible(version),
         Limits {
             decoded: limit(BASE_BYTES, body.len()),
-            answer: limit(ANSWER_BASE_BYTES, body.len()),
+            response: limit(RESPONSE_BASE_BYTES, body.len()),
         },
     );
     walker
@@ -75,7 +84,7 @@ fn check(
         })
 }
 
-/// The memory that a body of so many bytes may take.
+/// Returns the memory allowance for a body of this size.
 fn limit(base_bytes: usize, body_bytes: usize) -> usize {
     body_bytes
         .saturating_mul(BYTES_PER_BYTE)

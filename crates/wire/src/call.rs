@@ -1,17 +1,17 @@
-//! The other direction: requests that this broker sends, and the answers to them. Rules: W-1, W-2, W-3.
+//! Encodes requests to other brokers and decodes their responses. Rules: W-1, W-2, W-3.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use kafka_protocol::protocol::{Decodable, Request};
 
 use crate::api::{ServedApi, served};
-use crate::bounds::check_answer;
+use crate::bounds::check_response;
 use crate::error::WireError;
 use crate::header::skip_tagged_fields;
 
 /// Encodes a whole request frame: length, header, body.
 ///
 /// # Errors
-/// An API or version that is not served here, and fields that the version lacks.
+/// Fails if the API or version is unsupported, or if a field is set that the version lacks.
 pub fn encode_request<R: Request>(
     version: i16,
     correlation_id: i32,
@@ -45,15 +45,17 @@ pub fn encode_request<R: Request>(
     Ok(out.freeze())
 }
 
-/// Correlation id of a response frame without its length. `None` if the frame is too short.
+/// Returns the correlation id of a response frame that has no length prefix, or `None` if the frame
+/// is too short.
 pub fn correlation_id(frame: &[u8]) -> Option<i32> {
     frame.first_chunk::<4>().map(|id| i32::from_be_bytes(*id))
 }
 
-/// Decodes a response frame without its length. The memory stays in proportion to the frame.
+/// Decodes a response frame that has no length prefix. Memory use is proportional to the frame
+/// size.
 ///
 /// # Errors
-/// The frame is malformed, or the answers to this API are not known here.
+/// Fails if the frame is malformed or the API has no response schema.
 pub fn decode_answer<R: Request>(version: i16, mut frame: Bytes) -> Result<R::Response, WireError> {
     let api = api_of::<R>(version)?;
     if frame.len() < 4 {
@@ -63,7 +65,7 @@ pub fn decode_answer<R: Request>(version: i16, mut frame: Bytes) -> Result<R::Re
     if api.response_header_version(version) == 1 {
         skip_tagged_fields(&mut frame)?;
     }
-    check_answer(api, version, &frame)?;
+    check_response(api, version, &frame)?;
     R::Response::decode(&mut frame, version).map_err(|e| WireError::Body {
         api: api.name,
         version,
@@ -102,7 +104,7 @@ mod tests {
     use crate::header::parse_header;
     use crate::response::{decode_request, encode_response};
 
-    fn asked(version: i16) -> (AddPartitionsToTxnRequest, Bytes) {
+    fn sample_request(version: i16) -> (AddPartitionsToTxnRequest, Bytes) {
         let id = TransactionalId(StrBytes::from_static_str("mine"));
         let transaction = AddPartitionsToTxnTransaction::default().with_transactional_id(id);
         let request = AddPartitionsToTxnRequest::default().with_transactions(vec![transaction]);
@@ -112,8 +114,8 @@ mod tests {
 
     // W-1, W-2
     #[test]
-    fn a_request_is_understood_by_the_server_side() {
-        let (request, mut frame) = asked(5);
+    fn an_encoded_request_round_trips() {
+        let (request, mut frame) = sample_request(5);
         assert_eq!(frame.get_i32() as usize, frame.len());
         let (header, body) = parse_header(frame).unwrap();
         assert_eq!((header.version, header.correlation_id), (5, 77));
@@ -140,12 +142,12 @@ mod tests {
 
     // W-3
     #[test]
-    fn an_answer_is_decoded_and_no_cut_of_it_panics() {
-        let (header, _) = parse_header(asked(4).1.slice(4..)).unwrap();
+    fn a_response_decodes_and_every_truncation_fails() {
+        let (header, _) = parse_header(sample_request(4).1.slice(4..)).unwrap();
         let frame = encode_response(&header, &added()).unwrap().slice(4..);
         assert_eq!(correlation_id(&frame), Some(77));
-        let answer = decode_answer::<AddPartitionsToTxnRequest>(4, frame.clone()).unwrap();
-        assert_eq!(answer, added());
+        let response = decode_answer::<AddPartitionsToTxnRequest>(4, frame.clone()).unwrap();
+        assert_eq!(response, added());
         for cut in 0..frame.len() {
             let cut = decode_answer::<AddPartitionsToTxnRequest>(4, frame.slice(..cut));
             assert!(cut.is_err());
@@ -153,17 +155,17 @@ mod tests {
         let markers = encode_request(1, 5, "me", &WriteTxnMarkersRequest::default()).unwrap();
         let (header, _) = parse_header(markers.slice(4..)).unwrap();
         let frame = encode_response(&header, &written()).unwrap().slice(4..);
-        let answer = decode_answer::<WriteTxnMarkersRequest>(1, frame).unwrap();
-        assert_eq!(answer, written());
+        let response = decode_answer::<WriteTxnMarkersRequest>(1, frame).unwrap();
+        assert_eq!(response, written());
     }
 
     // W-4
     #[test]
-    fn an_answer_that_claims_billions_of_elements_is_refused() {
+    fn a_response_that_claims_billions_of_elements_is_rejected() {
         let hostile = [0, 0, 0, 1, 0, 0xff, 0xff, 0xff, 0xff, 0x0f, 0, 0];
         let frame = Bytes::copy_from_slice(&hostile);
         assert!(decode_answer::<WriteTxnMarkersRequest>(1, frame.clone()).is_err());
-        // No table says how its answer lies on the wire.
+        // The same bytes are not a valid Fetch response either.
         assert!(decode_answer::<FetchRequest>(4, frame).is_err());
     }
 }

@@ -1,31 +1,31 @@
-//! Why bytes are not a request, or a response cannot be written.
+//! Errors from decoding and encoding protocol messages.
 
-/// A fault of the wire; the connection is closed on all of them (W-1, W-7).
+/// A protocol error. Every such error closes the connection (W-1, W-7).
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum WireError {
-    /// The length in front of a frame is negative or above the limit.
+    /// The length prefix of a frame is negative or above the limit.
     #[error("frame length {length} is outside 0..={limit}")]
     FrameLength {
-        /// What the client sent.
+        /// The length that the client sent.
         length: i32,
-        /// What is allowed now.
+        /// The current limit.
         limit: u32,
     },
-    /// The request header is cut off or malformed.
+    /// The request header is truncated or malformed.
     #[error("the request header is malformed: {0}")]
     Header(&'static str),
-    /// An API that is not served.
-    #[error("api key {0} is not served")]
+    /// The API is not supported.
+    #[error("api key {0} is not supported")]
     UnknownApi(i16),
-    /// A version that is not served.
-    #[error("version {version} of {api} is not served")]
+    /// The API version is not supported.
+    #[error("version {version} of {api} is not supported")]
     UnsupportedVersion {
         /// Name of the API.
         api: &'static str,
-        /// What the client sent.
+        /// The version that the client sent.
         version: i16,
     },
-    /// The body breaks the encoding, or asks for too much.
+    /// The body is incorrectly encoded or would need too much memory.
     #[error("the body of {api} version {version} is malformed at byte {at}, {field}: {fault}")]
     Malformed {
         /// Name of the API.
@@ -36,83 +36,83 @@ pub enum WireError {
         field: &'static str,
         /// Offset in the body, in bytes.
         at: usize,
-        /// What is wrong.
+        /// The cause.
         fault: BodyFault,
     },
-    /// The body passed our check, and yet does not decode: the two disagree, a fault of ours.
+    /// The body passed validation but failed to decode. This is a bug in Strandline.
     #[error("the body of {api} version {version} does not decode: {reason}")]
     Body {
         /// Name of the API.
         api: &'static str,
         /// Version of the request.
         version: i16,
-        /// The decoder's words.
+        /// The decoder's error message.
         reason: String,
     },
-    /// A message that cannot be written in this version: a fault of ours.
+    /// A message cannot be encoded in this version. This is a bug in Strandline.
     #[error("a message of {api} version {version} cannot be encoded: {reason}")]
     Encode {
         /// Name of the API.
         api: &'static str,
         /// Version of the request.
         version: i16,
-        /// The encoder's words.
+        /// The encoder's error message.
         reason: String,
     },
 }
 
-/// What is wrong with a request body (W-4).
+/// The reason why a body is invalid (W-4).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum BodyFault {
-    /// A length, or a field, goes beyond the end.
+    /// A length or a field extends past the end of the body.
     #[error("{needed} bytes are needed, {left} are left")]
     Truncated {
-        /// Least number of bytes that the claim takes.
+        /// Minimum number of bytes needed.
         needed: usize,
-        /// Bytes that follow.
+        /// Number of remaining bytes.
         left: usize,
     },
-    /// A length below zero that does not mean null.
-    #[error("a length of {0}")]
+    /// A length is negative and does not mean null.
+    #[error("length {0} is negative")]
     NegativeLength(i32),
-    /// Null where the version has none.
+    /// A field is null but not nullable in this version.
     #[error("null is not allowed")]
     Null,
-    /// A string longer than the protocol's strings.
-    #[error("a string of {0} bytes")]
+    /// A string exceeds the protocol's maximum length.
+    #[error("a string of {0} bytes is too long")]
     StringLength(usize),
-    /// Bytes that are no text.
+    /// A string is not valid UTF-8.
     #[error("a string is not UTF-8")]
     NotUtf8,
-    /// A variable-length number of more than 32 bits.
+    /// A varint exceeds 32 bits.
     #[error("a variable-length number is too long")]
     Varint,
-    /// A tag that does not follow the one before it, or repeats it.
+    /// A tag is out of order or duplicated.
     #[error("tag {0} is out of order")]
     TagOrder(u32),
-    /// A tag that other versions have.
-    #[error("tag {0} does not belong to the version")]
+    /// A tag exists only in other versions.
+    #[error("tag {0} does not exist in this version")]
     TagVersion(u32),
-    /// A struct is neither present nor null.
-    #[error("a struct's marker is {0}")]
+    /// The marker of an optional struct is neither 1 (present) nor -1 (null).
+    #[error("a struct's marker is {0} instead of 1 or -1")]
     StructMarker(i8),
     /// The decoded form would be far larger than the body.
-    #[error("decoding takes {needed} bytes of memory or more, {limit} are allowed")]
+    #[error("decoding needs at least {needed} bytes of memory, but the limit is {limit}")]
     Memory {
         /// Bytes that were counted before the walk stopped.
         needed: usize,
         /// Bytes that a body of this size may take.
         limit: usize,
     },
-    /// The answer to what is named would be far larger than the body.
-    #[error("the answer takes {needed} bytes of memory or more, {limit} are allowed")]
-    Answer {
+    /// The response would be far larger than the body.
+    #[error("the response needs at least {needed} bytes of memory, but the limit is {limit}")]
+    ResponseMemory {
         /// Bytes that were counted before the walk stopped.
         needed: usize,
-        /// Bytes that the answer to a body of this size may take.
+        /// Response memory allowed for a body of this size, in bytes.
         limit: usize,
     },
-    /// Bytes follow the last field of a tagged field.
+    /// A tagged field has trailing bytes.
     #[error("{0} bytes are left over")]
     LeftOver(usize),
 }

@@ -5,21 +5,21 @@ macro_rules! codes {
         /// An error code of the protocol, by Kafka's name.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
         #[repr(i16)]
-        #[expect(missing_docs, reason = "the names are Kafka's, and say it")]
+        #[expect(missing_docs, reason = "the variants use Kafka's names")]
         pub enum ErrorCode { $($name = $code,)* }
 
         impl ErrorCode {
-            /// The number on the wire.
+            /// Returns the wire value.
             pub const fn code(self) -> i16 {
                 self as i16
             }
 
-            /// The error of a number; `None` for one that is not known here.
+            /// Returns the error for a wire value, or `None` if it is unknown.
             pub const fn from_code(code: i16) -> Option<Self> {
                 match code { $($code => Some(Self::$name),)* _ => None }
             }
 
-            /// True when clients try again.
+            /// Returns `true` if clients retry after this error.
             pub const fn is_retriable(self) -> bool {
                 match self { $(Self::$name => codes!(@r $($r)?),)* }
             }

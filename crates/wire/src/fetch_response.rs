@@ -1,7 +1,7 @@
-//! The fetch response, written by hand so that record bytes are never copied.
+//! A hand-written Fetch response encoder that never copies record bytes.
 //!
-//! The frame is a run of own bytes with gaps; the caller sends the records of partition *n* in gap
-//! *n*, from memory or from a file.
+//! The encoded frame has one gap per partition. The caller sends each partition's records in its
+//! gap, from memory or from a file.
 
 use bytes::{BufMut, Bytes, BytesMut};
 use uuid::Uuid;
@@ -18,16 +18,16 @@ pub struct AbortedTransaction {
     pub first_offset: i64,
 }
 
-/// Where the log of the leader leaves the reader's (F-23).
+/// The point where the reader's log diverges from the leader's (F-23).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct EpochEndOffset {
-    /// Largest epoch that both know.
+    /// The leader's latest epoch that does not exceed the reader's last fetched epoch.
     pub epoch: i32,
     /// Its end offset on the leader (exclusive).
     pub end_offset: i64,
 }
 
-/// The leader to go to (F-24).
+/// The current leader, which the client should use instead (F-24).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LeaderIdAndEpoch {
     /// Broker id, -1 for unknown.
@@ -62,7 +62,7 @@ pub struct FetchPartitionHead {
     pub last_stable_offset: i64,
     /// Log start offset, -1 on error.
     pub log_start_offset: i64,
-    /// Divergence, from version 12.
+    /// Where the logs diverge, from version 12.
     pub diverging_epoch: Option<EpochEndOffset>,
     /// Leader hint, from version 12.
     pub current_leader: Option<LeaderIdAndEpoch>,
@@ -70,13 +70,13 @@ pub struct FetchPartitionHead {
     pub aborted_transactions: Option<Vec<AbortedTransaction>>,
     /// Broker to read from instead, -1 for none; from version 11.
     pub preferred_read_replica: i32,
-    /// For followers among our own brokers: offset after the last record in the bucket.
+    /// Offset after the last tiered record. Only sent to Strandline followers.
     pub tiered_end: Option<i64>,
     /// Bytes of records that the caller will put into the gap.
     pub records_bytes: usize,
 }
 
-/// One topic of the response: the name up to version 12, the id from 13.
+/// One topic of the response. It is identified by name up to version 12, and by id from version 13.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FetchTopicHead {
     /// Name of the topic; may be empty from version 13.
@@ -92,26 +92,26 @@ pub struct FetchTopicHead {
 pub struct FetchResponseHead {
     /// Throttle time in ms.
     pub throttle_time_ms: i32,
-    /// Error of the whole, from version 7.
+    /// Top-level error code, from version 7.
     pub error_code: i16,
     /// Fetch session, from version 7.
     pub session_id: i32,
     /// Topics in the order of the response.
     pub topics: Vec<FetchTopicHead>,
-    /// Leaders named by partitions, from version 16.
+    /// Addresses of the leaders in the partitions' leader hints, from version 16.
     pub node_endpoints: Vec<NodeEndpoint>,
 }
 
-/// Own bytes of a frame, and where the records of each partition go.
+/// An encoded frame with gaps for the records of each partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SplicedFrame {
     /// Length prefix, header and all fields but the records.
     pub bytes: Bytes,
-    /// For each partition in order: the position in `bytes` in front of which its records go.
+    /// The position in `bytes` at which to insert each partition's records, in partition order.
     pub gaps: Vec<usize>,
 }
 
-/// Number of the tagged field of [`FetchPartitionHead::tiered_end`], far above those that Kafka gives out.
+/// Tag of [`FetchPartitionHead::tiered_end`]. It is far above the tags that Kafka assigns.
 pub const TIERED_END_TAG: i32 = 21_334;
 
 struct Writer {
@@ -128,7 +128,7 @@ impl Writer {
         self.out.put_u8(value as u8);
     }
 
-    /// Length of an array; `None` is a null array.
+    /// Writes the length of an array. `None` means a null array.
     fn array(&mut self, length: Option<usize>) {
         match (self.is_flexible, length) {
             (true, Some(n)) => self.varint(n as u32 + 1),
@@ -225,7 +225,7 @@ impl Writer {
     }
 }
 
-/// Encodes the frame of a fetch response around its records. Errors: a frame above 2 GiB.
+/// Encodes a Fetch response frame without its records. Fails if the frame would exceed 2 GiB.
 pub fn encode_fetch_response(
     header: &RequestHeader,
     head: &FetchResponseHead,
@@ -408,7 +408,7 @@ mod tests {
     }
 
     #[test]
-    fn every_version_equals_the_stock_encoding() {
+    fn every_version_matches_the_kafka_protocol_encoder() {
         let api = served(1).unwrap();
         for version in api.min..=api.max {
             let (head, records) = head(version);

@@ -1,4 +1,4 @@
-//! The length in front of each frame (W-1).
+//! Parses the length prefix of a frame (W-1).
 #![deny(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
 use crate::error::WireError;
@@ -7,8 +7,8 @@ use crate::error::WireError;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FrameLimit(pub u32);
 
-/// Reads the length of the frame whose first bytes are in `bytes`; `None` when fewer than four are
-/// there. Errors: negative, above the limit, or too short for any header.
+/// Parses the length prefix at the start of `bytes`. Returns `None` if there are fewer than four
+/// bytes. Fails if the length is negative or above the limit.
 pub fn frame_length(bytes: &[u8], limit: FrameLimit) -> Result<Option<usize>, WireError> {
     let Some(first) = bytes.first_chunk::<4>() else {
         return Ok(None);

@@ -1,4 +1,5 @@
-//! The request header, read by hand: the stock decoder panics on short frames (W-2).
+//! A hand-written request header parser (W-2). The decoder of `kafka-protocol` panics on short
+//! frames.
 
 use bytes::{Buf, Bytes};
 use kafka_protocol::protocol::StrBytes;
@@ -9,18 +10,20 @@ use crate::error::WireError;
 /// Header of a request, version 1 or 2 (W-2).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RequestHeader {
-    /// Row of the API in our table.
+    /// The requested API.
     pub api: &'static ServedApi,
-    /// Version of the request; not checked against the row for ApiVersions.
+    /// Version of the request. For ApiVersions it may be unsupported.
     pub version: i16,
-    /// What the response must repeat.
+    /// The id that the response must echo.
     pub correlation_id: i32,
-    /// The client's name for itself.
+    /// The client's `client.id`.
     pub client_id: Option<StrBytes>,
 }
 
-/// Reads the header at the front of a frame, and returns it with the body behind it. Errors: an
-/// unknown API, a version that is not served (except of ApiVersions), too few bytes.
+/// Splits a frame into its parsed header and its body.
+///
+/// Fails if the header is truncated, or if the API or version is unsupported. ApiVersions is
+/// accepted in any version.
 pub fn parse_header(mut frame: Bytes) -> Result<(RequestHeader, Bytes), WireError> {
     if frame.len() < 8 {
         return Err(WireError::Header("fewer than 8 bytes"));
@@ -32,7 +35,7 @@ pub fn parse_header(mut frame: Bytes) -> Result<(RequestHeader, Bytes), WireErro
     let is_api_versions = api.api == crate::Api::ApiVersions;
     if !api.serves(version) {
         if is_api_versions {
-            // The rest of the header cannot be trusted; the answer does not need it.
+            // The rest of the header cannot be trusted, and the response does not need it.
             let header = RequestHeader {
                 api,
                 version,
@@ -73,7 +76,7 @@ fn take_client_id(frame: &mut Bytes) -> Result<Option<StrBytes>, WireError> {
     if frame.len() < length {
         return Err(WireError::Header("client id longer than the frame"));
     }
-    // A copy: the name outlives the frame, which may be large.
+    // Copy the id so that it does not keep a large frame in memory.
     let text = Bytes::copy_from_slice(&frame.split_to(length));
     StrBytes::from_utf8(text)
         .map(Some)
@@ -97,7 +100,7 @@ fn take_varint(frame: &mut Bytes) -> Result<u32, WireError> {
     let mut value = 0_u32;
     for shift in (0..35).step_by(7) {
         if frame.is_empty() {
-            return Err(WireError::Header("cut off in a variable-length number"));
+            return Err(WireError::Header("a variable-length number is truncated"));
         }
         let byte = frame.get_u8();
         if shift == 28 && byte > 0x0f {
@@ -146,7 +149,7 @@ mod tests {
 
     // W-7, A-3
     #[test]
-    fn unknown_apis_and_versions() {
+    fn unknown_apis_and_versions_are_rejected_except_api_versions() {
         assert_eq!(
             parse_header(frame(99, 0, None, &[])),
             Err(WireError::UnknownApi(99))

@@ -1,6 +1,7 @@
 //! The Kafka wire protocol: frames, headers, versions, messages, error codes.
 //!
-//! The only crate that knows `kafka-protocol`. A record set is opaque [`bytes::Bytes`] here.
+//! This is the only crate that uses `kafka-protocol` directly. It treats record sets as opaque
+//! [`bytes::Bytes`].
 #![forbid(unsafe_code)]
 
 mod api;

@@ -1,4 +1,4 @@
-//! Bodies in, responses out.
+//! Decodes request bodies and encodes response frames.
 
 use bytes::{BufMut, Bytes, BytesMut};
 use kafka_protocol::protocol::{Decodable, Encodable};
@@ -8,8 +8,8 @@ use crate::bounds::check_body;
 use crate::error::WireError;
 use crate::header::RequestHeader;
 
-/// Decodes the body of a request after [`check_body`] has found it sound, so that memory stays in
-/// proportion to the body. Errors: those of the check.
+/// Validates a request body with [`check_body`] and decodes it. Memory use is proportional to the
+/// body size. Fails if the body is invalid.
 pub fn decode_request<T: Decodable>(
     header: &RequestHeader,
     mut body: Bytes,
@@ -23,7 +23,8 @@ pub fn decode_request<T: Decodable>(
     T::decode(&mut body, header.version).map_err(|e| fault(e.to_string()))
 }
 
-/// Encodes a whole response frame: length, header, body. Errors: a field that the version lacks.
+/// Encodes a whole response frame: length, header and body. Fails if a field is set that the
+/// version lacks.
 pub fn encode_response<T: Encodable>(
     header: &RequestHeader,
     response: &T,
@@ -31,7 +32,7 @@ pub fn encode_response<T: Encodable>(
     encode_response_with_header(header.api, header.version, header.correlation_id, response)
 }
 
-/// As [`encode_response`], for an answer in another version than the request's.
+/// Like [`encode_response`], but the version can differ from the request's.
 pub fn encode_response_with_header<T: Encodable>(
     api: &ServedApi,
     version: i16,

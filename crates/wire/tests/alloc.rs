@@ -1,4 +1,4 @@
-//! Memory: no body, however made, costs more than the check says. Rules: W-4.
+//! Tests that decoding never allocates more than `check_body` estimates. Rules: W-4.
 
 #[path = "requests/bounded.rs"]
 mod bounded;
@@ -35,7 +35,7 @@ fn varint(mut value: u32) -> Vec<u8> {
 }
 
 #[test]
-fn sound_requests_cost_what_the_check_says() {
+fn valid_requests_stay_within_the_estimate() {
     for (api, version) in every_version() {
         for seed in 0..300 {
             let body = each::filled(&mut Filler::seeded(api, version, seed));
@@ -48,9 +48,9 @@ fn sound_requests_cost_what_the_check_says() {
     }
 }
 
-/// The frame that ends a process: ten bytes that claim four billion topics.
+/// Without the check, these few bytes would crash the process by claiming four billion topics.
 #[test]
-fn a_claim_of_four_billion_elements_costs_nothing() {
+fn a_huge_array_length_is_rejected_without_allocating() {
     for (version, claim) in [(12, &[0xff, 0xff, 0xff, 0xff, 0x0f][..]), (1, &[0x7f; 4])] {
         let api = served(3).unwrap();
         let frame = each::frame(api, version, claim);
@@ -59,9 +59,9 @@ fn a_claim_of_four_billion_elements_costs_nothing() {
     }
 }
 
-/// Tags cost far more memory than bytes; the count of them must not be short.
+/// Tags use far more memory than wire bytes, so the estimate must include them.
 #[test]
-fn unknown_tags_cost_what_the_check_says() {
+fn unknown_tags_stay_within_the_estimate() {
     let api = served(12).unwrap();
     for count in (0..300).chain([1000, 5000]) {
         let mut body = vec![2, b'g', 0, 0, 0, 1, 2, b'm', 0];
@@ -74,9 +74,9 @@ fn unknown_tags_cost_what_the_check_says() {
     }
 }
 
-/// Arrays of the smallest elements, up to the limit.
+/// Uses arrays of the smallest elements, with sizes up to the limit.
 #[test]
-fn small_elements_cost_what_the_check_says() {
+fn small_elements_stay_within_the_estimate() {
     let (metadata, list_groups) = (served(3).unwrap(), served(16).unwrap());
     let mut largest = 0;
     for count in [0, 1, 100, 14_000, 20_000, 40_000, 1_000_000] {
@@ -95,13 +95,13 @@ fn small_elements_cost_what_the_check_says() {
     }
     assert!(
         largest > 1 << 20,
-        "the test comes near the limit: {largest}"
+        "the test must come near the limit: {largest}"
     );
 }
 
-/// Names of few bytes whose answers are structs of many: what the answer takes is counted, too.
+/// Short names can produce large response structs, so the response counts too.
 #[test]
-fn an_answer_out_of_proportion_is_refused() {
+fn a_request_with_an_oversized_response_is_rejected() {
     let names = |count: u32, length: usize| {
         let mut names = varint(count + 1);
         for at in 0..count {
@@ -110,19 +110,19 @@ fn an_answer_out_of_proportion_is_refused() {
         }
         names
     };
-    // By API and version: what is before the names, and after them.
+    // API, version, and the bytes before and after the names.
     let find = (served(10).unwrap(), 4, &[0_u8][..], &[0_u8][..]);
     let describe = (served(15).unwrap(), 5, &[][..], &[0_u8, 0][..]);
     let delete = (served(42).unwrap(), 2, &[][..], &[0_u8][..]);
     let transactions = (served(65).unwrap(), 0, &[][..], &[0_u8][..]);
-    // All groups of a large cluster in one request are sound, whatever they are called.
+    // A request for all groups of a large cluster is valid, whether their ids are short or long.
     let short = (names(20_000, 5), true);
     let long = (names(100_000, 36), true);
     let hostile = (names(1_000_000, 5), false);
     for (api, version, before, after) in [find, describe, delete, transactions] {
-        for (names, is_sound) in [&short, &long, &hostile] {
+        for (names, is_valid) in [&short, &long, &hostile] {
             let body = Bytes::from([before, names, after].concat());
-            if *is_sound {
+            if *is_valid {
                 assert!(hold_to_bounds(&header(api, version), &body), "{}", api.name);
                 continue;
             }
@@ -130,34 +130,35 @@ fn an_answer_out_of_proportion_is_refused() {
             let Err(WireError::Malformed { fault, .. }) = checked else {
                 panic!("{}: {checked:?}", api.name);
             };
-            assert!(matches!(fault, BodyFault::Answer { .. }), "{fault}");
+            assert!(matches!(fault, BodyFault::ResponseMemory { .. }), "{fault}");
             assert_eq!(allocated, counted::Allocated::default());
         }
     }
 }
 
-/// The same of partitions without records, six bytes each: what a producer that writes to 100,000 of them at once sends
-/// is sound.
+/// Empty partitions take only six bytes each. A request for 100,000 partitions must still be
+/// accepted.
 #[test]
-fn a_produce_of_very_many_empty_partitions_is_refused() {
-    for (count, is_sound) in [(100_000, true), (3_000_000, false)] {
+fn a_produce_of_very_many_empty_partitions_is_rejected() {
+    for (count, is_valid) in [(100_000, true), (3_000_000, false)] {
         let before = [0, 0, 1, 0, 0, 0, 9, 2, 2, b't'];
         let elements = (0..count).flat_map(|n: u32| [&n.to_be_bytes()[..], &[0, 0]].concat());
         let elements: Vec<u8> = elements.collect();
         let body = [&before, &*varint(count + 1), &elements, &[0, 0]].concat();
-        match (is_sound, check_body(served(0).unwrap(), 9, &body)) {
+        match (is_valid, check_body(served(0).unwrap(), 9, &body)) {
             (true, Ok(_)) => {}
             (false, Err(WireError::Malformed { fault, .. })) => {
-                assert!(matches!(fault, BodyFault::Answer { .. }), "{fault}");
+                assert!(matches!(fault, BodyFault::ResponseMemory { .. }), "{fault}");
             }
             (_, checked) => panic!("{count}: {checked:?}"),
         }
     }
 }
 
-/// The same of arrays of partitions, which take four bytes each: some 100,000 are sound.
+/// Partition indexes take only four bytes each. A request for 100,000 partitions must still be
+/// accepted.
 #[test]
-fn partitions_whose_answer_is_out_of_proportion_are_refused() {
+fn partitions_with_an_oversized_response_are_rejected() {
     let partitions = |count: u32| {
         let numbers = (0..count).flat_map(u32::to_be_bytes);
         varint(count + 1)
@@ -165,7 +166,7 @@ fn partitions_whose_answer_is_out_of_proportion_are_refused() {
             .chain(numbers)
             .collect::<Vec<u8>>()
     };
-    // By API and version: what is before the partitions of one topic, and after them.
+    // API, version, and the bytes before and after one topic's partitions.
     let fetch = (
         served(9).unwrap(),
         8,
@@ -180,13 +181,13 @@ fn partitions_whose_answer_is_out_of_proportion_are_refused() {
     );
     let producers = (served(61).unwrap(), 0, &[2, 2, b't'][..], &[0_u8, 0][..]);
     for (api, version, before, after) in [fetch, old_fetch, producers] {
-        for (count, is_sound) in [(100_000, true), (20_000_000, false)] {
+        for (count, is_valid) in [(100_000, true), (20_000_000, false)] {
             let body = Bytes::from([before, &partitions(count), after].concat());
             let checked = check_body(api, version, &body);
-            match (is_sound, &checked) {
+            match (is_valid, &checked) {
                 (true, Ok(_)) => {}
                 (false, Err(WireError::Malformed { fault, .. })) => {
-                    assert!(matches!(fault, BodyFault::Answer { .. }), "{fault}");
+                    assert!(matches!(fault, BodyFault::ResponseMemory { .. }), "{fault}");
                 }
                 _ => panic!("{} {version}, {count}: {checked:?}", api.name),
             }
@@ -194,7 +195,7 @@ fn partitions_whose_answer_is_out_of_proportion_are_refused() {
     }
 }
 
-/// A change to the bytes of a sound body.
+/// A mutation of a valid body.
 #[derive(Debug, Clone)]
 enum Edit {
     Replace(usize, u8),
@@ -224,7 +225,7 @@ impl Edit {
     }
 }
 
-/// Bytes of which half are small lengths, markers and ends of numbers.
+/// Generates bytes. About half are small lengths, markers or varint boundaries.
 fn byte() -> impl Strategy<Value = u8> {
     any::<u8>().prop_map(|byte| match byte {
         0..=119 => byte % 8,
@@ -248,7 +249,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(5000))]
 
     #[test]
-    fn spoilt_requests_are_refused_or_cost_what_the_check_says(
+    fn mutated_requests_are_rejected_or_stay_within_the_estimate(
         which in any::<prop::sample::Index>(),
         seed in any::<u64>(),
         edits in prop::collection::vec(edit(), 1..6),
@@ -263,7 +264,7 @@ proptest! {
     }
 
     #[test]
-    fn any_bytes_are_refused_or_cost_what_the_check_says(
+    fn any_bytes_are_rejected_or_stay_within_the_estimate(
         which in any::<prop::sample::Index>(),
         body in prop::collection::vec(byte(), 0..60),
     ) {

@@ -1,5 +1,4 @@
-//! Every served version of every API: sound requests pass the check, unsound ones do not, and
-//! responses can be written. Rules: W-3, W-4.
+//! Tests request validation and response encoding for every supported API version. Rules: W-3, W-4.
 #![allow(clippy::unwrap_used, reason = "a test")]
 
 #[path = "requests/each.rs"]
@@ -24,7 +23,7 @@ use filler::Filler;
 
 const SEEDS: u64 = 200;
 
-fn check_sound(api: &'static ServedApi, version: i16, body: &Bytes) {
+fn check_valid(api: &'static ServedApi, version: i16, body: &Bytes) {
     let place = format!("{} {version}: {body:?}", api.name);
     assert!(
         check_body(api, version, body).is_ok(),
@@ -42,18 +41,18 @@ fn check_sound(api: &'static ServedApi, version: i16, body: &Bytes) {
 
 // W-4
 #[test]
-fn requests_as_clients_encode_them_pass() {
+fn valid_requests_round_trip() {
     for (api, version) in every_version() {
-        check_sound(api, version, &each::default(api, version));
+        check_valid(api, version, &each::default(api, version));
         for seed in 0..SEEDS {
             let body = each::filled(&mut Filler::seeded(api, version, seed));
-            check_sound(api, version, &body);
+            check_valid(api, version, &body);
         }
     }
 }
 
 #[test]
-fn a_body_must_not_end_before_its_last_field_does() {
+fn truncated_bodies_fail_and_trailing_bytes_are_ignored() {
     for (api, version) in every_version() {
         for seed in 0..20 {
             let body = each::filled(&mut Filler::seeded(api, version, seed));
@@ -65,7 +64,7 @@ fn a_body_must_not_end_before_its_last_field_does() {
                     api.name
                 );
             }
-            // As in Kafka nobody reads what follows, which some clients send.
+            // Some clients send trailing bytes. They are ignored, as in Kafka.
             let longer = Bytes::from([&body[..], &[0, 1, 255]].concat());
             let (name, whole) = (api.name, check_body(api, version, &body));
             assert_eq!(check_body(api, version, &longer), whole, "{name} {version}");
@@ -76,7 +75,7 @@ fn a_body_must_not_end_before_its_last_field_does() {
 }
 
 #[test]
-fn versions_that_are_not_served_have_no_body() {
+fn unsupported_versions_are_rejected() {
     for (api, _) in every_version() {
         for version in [api.min - 1, api.max + 1, i16::MAX, i16::MIN] {
             let result = check_body(api, version, &[]);
@@ -91,7 +90,7 @@ fn versions_that_are_not_served_have_no_body() {
     }
 }
 
-/// The largest requests that clients send in earnest stay far below the limit of memory.
+/// The largest realistic requests stay far below the memory limit.
 #[test]
 fn large_requests_of_real_clients_pass() {
     let names: Vec<_> = (0..50_000).map(|n| format!("topic-{n}")).collect();
@@ -127,7 +126,7 @@ fn encode(message: &impl Encodable, version: i16) -> Bytes {
 
 /// The seeds are written by `examples/fuzz_seeds.rs`.
 #[test]
-fn the_fuzzer_starts_from_a_frame_of_every_version() {
+fn the_fuzzer_has_a_seed_for_every_version() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../fuzz/seeds/frame");
     for (api, version) in every_version() {
         let seed = std::fs::read(folder.join(format!("{}-{version}", api.name))).unwrap();

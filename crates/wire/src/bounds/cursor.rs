@@ -1,14 +1,14 @@
-//! Reads numbers and byte runs from a body, and never past its end. Rules: W-4.
+//! A bounds-checked reader of numbers and byte slices in a message body. Rules: W-4.
 
 use crate::error::BodyFault;
 
-/// A place in a body, and the end of the part that may be read.
+/// A read position and a read limit in a body.
 #[derive(Debug)]
 pub(super) struct Cursor<'a> {
     bytes: &'a [u8],
     /// Next byte to read.
     position: usize,
-    /// Exclusive; never beyond `bytes`.
+    /// The read limit (exclusive). It never exceeds the length of `bytes`.
     end: usize,
 }
 
@@ -21,17 +21,17 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// Offset of the next byte in the body.
+    /// Returns the offset of the next byte in the body.
     pub(super) fn position(&self) -> usize {
         self.position
     }
 
-    /// Bytes that may still be read.
+    /// Returns the number of remaining bytes.
     pub(super) fn left(&self) -> usize {
         self.end.saturating_sub(self.position)
     }
 
-    /// Takes `count` bytes. Errors: fewer are left.
+    /// Reads `count` bytes. Fails if fewer remain.
     pub(super) fn take(&mut self, count: usize) -> Result<&'a [u8], BodyFault> {
         let fault = BodyFault::Truncated {
             needed: count,
@@ -69,7 +69,7 @@ impl<'a> Cursor<'a> {
         self.chunk().map(i32::from_be_bytes)
     }
 
-    /// An unsigned number of 1 to 5 bytes, 7 bits each. Errors: more than 32 bits.
+    /// Reads an unsigned varint of 1 to 5 bytes. Fails if it exceeds 32 bits.
     pub(super) fn varint(&mut self) -> Result<u32, BodyFault> {
         let mut value = 0_u32;
         for shift in [0, 7, 14, 21, 28] {
@@ -86,7 +86,7 @@ impl<'a> Cursor<'a> {
         Err(BodyFault::Varint)
     }
 
-    /// Narrows the cursor to the next `count` bytes, and returns what [`Self::leave`] needs.
+    /// Limits the cursor to the next `count` bytes. Returns the previous limit for [`Self::leave`].
     pub(super) fn enter(&mut self, count: usize) -> Result<usize, BodyFault> {
         let outer = self.end;
         match self.position.checked_add(count).filter(|end| *end <= outer) {
@@ -101,14 +101,14 @@ impl<'a> Cursor<'a> {
         Ok(outer)
     }
 
-    /// Widens the cursor again. Errors: the narrow part has bytes left.
+    /// Restores the previous limit. Fails if unread bytes remain before the current limit.
     pub(super) fn leave(&mut self, outer: usize) -> Result<(), BodyFault> {
         self.finish()?;
         self.end = outer;
         Ok(())
     }
 
-    /// Errors: bytes are left.
+    /// Fails if unread bytes remain.
     pub(super) fn finish(&self) -> Result<(), BodyFault> {
         match self.left() {
             0 => Ok(()),

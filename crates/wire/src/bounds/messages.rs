@@ -1,7 +1,7 @@
-//! The table of each request that is served.
+//! Maps each supported API to its message schemas.
 //!
-//! Fields and versions are those of the codec. Where Kafka allows null only from some version on,
-//! a field has two rows.
+//! Fields and versions match the codec. A field that becomes nullable in a later version has two
+//! rows.
 
 mod admin;
 mod groups;
@@ -13,7 +13,7 @@ mod transactions;
 use super::schema::Struct;
 use crate::api::Api;
 
-/// The table of an API's request.
+/// Returns the schema of an API's request.
 pub(super) fn request(api: Api) -> &'static Struct {
     match api {
         Api::Produce => &records::PRODUCE,
@@ -61,8 +61,8 @@ pub(super) fn request(api: Api) -> &'static Struct {
     }
 }
 
-/// The table of an API's answer, for the few that this broker asks of others.
-pub(super) fn answer(api: Api) -> Option<&'static Struct> {
+/// Returns the schema of an API's response. Only the APIs that brokers call on each other have one.
+pub(super) fn response(api: Api) -> Option<&'static Struct> {
     match api {
         Api::Fetch => Some(&records::FETCHED),
         Api::ListOffsets => Some(&records::LISTED_OFFSETS),

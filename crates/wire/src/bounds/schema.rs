@@ -1,20 +1,20 @@
-//! How a message lies on the wire, as tables that are made at compile time. Rules: W-4.
+//! Types for compile-time schemas that describe the wire layout of messages. Rules: W-4.
 
 use kafka_protocol::protocol::StrBytes;
 
-/// A run of fields; in flexible versions tagged fields follow.
+/// A sequence of fields, followed by tagged fields in flexible versions.
 #[derive(Debug)]
 pub(super) struct Struct {
     /// Size of the decoded struct in bytes.
     pub(super) memory: usize,
-    /// In the order of the wire.
+    /// The fields in wire order.
     pub(super) fields: &'static [Field],
     /// Tagged fields that the codec knows.
     pub(super) tags: &'static [Tag],
 }
 
 impl Struct {
-    /// The struct that decodes to a `T`.
+    /// Creates the schema of a struct that decodes to `T`.
     pub(super) const fn of<T>(fields: &'static [Field]) -> Self {
         Self {
             memory: size_of::<T>(),
@@ -28,9 +28,9 @@ impl Struct {
         self
     }
 
-    /// What one element takes on the wire.
+    /// Returns the encoded size of the struct.
     pub(super) fn extent(&self, version: i16, is_flexible: bool) -> Extent {
-        // The count of tagged fields.
+        // Flexible versions need one byte for the number of tagged fields.
         let start = Extent {
             least: usize::from(is_flexible),
             is_fixed: !is_flexible,
@@ -56,12 +56,12 @@ impl Struct {
     }
 }
 
-/// What a thing takes on the wire.
+/// The encoded size of a value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Extent {
     /// The smallest size, in bytes.
     pub(super) least: usize,
-    /// True when it always has this size, and any bytes are a value.
+    /// Whether the size is constant and every byte pattern is valid.
     pub(super) is_fixed: bool,
 }
 
@@ -73,35 +73,35 @@ pub(super) struct Field {
     since: i16,
     until: i16,
     pub(super) kind: Kind,
-    /// What each element of the array takes in the answer, in bytes; 0 if it is little beside the element.
-    pub(super) answer: usize,
+    /// Response memory per array element, in bytes. 0 if it is small compared to the element.
+    pub(super) response: usize,
 }
 
-/// What an element of an answer takes beside its struct: its encoded form, and its place in a set of those
-/// that were named before.
-const ANSWERED_BYTES: usize = 128;
+/// Overhead per response element in addition to its struct: its encoded form and an entry in the
+/// set that detects duplicates.
+const RESPONSE_OVERHEAD_BYTES: usize = 128;
 
 impl Field {
-    /// From this version on (inclusive).
+    /// Sets the first version that has the field.
     pub(super) const fn since(mut self, version: i16) -> Self {
         self.since = version;
         self
     }
 
-    /// Each element of the array is answered with a `T`.
-    pub(super) const fn answered_by<T>(mut self) -> Self {
-        self.answer = size_of::<T>().saturating_add(ANSWERED_BYTES);
+    /// Declares that each array element adds a `T` to the response.
+    pub(super) const fn with_response<T>(mut self) -> Self {
+        self.response = size_of::<T>().saturating_add(RESPONSE_OVERHEAD_BYTES);
         self
     }
 
-    /// The same of an array of partitions, of which a request may name very many: without what comes besides, so
-    /// that no bound meets who watches some 100,000 of them.
-    pub(super) const fn answered_per_partition_by<T>(mut self) -> Self {
-        self.answer = size_of::<T>();
+    /// Like `with_response`, but for an array of partitions. Omits the overhead, so clients that
+    /// monitor about 100,000 partitions stay within the limit.
+    pub(super) const fn with_partition_response<T>(mut self) -> Self {
+        self.response = size_of::<T>();
         self
     }
 
-    /// Up to this version (inclusive).
+    /// Sets the last version that has the field.
     pub(super) const fn until(mut self, version: i16) -> Self {
         self.until = version;
         self
@@ -112,18 +112,18 @@ impl Field {
     }
 }
 
-/// A field in all versions.
+/// Creates a field that exists in all versions.
 pub(super) const fn field(name: &'static str, kind: Kind) -> Field {
     Field {
         name,
         since: 0,
         until: i16::MAX,
         kind,
-        answer: 0,
+        response: 0,
     }
 }
 
-/// A field that is sent only if it has something to say.
+/// An optional tagged field.
 #[derive(Debug)]
 pub(super) struct Tag {
     pub(super) number: u32,
@@ -134,7 +134,7 @@ pub(super) const fn tag(number: u32, field: Field) -> Tag {
     Tag { number, field }
 }
 
-/// Whether null is a value.
+/// Whether a field is nullable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Null {
     Allowed,
@@ -144,29 +144,29 @@ pub(super) enum Null {
 /// The type of a field.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Kind {
-    /// So many bytes; all of them are values.
+    /// A fixed number of bytes. Every byte pattern is valid.
     Fixed(usize),
     String(Null),
     /// Bytes or records.
     Bytes(Null),
     Array(Element, Null),
-    /// Only in tagged fields: elsewhere the codec's messages have none.
+    /// A nested struct. The codec only uses these in tagged fields.
     Struct(&'static Struct),
-    /// A marker, 1 or -1, and the struct if it is 1.
+    /// A marker byte (1 or -1), followed by the struct if the marker is 1.
     OptionalStruct(&'static Struct),
 }
 
-/// What an array holds.
+/// The element type of an array.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Element {
-    /// Numbers of so many bytes, on the wire and decoded.
+    /// A number of this size in bytes, both encoded and decoded.
     Fixed(usize),
     String,
     Struct(&'static Struct),
 }
 
 impl Element {
-    /// Size of a decoded element in bytes.
+    /// Returns the size of a decoded element in bytes.
     pub(super) fn memory(self) -> usize {
         match self {
             Self::Fixed(size) => size,

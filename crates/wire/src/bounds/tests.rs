@@ -1,4 +1,5 @@
-//! Bodies made from the tables, with each length replaced by hostile ones. Rules: W-4.
+//! Tests that generate bodies from the schemas and replace each length with hostile values. Rules:
+//! W-4.
 #![allow(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
 use super::*;
@@ -6,19 +7,19 @@ use crate::api::{served, served_apis};
 use crate::error::BodyFault;
 use schema::{Element, Field, Kind, Null, Struct};
 
-/// Writes a body in which every array has two elements, nothing is null and every known tag is
-/// sent, and notes where lengths lie.
+/// Writes a body and records the positions of its length fields. Every array has two elements,
+/// nothing is null, and every known tag is present.
 #[derive(Default)]
 struct Writer {
     out: Vec<u8>,
     version: i16,
     is_flexible: bool,
-    /// Ranges of the lengths, and whose they are.
-    lengths: Vec<(std::ops::Range<usize>, Whose)>,
+    /// The byte range and kind of each length field.
+    lengths: Vec<(std::ops::Range<usize>, LengthKind)>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Whose {
+enum LengthKind {
     Array(Null),
     Bytes(Null),
     String(Null),
@@ -47,8 +48,8 @@ impl Writer {
         }
         let tags = of.tags.iter().filter(|tag| tag.field.is_in(self.version));
         let tags: Vec<_> = tags.collect();
-        // One that nobody knows comes last.
-        self.varint(tags.len() as u32 + 1, Some(Whose::TagCount));
+        // Add an unknown tag at the end.
+        self.varint(tags.len() as u32 + 1, Some(LengthKind::TagCount));
         for tag in tags {
             self.varint(tag.number, None);
             let (version, is_flexible) = (self.version, self.is_flexible);
@@ -58,16 +59,16 @@ impl Writer {
                 ..Self::default()
             };
             inner.field(&tag.field);
-            self.varint(inner.out.len() as u32, Some(Whose::TagSize));
+            self.varint(inner.out.len() as u32, Some(LengthKind::TagSize));
             let at = self.out.len();
             self.out.extend(&inner.out);
-            let moved = |(range, whose): (std::ops::Range<usize>, Whose)| {
-                (range.start + at..range.end + at, whose)
+            let moved = |(range, kind): (std::ops::Range<usize>, LengthKind)| {
+                (range.start + at..range.end + at, kind)
             };
             self.lengths.extend(inner.lengths.into_iter().map(moved));
         }
         self.varint(100, None);
-        self.varint(3, Some(Whose::TagSize));
+        self.varint(3, Some(LengthKind::TagSize));
         self.out.extend([1, 2, 3]);
     }
 
@@ -79,11 +80,11 @@ impl Writer {
             Kind::Fixed(size) => self.out.extend(vec![7; size]),
             Kind::String(null) => self.string(null),
             Kind::Bytes(null) => {
-                self.length32(4, Whose::Bytes(null));
+                self.length32(4, LengthKind::Bytes(null));
                 self.out.extend([0xff; 4]);
             }
             Kind::Array(element, null) => {
-                self.length32(2, Whose::Array(null));
+                self.length32(2, LengthKind::Array(null));
                 for _ in 0..2 {
                     match element {
                         Element::Fixed(size) => self.out.extend(vec![9; size]),
@@ -102,30 +103,30 @@ impl Writer {
 
     fn string(&mut self, null: Null) {
         if self.is_flexible {
-            self.varint(6, Some(Whose::String(null)));
+            self.varint(6, Some(LengthKind::String(null)));
         } else {
             self.lengths
-                .push((self.out.len()..self.out.len() + 2, Whose::String(null)));
+                .push((self.out.len()..self.out.len() + 2, LengthKind::String(null)));
             self.out.extend([0, 5]);
         }
         self.out.extend(b"topic");
     }
 
-    fn length32(&mut self, length: i32, whose: Whose) {
+    fn length32(&mut self, length: i32, kind: LengthKind) {
         if self.is_flexible {
-            self.varint(length as u32 + 1, Some(whose));
+            self.varint(length as u32 + 1, Some(kind));
         } else {
             self.lengths
-                .push((self.out.len()..self.out.len() + 4, whose));
+                .push((self.out.len()..self.out.len() + 4, kind));
             self.out.extend(length.to_be_bytes());
         }
     }
 
-    fn varint(&mut self, value: u32, whose: Option<Whose>) {
+    fn varint(&mut self, value: u32, kind: Option<LengthKind>) {
         let at = self.out.len();
         self.out.extend(varint(value));
-        if let Some(whose) = whose {
-            self.lengths.push((at..self.out.len(), whose));
+        if let Some(kind) = kind {
+            self.lengths.push((at..self.out.len(), kind));
         }
     }
 
@@ -160,7 +161,7 @@ fn fault(api: &ServedApi, version: i16, body: &[u8]) -> Option<BodyFault> {
 
 // W-4
 #[test]
-fn hostile_lengths_are_refused_wherever_a_length_is() {
+fn hostile_lengths_are_rejected_in_every_field() {
     let mut arrays = 0;
     for (api, version) in every_version() {
         let writer = Writer::message(api, version);
@@ -170,12 +171,12 @@ fn hostile_lengths_are_refused_wherever_a_length_is() {
             "{} {version}",
             api.name
         );
-        for (range, whose) in &writer.lengths {
-            arrays += usize::from(matches!(whose, Whose::Array(_)));
+        for (range, kind) in &writer.lengths {
+            arrays += usize::from(matches!(kind, LengthKind::Array(_)));
             let hostile: Vec<Vec<u8>> = if writer.is_flexible {
                 let values = [writer.out.len() as u32, 1 << 14, 1 << 21, 1 << 28, u32::MAX];
                 let mut hostile: Vec<_> = values.map(varint).into();
-                // More than 32 bits, and a number that does not end.
+                // Varints that exceed 32 bits or never end.
                 hostile.push(vec![0x80, 0x80, 0x80, 0x80, 0x10]);
                 hostile.push(vec![0xff; 5]);
                 hostile.push(vec![0x80, 0x80, 0x80, 0x80, 0x80, 0x00]);
@@ -195,22 +196,24 @@ fn hostile_lengths_are_refused_wherever_a_length_is() {
                 let found = fault(api, version, &body);
                 assert!(
                     found.is_some(),
-                    "{} {version}: {whose:?} {bytes:?}",
+                    "{} {version}: {kind:?} {bytes:?}",
                     api.name
                 );
             }
         }
     }
-    assert!(arrays > 200, "the test looks at {arrays} arrays");
+    assert!(arrays > 200, "the test covers only {arrays} arrays");
 }
 
 // W-4
 #[test]
-fn null_is_refused_where_it_is_no_value() {
+fn null_is_rejected_in_non_nullable_fields() {
     for (api, version) in every_version() {
         let writer = Writer::message(api, version);
-        for (range, whose) in &writer.lengths {
-            let (Whose::Array(null) | Whose::Bytes(null) | Whose::String(null)) = *whose else {
+        for (range, kind) in &writer.lengths {
+            let (LengthKind::Array(null) | LengthKind::Bytes(null) | LengthKind::String(null)) =
+                *kind
+            else {
                 continue;
             };
             if null == Null::Allowed {
@@ -225,21 +228,21 @@ fn null_is_refused_where_it_is_no_value() {
             assert_eq!(
                 found,
                 Some(BodyFault::Null),
-                "{} {version} {whose:?}",
+                "{} {version} {kind:?}",
                 api.name
             );
         }
     }
 }
 
-/// Heartbeat 4: three strings and a number, so that tags are easy to place.
+/// Builds a Heartbeat v4 body. It has only three strings and a number, so tags are easy to add.
 fn heartbeat_with_tags(tags: &[u8]) -> Vec<u8> {
     [&[2, b'g', 0, 0, 0, 1, 2, b'm', 0][..], tags].concat()
 }
 
 // W-4
 #[test]
-fn tags_are_unknown_or_in_order_or_refused() {
+fn unknown_tags_must_be_ordered_and_well_formed() {
     let api = served(12).unwrap();
     let tags = |bytes: &[u8]| check_body(api, 4, &heartbeat_with_tags(bytes));
     assert_eq!(tags(&[0]), Ok(0));
@@ -253,13 +256,13 @@ fn tags_are_unknown_or_in_order_or_refused() {
     ];
     for (bytes, fault) in faults {
         let Err(WireError::Malformed { fault: found, .. }) = tags(bytes) else {
-            panic!("{bytes:?} passes");
+            panic!("{bytes:?} was accepted");
         };
         assert_eq!(found, fault, "{bytes:?}");
     }
 }
 
-/// Fetch without topics.
+/// Builds a Fetch body without topics.
 fn fetch_with_tags(version: i16, tags: &[u8]) -> Vec<u8> {
     let replica = if version <= 14 { 4 } else { 0 };
     [&vec![0; replica + 21][..], &[1, 1, 1], tags].concat()
@@ -267,7 +270,7 @@ fn fetch_with_tags(version: i16, tags: &[u8]) -> Vec<u8> {
 
 // W-4
 #[test]
-fn known_tags_are_walked_to_their_very_end() {
+fn known_tags_must_match_their_size_and_version() {
     let api = served(1).unwrap();
     let state = [vec![1, 1, 13], vec![0; 13]].concat();
     assert_eq!(fault(api, 15, &fetch_with_tags(15, &state)), None);
@@ -282,7 +285,7 @@ fn known_tags_are_walked_to_their_very_end() {
     let short = [vec![1, 1, 12], vec![0; 13]].concat();
     let found = fault(api, 15, &fetch_with_tags(15, &short));
     assert_eq!(found, Some(BodyFault::Truncated { needed: 1, left: 0 }));
-    // The cluster's id, null and "x".
+    // The cluster id tag, first null and then "x".
     assert_eq!(fault(api, 15, &fetch_with_tags(15, &[1, 0, 1, 0])), None);
     assert_eq!(
         fault(api, 15, &fetch_with_tags(15, &[1, 0, 2, 2, b'x'])),
@@ -291,7 +294,7 @@ fn known_tags_are_walked_to_their_very_end() {
 }
 
 #[test]
-fn strings_are_text_and_not_too_long() {
+fn strings_must_be_utf8_and_not_too_long() {
     let api = served(22).unwrap();
     let body = |text: &[u8]| {
         [
@@ -310,7 +313,7 @@ fn strings_are_text_and_not_too_long() {
 }
 
 #[test]
-fn an_optional_struct_is_there_or_not() {
+fn an_optional_struct_needs_a_valid_marker() {
     let api = served(75).unwrap();
     let body = |cursor: &[u8]| [&[1, 0, 0, 0, 9][..], cursor, &[0]].concat();
     assert_eq!(fault(api, 0, &body(&[0xff])), None);
@@ -318,9 +321,9 @@ fn an_optional_struct_is_there_or_not() {
     assert_eq!(fault(api, 0, &body(&[0])), Some(BodyFault::StructMarker(0)));
 }
 
-/// Elements of two bytes that take far more when they are decoded.
+/// Each element takes two bytes on the wire but far more when decoded.
 #[test]
-fn elements_that_blow_up_are_refused() {
+fn elements_that_decode_to_too_much_memory_are_rejected() {
     let api = served(3).unwrap();
     // Metadata 9: topics with an empty name.
     let body = |count: u32| {
@@ -351,16 +354,15 @@ fn elements_that_blow_up_are_refused() {
 }
 
 #[test]
-fn the_limit_of_memory_follows_the_body_up_to_a_bound() {
+fn the_memory_limit_grows_with_the_body_up_to_a_maximum() {
     assert_eq!(limit(BASE_BYTES, 0), 1 << 20);
     assert_eq!(limit(BASE_BYTES, 1000), (1 << 20) + 16_000);
     assert_eq!(limit(BASE_BYTES, 100 << 20), 256 << 20);
     assert_eq!(limit(BASE_BYTES, usize::MAX), 256 << 20);
 }
 
-/// What the operator reads names the field.
 #[test]
-fn a_fault_says_where_it_is() {
+fn an_error_names_the_field_and_position() {
     let api = served(12).unwrap();
     let error = check_body(api, 4, &[2, b'g', 0, 0, 0, 1, 2, 0xff, 0, 0]).unwrap_err();
     let expected = "the body of Heartbeat version 4 is malformed at byte 8, member_id: \

@@ -1,39 +1,38 @@
-//! Walks a body along its table. Rules: W-4.
+//! Walks a message body according to its schema and estimates its memory use. Rules: W-4.
 //!
-//! The work is in proportion to the body: an array's elements take at least a byte each, and the
-//! tables are trees, so the depth is theirs and not the sender's.
+//! The work is linear in the body size, because every array element takes at least one byte.
+//! Schemas are not recursive, so the sender cannot control the nesting depth.
 
 use super::cursor::Cursor;
 use super::schema::{Element, Field, Kind, Null, Struct};
 use crate::error::BodyFault;
 
-/// Longest string that the protocol has, in bytes; older versions cannot write more (W-4).
+/// Maximum string length in bytes. Older protocol versions cannot encode longer strings (W-4).
 const MAX_STRING_BYTES: usize = i16::MAX as usize;
-/// What the first unknown tagged field of a struct costs: a node of the decoder's `BTreeMap`, with
-/// room for eleven.
+/// Memory for the first unknown tagged field of a struct: one `BTreeMap` node with eleven slots.
 const FIRST_TAG_BYTES: usize = 448;
-/// What each further one costs: nodes are half full when they are filled in order.
+/// Memory for each further unknown tag. Inserting in order leaves the nodes half full.
 const NEXT_TAG_BYTES: usize = 96;
 
-/// The memory that one body may take, in bytes.
+/// The memory limits for one body, in bytes.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Limits {
-    /// Its decoded form.
+    /// Limit for the decoded body.
     pub(super) decoded: usize,
-    /// The answer to what it names.
-    pub(super) answer: usize,
+    /// Limit for the response.
+    pub(super) response: usize,
 }
 
-/// A walk through one body.
+/// The state of validating one body.
 #[derive(Debug)]
 pub(super) struct Walker<'a> {
     cursor: Cursor<'a>,
     version: i16,
     is_flexible: bool,
-    /// Memory that the decoder will allocate for what was walked, in bytes.
+    /// Bytes that the decoder will allocate for the fields read so far.
     memory: usize,
-    /// Memory that the answer to it will take.
-    answer: usize,
+    /// Bytes that the response will need for the fields read so far.
+    response: usize,
     limits: Limits,
     /// The field that was read last.
     field: &'static str,
@@ -47,42 +46,44 @@ impl<'a> Walker<'a> {
             version,
             is_flexible,
             memory: 0,
-            answer: 0,
+            response: 0,
             limits,
             field: "",
         }
     }
 
-    /// Name of the field that was read last.
+    /// Returns the name of the field that was read last.
     pub(super) fn field(&self) -> &'static str {
         self.field
     }
 
-    /// Offset in the body up to which was read.
+    /// Returns the current offset in the body.
     pub(super) fn position(&self) -> usize {
         self.cursor.position()
     }
 
-    /// Walks the body; returns the memory that its decoded form allocates. What follows the last field nobody reads,
-    /// as in Kafka: librdkafka asks for all topics with three bytes too many (Metadata from version 9 on).
+    /// Validates the body and returns the bytes that decoding will allocate.
+    ///
+    /// Trailing bytes are ignored, as in Kafka. librdkafka sends three extra bytes when it requests
+    /// all topics with Metadata version 9 or later.
     pub(super) fn message(&mut self, message: &'static Struct) -> Result<usize, BodyFault> {
         self.fields(message)?;
         Ok(self.memory)
     }
 
-    fn fields(&mut self, of: &'static Struct) -> Result<(), BodyFault> {
-        for field in of.fields {
+    fn fields(&mut self, schema: &'static Struct) -> Result<(), BodyFault> {
+        for field in schema.fields {
             if field.is_in(self.version) {
-                self.one(field)?;
+                self.check_field(field)?;
             }
         }
         if self.is_flexible {
-            self.tagged_fields(of)?;
+            self.tagged_fields(schema)?;
         }
         Ok(())
     }
 
-    fn one(&mut self, field: &Field) -> Result<(), BodyFault> {
+    fn check_field(&mut self, field: &Field) -> Result<(), BodyFault> {
         self.field = field.name;
         match field.kind {
             Kind::Fixed(size) => self.cursor.take(size).map(drop),
@@ -91,7 +92,7 @@ impl<'a> Walker<'a> {
                 Some(length) => self.cursor.take(length).map(drop),
                 None => Ok(()),
             },
-            Kind::Array(element, null) => self.array(element, null, field.answer),
+            Kind::Array(element, null) => self.array(element, null, field.response),
             Kind::Struct(inner) => self.fields(inner),
             Kind::OptionalStruct(inner) => match self.cursor.int8()? {
                 -1 => Ok(()),
@@ -119,7 +120,7 @@ impl<'a> Walker<'a> {
             .map_err(|_| BodyFault::NotUtf8)
     }
 
-    fn array(&mut self, element: Element, null: Null, answer: usize) -> Result<(), BodyFault> {
+    fn array(&mut self, element: Element, null: Null, response: usize) -> Result<(), BodyFault> {
         let Some(count) = self.length32(null)? else {
             return Ok(());
         };
@@ -135,7 +136,7 @@ impl<'a> Walker<'a> {
             });
         }
         self.charge(count.saturating_mul(element.memory()))?;
-        self.charge_answer(count.saturating_mul(answer))?;
+        self.charge_response(count.saturating_mul(response))?;
         if extent.is_fixed {
             return self.cursor.take(least).map(drop);
         }
@@ -149,7 +150,7 @@ impl<'a> Walker<'a> {
         Ok(())
     }
 
-    fn tagged_fields(&mut self, of: &'static Struct) -> Result<(), BodyFault> {
+    fn tagged_fields(&mut self, schema: &'static Struct) -> Result<(), BodyFault> {
         let count = self.cursor.varint()?;
         let mut previous = None;
         let mut cost = FIRST_TAG_BYTES;
@@ -160,10 +161,10 @@ impl<'a> Walker<'a> {
             }
             previous = Some(number);
             let size = self.cursor.varint()? as usize;
-            match of.tags.iter().find(|tag| tag.number == number) {
+            match schema.tags.iter().find(|tag| tag.number == number) {
                 Some(tag) if tag.field.is_in(self.version) => {
                     let outer = self.cursor.enter(size)?;
-                    self.one(&tag.field)?;
+                    self.check_field(&tag.field)?;
                     self.cursor.leave(outer)?;
                 }
                 Some(_) => return Err(BodyFault::TagVersion(number)),
@@ -177,7 +178,7 @@ impl<'a> Walker<'a> {
         Ok(())
     }
 
-    /// The length of an array, or of bytes.
+    /// Reads the length of an array or a bytes field.
     fn length32(&mut self, null: Null) -> Result<Option<usize>, BodyFault> {
         if self.is_flexible {
             self.compact_length(null)
@@ -203,11 +204,11 @@ impl<'a> Walker<'a> {
         Ok(())
     }
 
-    fn charge_answer(&mut self, bytes: usize) -> Result<(), BodyFault> {
-        self.answer = self.answer.saturating_add(bytes);
-        let (needed, limit) = (self.answer, self.limits.answer);
+    fn charge_response(&mut self, bytes: usize) -> Result<(), BodyFault> {
+        self.response = self.response.saturating_add(bytes);
+        let (needed, limit) = (self.response, self.limits.response);
         if needed > limit {
-            return Err(BodyFault::Answer { needed, limit });
+            return Err(BodyFault::ResponseMemory { needed, limit });
         }
         Ok(())
     }

@@ -1,4 +1,4 @@
-//! What must hold for any body at all, sound or hostile.
+//! Memory assertions that must hold for every request body, valid or hostile.
 
 use bytes::Bytes;
 use strandline_wire::{RequestHeader, WireError, check_body};
@@ -6,18 +6,18 @@ use strandline_wire::{RequestHeader, WireError, check_body};
 use crate::counted::{Allocated, count};
 use crate::each;
 
-/// An allocation of the decoder may be so many times as large as the body ...
+/// Maximum size of a single allocation, as a multiple of the body size.
 const BYTES_PER_BYTE: usize = 64;
-/// ... and so many bytes on top.
+/// Extra bytes allowed for a single allocation.
 const BASE_BYTES: usize = 64 << 10;
 
-/// Passes a body through the check and the decoder; true when both accept it. The two agree, the
-/// check allocates nothing, and the decoder no more than the check says.
+/// Validates and decodes a body, and returns `true` if it is accepted. Asserts that both steps
+/// agree, that validation does not allocate, and that decoding stays within the estimate.
 pub(crate) fn hold_to_bounds(header: &RequestHeader, body: &Bytes) -> bool {
     let place = || format!("{} {}: {body:?}", header.api.name, header.version);
     let (checked, allocated) = count(|| check_body(header.api, header.version, body));
-    assert_eq!(allocated, Allocated::default(), "the check of {}", place());
-    // The first clone allocates: the count of references.
+    assert_eq!(allocated, Allocated::default(), "validating {}", place());
+    // Clone before counting, because the first clone allocates a reference count.
     let copy = body.clone();
     let (decoded, allocated) = count(|| each::decode(header, copy));
     match (checked, decoded) {
@@ -30,7 +30,7 @@ pub(crate) fn hold_to_bounds(header: &RequestHeader, body: &Bytes) -> bool {
             );
             assert!(
                 allocated.total <= memory,
-                "{allocated:?}, not {memory} for {}",
+                "{allocated:?} exceeds {memory} for {}",
                 place()
             );
             true
@@ -38,12 +38,7 @@ pub(crate) fn hold_to_bounds(header: &RequestHeader, body: &Bytes) -> bool {
         (Err(refused), Err(again)) => {
             assert_eq!(refused, again, "{}", place());
             assert!(!matches!(refused, WireError::Body { .. }), "{}", place());
-            assert_eq!(
-                allocated,
-                Allocated::default(),
-                "the refusal of {}",
-                place()
-            );
+            assert_eq!(allocated, Allocated::default(), "rejecting {}", place());
             false
         }
         (checked, decoded) => panic!("{checked:?}, {decoded:?}: {}", place()),

@@ -1,18 +1,18 @@
-//! An allocator that counts, for tests that hold code to a bound.
-#![allow(unsafe_code, reason = "an allocator cannot be written without")]
+//! A counting allocator for tests of memory limits.
+#![allow(unsafe_code, reason = "an allocator needs unsafe code")]
 
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
 
-/// Counts what each thread allocates; use it as `#[global_allocator]`.
+/// Counts the bytes that each thread allocates. Use it as `#[global_allocator]`.
 pub(crate) struct Counted;
 
-/// What was allocated.
+/// Allocation statistics.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Allocated {
     /// The largest allocation, in bytes.
     pub(crate) largest: usize,
-    /// All of them, freed or not, in bytes.
+    /// Total bytes allocated, including freed allocations.
     pub(crate) total: usize,
 }
 
@@ -20,7 +20,7 @@ thread_local! {
     static ALLOCATED: Cell<Allocated> = const { Cell::new(Allocated { largest: 0, total: 0 }) };
 }
 
-/// Runs a function, and tells what this thread has allocated meanwhile.
+/// Runs a function and returns its result with this thread's allocations during the call.
 pub(crate) fn count<T>(run: impl FnOnce() -> T) -> (T, Allocated) {
     ALLOCATED.set(Allocated::default());
     let result = run();
@@ -41,18 +41,18 @@ fn add(size: usize) {
 unsafe impl GlobalAlloc for Counted {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         add(layout.size());
-        // SAFETY: the caller keeps the contract of this function.
+        // SAFETY: the caller upholds the contract of this function.
         unsafe { System.alloc(layout) }
     }
 
     unsafe fn dealloc(&self, pointer: *mut u8, layout: Layout) {
-        // SAFETY: the caller keeps the contract of this function.
+        // SAFETY: the caller upholds the contract of this function.
         unsafe { System.dealloc(pointer, layout) }
     }
 
     unsafe fn realloc(&self, pointer: *mut u8, layout: Layout, size: usize) -> *mut u8 {
         add(size);
-        // SAFETY: the caller keeps the contract of this function.
+        // SAFETY: the caller upholds the contract of this function.
         unsafe { System.realloc(pointer, layout, size) }
     }
 }

@@ -1,4 +1,4 @@
-//! What can be done with a request of whatever API.
+//! Test helpers that build, encode and decode messages of any API.
 
 use bytes::{BufMut, Bytes, BytesMut};
 use strandline_wire::messages as m;
@@ -12,14 +12,14 @@ use crate::filler::Filler;
 
 macro_rules! requests {
     ($($api:ident: $request:ident, $response:ident, $fill:ident;)*) => {
-        /// The body of a request with values from the filler.
+        /// Returns a request body with values from the filler.
         pub(crate) fn filled(filler: &mut Filler<'_>) -> Bytes {
             match filler.api.api {
                 $(Api::$api => encode(&fill::$fill(filler), filler.version),)*
             }
         }
 
-        /// The body of a request in which nothing is set.
+        /// Returns a request body with default values.
         pub(crate) fn default(api: &ServedApi, version: i16) -> Bytes {
             match api.api {
                 $(Api::$api => encode(&m::$request::default(), version),)*
@@ -44,14 +44,14 @@ macro_rules! requests {
             }
         }
 
-        /// The frame of a response in which nothing is set.
+        /// Returns a response frame with default values.
         pub(crate) fn default_response(header: &RequestHeader) -> Result<Bytes, WireError> {
             match header.api.api {
                 $(Api::$api => encode_response(header, &m::$response::default()),)*
             }
         }
 
-        /// Takes the body of a response from the front.
+        /// Decodes and consumes a response at the start of `body`.
         pub(crate) fn take_response(api: &ServedApi, version: i16, body: &mut Bytes) {
             let decoded = match api.api {
                 $(Api::$api => m::$response::decode(body, version).map(drop),)*
@@ -111,19 +111,19 @@ fn encode(message: &impl Encodable, version: i16) -> Bytes {
     let encoded = message.encode(&mut out, version);
     assert!(
         encoded.is_ok(),
-        "the version has all the fields that are set: {encoded:?}"
+        "a field is set that the version lacks: {encoded:?}"
     );
     out.freeze()
 }
 
-/// Every API with every version of it that is served.
+/// Returns every supported pair of API and version.
 pub(crate) fn every_version() -> impl Iterator<Item = (&'static ServedApi, i16)> {
     served_apis()
         .iter()
         .flat_map(|api| (api.min..=api.max).map(move |version| (api, version)))
 }
 
-/// The header of a request without a client's name.
+/// Returns a request header without a client id.
 pub(crate) fn header(api: &'static ServedApi, version: i16) -> RequestHeader {
     RequestHeader {
         api,
@@ -133,7 +133,7 @@ pub(crate) fn header(api: &'static ServedApi, version: i16) -> RequestHeader {
     }
 }
 
-/// The frame, without its length, of a request without a client's name.
+/// Returns a request frame without a length prefix or a client id.
 pub(crate) fn frame(api: &ServedApi, version: i16, body: &[u8]) -> Bytes {
     let mut out = BytesMut::new();
     out.put_i16(api.key);

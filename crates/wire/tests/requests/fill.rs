@@ -1,4 +1,4 @@
-//! A request of each kind with all the fields that its version has.
+//! Builds test requests for each API, with all fields of the version set.
 
 use strandline_wire::messages::{
     alter_configs_request as alter, api_versions_request as api_versions,
@@ -19,8 +19,8 @@ use strandline_wire::messages::{
 
 use crate::filler::Filler;
 
-/// Builds a struct from its default: those of the codec cannot be written as literals. A field
-/// with a condition is left alone unless it holds.
+/// Builds a struct from its default, because the codec's structs cannot be written as literals. A
+/// field with a condition is only set if the condition holds.
 macro_rules! fill {
     ($type:ty { $($field:ident $(if $condition:expr)? => $value:expr,)* }) => {{
         let mut made = <$type>::default();

@@ -1,16 +1,16 @@
-//! Values for the fields of a request: from a seed, or from a fuzzer's bytes.
+//! Generates values for request fields from a seed or from fuzzer input.
 
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use strandline_wire::{ServedApi, StrBytes};
 
-/// Draws values for a request of one version.
+/// Generates values for a request of one version.
 pub(crate) struct Filler<'a> {
     pub(crate) api: &'static ServedApi,
     pub(crate) version: i16,
     bytes: &'a [u8],
-    /// `None`: zeros follow the bytes.
+    /// State of the random generator. If `None`, zeros are returned once `bytes` is used up.
     state: Option<u64>,
 }
 
@@ -49,7 +49,7 @@ impl<'a> Filler<'a> {
         (state.wrapping_mul(0x2545_f491_4f6c_dd1d) >> 56) as u8
     }
 
-    /// 0 to `end`, exclusive.
+    /// Returns a number in `0..end`.
     pub(crate) fn below(&mut self, end: u8) -> u8 {
         self.byte() % end
     }
@@ -88,7 +88,7 @@ impl<'a> Filler<'a> {
         let text: String = (0..count)
             .map(|_| words[usize::from(self.below(8))])
             .collect();
-        // Lengths whose varint has two bytes.
+        // Sometimes make the string long enough for a two-byte varint length.
         let text = if self.below(32) == 31 {
             text.repeat(40)
         } else {
@@ -115,7 +115,7 @@ impl<'a> Filler<'a> {
         (self.below(4) != 0).then(|| self.list(item))
     }
 
-    /// Tagged fields that nobody knows.
+    /// Returns unknown tagged fields.
     pub(crate) fn tags(&mut self) -> BTreeMap<i32, Bytes> {
         if !self.api.is_flexible(self.version) || self.below(4) != 0 {
             return BTreeMap::new();

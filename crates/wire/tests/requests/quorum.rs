@@ -1,4 +1,4 @@
-//! Requests about the brokers and the metadata quorum.
+//! Builds test requests for the metadata quorum, brokers, elections and reassignments.
 
 use strandline_wire::messages::{
     alter_partition_reassignments_request as reassign, describe_quorum_request as describe,

@@ -1,4 +1,4 @@
-//! Requests about transactions.
+//! Builds test requests for transactions.
 
 use strandline_wire::messages::{
     add_offsets_to_txn_request as add_offsets, add_partitions_to_txn_request as add_partitions,

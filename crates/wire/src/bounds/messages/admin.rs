@@ -1,4 +1,4 @@
-//! Tables of the requests about the cluster, topics and configs.
+//! Schemas of the cluster, topic and config requests.
 
 use kafka_protocol::messages::alter_configs_request::{
     AlterConfigsRequest, AlterConfigsResource, AlterableConfig,
@@ -80,7 +80,7 @@ pub(super) static DELETE_TOPICS: Struct = Struct::of::<DeleteTopicsRequest>(&[
     field("topics", array(&DELETE_TOPIC_STATE)).since(6),
     field("topic_names", STRING_ARRAY)
         .until(5)
-        .answered_by::<DeletableTopicResult>(),
+        .with_response::<DeletableTopicResult>(),
     field("timeout_ms", INT32),
 ]);
 

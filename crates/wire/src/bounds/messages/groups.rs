@@ -1,4 +1,4 @@
-//! Tables of the requests about groups and their offsets.
+//! Schemas of the group and committed-offset requests.
 
 use kafka_protocol::messages::delete_groups_request::DeleteGroupsRequest;
 use kafka_protocol::messages::delete_groups_response::DeletableGroupResult;
@@ -64,7 +64,7 @@ pub(super) static OFFSET_FETCH: Struct = Struct::of::<OffsetFetchRequest>(&[
 static OFFSET_FETCH_TOPIC: Struct = Struct::of::<OffsetFetchRequestTopic>(&[
     field("name", STRING),
     field("partition_indexes", INT32_ARRAY)
-        .answered_per_partition_by::<OffsetFetchResponsePartition>(),
+        .with_partition_response::<OffsetFetchResponsePartition>(),
 ]);
 
 /// From version 8 on.
@@ -78,7 +78,7 @@ static OFFSET_FETCH_GROUP: Struct = Struct::of::<OffsetFetchRequestGroup>(&[
 static OFFSET_FETCH_GROUP_TOPIC: Struct = Struct::of::<OffsetFetchRequestTopics>(&[
     field("name", STRING),
     field("partition_indexes", INT32_ARRAY)
-        .answered_per_partition_by::<OffsetFetchResponsePartitions>(),
+        .with_partition_response::<OffsetFetchResponsePartitions>(),
 ]);
 
 pub(super) static OFFSET_DELETE: Struct = Struct::of::<OffsetDeleteRequest>(&[
@@ -99,7 +99,7 @@ pub(super) static FIND_COORDINATOR: Struct = Struct::of::<FindCoordinatorRequest
     field("key_type", INT8).since(1),
     field("coordinator_keys", STRING_ARRAY)
         .since(4)
-        .answered_by::<Coordinator>(),
+        .with_response::<Coordinator>(),
 ]);
 
 pub(super) static JOIN_GROUP: Struct = Struct::of::<JoinGroupRequest>(&[
@@ -151,7 +151,7 @@ static SYNC_GROUP_ASSIGNMENT: Struct = Struct::of::<SyncGroupRequestAssignment>(
 ]);
 
 pub(super) static DESCRIBE_GROUPS: Struct = Struct::of::<DescribeGroupsRequest>(&[
-    field("groups", STRING_ARRAY).answered_by::<DescribedGroup>(),
+    field("groups", STRING_ARRAY).with_response::<DescribedGroup>(),
     field("include_authorized_operations", BOOL).since(3),
 ]);
 
@@ -162,5 +162,5 @@ pub(super) static LIST_GROUPS: Struct = Struct::of::<ListGroupsRequest>(&[
 
 pub(super) static DELETE_GROUPS: Struct =
     Struct::of::<DeleteGroupsRequest>(&[
-        field("groups_names", STRING_ARRAY).answered_by::<DeletableGroupResult>()
+        field("groups_names", STRING_ARRAY).with_response::<DeletableGroupResult>()
     ]);

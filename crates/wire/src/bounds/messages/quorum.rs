@@ -1,4 +1,4 @@
-//! Requests about the brokers and the metadata quorum.
+//! Schemas of the metadata quorum, broker removal and leader election requests.
 
 use kafka_protocol::messages::describe_quorum_request::{
     DescribeQuorumRequest, PartitionData, TopicData,
@@ -18,7 +18,7 @@ pub(super) static DESCRIBE_QUORUM: Struct =
 
 static TOPIC: Struct = Struct::of::<TopicData>(&[
     field("topic_name", STRING),
-    field("partitions", array(&PARTITION)).answered_per_partition_by::<response::PartitionData>(),
+    field("partitions", array(&PARTITION)).with_partition_response::<response::PartitionData>(),
 ]);
 
 static PARTITION: Struct = Struct::of::<PartitionData>(&[field("partition_index", INT32)]);
@@ -40,5 +40,5 @@ pub(super) static ELECT_LEADERS: Struct = Struct::of::<ElectLeadersRequest>(&[
 
 static ELECTED_TOPIC: Struct = Struct::of::<TopicPartitions>(&[
     field("topic", STRING),
-    field("partitions", INT32_ARRAY).answered_per_partition_by::<PartitionResult>(),
+    field("partitions", INT32_ARRAY).with_partition_response::<PartitionResult>(),
 ]);

@@ -1,4 +1,4 @@
-//! Requests that move replicas.
+//! Schemas of the partition reassignment requests.
 
 use kafka_protocol::messages::alter_partition_reassignments_request::{
     AlterPartitionReassignmentsRequest, ReassignablePartition, ReassignableTopic,
@@ -17,12 +17,12 @@ use crate::bounds::schema::{
 pub(super) static ALTER: Struct = Struct::of::<AlterPartitionReassignmentsRequest>(&[
     field("timeout_ms", INT32),
     field("allow_replication_factor_change", BOOL).since(1),
-    field("topics", array(&ALTERED_TOPIC)).answered_by::<ReassignableTopicResponse>(),
+    field("topics", array(&ALTERED_TOPIC)).with_response::<ReassignableTopicResponse>(),
 ]);
 
 static ALTERED_TOPIC: Struct = Struct::of::<ReassignableTopic>(&[
     field("name", STRING),
-    field("partitions", array(&ALTERED_PARTITION)).answered_by::<ReassignablePartitionResponse>(),
+    field("partitions", array(&ALTERED_PARTITION)).with_response::<ReassignablePartitionResponse>(),
 ]);
 
 static ALTERED_PARTITION: Struct = Struct::of::<ReassignablePartition>(&[

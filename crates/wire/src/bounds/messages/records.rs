@@ -1,4 +1,4 @@
-//! Tables of the requests about records and offsets of partitions.
+//! Schemas of the requests and responses for records and partition offsets.
 
 use kafka_protocol::messages::delete_records_request::{
     DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic,
@@ -38,7 +38,7 @@ static PRODUCE_TOPIC: Struct = Struct::of::<TopicProduceData>(&[
     field("name", STRING).until(12),
     field("topic_id", UUID).since(13),
     field("partition_data", array(&PRODUCE_PARTITION))
-        .answered_per_partition_by::<PartitionProduceResponse>(),
+        .with_partition_response::<PartitionProduceResponse>(),
 ]);
 
 static PRODUCE_PARTITION: Struct = Struct::of::<PartitionProduceData>(&[

@@ -1,4 +1,4 @@
-//! Tables of the requests about transactions, and of two answers.
+//! Schemas of the transaction requests, and of the responses that brokers read.
 
 use kafka_protocol::messages::ProducerId;
 use kafka_protocol::messages::add_offsets_to_txn_request::AddOffsetsToTxnRequest;
@@ -53,8 +53,7 @@ static ADD_PARTITIONS_TRANSACTION: Struct = Struct::of::<AddPartitionsToTxnTrans
 
 static ADD_PARTITIONS_TOPIC: Struct = Struct::of::<AddPartitionsToTxnTopic>(&[
     field("name", STRING),
-    field("partitions", INT32_ARRAY)
-        .answered_per_partition_by::<AddPartitionsToTxnPartitionResult>(),
+    field("partitions", INT32_ARRAY).with_partition_response::<AddPartitionsToTxnPartitionResult>(),
 ]);
 
 pub(super) static ADD_OFFSETS_TO_TXN: Struct = Struct::of::<AddOffsetsToTxnRequest>(&[
@@ -85,7 +84,7 @@ static TXN_MARKER: Struct = Struct::of::<WritableTxnMarker>(&[
 static TXN_MARKER_TOPIC: Struct = Struct::of::<WritableTxnMarkerTopic>(&[
     field("name", STRING),
     field("partition_indexes", INT32_ARRAY)
-        .answered_per_partition_by::<WritableTxnMarkerPartitionResult>(),
+        .with_partition_response::<WritableTxnMarkerPartitionResult>(),
 ]);
 
 pub(super) static TXN_OFFSET_COMMIT: Struct = Struct::of::<TxnOffsetCommitRequest>(&[
@@ -116,11 +115,11 @@ pub(super) static DESCRIBE_PRODUCERS: Struct =
 
 static DESCRIBE_PRODUCERS_TOPIC: Struct = Struct::of::<TopicRequest>(&[
     field("name", STRING),
-    field("partition_indexes", INT32_ARRAY).answered_per_partition_by::<PartitionResponse>(),
+    field("partition_indexes", INT32_ARRAY).with_partition_response::<PartitionResponse>(),
 ]);
 
 pub(super) static DESCRIBE_TRANSACTIONS: Struct = Struct::of::<DescribeTransactionsRequest>(&[
-    field("transactional_ids", STRING_ARRAY).answered_by::<TransactionState>(),
+    field("transactional_ids", STRING_ARRAY).with_response::<TransactionState>(),
 ]);
 
 pub(super) static LIST_TRANSACTIONS: Struct = Struct::of::<ListTransactionsRequest>(&[
