@@ -1,4 +1,4 @@
-//! The body of an answer, into buffers that are used again.
+//! Reads the body of a response from the store into pooled buffers.
 
 use std::fs::File;
 use std::ops::Range;
@@ -9,15 +9,16 @@ use object_store::{Error, GetResult, GetResultPayload};
 
 use crate::buffers::{BufferPool, ReadBuffer};
 
-/// Reads all of `result`. Errors: the store's; an answer of another length than it announced.
+/// Reads all of `result`. Fails if the store fails or the body does not have the announced length.
 pub(crate) async fn collect(result: GetResult, pool: &BufferPool) -> Result<Bytes, Error> {
     let mut whole = Bytes::new();
     collect_pieces(result, pool, u64::MAX, |bytes| whole = bytes).await?;
     Ok(whole)
 }
 
-/// Reads all of `result` and hands out each `piece_bytes` of it, the last with what is left, as soon as they are
-/// there. Errors: as [`collect`], after any number of pieces.
+/// Reads all of `result` and calls `deliver` as soon as each piece of `piece_bytes` has arrived.
+/// The last piece may be shorter. Fails like [`collect`], possibly after some pieces were
+/// delivered.
 pub(crate) async fn collect_pieces(
     result: GetResult,
     pool: &BufferPool,
@@ -32,18 +33,18 @@ pub(crate) async fn collect_pieces(
     }
 }
 
-/// The piece that is being filled, and what is to come.
+/// Splits a body into pieces.
 struct Pieces<'a, F> {
     pool: &'a BufferPool,
     piece_bytes: usize,
-    /// Bytes behind the current piece.
-    behind: usize,
-    /// Bytes of the current piece.
+    /// Bytes after the current piece.
+    remaining: usize,
+    /// Size of the current piece.
     size: usize,
-    /// The current piece, once something was copied into it.
+    /// Buffer of the current piece, allocated on the first copy.
     current: Option<ReadBuffer>,
     filled: usize,
-    /// Nothing was asked for: that is one piece.
+    /// Whether the requested range is empty. An empty range yields one empty piece.
     is_empty: bool,
     deliver: F,
 }
@@ -57,7 +58,7 @@ impl<'a, F: FnMut(Bytes)> Pieces<'a, F> {
         Self {
             pool,
             piece_bytes,
-            behind: all - first,
+            remaining: all - first,
             size: first,
             current: None,
             filled: 0,
@@ -66,11 +67,11 @@ impl<'a, F: FnMut(Bytes)> Pieces<'a, F> {
         }
     }
 
-    /// Hands the current piece out; false when it was the last.
+    /// Delivers the current piece. Returns `false` if it was the last.
     fn next(&mut self, piece: Bytes) -> bool {
         (self.deliver)(piece);
-        self.size = self.behind.min(self.piece_bytes);
-        self.behind -= self.size;
+        self.size = self.remaining.min(self.piece_bytes);
+        self.remaining -= self.size;
         self.filled = 0;
         self.size > 0
     }
@@ -109,7 +110,7 @@ impl<'a, F: FnMut(Bytes)> Pieces<'a, F> {
                 }
                 let size = part.len().min(self.size - self.filled);
                 let here = part.split_to(size);
-                // One that is a whole piece need not be copied.
+                // A part that covers a whole piece needs no copy.
                 has_more = if size == self.size {
                     self.next(here)
                 } else {
@@ -126,7 +127,7 @@ impl<'a, F: FnMut(Bytes)> Pieces<'a, F> {
         Ok(())
     }
 
-    /// Adds to the current piece; false when the last one is full.
+    /// Appends to the current piece. Returns `false` once the last piece is full.
     fn copy(&mut self, bytes: &[u8]) -> bool {
         let (pool, size) = (self.pool, self.size);
         let piece = self.current.get_or_insert_with(|| pool.take(size));
@@ -148,11 +149,12 @@ fn read_exact(file: &File, at: u64, into: &mut [u8]) -> Result<(), Error> {
         })
 }
 
-/// Not an `io::Error`: that would tell of the local disk, and be final.
+/// Creates the error for a body of the wrong length. It avoids `io::Error`, which would be
+/// classified as a local disk failure and not retried.
 fn wrong_length(how: &str) -> Error {
     Error::Generic {
         store: "the store",
-        source: format!("the answer is {how} than it announced").into(),
+        source: format!("the response is {how} than its announced length").into(),
     }
 }
 
@@ -173,7 +175,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn pieces_are_put_together_and_a_wrong_length_is_an_error() {
+    async fn parts_are_joined_and_a_wrong_length_is_an_error() {
         assert_eq!(pieces(5, 9, &["ab", "", "cde"]).await.unwrap(), ["abcde"]);
         assert_eq!(pieces(0, 9, &[]).await.unwrap(), [""]);
         let long = pieces(4, 9, &["ab", "cde"]).await.unwrap_err();
@@ -185,7 +187,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_body_is_cut_where_it_was_asked_to_be_however_it_arrives() {
+    async fn piece_boundaries_do_not_depend_on_how_the_body_arrives() {
         let want = ["abc", "def", "gh"];
         let arrivals: [&[&str]; 4] = [
             &["abcdefgh"],
@@ -201,7 +203,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_file_is_read_in_pieces_and_one_that_shrank_is_an_error() {
+    async fn file_is_read_in_pieces_and_a_truncated_file_is_an_error() {
         use std::io::Write;
         let pool = BufferPool::new(Clock::system());
         let read = async |range: Range<u64>, piece| {
@@ -214,7 +216,7 @@ mod tests {
         assert_eq!(read(2..6, 100).await.unwrap(), ["2345"]);
         assert_eq!(read(2..9, 3).await.unwrap(), ["234", "567", "8"]);
         let Error::Generic { source, .. } = read(8..12, 100).await.unwrap_err() else {
-            panic!("another error");
+            panic!("unexpected kind of error");
         };
         let source = source.downcast_ref::<io::Error>().unwrap();
         assert_eq!(source.kind(), io::ErrorKind::UnexpectedEof);

@@ -1,9 +1,9 @@
-//! Requests to the store without meaning: whole objects, ranges, listings, deletions.
+//! Basic object store requests: read or write objects, read ranges, list and delete.
 //!
-//! **Consistency**: what the store promises after a write (all supported ones: read your writes and
-//! listings). **Crash safety**: an object is there whole or not at all; the local-directory store
-//! syncs file and folder before it answers. **Retries**: [`RetryPolicies`], here and nowhere above.
-//! **Cancellation**: a dropped write may still happen.
+//! **Consistency**: in all supported stores, reads and listings see every completed write. **Crash
+//! safety**: writes are atomic. The local-directory store syncs the file and its directory before
+//! it returns. **Retries**: this layer retries according to [`RetryPolicies`]; the layers above do
+//! not. **Cancellation**: a cancelled write may still take effect.
 
 use std::fmt;
 use std::future::Future;
@@ -25,7 +25,7 @@ use crate::metrics::{BucketMetrics, Op};
 use crate::options::StoreKind;
 use crate::retry::{RetryPolicies, RetryPolicy};
 
-/// What a listing tells about an object.
+/// Metadata of an object.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ObjectInfo {
     /// Key without the bucket's prefix.
@@ -36,31 +36,31 @@ pub struct ObjectInfo {
     pub last_modified_ms: i64,
 }
 
-/// What one request of a listing answers.
+/// One page of a listing.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ObjectPage {
-    /// In the order of their keys.
+    /// The objects, sorted by key.
     pub objects: Vec<ObjectInfo>,
-    /// False when more may follow the last of them.
+    /// `false` if more pages may follow.
     pub is_last: bool,
 }
 
-/// Objects of one request of a listing, which is what S3 answers at most.
+/// Objects per page of a listing. This is S3's maximum.
 const PAGE_OBJECTS: usize = 1000;
 
-/// A range of an object, with the size of the whole.
+/// The result of a range read.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RangeRead {
-    /// The bytes of the range; shorter than asked for only at the end of the object.
+    /// The bytes read. Shorter than requested only at the end of the object.
     pub bytes: Bytes,
     /// Size of the whole object in bytes.
     pub object_size: u64,
 }
 
-/// The one door to the object store. All keys are relative to the prefix of its URL.
+/// The client for all access to the object store. Keys are relative to the prefix in its URL.
 pub struct Bucket {
     pub(crate) store: Arc<dyn ObjectStore>,
-    /// The same store, if it can repeat the parts of a large object.
+    /// The same store, if it supports retrying single parts of a multipart upload.
     pub(crate) parts: Option<Arc<dyn MultipartStore>>,
     pub(crate) prefix: Path,
     pub(crate) kind: StoreKind,
@@ -83,22 +83,22 @@ impl fmt::Debug for Bucket {
 }
 
 impl Bucket {
-    /// The URL that the bucket was opened with.
+    /// Returns the URL that the bucket was opened with.
     pub fn url(&self) -> &str {
         &self.url
     }
 
-    /// What is behind the URL.
+    /// Returns the kind of store.
     pub fn kind(&self) -> StoreKind {
         self.kind
     }
 
-    /// The clock that measures time limits and waits. The cold tier uses it, too.
+    /// Returns the clock for timeouts and back-off. The cold tier also uses it.
     pub fn clock(&self) -> &Clock {
         &self.clock
     }
 
-    /// The bucket's counters.
+    /// Returns the bucket's metrics.
     pub fn metrics(&self) -> &BucketMetrics {
         &self.metrics
     }
@@ -121,7 +121,7 @@ impl Bucket {
         }
     }
 
-    /// Writes an object, replacing what was there. Errors: see [`BucketError::outcome`].
+    /// Creates or replaces an object. After an error, check [`BucketError::outcome`].
     pub async fn put(&self, key: &str, body: impl Into<PutBody>) -> Result<(), BucketError> {
         let body: PutBody = body.into();
         let path = self.path(key);
@@ -148,14 +148,16 @@ impl Bucket {
         .await
     }
 
-    /// Reads the bytes of `range`, which must begin inside the object; it is cut at its end.
+    /// Reads `range`, which must start inside the object. The read stops at the end of the object.
     pub async fn get_range(&self, key: &str, range: Range<u64>) -> Result<RangeRead, BucketError> {
         self.get_part(key, GetRange::Bounded(range)).await
     }
 
-    /// Reads the bytes of `range`, which must lie inside the object, in one request, and hands out each
-    /// `piece_bytes` of them as soon as they are there. Not repeated: what was not handed out when this fails
-    /// is for [`Bucket::get_range`]. Each piece has as much time as a read.
+    /// Reads `range` in one request and calls `deliver` as soon as each piece of `piece_bytes` has
+    /// arrived. The range must be inside the object.
+    ///
+    /// The request is not retried. After an error, read the missing pieces with
+    /// [`Bucket::get_range`]. The timeout is the read timeout multiplied by the number of pieces.
     pub async fn get_pieces(
         &self,
         key: &str,
@@ -216,7 +218,7 @@ impl Bucket {
         .await
     }
 
-    /// Reads several ranges of one object at the same time, in order.
+    /// Reads several ranges of one object concurrently and returns them in the given order.
     pub async fn get_ranges(
         &self,
         key: &str,
@@ -230,7 +232,7 @@ impl Bucket {
         Ok(parts.into_iter().map(|part| part.bytes).collect())
     }
 
-    /// Size and time of an object.
+    /// Returns the size and modification time of an object.
     pub async fn head(&self, key: &str) -> Result<ObjectInfo, BucketError> {
         let path = self.path(key);
         self.retrying(Op::Head, key, self.retry.read, || {
@@ -248,8 +250,8 @@ impl Bucket {
         }
     }
 
-    /// All objects whose key begins with the path `prefix` (whole path segments) and is greater
-    /// than `start_after`, in the order of their keys.
+    /// Lists all objects under `prefix` with a key greater than `start_after`, sorted by key. The
+    /// prefix matches whole path segments only.
     pub async fn list(
         &self,
         prefix: &str,
@@ -267,8 +269,8 @@ impl Bucket {
         }
     }
 
-    /// The first objects of what [`Bucket::list`] answers: one request, which has its time limit and is repeated for
-    /// itself, however many there are in all. A store that lists in no order answers all at once.
+    /// Returns the first page of [`Bucket::list`]. Each page is one request with its own timeout
+    /// and retries. A store with unordered listings returns all objects in one page.
     pub async fn list_page(
         &self,
         prefix: &str,
@@ -276,7 +278,7 @@ impl Bucket {
     ) -> Result<ObjectPage, BucketError> {
         let path = self.path(prefix);
         let offset = start_after.map(|key| self.path(key));
-        let most = match self.kind {
+        let limit = match self.kind {
             StoreKind::S3 => PAGE_OBJECTS,
             StoreKind::LocalDirectory | StoreKind::Memory => usize::MAX,
         };
@@ -288,19 +290,21 @@ impl Bucket {
                         Some(offset) => self.store.list_with_offset(Some(path), offset),
                         None => self.store.list(Some(path)),
                     };
-                    let found: Vec<_> = listing.take(most).try_collect().await?;
+                    let found: Vec<_> = listing.take(limit).try_collect().await?;
                     Ok((found, 0))
                 }
             })
             .await?;
-        let is_last = found.len() < most;
+        let is_last = found.len() < limit;
         found.sort_by(|a, b| a.location.cmp(&b.location));
         let objects = found.into_iter().map(|meta| self.info(meta)).collect();
         Ok(ObjectPage { objects, is_last })
     }
 
-    /// Deletes objects; those that are not there count as deleted. Errors: the first one; the
-    /// others may be deleted or not, so call again with the same keys.
+    /// Deletes objects. Missing objects count as deleted.
+    ///
+    /// Returns the first error. Other objects may then still exist too, so retry with the same
+    /// keys.
     pub async fn delete_many(&self, keys: &[String]) -> Result<(), BucketError> {
         if self.kind == StoreKind::S3 {
             for some in keys.chunks(1000) {
@@ -353,7 +357,7 @@ impl Bucket {
         .await
     }
 
-    /// One conditional PUT without repetition; `put_new` builds on it.
+    /// Sends one conditional PUT without retries. `put_new` builds on this.
     pub(crate) async fn try_create(&self, key: &str, body: &Bytes) -> Result<(), BucketError> {
         let path = self.path(key);
         let policy = RetryPolicy {
@@ -373,7 +377,7 @@ impl Bucket {
         .await
     }
 
-    /// Runs one class of request under its policy, limit and metrics. `attempt` answers the value
+    /// Runs a request with retries, the concurrency limit and metrics. `attempt` returns the value
     /// and the number of payload bytes.
     pub(crate) async fn retrying<T, F, Fut>(
         &self,
@@ -388,34 +392,34 @@ impl Bucket {
     {
         let mut maybe_done = false;
         for number in 1.. {
-            let all = if op.is_write() {
+            let in_flight = if op.is_write() {
                 &self.writes
             } else {
                 &self.reads
             };
-            let place = all.place().await;
+            let slot = in_flight.acquire().await;
             let started = self.clock.instant();
-            let answer = self.clock.timeout(policy.request_timeout, attempt());
-            let (answer, took) = (answer.await, self.clock.since(started));
-            let error = match answer {
+            let response = self.clock.timeout(policy.request_timeout, attempt());
+            let (response, took) = (response.await, self.clock.since(started));
+            let error = match response {
                 Ok(Ok((value, bytes))) => {
-                    place.succeeded(bytes, policy.request_timeout);
+                    slot.succeeded(bytes, policy.request_timeout);
                     self.metrics.observe(op, "ok", bytes, took);
                     return Ok(value);
                 }
                 Ok(Err(error)) => BucketError::from_store(op, key, error),
                 Err(_) => {
-                    let text = format!("no answer within {:?}", policy.request_timeout);
+                    let text = format!("no response within {:?}", policy.request_timeout);
                     BucketError::new(op, key, BucketErrorKind::Timeout, text)
                 }
             };
             match error.kind() {
-                BucketErrorKind::Timeout | BucketErrorKind::Throttled => place.was_too_much(),
-                _ => drop(place),
+                BucketErrorKind::Timeout | BucketErrorKind::Throttled => slot.overloaded(),
+                _ => drop(slot),
             }
             self.metrics.observe(op, error.kind().label(), 0, took);
             maybe_done |= error.outcome() == Outcome::MaybeDone;
-            // Putting the same bytes again is harmless, deleting again as well.
+            // Retrying is safe: PUT of the same bytes and DELETE are idempotent.
             if !error.is_retriable() || number >= policy.attempts {
                 let outcome = if maybe_done {
                     Outcome::MaybeDone
@@ -427,27 +431,27 @@ impl Bucket {
             tracing::debug!(%error, attempt = number, "request to the store failed, trying again");
             self.back_off(policy, number).await;
         }
-        unreachable!("the loop above ends by return")
+        unreachable!("the loop always returns")
     }
 
-    /// Waits after the failed try number `attempt` (from 1).
+    /// Sleeps after a failed attempt. `attempt` counts from 1.
     pub(crate) async fn back_off(&self, policy: RetryPolicy, attempt: u32) {
         let wait = policy.backoff(attempt, strandline_env::random());
         self.clock.sleep(wait).await;
     }
 }
 
-/// The bytes of an object to write, in one or more pieces that are not copied together.
+/// The body of a PUT request. Its pieces are sent without being concatenated.
 #[derive(Debug, Clone, Default)]
 pub struct PutBody(pub(crate) Vec<Bytes>);
 
 impl PutBody {
-    /// Size in bytes.
+    /// Returns the size in bytes.
     pub fn len(&self) -> usize {
         self.0.iter().map(Bytes::len).sum()
     }
 
-    /// True without any byte.
+    /// Returns `true` if the body has no bytes.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }

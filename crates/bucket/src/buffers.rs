@@ -1,8 +1,8 @@
-//! Memory for what is read from the store, used again.
+//! A pool of reusable buffers for reads from the store.
 //!
-//! The pages of a fresh buffer cost more to get from the kernel than its bytes cost to copy, and a replay needs one
-//! for each chunk. So a buffer comes back when the last reader of its bytes is done, and waits a short while for
-//! the next read. What waits is bounded, and a broker without reads keeps nothing.
+//! Getting fresh pages from the kernel costs more than copying data into them, and a replay needs a
+//! buffer for each chunk. A buffer therefore returns to the pool when its last reader drops it, and
+//! stays there briefly for the next read. The pool is bounded, and it is emptied when reads stop.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -11,16 +11,16 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use strandline_env::{Clock, huge_pages};
 
-/// Smaller reads are the allocator's business.
-const LEAST_BYTES: usize = 256 << 10;
-/// Sizes of buffers are multiples of this, so that they fit each other.
+/// Smaller reads bypass the pool.
+const MIN_POOLED_BYTES: usize = 256 << 10;
+/// Buffer sizes are rounded up to a multiple of this, so that similar reads can reuse a buffer.
 const STEP_BYTES: usize = 256 << 10;
-/// Bytes that may wait.
-const IDLE_BYTES: usize = 64 << 20;
-/// How long they wait for another read.
-const IDLE: Duration = Duration::from_secs(2);
+/// Maximum total size of idle buffers.
+const MAX_IDLE_BYTES: usize = 64 << 20;
+/// How long an unused pool keeps its buffers.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// See the module.
+/// A bounded pool of read buffers.
 #[derive(Debug, Clone)]
 pub(crate) struct BufferPool {
     shared: Arc<Shared>,
@@ -36,9 +36,9 @@ struct Shared {
 struct Idle {
     buffers: Vec<Vec<u8>>,
     bytes: usize,
-    /// Nobody took or gave one since the last look.
+    /// No buffer was taken or returned since the last check.
     untouched: bool,
-    watched: bool,
+    has_cleanup_task: bool,
 }
 
 /// A buffer being filled.
@@ -57,9 +57,10 @@ impl BufferPool {
         Self { shared }
     }
 
-    /// A buffer of `len` bytes with any content. Must be called within a tokio runtime.
+    /// Returns a buffer of `len` bytes with arbitrary content. Must be called within a tokio
+    /// runtime.
     pub(crate) fn take(&self, len: usize) -> ReadBuffer {
-        if len < LEAST_BYTES {
+        if len < MIN_POOLED_BYTES {
             return ReadBuffer {
                 bytes: vec![0; len],
                 len,
@@ -76,16 +77,16 @@ impl BufferPool {
         }
     }
 
-    /// Lets go of what waits, from the first buffer that came back until none is left.
-    fn watch(shared: &Arc<Shared>) {
+    /// Spawns a task that frees the idle buffers once the pool is unused, and then exits.
+    fn spawn_cleanup(shared: &Arc<Shared>) {
         let (shared, clock) = (Arc::downgrade(shared), shared.clock.clone());
         strandline_env::spawn("free idle buffers", async move {
             loop {
-                clock.sleep(IDLE).await;
+                clock.sleep(IDLE_TIMEOUT).await;
                 let Some(shared) = shared.upgrade() else {
                     return;
                 };
-                if !shared.idle.lock().keep_watching() {
+                if !shared.idle.lock().retain_if_used() {
                     return;
                 }
             }
@@ -96,7 +97,8 @@ impl BufferPool {
 impl Idle {
     fn take(&mut self, size: usize) -> Option<Vec<u8>> {
         self.untouched = false;
-        // A little larger will do; a lot larger would hold memory that nobody counts.
+        // Accept a slightly larger buffer. A much larger buffer would hold memory that no budget
+        // accounts for.
         let fits = |have: usize| have >= size && have - size <= size / 4;
         let at = self.buffers.iter().rposition(|buffer| fits(buffer.len()))?;
         let buffer = self.buffers.swap_remove(at);
@@ -104,10 +106,10 @@ impl Idle {
         Some(buffer)
     }
 
-    /// False when there is no room for it; then it is freed.
-    fn give(&mut self, buffer: Vec<u8>) -> bool {
+    /// Adds a buffer to the pool. If the pool is full, frees the buffer and returns `false`.
+    fn put(&mut self, buffer: Vec<u8>) -> bool {
         self.untouched = false;
-        let fits = self.bytes + buffer.len() <= IDLE_BYTES;
+        let fits = self.bytes + buffer.len() <= MAX_IDLE_BYTES;
         if fits {
             self.bytes += buffer.len();
             self.buffers.push(buffer);
@@ -115,7 +117,7 @@ impl Idle {
         fits
     }
 
-    fn keep_watching(&mut self) -> bool {
+    fn retain_if_used(&mut self) -> bool {
         if self.untouched {
             *self = Self::default();
             return false;
@@ -126,12 +128,12 @@ impl Idle {
 }
 
 impl ReadBuffer {
-    /// The bytes to fill.
+    /// Returns the bytes to fill.
     pub(crate) fn bytes_mut(&mut self) -> &mut [u8] {
         &mut self.bytes[..self.len]
     }
 
-    /// What was filled; the buffer comes back with the last reference to it.
+    /// Converts the buffer to `Bytes`. It returns to the pool when the last reference is dropped.
     pub(crate) fn freeze(self) -> Bytes {
         if self.pool.strong_count() == 0 {
             let mut this = self;
@@ -154,12 +156,12 @@ impl Drop for ReadBuffer {
             return;
         };
         let mut idle = shared.idle.lock();
-        let kept = idle.give(std::mem::take(&mut self.bytes));
-        // The last reader may be anywhere; without a runtime there, the next one watches.
-        if kept && !idle.watched && tokio::runtime::Handle::try_current().is_ok() {
-            idle.watched = true;
+        let kept = idle.put(std::mem::take(&mut self.bytes));
+        // This may run outside a runtime. In that case a later drop starts the cleanup task.
+        if kept && !idle.has_cleanup_task && tokio::runtime::Handle::try_current().is_ok() {
+            idle.has_cleanup_task = true;
             drop(idle);
-            BufferPool::watch(&shared);
+            BufferPool::spawn_cleanup(&shared);
         }
     }
 }
@@ -175,7 +177,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_buffer_comes_back_with_its_last_reader_and_is_freed_when_nobody_reads() {
+    async fn buffer_is_pooled_after_the_last_drop_and_freed_when_idle() {
         let pool = BufferPool::new(Clock::system());
         let mut buffer = pool.take(4 * MIB - 5);
         buffer.bytes_mut().fill(7);
@@ -187,7 +189,7 @@ mod tests {
         drop(part);
         assert_eq!(idle_bytes(&pool), 4 * MIB);
 
-        // Far smaller reads do not take it, one of about its size does.
+        // A much smaller read does not reuse the buffer, but a read of similar size does.
         drop(pool.take(2 * MIB));
         assert_eq!(idle_bytes(&pool), 6 * MIB);
         let again = pool.take(4 * MIB - 300_000);
@@ -195,25 +197,25 @@ mod tests {
         assert_eq!(again.as_ref().len(), 4 * MIB - 300_000);
         drop(again);
 
-        tokio::time::sleep(IDLE * 3).await;
+        tokio::time::sleep(IDLE_TIMEOUT * 3).await;
         assert_eq!(idle_bytes(&pool), 0);
-        // The watch begins anew.
+        // The cleanup task starts again.
         drop(pool.take(MIB));
         assert_eq!(idle_bytes(&pool), MIB);
-        tokio::time::sleep(IDLE * 3).await;
+        tokio::time::sleep(IDLE_TIMEOUT * 3).await;
         assert_eq!(idle_bytes(&pool), 0);
     }
 
     #[tokio::test]
-    async fn what_waits_is_bounded() {
+    async fn pool_size_is_bounded() {
         let pool = BufferPool::new(Clock::system());
         let many: Vec<_> = (0..20).map(|_| pool.take(8 * MIB)).collect();
         drop(many);
-        assert_eq!(idle_bytes(&pool), IDLE_BYTES);
+        assert_eq!(idle_bytes(&pool), MAX_IDLE_BYTES);
     }
 
     #[tokio::test]
-    async fn small_reads_and_lost_pools_are_plain_memory() {
+    async fn small_buffers_and_buffers_of_a_dropped_pool_are_not_pooled() {
         let pool = BufferPool::new(Clock::system());
         let small = pool.take(100);
         drop(small.freeze());

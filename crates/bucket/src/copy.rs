@@ -1,6 +1,7 @@
 //! Copies single objects between buckets, and compares the copies.
 //!
-//! **Crash safety**: an object is there whole or not at all, as with every write. **Retries**: each piece by itself.
+//! **Crash safety**: a copy is atomic, like every write. **Retries**: each piece is retried
+//! separately.
 
 use bytes::Bytes;
 use futures::{Stream, TryStreamExt, stream};
@@ -13,8 +14,9 @@ use crate::multipart::{PART_BYTES, SINGLE_PUT_BYTES};
 const COMPARED_BYTES: u64 = 64 * 1024;
 
 impl Bucket {
-    /// Copies an object to the same key of `to` and replaces what is there. Holds at most 16 MiB of a small object, and a
-    /// few parts of 8 MiB of a large one. Calls `on_read` with the length of each piece.
+    /// Copies an object to the same key in `to`, replacing any existing object. Buffers at most 16
+    /// MiB for a small object, and a few parts of 8 MiB for a large object. Calls `on_read` with
+    /// the length of each piece.
     pub async fn copy_object(
         &self,
         object: &ObjectInfo,
@@ -45,17 +47,18 @@ impl Bucket {
         })
     }
 
-    /// True if `to` has an object with the same key, the same size and the same last 64 KiB.
+    /// Returns `true` if `to` has an object with the same key, size and last 64 KiB.
     pub async fn has_copy(&self, object: &ObjectInfo, to: &Self) -> Result<bool, BucketError> {
-        let theirs = match to.head_or_end(object).await {
+        let theirs = match to.size_and_suffix(object).await {
             Err(error) if error.is_not_found() => return Ok(false),
             theirs => theirs?,
         };
-        Ok(theirs == self.head_or_end(object).await?)
+        Ok(theirs == self.size_and_suffix(object).await?)
     }
 
-    /// Size and last bytes. Stores refuse to read a range of an empty object.
-    async fn head_or_end(&self, object: &ObjectInfo) -> Result<(u64, Bytes), BucketError> {
+    /// Returns the size and the last bytes. Uses HEAD for an empty object, because stores reject
+    /// range reads of it.
+    async fn size_and_suffix(&self, object: &ObjectInfo) -> Result<(u64, Bytes), BucketError> {
         if object.size == 0 {
             return Ok((self.head(&object.key).await?.size, Bytes::new()));
         }

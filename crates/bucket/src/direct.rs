@@ -1,11 +1,13 @@
-//! Large reads from a store without TLS, from the socket straight into the buffers that readers get.
+//! A fast path for large reads without TLS, which reads from the socket directly into pooled
+//! buffers.
 //!
-//! The HTTP library reads into a buffer of its own, from which every byte would be copied once more; for a replay
-//! that copy, and the pages behind it, cost the broker a tenth of all its CPU. So GETs of large ranges go over
-//! plain connections of our own, and everything else, and whatever looks unusual in an answer, goes the library's way.
+//! The HTTP library reads into its own buffer, so every byte needs an extra copy. During a replay,
+//! that copy and its memory pages cost a tenth of the broker's CPU time. GETs of large ranges
+//! therefore use our own TCP connections. The library handles all other requests, and repeats any
+//! request that gets an unusual response.
 //!
-//! **Retries**: a kept connection that turns out to be closed is replaced once, since nothing was answered.
-//! **Cancellation**: a dropped read closes its connection.
+//! **Retries**: if a pooled connection fails before the response arrives, the request is retried
+//! once on a new connection. **Cancellation**: dropping a read closes its connection.
 
 mod body;
 mod connection;
@@ -27,15 +29,15 @@ use crate::buffers::BufferPool;
 use body::DirectBody;
 use connection::Connections;
 
-/// Smaller ranges gain nothing.
-const LEAST_BYTES: u64 = 256 << 10;
-/// Settings of a proxy, which only the library follows.
+/// Smaller ranges do not benefit from the fast path.
+const MIN_RANGE_BYTES: u64 = 256 << 10;
+/// Environment variables that configure a proxy. Only the HTTP library supports proxies.
 const PROXIES: [&str; 4] = ["HTTP_PROXY", "http_proxy", "ALL_PROXY", "all_proxy"];
 
-/// Makes clients whose large reads are direct.
+/// Creates HTTP clients that use the fast path for large reads.
 #[derive(Debug)]
 pub(crate) struct DirectConnector {
-    /// Where the bytes go.
+    /// Buffers for response bodies.
     pub(crate) pool: BufferPool,
     pub(crate) clock: Clock,
 }
@@ -63,16 +65,17 @@ struct DirectReads {
 }
 
 impl DirectReads {
-    /// `None` when the answer is none that can be read directly: the library asks again.
+    /// Returns `None` if the response cannot be read directly. The caller then repeats the request
+    /// with the library.
     async fn read(&self, request: &HttpRequest) -> Result<Option<HttpResponse>, HttpError> {
         let Some(address) = head::address(request.uri()) else {
             return Ok(None);
         };
         let text = head::encode(request, &address);
-        let mut kept = self.connections.take(&address);
+        let mut pooled = self.connections.take(&address);
         loop {
-            let was_kept = kept.is_some();
-            let mut connection = match kept.take() {
+            let was_pooled = pooled.is_some();
+            let mut connection = match pooled.take() {
                 Some(connection) => connection,
                 None => self
                     .connections
@@ -80,16 +83,17 @@ impl DirectReads {
                     .await
                     .map_err(|e| HttpError::new(HttpErrorKind::Connect, e))?,
             };
-            match connection.ask(text.as_bytes()).await {
-                Ok(Some(answer)) => {
-                    let kept = answer.is_kept.then(|| Arc::clone(&self.connections));
-                    let body = DirectBody::new(connection, answer.body_bytes, &self.pool, kept);
-                    let response = answer.response;
+            match connection.send(text.as_bytes()).await {
+                Ok(Some(parsed)) => {
+                    let return_to = parsed.keep_alive.then(|| Arc::clone(&self.connections));
+                    let body =
+                        DirectBody::new(connection, parsed.body_bytes, &self.pool, return_to);
+                    let response = parsed.response;
                     return Ok(Some(response.map(|()| HttpResponseBody::new(body))));
                 }
                 Ok(None) => return Ok(None),
-                // The store had closed it, or closed it now, while nothing was under way.
-                Err(_) if was_kept => {}
+                // The store closed the pooled connection while it was idle, or just now.
+                Err(_) if was_pooled => {}
                 Err(e) => return Err(HttpError::new(HttpErrorKind::Interrupted, e)),
             }
         }
@@ -116,7 +120,7 @@ impl HttpService for DirectReads {
     }
 }
 
-/// A GET of a large range, without TLS.
+/// Returns `true` for a GET of a large range without TLS.
 fn is_large_read(request: &HttpRequest) -> bool {
     let is_plain = |uri: &Uri| uri.scheme_str() == Some("http");
     let range = request.headers().get(header::RANGE);
@@ -129,7 +133,7 @@ fn is_large_read(request: &HttpRequest) -> bool {
     request.method() == Method::GET
         && is_plain(request.uri())
         && request.body().is_empty()
-        && size.is_some_and(|size| size >= LEAST_BYTES)
+        && size.is_some_and(|size| size >= MIN_RANGE_BYTES)
 }
 
 #[cfg(test)]

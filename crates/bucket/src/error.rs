@@ -1,5 +1,5 @@
-//! What can go wrong at the store: the operation, the cause by kind, and whether it may have taken
-//! effect all the same.
+//! Errors of store requests: the operation, the cause, and whether the request may have taken
+//! effect.
 
 use std::error::Error as StdError;
 use std::fmt;
@@ -8,37 +8,38 @@ use crate::metrics::Op;
 
 type Source = Box<dyn StdError + Send + Sync>;
 
-/// The cause of a failed request, as far as the store tells it.
+/// The cause of a failed request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum BucketErrorKind {
     /// No such object (or bucket).
     NotFound,
     /// The object exists, or a concurrent conditional request is in flight (S3's 409).
     Conflict,
-    /// Credentials missing, wrong or without the permission.
+    /// The credentials are missing, wrong or lack the permission.
     Denied,
     /// The clock of this machine is too far from the store's.
     ClockSkew,
-    /// The store asks for fewer requests (503 SlowDown, 429).
+    /// The store is throttling requests (503 SlowDown, 429).
     Throttled,
-    /// No answer in time.
+    /// The request timed out.
     Timeout,
-    /// No connection: name not resolved, refused, reset before the request was sent.
+    /// The host name did not resolve, or the connection was refused or reset before the request was
+    /// sent.
     Unreachable,
     /// The store failed (5xx), or the connection broke half-way.
     Server,
-    /// The request makes no sense to the store (4xx, a range behind the end, a wrong key).
+    /// The store rejected the request as invalid (4xx, a range past the end, a malformed key).
     Invalid,
-    /// The store cannot do this.
+    /// The store does not support the operation.
     Unsupported,
     /// A local file, or the local-directory store, failed (no space, I/O error).
     Io,
-    /// A probe found that the store breaks a promise that we need.
+    /// The probe found that the store lacks a required guarantee.
     Unsuitable,
 }
 
 impl BucketErrorKind {
-    /// True when the same request may succeed later.
+    /// Returns `true` if the same request may succeed later.
     pub fn is_retriable(self) -> bool {
         matches!(
             self,
@@ -51,7 +52,7 @@ impl BucketErrorKind {
         )
     }
 
-    /// Short name, the `outcome` label of the metrics.
+    /// Returns the value of the `outcome` metric label.
     pub fn label(self) -> &'static str {
         match self {
             Self::NotFound => "not_found",
@@ -73,9 +74,9 @@ impl BucketErrorKind {
 /// Whether a failed write may have happened.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Outcome {
-    /// Surely nothing was changed.
+    /// Nothing was changed.
     NotDone,
-    /// The change may be there, now or a little later; read before deciding.
+    /// The write may have taken effect, or may still do so. Read the object to find out.
     MaybeDone,
 }
 
@@ -113,32 +114,32 @@ impl BucketError {
         Self::new(op, key, kind, error)
     }
 
-    /// The cause.
+    /// Returns the cause.
     pub fn kind(&self) -> BucketErrorKind {
         self.kind
     }
 
-    /// Whether the request may have taken effect.
+    /// Returns whether the request may have taken effect.
     pub fn outcome(&self) -> Outcome {
         self.outcome
     }
 
-    /// The object that the request was for, without the bucket's prefix.
+    /// Returns the key of the request, without the bucket's prefix.
     pub fn key(&self) -> &str {
         &self.key
     }
 
-    /// True when the same request may succeed later.
+    /// Returns `true` if the same request may succeed later.
     pub fn is_retriable(&self) -> bool {
         self.kind.is_retriable()
     }
 
-    /// True when there is no such object (or bucket).
+    /// Returns `true` if the object or the bucket does not exist.
     pub fn is_not_found(&self) -> bool {
         self.kind == BucketErrorKind::NotFound
     }
 
-    /// True when credentials are missing, wrong or too weak.
+    /// Returns `true` if the credentials are missing, wrong or lack the permission.
     pub fn is_denied(&self) -> bool {
         self.kind == BucketErrorKind::Denied
     }
@@ -156,12 +157,12 @@ impl fmt::Display for BucketError {
             BucketErrorKind::Conflict => "already exists or is being written",
             BucketErrorKind::Denied => "access denied",
             BucketErrorKind::ClockSkew => "the clock of this machine is wrong",
-            BucketErrorKind::Throttled => "the store asks to slow down",
-            BucketErrorKind::Timeout => "no answer in time",
+            BucketErrorKind::Throttled => "the store is throttling requests",
+            BucketErrorKind::Timeout => "the request timed out",
             BucketErrorKind::Unreachable => "the store cannot be reached",
             BucketErrorKind::Server => "the store failed",
-            BucketErrorKind::Invalid => "the store refused the request",
-            BucketErrorKind::Unsupported => "the store cannot do this",
+            BucketErrorKind::Invalid => "the store rejected the request",
+            BucketErrorKind::Unsupported => "the store does not support this operation",
             BucketErrorKind::Io => "local i/o failed",
             BucketErrorKind::Unsuitable => "the store is not usable",
         };
@@ -170,7 +171,7 @@ impl fmt::Display for BucketError {
             "{} of '{}': {cause}: {}",
             self.op.label(),
             self.key,
-            root_text(&*self.source)
+            full_message(&*self.source)
         )
     }
 }
@@ -181,8 +182,9 @@ impl StdError for BucketError {
     }
 }
 
-/// The deepest causes say what happened; the layers above repeat them or hide them.
-fn root_text(error: &(dyn StdError + 'static)) -> String {
+/// Joins the messages of an error and its causes, without duplicates. Outer errors may repeat or
+/// hide the root cause.
+fn full_message(error: &(dyn StdError + 'static)) -> String {
     let mut text = error.to_string();
     let mut next = error.source();
     while let Some(cause) = next {
@@ -198,8 +200,8 @@ fn root_text(error: &(dyn StdError + 'static)) -> String {
 
 fn classify(error: &object_store::Error) -> BucketErrorKind {
     use object_store::Error as E;
-    // S3 sends it with status 403, but it ends when the clock is set.
-    if root_text(error).contains("<Code>RequestTimeTooSkewed</Code>") {
+    // S3 reports clock skew as 403, but the request succeeds once the clock is corrected.
+    if full_message(error).contains("<Code>RequestTimeTooSkewed</Code>") {
         return BucketErrorKind::ClockSkew;
     }
     match error {
@@ -235,7 +237,7 @@ fn classify_source(store: &str, source: &(dyn StdError + 'static)) -> BucketErro
         }
         next = cause.source();
     }
-    let text = root_text(source);
+    let text = full_message(source);
     match http_status(&text) {
         Some(429 | 503) => BucketErrorKind::Throttled,
         Some(401 | 403) => BucketErrorKind::Denied,
@@ -243,14 +245,15 @@ fn classify_source(store: &str, source: &(dyn StdError + 'static)) -> BucketErro
         Some(400..500) => BucketErrorKind::Invalid,
         Some(_) => BucketErrorKind::Server,
         None if text.contains("SlowDown") => BucketErrorKind::Throttled,
-        // The credential providers speak in plain text.
+        // Credential providers report errors only as text.
         None if text.contains("credential") => BucketErrorKind::Denied,
         None if store == "LocalFileSystem" || store == "InMemory" => BucketErrorKind::Invalid,
         None => BucketErrorKind::Server,
     }
 }
 
-/// The crate keeps the status private; its text is "… status code: 503 Service Unavailable: …".
+/// Parses the status from a message like "… status code: 503 Service Unavailable: …".
+/// `object_store` does not expose it.
 fn http_status(text: &str) -> Option<u16> {
     let (_, rest) = text.split_once("status code: ")?;
     rest.get(..3)?.parse().ok()
@@ -268,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn causes_are_told_apart() {
+    fn errors_are_classified_by_cause() {
         let kind = |text: &str| classify(&generic(text));
         assert_eq!(kind("status code: 503 Slow"), BucketErrorKind::Throttled);
         assert_eq!(kind("status code: 500 Internal"), BucketErrorKind::Server);

@@ -1,8 +1,8 @@
-//! How many requests are in flight: fewer when they are too much for the store or the line, more again when not.
+//! An adaptive limit on the number of concurrent requests to the store.
 //!
-//! On a thin line many large requests at a time all run out of time, and would begin again for ever. So a time limit
-//! that was met, or a store that asks to slow down, halves the number, and each request that was quick adds one (as
-//! TCP does with bytes).
+//! On a slow link, many concurrent large requests would all time out and restart endlessly. A
+//! timeout or a throttling response therefore halves the limit, and each fast request raises it by
+//! one. This resembles TCP congestion control.
 
 use std::time::{Duration, Instant};
 
@@ -10,19 +10,20 @@ use parking_lot::Mutex;
 use strandline_env::Clock;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
-/// As many are always allowed: one that hangs must not keep all others.
-const LEAST: usize = 2;
-/// Smaller ones are quick on any line, and say little about it: so many say as much as a larger one.
-const TELLING_BYTES: u64 = 64 << 10;
-const SMALL_ONES: u32 = 16;
-/// A request is quick within this part of its time limit.
-const QUICK_PART: u32 = 4;
+/// The limit is never reduced below this, so that one hanging request cannot block all requests.
+const MIN_LIMIT: usize = 2;
+/// Smaller requests are fast on any link. It takes `SMALL_PER_INCREASE` of them to raise the limit
+/// by one.
+const LARGE_REQUEST_BYTES: u64 = 64 << 10;
+const SMALL_PER_INCREASE: u32 = 16;
+/// A request is fast if it takes at most its timeout divided by this.
+const FAST_DIVISOR: u32 = 4;
 
-/// See the module.
+/// Limits the number of requests in flight.
 #[derive(Debug)]
 pub(crate) struct InFlight {
     permits: Semaphore,
-    most: usize,
+    max: usize,
     state: Mutex<State>,
     clock: Clock,
 }
@@ -30,66 +31,66 @@ pub(crate) struct InFlight {
 #[derive(Debug)]
 struct State {
     limit: usize,
-    /// Permits out there that are not to come back.
+    /// Number of permits in use that must be discarded on release, because the limit was lowered.
     surplus: usize,
     halved: Option<Instant>,
-    /// Small requests that were quick since the number changed.
+    /// Number of fast small requests since the limit was last raised.
     small: u32,
 }
 
-/// A request's place among those in flight.
+/// Permission for one request to be in flight.
 #[derive(Debug)]
-pub(crate) struct Place<'a> {
-    of: &'a InFlight,
+pub(crate) struct Slot<'a> {
+    owner: &'a InFlight,
     permit: Option<SemaphorePermit<'a>>,
     began: Instant,
 }
 
 impl InFlight {
-    pub(crate) fn new(most: usize, clock: Clock) -> Self {
-        let most = most.max(1);
+    pub(crate) fn new(max: usize, clock: Clock) -> Self {
+        let max = max.max(1);
         let state = State {
-            limit: most,
+            limit: max,
             surplus: 0,
             halved: None,
             small: 0,
         };
         Self {
-            permits: Semaphore::new(most),
-            most,
+            permits: Semaphore::new(max),
+            max,
             state: Mutex::new(state),
             clock,
         }
     }
 
-    /// Waits for a place.
-    pub(crate) async fn place(&self) -> Place<'_> {
-        // Never closed; if it were, the request would only go without a permit.
+    /// Waits for a free slot.
+    pub(crate) async fn acquire(&self) -> Slot<'_> {
+        // The semaphore is never closed. If it were, the request would run without a permit.
         let permit = self.permits.acquire().await.ok();
-        Place {
-            of: self,
+        Slot {
+            owner: self,
             permit,
             began: self.clock.instant(),
         }
     }
 
-    /// How many may be in flight now.
+    /// Returns the current limit.
     #[cfg(test)]
     pub(crate) fn limit(&self) -> usize {
         self.state.lock().limit
     }
 }
 
-impl Place<'_> {
-    /// The request moved `bytes` within the time limit.
+impl Slot<'_> {
+    /// Records that the request transferred `bytes` without timing out.
     pub(crate) fn succeeded(self, bytes: u64, time_limit: Duration) {
-        if self.of.clock.since(self.began) > time_limit / QUICK_PART {
+        if self.owner.clock.since(self.began) > time_limit / FAST_DIVISOR {
             return;
         }
-        let mut state = self.of.state.lock();
-        if state.limit < self.of.most {
+        let mut state = self.owner.state.lock();
+        if state.limit < self.owner.max {
             state.small += 1;
-            if bytes < TELLING_BYTES && state.small < SMALL_ONES {
+            if bytes < LARGE_REQUEST_BYTES && state.small < SMALL_PER_INCREASE {
                 return;
             }
             state.small = 0;
@@ -97,31 +98,32 @@ impl Place<'_> {
             if state.surplus > 0 {
                 state.surplus -= 1;
             } else {
-                self.of.permits.add_permits(1);
+                self.owner.permits.add_permits(1);
             }
         }
     }
 
-    /// The request met its time limit, or the store asked to slow down.
-    pub(crate) fn was_too_much(self) {
-        let mut state = self.of.state.lock();
-        // Those that began before the last change say nothing about it: they all end together.
+    /// Records that the request timed out or was throttled.
+    pub(crate) fn overloaded(self) {
+        let mut state = self.owner.state.lock();
+        // Concurrent requests fail together. Ignore requests that started before the last
+        // reduction.
         if state.halved.is_some_and(|at| self.began < at) {
             return;
         }
-        state.halved = Some(self.of.clock.instant());
-        // Of those that there were, which may be fewer than there could have been.
-        let taken = state.limit + state.surplus - self.of.permits.available_permits();
-        let limit = (state.limit.min(taken) / 2).max(LEAST.min(self.of.most));
+        state.halved = Some(self.owner.clock.instant());
+        // Halve the number actually in flight, which may be below the limit.
+        let taken = state.limit + state.surplus - self.owner.permits.available_permits();
+        let limit = (state.limit.min(taken) / 2).max(MIN_LIMIT.min(self.owner.max));
         let fewer = state.limit.saturating_sub(limit);
         state.limit = limit;
-        state.surplus += fewer - self.of.permits.forget_permits(fewer);
+        state.surplus += fewer - self.owner.permits.forget_permits(fewer);
     }
 }
 
-impl Drop for Place<'_> {
+impl Drop for Slot<'_> {
     fn drop(&mut self) {
-        let mut state = self.of.state.lock();
+        let mut state = self.owner.state.lock();
         if state.surplus > 0
             && let Some(permit) = self.permit.take()
         {
@@ -140,84 +142,93 @@ mod tests {
     const LIMIT: Duration = Duration::from_secs(10);
     const LARGE: u64 = 8 << 20;
 
-    /// How many places there are, all of them taken.
-    async fn places(of: &InFlight) -> usize {
+    /// Counts the free slots by acquiring all of them.
+    async fn free_slots(owner: &InFlight) -> usize {
         let mut taken = Vec::new();
-        while let Some(place) = futures::FutureExt::now_or_never(unconstrained(of.place())) {
-            taken.push(place);
+        while let Some(slot) = futures::FutureExt::now_or_never(unconstrained(owner.acquire())) {
+            taken.push(slot);
         }
         taken.len()
     }
 
     #[tokio::test(start_paused = true)]
-    async fn requests_that_time_out_together_halve_the_number_once() {
+    async fn simultaneous_timeouts_halve_the_limit_once() {
         let all = InFlight::new(8, Clock::system());
         let mut taken = Vec::new();
         for _ in 0..8 {
-            taken.push(all.place().await);
+            taken.push(all.acquire().await);
         }
         tokio::time::advance(LIMIT).await;
-        taken.into_iter().for_each(Place::was_too_much);
-        assert_eq!((all.limit(), places(&all).await), (4, 4));
+        taken.into_iter().for_each(Slot::overloaded);
+        assert_eq!((all.limit(), free_slots(&all).await), (4, 4));
         tokio::time::advance(LIMIT).await;
-        let taken = [all.place().await, all.place().await, all.place().await];
+        let taken = [
+            all.acquire().await,
+            all.acquire().await,
+            all.acquire().await,
+        ];
         tokio::time::advance(LIMIT).await;
-        taken.into_iter().for_each(Place::was_too_much);
-        assert_eq!((all.limit(), places(&all).await), (2, 2));
+        taken.into_iter().for_each(Slot::overloaded);
+        assert_eq!((all.limit(), free_slots(&all).await), (2, 2));
         tokio::time::advance(LIMIT).await;
-        all.place().await.was_too_much();
-        assert_eq!((all.limit(), places(&all).await), (2, 2));
+        all.acquire().await.overloaded();
+        assert_eq!((all.limit(), free_slots(&all).await), (2, 2));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn what_is_halved_is_what_there_was() {
+    async fn overload_halves_the_number_actually_in_flight() {
         let all = InFlight::new(32, Clock::system());
         let mut taken = Vec::new();
         for _ in 0..10 {
-            taken.push(all.place().await);
+            taken.push(all.acquire().await);
         }
         tokio::time::advance(LIMIT).await;
-        taken.into_iter().for_each(Place::was_too_much);
-        assert_eq!((all.limit(), places(&all).await), (5, 5));
+        taken.into_iter().for_each(Slot::overloaded);
+        assert_eq!((all.limit(), free_slots(&all).await), (5, 5));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn quick_ones_bring_it_back_and_slow_ones_do_not() {
+    async fn only_fast_requests_raise_the_limit() {
         let all = InFlight::new(4, Clock::system());
-        all.place().await.was_too_much();
-        assert_eq!(places(&all).await, 2);
-        let slow = all.place().await;
-        all.place().await.succeeded(100, LIMIT);
+        all.acquire().await.overloaded();
+        assert_eq!(free_slots(&all).await, 2);
+        let slow = all.acquire().await;
+        all.acquire().await.succeeded(100, LIMIT);
         tokio::time::advance(LIMIT / 2).await;
         slow.succeeded(LARGE, LIMIT);
-        assert_eq!(places(&all).await, 2);
-        all.place().await.succeeded(LARGE, LIMIT);
-        assert_eq!((all.limit(), places(&all).await), (3, 3));
-        for small in 1..=SMALL_ONES * 2 {
-            all.place().await.succeeded(100, LIMIT);
-            let want = if small < SMALL_ONES { 3 } else { 4 };
-            assert_eq!((all.limit(), places(&all).await), (want, want));
+        assert_eq!(free_slots(&all).await, 2);
+        all.acquire().await.succeeded(LARGE, LIMIT);
+        assert_eq!((all.limit(), free_slots(&all).await), (3, 3));
+        for small in 1..=SMALL_PER_INCREASE * 2 {
+            all.acquire().await.succeeded(100, LIMIT);
+            let want = if small < SMALL_PER_INCREASE { 3 } else { 4 };
+            assert_eq!((all.limit(), free_slots(&all).await), (want, want));
         }
     }
 
-    // A place that is given up, as by a reader that left, keeps the count.
+    // Dropping a slot, as a cancelled read does, keeps the count correct.
     #[tokio::test(start_paused = true)]
-    async fn places_in_use_are_counted_while_the_number_changes() {
+    async fn slots_in_use_are_counted_while_the_limit_changes() {
         let all = InFlight::new(6, Clock::system());
         let mut taken = Vec::new();
         for _ in 0..6 {
-            taken.push(all.place().await);
+            taken.push(all.acquire().await);
         }
-        taken.remove(0).was_too_much();
+        taken.remove(0).overloaded();
         assert_eq!(all.limit(), 3);
-        assert_eq!(places(&all).await, 0);
-        // Two of the five left are surplus, or one, once a quick one has raised the number.
+        assert_eq!(free_slots(&all).await, 0);
+        // Two of the five remaining slots are surplus. After a fast request raises the limit, only
+        // one is.
         taken.remove(0).succeeded(LARGE, LIMIT);
-        assert_eq!((all.limit(), places(&all).await), (4, 0));
+        assert_eq!((all.limit(), free_slots(&all).await), (4, 0));
         drop(taken);
-        assert_eq!(places(&all).await, 4);
+        assert_eq!(free_slots(&all).await, 4);
         assert_eq!(
-            InFlight::new(1, Clock::system()).place().await.of.limit(),
+            InFlight::new(1, Clock::system())
+                .acquire()
+                .await
+                .owner
+                .limit(),
             1
         );
     }

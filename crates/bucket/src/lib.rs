@@ -1,5 +1,7 @@
-//! The only door to the object store: requests without meaning, with one retry policy per class,
-//! limits, metrics, and errors that tell whether a write may have happened.
+//! The object store client, with retries, concurrency limits and metrics.
+//!
+//! All access to the store goes through this crate, which does not interpret objects. Each class of
+//! request has its own retry policy. Errors state whether a write may have taken effect.
 #![cfg_attr(
     test,
     allow(clippy::disallowed_methods, reason = "tests may use the real time")

@@ -1,4 +1,4 @@
-//! Requests, bytes and durations by operation and outcome.
+//! Metrics of store requests: counts, bytes and durations by operation and outcome.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::{Registry, Unit};
 
-/// The kinds of request that a store bills and that we count.
+/// The kind of a request, as stores bill it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Op {
     /// Reads of an object or a range of it.
@@ -24,7 +24,7 @@ pub enum Op {
 }
 
 impl Op {
-    /// The `op` label.
+    /// Returns the value of the `op` metric label.
     pub fn label(self) -> &'static str {
         match self {
             Self::Get => "get",
@@ -110,7 +110,8 @@ impl BucketMetrics {
             .observe(took.as_secs_f64());
     }
 
-    /// Requests of an operation that ended with `outcome` (`ok`, `not_found`, `conflict`, …).
+    /// Returns the number of `op` requests that ended with `outcome` (`ok`, `not_found`,
+    /// `conflict`, …).
     pub fn requests(&self, op: Op, outcome: &'static str) -> u64 {
         self.requests
             .get_or_create(&RequestLabels {
@@ -120,7 +121,7 @@ impl BucketMetrics {
             .get()
     }
 
-    /// Payload bytes of an operation so far.
+    /// Returns the total payload bytes of `op` requests.
     pub fn bytes(&self, op: Op) -> u64 {
         self.bytes.get_or_create(&OpLabel { op: op.label() }).get()
     }

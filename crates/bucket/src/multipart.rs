@@ -1,8 +1,10 @@
-//! Large objects in parts, a bounded number of them in flight; nothing is visible before the end.
+//! Multipart uploads of large objects.
 //!
-//! **Retries**: each part by itself, so a failed request costs one part and not the object. Only the local directory
-//! cannot repeat a part, and has no need to. **Crash safety**: an upload that was not completed leaves parts that the
-//! store keeps apart (set a rule that aborts incomplete multipart uploads) or, in a local directory, a file `<name>#<n>`.
+//! The number of parts in flight is bounded, and the object becomes visible only on completion.
+//! **Retries**: each part is retried separately, so a failed request does not restart the upload.
+//! The local-directory store cannot retry parts and does not need to. **Crash safety**: an
+//! incomplete upload leaves hidden parts in the store, so configure a lifecycle rule that aborts
+//! such uploads. In a local directory it leaves a file `<name>#<n>`.
 
 use std::error::Error as StdError;
 
@@ -17,15 +19,18 @@ use crate::bucket::Bucket;
 use crate::error::{BucketError, BucketErrorKind, Outcome};
 use crate::metrics::Op;
 
-/// Size of the parts of a large object in bytes; all but the last must have it.
+/// Size in bytes of every part of a multipart upload except the last.
 pub const PART_BYTES: usize = 8 * 1024 * 1024;
-/// Objects up to this size in bytes are worth one request.
+/// Objects up to this size in bytes are uploaded in a single request.
 pub const SINGLE_PUT_BYTES: u64 = 16 * 1024 * 1024;
 
 impl Bucket {
-    /// Writes a large object from a stream of parts, each of [`PART_BYTES`] but the last. An error
-    /// of the stream ends the upload and comes back as [`BucketErrorKind::Io`] with outcome
-    /// [`Outcome::NotDone`]. The parts are repeated, not the whole: begin again under another key.
+    /// Writes a large object from a stream of parts. Every part except the last must be
+    /// [`PART_BYTES`] long.
+    ///
+    /// An error from the stream aborts the upload and is returned as [`BucketErrorKind::Io`] with
+    /// [`Outcome::NotDone`]. Only single parts are retried. If the upload fails, start again with a
+    /// new key.
     pub async fn put_parts<E>(
         &self,
         key: &str,
@@ -77,7 +82,7 @@ impl Bucket {
         Ok(())
     }
 
-    /// Sends all parts; their ids in order.
+    /// Sends all parts and returns their ids in order.
     async fn send_parts<E>(
         &self,
         upload: Upload<'_>,
@@ -140,7 +145,8 @@ impl Bucket {
             .await;
         match completed {
             Ok(_) => Ok(()),
-            // An earlier try had completed the upload, and its answer was lost: the store has forgotten the upload.
+            // An earlier attempt may have completed the upload and lost the response. The store
+            // then no longer knows the upload id.
             Err(error) if error.is_not_found() && error.outcome() == Outcome::MaybeDone => {
                 self.head(key).await.map(|_| ()).map_err(|_| error)
             }
@@ -176,7 +182,7 @@ impl Bucket {
     }
 }
 
-/// An upload that has begun.
+/// An upload in progress.
 #[derive(Clone, Copy)]
 struct Upload<'a> {
     store: &'a dyn MultipartStore,
@@ -189,7 +195,7 @@ fn failed_source(key: &str, error: impl Into<Box<dyn StdError + Send + Sync>>) -
     not_done(BucketError::new(Op::Put, key, BucketErrorKind::Io, error))
 }
 
-/// A failed part changes nothing that a reader could see.
+/// Sets [`Outcome::NotDone`], because readers cannot see an incomplete upload.
 fn not_done(error: BucketError) -> BucketError {
     error.with_outcome(Outcome::NotDone)
 }

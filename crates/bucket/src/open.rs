@@ -1,4 +1,4 @@
-//! From a URL to a store: `file:///path`, `s3://bucket/prefix`, `memory:`.
+//! Opens a store from its URL: `file:///path`, `s3://bucket/prefix` or `memory:`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,24 +20,24 @@ use crate::metrics::BucketMetrics;
 use crate::options::{BucketOptions, S3Options, ServerSideEncryption, StoreKind};
 use crate::profile;
 
-/// Why a bucket cannot even be opened; no request was sent.
+/// An error from opening a bucket. No request was sent.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenBucketError {
-    /// A scheme that may come.
+    /// The scheme is known but not supported yet.
     #[error("the store '{url}' is not supported yet: use file:///path or s3://bucket/prefix")]
-    NotYet {
+    Unsupported {
         /// The URL as given.
         url: String,
     },
-    /// No URL of a store.
+    /// The URL is invalid.
     #[error("'{url}' is not the URL of a store: {why}; use file:///path or s3://bucket/prefix")]
     Url {
         /// The URL as given.
         url: String,
-        /// What is wrong with it.
+        /// Why the URL is invalid.
         why: &'static str,
     },
-    /// The directory is not there and cannot be made.
+    /// The directory does not exist and cannot be created.
     #[error("cannot use the directory of the store '{url}'")]
     Directory {
         /// The URL as given.
@@ -46,7 +46,7 @@ pub enum OpenBucketError {
         #[source]
         source: std::io::Error,
     },
-    /// The store's client refuses the settings.
+    /// The store's client rejected the settings.
     #[error("the settings of the store '{url}' are wrong: {source}")]
     Settings {
         /// The URL as given.
@@ -58,8 +58,8 @@ pub enum OpenBucketError {
 }
 
 impl Bucket {
-    /// Opens a bucket; sends no request (see [`Bucket::probe`]). The metrics go into `registry`
-    /// under their full names.
+    /// Opens a bucket without sending a request (see [`Bucket::probe`]). Registers the metrics in
+    /// `registry` under their full names.
     pub fn open(
         url: &str,
         options: BucketOptions,
@@ -67,24 +67,26 @@ impl Bucket {
     ) -> Result<Arc<Self>, OpenBucketError> {
         let buffers = BufferPool::new(options.clock.clone());
         let opened = open_store(url, &options, &buffers)?;
-        Ok(Arc::new(Self::over(
+        Ok(Arc::new(Self::from_opened(
             opened, buffers, url, options, registry,
         )))
     }
 
-    /// A bucket over a store that fails as planned.
+    /// Creates a bucket backed by a fault-injecting store.
     #[cfg(any(test, feature = "testing"))]
     pub fn over_store(
         store: Arc<crate::testing::FaultyStore>,
         options: BucketOptions,
         registry: &mut Registry,
     ) -> Arc<Self> {
-        let opened = Opened::repeating(store, Path::ROOT, StoreKind::Memory);
+        let opened = Opened::with_multipart(store, Path::ROOT, StoreKind::Memory);
         let buffers = BufferPool::new(options.clock.clone());
-        Arc::new(Self::over(opened, buffers, "memory:", options, registry))
+        Arc::new(Self::from_opened(
+            opened, buffers, "memory:", options, registry,
+        ))
     }
 
-    fn over(
+    fn from_opened(
         opened: Opened,
         buffers: BufferPool,
         url: &str,
@@ -116,8 +118,8 @@ struct Opened {
 }
 
 impl Opened {
-    /// A store that can repeat the parts of a large object.
-    fn repeating<S: ObjectStore + MultipartStore>(
+    /// Wraps a store that supports retrying single parts of a multipart upload.
+    fn with_multipart<S: ObjectStore + MultipartStore>(
         store: Arc<S>,
         prefix: Path,
         kind: StoreKind,
@@ -142,7 +144,7 @@ fn open_store(
     };
     if url == "memory:" {
         let store = Arc::new(InMemory::new());
-        return Ok(Opened::repeating(store, Path::ROOT, StoreKind::Memory));
+        return Ok(Opened::with_multipart(store, Path::ROOT, StoreKind::Memory));
     }
     let (scheme, rest) = url
         .split_once("://")
@@ -157,7 +159,7 @@ fn open_store(
         "s3" => {
             let (bucket, prefix) = rest.split_once('/').unwrap_or((rest, ""));
             if bucket.is_empty() {
-                return Err(wrong("it names no bucket"));
+                return Err(wrong("it has no bucket name"));
             }
             let prefix = Path::parse(prefix.trim_end_matches('/'))
                 .map_err(|_| wrong("its prefix is not a path"))?;
@@ -166,9 +168,13 @@ fn open_store(
                 source,
             };
             let store = open_s3(bucket, &options.s3, buffers, &options.clock).map_err(settings)?;
-            Ok(Opened::repeating(Arc::new(store), prefix, StoreKind::S3))
+            Ok(Opened::with_multipart(
+                Arc::new(store),
+                prefix,
+                StoreKind::S3,
+            ))
         }
-        "gs" | "az" | "abfs" | "abfss" => Err(OpenBucketError::NotYet {
+        "gs" | "az" | "abfs" | "abfss" => Err(OpenBucketError::Unsupported {
             url: url.to_owned(),
         }),
         _ => Err(wrong("its scheme is unknown")),
@@ -257,7 +263,8 @@ fn open_s3(
         .build()
 }
 
-/// [`crate::RetryPolicies`] repeats all requests but those for credentials, which only the client can repeat.
+/// Returns the retry settings of the `object_store` client. They are needed for credential
+/// requests, which [`crate::RetryPolicies`] does not cover.
 fn quick_retry() -> RetryConfig {
     RetryConfig {
         backoff: BackoffConfig {
@@ -275,8 +282,8 @@ fn encryption(builder: AmazonS3Builder, value: &str) -> object_store::Result<Ama
     Ok(builder.with_config(key, value))
 }
 
-/// The address that the client wants: with the bucket in the host name for virtual-hosted requests,
-/// which make no sense for an IP address or `localhost`.
+/// Returns the endpoint URL and whether requests are virtual-hosted, with the bucket in the host
+/// name. IP addresses and `localhost` always use path style.
 fn address(endpoint: &str, bucket: &str, path_style: bool) -> (String, bool) {
     let endpoint = endpoint.trim_end_matches('/');
     let (scheme, host) = endpoint.split_once("://").unwrap_or(("https", endpoint));
@@ -299,7 +306,7 @@ mod tests {
     }
 
     #[test]
-    fn urls_are_told_apart() {
+    fn url_selects_the_kind_of_store() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("a/b c");
         let bucket = open(&format!("file://{}", path.display())).unwrap();
@@ -308,11 +315,11 @@ mod tests {
         assert_eq!(open("memory:").unwrap().kind(), StoreKind::Memory);
         assert!(matches!(
             open("gs://b/p"),
-            Err(OpenBucketError::NotYet { .. })
+            Err(OpenBucketError::Unsupported { .. })
         ));
         assert!(matches!(
             open("az://b/p"),
-            Err(OpenBucketError::NotYet { .. })
+            Err(OpenBucketError::Unsupported { .. })
         ));
         for wrong in ["/path", "file://relative", "s3:///x", "ftp://x"] {
             assert!(
@@ -323,7 +330,7 @@ mod tests {
     }
 
     #[test]
-    fn the_bucket_goes_into_the_host_only_where_there_is_a_host_name() {
+    fn virtual_hosted_style_requires_a_host_name() {
         let at = |endpoint, path_style| address(endpoint, "b", path_style);
         assert_eq!(
             at("http://127.0.0.1:8333/", false),

@@ -1,4 +1,4 @@
-//! Settings of a bucket beside its URL.
+//! Settings of a bucket other than its URL.
 
 use std::str::FromStr;
 
@@ -6,12 +6,12 @@ use strandline_env::Clock;
 
 use crate::retry::RetryPolicies;
 
-/// What is behind a bucket's URL.
+/// The kind of store that a bucket's URL refers to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum StoreKind {
     /// A directory of this machine (`file:///path`).
     LocalDirectory,
-    /// S3 or a store that speaks its protocol (`s3://bucket/prefix`).
+    /// S3 or an S3-compatible store (`s3://bucket/prefix`).
     S3,
     /// Memory of this process (`memory:`), for tests.
     Memory,
@@ -20,21 +20,21 @@ pub enum StoreKind {
 /// Server-side encryption of S3 objects (`strandline.store.s3.server.side.encryption`).
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub enum ServerSideEncryption {
-    /// As the bucket is configured.
+    /// Uses the bucket's default encryption.
     #[default]
     None,
     /// Keys managed by S3 (`AES256`).
     Aes256,
-    /// Keys of KMS (`aws:kms` or `aws:kms:<key id or ARN>`).
+    /// Keys managed by KMS (`aws:kms` or `aws:kms:<key id or ARN>`).
     Kms {
-        /// The key; the account's default key without one.
+        /// The key id or ARN. `None` selects the account's default key.
         key: Option<String>,
     },
 }
 
-/// The text names no kind of encryption.
+/// An error from parsing an unknown kind of encryption.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("'{0}' is no server-side encryption: allowed are none, AES256, aws:kms, aws:kms:<key>")]
+#[error("'{0}' is not a valid server-side encryption: use none, AES256, aws:kms or aws:kms:<key>")]
 pub struct ParseServerSideEncryptionError(String);
 
 impl FromStr for ServerSideEncryption {
@@ -60,29 +60,30 @@ impl FromStr for ServerSideEncryption {
 /// metadata.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct S3Options {
-    /// `http://` or `https://` address of another store than AWS; else `AWS_ENDPOINT_URL`, else AWS.
+    /// The `http://` or `https://` address of an S3-compatible store. Defaults to
+    /// `AWS_ENDPOINT_URL`, then to AWS.
     pub endpoint: Option<String>,
-    /// Region; else `AWS_REGION`, else the profile's, else `us-east-1`.
+    /// The region. Defaults to `AWS_REGION`, then to the profile's region, then to `us-east-1`.
     pub region: Option<String>,
-    /// Bucket name in the path instead of the host name. Always so for endpoints that are IP
-    /// addresses or `localhost`.
+    /// Puts the bucket name in the path instead of the host name. Always applies if the endpoint is
+    /// an IP address or `localhost`.
     pub path_style: bool,
-    /// Server-side encryption to ask for.
+    /// Server-side encryption to request.
     pub server_side_encryption: ServerSideEncryption,
 }
 
 /// Settings of a bucket.
 #[derive(Debug, Clone)]
 pub struct BucketOptions {
-    /// Measures time limits and waits.
+    /// The clock for timeouts and back-off.
     pub clock: Clock,
-    /// For `s3://` URLs.
+    /// Settings for `s3://` URLs.
     pub s3: S3Options,
-    /// Repetition and time limits.
+    /// Retries and timeouts.
     pub retry: RetryPolicies,
-    /// Reading requests (GET, HEAD, LIST) in flight at most.
+    /// Maximum number of concurrent read requests (GET, HEAD, LIST).
     pub max_concurrent_reads: usize,
-    /// Writing requests (PUT, DELETE) in flight at most.
+    /// Maximum number of concurrent write requests (PUT, DELETE).
     pub max_concurrent_writes: usize,
     /// Parts in flight per large object.
     pub multipart_concurrency: usize,

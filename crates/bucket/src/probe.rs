@@ -1,4 +1,4 @@
-//! The start-up test: does the store keep the promises that the cold tier stands on?
+//! Checks at startup that the store provides the guarantees that the cold tier needs.
 
 use bytes::Bytes;
 use strandline_env::random_uuid;
@@ -7,15 +7,15 @@ use crate::bucket::{Bucket, ObjectInfo};
 use crate::error::{BucketError, BucketErrorKind, Outcome};
 use crate::metrics::Op;
 
-/// Age at which another probe's object is surely left over, in ms.
-const LEFT_OVER_MS: i64 = 3_600_000;
+/// Age in ms after which another probe's object counts as abandoned.
+const ABANDONED_AFTER_MS: i64 = 3_600_000;
 
 impl Bucket {
     /// Writes, reads, lists and deletes an object below `probe/`.
     ///
-    /// Errors: the request that failed and why (a missing bucket, denied access, an unreachable
-    /// endpoint), or [`BucketErrorKind::Unsuitable`] for a store that answers but ignores the
-    /// condition of a conditional PUT, a range, or loses what it accepted.
+    /// Returns the error of a failed request, for example if the bucket is missing, access is
+    /// denied or the endpoint is unreachable. Returns [`BucketErrorKind::Unsuitable`] if the store
+    /// ignores a PUT condition, ignores a range, or loses an accepted write.
     pub async fn probe(&self) -> Result<(), BucketError> {
         let key = format!("probe/{}", random_uuid());
         let probed = self.probe_object(&key).await;
@@ -24,7 +24,7 @@ impl Bucket {
             && error.key() == key
             && error.kind() != BucketErrorKind::Unsuitable
         {
-            // Most likely nothing can be done here, so there is nothing to clean up either.
+            // Most likely the store accepts no requests, so there is nothing to clean up.
             return probed;
         }
         let deleted = self.delete_many(std::slice::from_ref(&key)).await;
@@ -51,7 +51,7 @@ impl Bucket {
             return Err(unsuitable(
                 Op::Get,
                 key,
-                "a ranged read returned something else",
+                "a ranged read returned the wrong data",
             ));
         }
         let listed = self.list("probe", None).await?;
@@ -59,12 +59,13 @@ impl Bucket {
             return Err(unsuitable(
                 Op::List,
                 key,
-                "a listing lacks an object just written",
+                "a newly written object is missing from the listing",
             ));
         };
-        // What a probe left that was killed.
-        let old =
-            |object: &&ObjectInfo| object.last_modified_ms < ours.last_modified_ms - LEFT_OVER_MS;
+        // Delete objects left by interrupted probes.
+        let old = |object: &&ObjectInfo| {
+            object.last_modified_ms < ours.last_modified_ms - ABANDONED_AFTER_MS
+        };
         let left: Vec<String> = listed
             .iter()
             .filter(old)

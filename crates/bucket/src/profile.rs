@@ -1,10 +1,10 @@
-//! The shared profile files of the AWS tools, as the link of the credentials chain that the store's
-//! client does not have: static keys and the region of one profile.
+//! Reads static keys and the region from the AWS profile files. The store's client lacks this step
+//! of the credentials chain.
 
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 
-/// What a profile says.
+/// The settings of one profile.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct Profile {
     pub(crate) access_key_id: Option<String>,
@@ -13,7 +13,8 @@ pub(crate) struct Profile {
     pub(crate) region: Option<String>,
 }
 
-/// Reads the profile that `AWS_PROFILE` names (or `default`) from the two files, where they are.
+/// Reads the profile named by `AWS_PROFILE` (or `default`) from the credentials and config files,
+/// if they exist.
 pub(crate) fn load(env: impl Fn(&str) -> Option<String>) -> Profile {
     let name = env("AWS_PROFILE").unwrap_or_else(|| "default".to_owned());
     let home = env("HOME").map(PathBuf::from);
@@ -42,7 +43,8 @@ fn section(path: &Path, name: &str) -> HashMap<String, String> {
     parse_section(&text, name)
 }
 
-/// `[name]` in the credentials file, `[profile name]` (but `[default]`) in the config file.
+/// Parses one profile. Its header is `[name]` in the credentials file, and `[profile name]` or
+/// `[default]` in the config file.
 fn parse_section(text: &str, name: &str) -> HashMap<String, String> {
     let mut values = HashMap::new();
     let mut inside = false;

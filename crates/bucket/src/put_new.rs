@@ -1,31 +1,32 @@
-//! Put-if-absent that knows whose object is there: "already exists" is never taken at face value.
+//! Put-if-absent that finds out which writer created an existing object.
 //!
-//! A PUT that landed but answered 5xx comes back as "already exists" when it is repeated, and S3
-//! answers 409 while another conditional PUT is in flight, with nothing written. So the object is
-//! read back and compared. The caller's bytes must carry something unique (a writer id), or two
-//! writers of equal bytes would both be told that the object is theirs.
+//! "Already exists" is ambiguous. A PUT can succeed but return 5xx, and its retry then conflicts
+//! with our own object. S3 also returns 409 while another conditional PUT is in flight, although
+//! nothing is written yet. We therefore read the object back and compare it. The caller's bytes
+//! must contain something unique, such as a writer id. Otherwise two writers of equal bytes would
+//! both appear to win.
 
 use bytes::Bytes;
 
 use crate::bucket::Bucket;
 use crate::error::{BucketError, BucketErrorKind, Outcome};
 
-/// What a put-if-absent led to.
+/// The result of a put-if-absent.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PutNew {
-    /// Written, and the store said so.
+    /// The store confirmed the write.
     Created,
-    /// Written by an attempt of ours whose answer was lost.
+    /// One of our attempts wrote the object, but its response was lost.
     Ours,
-    /// Somebody else's object is there, with these bytes.
+    /// Another writer created the object, with these bytes.
     Theirs(Bytes),
 }
 
 impl Bucket {
-    /// Writes an object only if there is none under the key.
+    /// Writes an object only if the key does not exist.
     ///
-    /// Errors: with [`Outcome::MaybeDone`] our bytes may be there, now or a little later: read the
-    /// key before you decide anything.
+    /// After an error with [`Outcome::MaybeDone`], the write may have taken effect or may still do
+    /// so. Read the key before continuing.
     pub async fn put_new(&self, key: &str, body: Bytes) -> Result<PutNew, BucketError> {
         let policy = self.retry.conditional;
         let mut maybe_done = false;
@@ -54,6 +55,6 @@ impl Bucket {
             tracing::debug!(%error, attempt = number, "conditional put failed, trying again");
             self.back_off(policy, number).await;
         }
-        unreachable!("the loop above ends by return")
+        unreachable!("the loop always returns")
     }
 }

@@ -1,44 +1,47 @@
-//! One retry policy per class of request: time limit per attempt, jittered exponential back-off.
+//! Retry policies for store requests: a timeout per attempt, and exponential back-off with jitter.
 //!
-//! Retries: only causes that may pass by themselves, see [`crate::BucketErrorKind::is_retriable`].
-//! Cancellation: dropping the future drops the request in flight; a write may then still happen.
+//! **Retries**: only transient errors are retried, see [`crate::BucketErrorKind::is_retriable`].
+//! **Cancellation**: dropping the future drops the request in flight, but a write may still take
+//! effect.
 
 use std::time::Duration;
 
-/// How one class of request is repeated.
+/// How one class of request is retried.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RetryPolicy {
-    /// Tries in all, at least 1.
+    /// Total number of attempts, at least 1.
     pub attempts: u32,
-    /// Time limit of one try.
+    /// Timeout of one attempt.
     pub request_timeout: Duration,
-    /// Mean wait before the second try; doubles with each further one.
+    /// Mean delay before the first retry. It doubles with each further retry.
     pub first_backoff: Duration,
-    /// Longest mean wait.
+    /// Maximum mean delay.
     pub max_backoff: Duration,
 }
 
 impl RetryPolicy {
-    /// Wait after the failed try number `attempt` (from 1). `chance`, a random number from 0 to 1, makes it 50 % to
-    /// 150 % of the mean, so that brokers do not try again at the same time.
-    pub(crate) fn backoff(&self, attempt: u32, chance: f64) -> Duration {
+    /// Returns the delay after a failed attempt. `attempt` counts from 1. `jitter` is a random
+    /// number from 0 to 1. It scales the delay to 50-150 % of the mean, so that brokers do not
+    /// retry at the same time.
+    pub(crate) fn backoff(&self, attempt: u32, jitter: f64) -> Duration {
         let factor = 2_u32.saturating_pow(attempt.saturating_sub(1).min(16));
         let mean = self
             .first_backoff
             .saturating_mul(factor)
             .min(self.max_backoff);
-        mean.mul_f64(0.5 + chance)
+        mean.mul_f64(0.5 + jitter)
     }
 }
 
 /// The policies of all classes of request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RetryPolicies {
-    /// GET and HEAD: a reader waits.
+    /// GET and HEAD. A reader is waiting for these.
     pub read: RetryPolicy,
-    /// PUT of data objects: nobody waits, large bodies.
+    /// PUT of data objects. These are large and run in the background.
     pub write: RetryPolicy,
-    /// The requests of a multipart upload. One that fails for good costs all parts, and there are hundreds of them.
+    /// Requests of a multipart upload. If one runs out of attempts, hundreds of uploaded parts may
+    /// be wasted.
     pub part: RetryPolicy,
     /// Conditional PUT of small objects.
     pub conditional: RetryPolicy,
@@ -84,7 +87,7 @@ impl Default for RetryPolicies {
 }
 
 impl RetryPolicies {
-    /// The same limits with no repetition: for probes, where the first answer counts, and tests.
+    /// Returns the default timeouts without retries, for tests.
     pub fn once() -> Self {
         let mut all = Self::default();
         for policy in [
@@ -100,7 +103,7 @@ impl RetryPolicies {
         all
     }
 
-    /// Quick repetition without long waits, for tests.
+    /// Returns policies with very short delays, for tests.
     pub fn eager() -> Self {
         let mut all = Self::default();
         for policy in [

@@ -1,4 +1,4 @@
-//! A store for tests that fails before or after the request takes effect, or is slow.
+//! An in-memory store for tests that injects failures and delays.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -20,26 +20,26 @@ use object_store::{
     PutResult, Result,
 };
 
-/// What happens to one request.
+/// A fault to inject into one request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fault {
-    /// It fails with a 500 and has no effect.
+    /// The request fails with a 500 and has no effect.
     Before,
-    /// It takes effect and then fails with a 500.
+    /// The request takes effect and then fails with a 500.
     After,
     /// A 503 SlowDown without effect.
     SlowDown,
-    /// It takes effect after this time.
+    /// The request takes effect after this delay.
     Slow(Duration),
     /// A 403 without effect.
     Denied,
-    /// A GET whose first byte comes with a bit flipped.
+    /// A GET returns its first byte with one bit flipped.
     Damage,
-    /// A GET whose body breaks off in the middle.
+    /// A GET fails halfway through the body.
     Cut,
 }
 
-/// Which requests a plan of faults is for.
+/// The kind of request that a fault applies to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum On {
     /// PUT of whole objects, and the requests of multipart uploads.
@@ -59,7 +59,7 @@ struct Plan {
     faults: VecDeque<Option<Fault>>,
 }
 
-/// The wrapper; clone the `Arc` to plan faults while a bucket uses it.
+/// A fault-injecting store. Clone the `Arc` to plan faults while a bucket uses it.
 pub struct FaultyStore {
     inner: InMemory,
     plans: Mutex<Vec<Plan>>,
@@ -68,12 +68,12 @@ pub struct FaultyStore {
 }
 
 impl FaultyStore {
-    /// Wraps a store in memory.
+    /// Creates an empty store.
     pub fn in_memory() -> Arc<Self> {
         Self::new(false)
     }
 
-    /// A store in memory that treats put-if-absent as an ordinary put.
+    /// Creates a store that treats put-if-absent as an ordinary put.
     pub fn ignoring_conditions() -> Arc<Self> {
         Self::new(true)
     }
@@ -87,8 +87,8 @@ impl FaultyStore {
         })
     }
 
-    /// The next requests of a kind whose key contains `key_part` meet these faults, one each;
-    /// `None` lets one through.
+    /// Injects one fault into each of the next requests of kind `on` whose key contains `key_part`.
+    /// `None` lets a request succeed.
     pub fn plan(&self, on: On, key_part: &str, faults: impl IntoIterator<Item = Option<Fault>>) {
         let plan = Plan {
             on,
@@ -101,13 +101,13 @@ impl FaultyStore {
             .push(plan);
     }
 
-    /// True when requests have met all planned faults.
-    pub fn are_plans_met(&self) -> bool {
+    /// Returns `true` once all planned faults were injected.
+    pub fn all_faults_injected(&self) -> bool {
         let plans = self.plans.lock().unwrap_or_else(PoisonError::into_inner);
         plans.iter().all(|plan| plan.faults.is_empty())
     }
 
-    /// Forgets all plans.
+    /// Cancels all planned faults.
     pub fn heal(&self) {
         self.plans
             .lock()
@@ -115,12 +115,12 @@ impl FaultyStore {
             .clear();
     }
 
-    /// GET requests so far that reached the store.
+    /// Returns the number of GET requests that reached the store.
     pub fn gets(&self) -> u64 {
         self.gets.load(Ordering::Relaxed)
     }
 
-    /// Replaces an object behind the bucket's back.
+    /// Replaces an object directly, bypassing the bucket.
     pub async fn overwrite(&self, key: &str, bytes: impl Into<Bytes>) -> Result<()> {
         self.inner
             .put(&Path::from(key), PutPayload::from(bytes.into()))
@@ -162,7 +162,7 @@ impl FaultyStore {
 }
 
 async fn damaged(got: GetResult) -> Result<GetResult> {
-    changed(got, |mut bytes| {
+    map_body(got, |mut bytes| {
         if let Some(first) = bytes.first_mut() {
             *first ^= 1;
         }
@@ -172,15 +172,15 @@ async fn damaged(got: GetResult) -> Result<GetResult> {
 }
 
 async fn cut(got: GetResult) -> Result<GetResult> {
-    changed(got, |mut bytes| {
+    map_body(got, |mut bytes| {
         bytes.truncate(bytes.len() / 2);
         vec![Ok(bytes.into()), Err(status(500, "the connection broke"))]
     })
     .await
 }
 
-/// The answer with what `change` makes of its body.
-async fn changed(
+/// Applies `change` to the body of a response.
+async fn map_body(
     got: GetResult,
     change: impl FnOnce(Vec<u8>) -> Vec<Result<Bytes>>,
 ) -> Result<GetResult> {
@@ -430,7 +430,7 @@ impl MultipartStore for FaultyStore {
             let fault = self.next(On::Put, path.as_ref());
             Self::before(fault, path.as_ref()).await?;
             let completed = self.inner.complete_multipart(path, id, parts).await;
-            // What S3 says of an upload that it has completed.
+            // S3 returns "not found" for an upload that is already complete.
             let completed = completed.map_err(|source| Error::NotFound {
                 path: path.to_string(),
                 source: Box::new(source),

@@ -1,4 +1,4 @@
-//! The bucket over stores in memory, in a directory, and sick ones.
+//! Tests of the bucket with in-memory, local-directory and faulty stores.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -81,7 +81,7 @@ async fn objects_are_written_read_listed_and_deleted() {
 }
 
 #[tokio::test]
-async fn put_new_knows_whose_object_it_is() {
+async fn put_new_distinguishes_our_object_from_another_writers() {
     for (bucket, _dir) in stores() {
         let (mine, yours) = (Bytes::from_static(b"mine"), Bytes::from_static(b"yours"));
         assert_eq!(
@@ -100,7 +100,7 @@ async fn put_new_knows_whose_object_it_is() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn of_many_racing_for_a_key_one_wins() {
+async fn exactly_one_concurrent_put_new_wins() {
     for (bucket, _dir) in stores() {
         for round in 0..20 {
             let racers = (0..8).map(|racer| {
@@ -117,9 +117,9 @@ async fn of_many_racing_for_a_key_one_wins() {
     }
 }
 
-// CRATES 4.1: a PUT that landed and answered 5xx.
+// CRATES 4.1: a PUT that took effect but returned 5xx.
 #[tokio::test]
-async fn a_lost_answer_is_not_taken_for_a_conflict() {
+async fn lost_response_is_not_mistaken_for_a_conflict() {
     let body = Bytes::from_static(b"body");
     let (store, bucket) = faulty();
     store.plan(On::Put, "k", [Some(Fault::After)]);
@@ -127,13 +127,13 @@ async fn a_lost_answer_is_not_taken_for_a_conflict() {
         bucket.put_new("k", body.clone()).await.unwrap(),
         PutNew::Ours
     );
-    // Fails before it lands, then succeeds.
+    // The PUT fails without effect, then succeeds.
     store.plan(On::Put, "l", [Some(Fault::Before), Some(Fault::SlowDown)]);
     assert_eq!(
         bucket.put_new("l", body.clone()).await.unwrap(),
         PutNew::Created
     );
-    // Nothing helps, and nobody knows.
+    // Every attempt fails with a 500, so the outcome is unknown.
     store.plan(On::Put, "m", std::iter::repeat_n(Some(Fault::Before), 100));
     let error = bucket.put_new("m", body.clone()).await.unwrap_err();
     assert_eq!(
@@ -150,7 +150,7 @@ async fn a_lost_answer_is_not_taken_for_a_conflict() {
         (error.outcome(), error.kind()),
         (Outcome::NotDone, BucketErrorKind::Throttled)
     );
-    // Denied is final at once.
+    // A denied request is not retried.
     store.plan(On::Put, "o", [Some(Fault::Denied)]);
     let error = bucket.put_new("o", body).await.unwrap_err();
     assert!(error.is_denied() && error.outcome() == Outcome::NotDone);
@@ -161,7 +161,7 @@ async fn a_lost_answer_is_not_taken_for_a_conflict() {
 }
 
 #[tokio::test]
-async fn what_may_pass_is_tried_again_and_the_rest_is_not() {
+async fn only_transient_errors_are_retried() {
     let (store, bucket) = faulty();
     store.plan(On::Put, "", [Some(Fault::Before), Some(Fault::SlowDown)]);
     bucket.put("k", Bytes::from_static(b"x")).await.unwrap();
@@ -182,9 +182,9 @@ async fn what_may_pass_is_tried_again_and_the_rest_is_not() {
     assert_eq!(metrics.requests(Op::Get, "not_found"), 1);
 }
 
-// A time limit for all of a long listing would never be kept.
+// A long listing would always exceed a single overall timeout.
 #[tokio::test]
-async fn a_long_listing_is_several_requests_each_with_its_own_limit_and_repetition() {
+async fn long_listing_is_paged_and_each_page_is_retried_separately() {
     let (store, mut bucket) = faulty();
     Arc::get_mut(&mut bucket).unwrap().kind = StoreKind::S3;
     let key = |n: usize| format!("p/{n:05}");
@@ -203,7 +203,7 @@ async fn a_long_listing_is_several_requests_each_with_its_own_limit_and_repetiti
 }
 
 #[tokio::test]
-async fn a_request_without_answer_ends() {
+async fn request_without_response_times_out() {
     let mut options = options();
     for policy in [&mut options.retry.read, &mut options.retry.write] {
         (policy.attempts, policy.request_timeout) = (2, Duration::from_millis(20));
@@ -223,7 +223,7 @@ async fn a_request_without_answer_ends() {
 }
 
 #[tokio::test]
-async fn large_objects_go_in_parts() {
+async fn large_objects_are_uploaded_in_parts() {
     for (bucket, _dir) in stores() {
         let part = |byte: u8, len: usize| Ok::<_, std::io::Error>(Bytes::from(vec![byte; len]));
         let parts = [part(1, PART_BYTES), part(2, PART_BYTES), part(3, 10)];
@@ -234,7 +234,7 @@ async fn large_objects_go_in_parts() {
             (got[PART_BYTES - 1], got[PART_BYTES], got[2 * PART_BYTES]),
             (1, 2, 3)
         );
-        // A source that fails leaves nothing to see.
+        // A failing source leaves no visible object.
         let parts = [
             part(1, PART_BYTES),
             Err(std::io::Error::other("the disk is sick")),
@@ -253,7 +253,7 @@ async fn large_objects_go_in_parts() {
     }
 }
 
-// Of 1 GiB, 131 requests must succeed; each fails as often as a busy store says SlowDown.
+// Uploading 1 GiB takes 131 requests, and a busy store may throttle any of them.
 #[tokio::test]
 async fn a_failed_part_is_sent_again_and_not_the_whole_object() {
     const PARTS: usize = 20;
@@ -269,7 +269,7 @@ async fn a_failed_part_is_sent_again_and_not_the_whole_object() {
 }
 
 #[tokio::test]
-async fn a_completion_whose_answer_was_lost_is_recognised() {
+async fn upload_succeeds_if_the_completion_response_is_lost() {
     let (store, bucket) = faulty();
     store.plan(On::Put, "big", [None, None, Some(Fault::After)]);
     let parts = [Ok::<_, std::io::Error>(Bytes::from_static(b"part"))];
@@ -278,7 +278,7 @@ async fn a_completion_whose_answer_was_lost_is_recognised() {
 }
 
 #[tokio::test]
-async fn a_probe_refuses_what_is_not_fit() {
+async fn probe_rejects_unsuitable_stores() {
     let over =
         |store: Arc<FaultyStore>| Bucket::over_store(store, options(), &mut Registry::default());
     let error = over(FaultyStore::ignoring_conditions())
@@ -290,15 +290,15 @@ async fn a_probe_refuses_what_is_not_fit() {
     let denied = FaultyStore::in_memory();
     denied.plan(On::Put, "", [Some(Fault::Denied)]);
     assert!(over(denied).probe().await.unwrap_err().is_denied());
-    // What passes by itself does not stop a start.
+    // Transient errors do not prevent startup.
     let (store, bucket) = faulty();
-    let weather = [
+    let faults = [
         Some(Fault::SlowDown),
         Some(Fault::After),
         Some(Fault::Before),
         Some(Fault::SlowDown),
     ];
-    store.plan(On::Put, "", weather);
+    store.plan(On::Put, "", faults);
     store.plan(On::Get, "", [Some(Fault::Before)]);
     store.plan(On::List, "", [Some(Fault::Before)]);
     store.plan(On::Delete, "", [Some(Fault::Before)]);
@@ -308,7 +308,7 @@ async fn a_probe_refuses_what_is_not_fit() {
 
 // The names that dashboards and tests rely on.
 #[tokio::test]
-async fn metrics_have_their_names() {
+async fn metric_names_are_stable() {
     let mut registry = Registry::default();
     let bucket = Bucket::open("memory:", options(), &mut registry).unwrap();
     bucket.put("k", Bytes::from_static(b"abc")).await.unwrap();
@@ -323,9 +323,9 @@ async fn metrics_have_their_names() {
     }
 }
 
-// On a thin line many at a time would all run out of time, again and again.
+// On a slow link, many concurrent requests would all time out repeatedly.
 #[tokio::test(start_paused = true)]
-async fn requests_that_are_too_much_for_the_store_become_fewer() {
+async fn timeouts_and_throttling_reduce_concurrency() {
     let store = FaultyStore::in_memory();
     let options = BucketOptions {
         retry: RetryPolicies::once(),

@@ -1,4 +1,4 @@
-//! The body of an answer, read into the buffers that readers get.
+//! A response body that is read from the socket directly into pooled buffers.
 
 use std::io;
 use std::pin::Pin;
@@ -12,21 +12,21 @@ use object_store::client::{HttpError, HttpErrorKind};
 use super::connection::{Connection, Connections};
 use crate::buffers::{BufferPool, ReadBuffer};
 
-/// Pieces of a body: as large as the chunks of the cold tier, which then need no copy.
+/// Size of a piece. It equals the cold tier's chunk size, so chunks need no copy.
 const PIECE_BYTES: u64 = 4 << 20;
 
-/// See the module.
+/// An HTTP body that yields pooled buffers.
 #[derive(Debug)]
 pub(super) struct DirectBody {
-    /// Until the end.
+    /// `None` once the body has ended or failed.
     connection: Option<Connection>,
-    /// Bytes that no piece was begun for.
+    /// Bytes after the current piece.
     left: u64,
     piece: Option<ReadBuffer>,
     filled: usize,
     pool: BufferPool,
-    /// Where the connection goes at the end, if it can be used again.
-    kept: Option<Arc<Connections>>,
+    /// The pool to return the connection to, if it can be reused.
+    return_to: Option<Arc<Connections>>,
 }
 
 impl DirectBody {
@@ -34,7 +34,7 @@ impl DirectBody {
         connection: Connection,
         bytes: u64,
         pool: &BufferPool,
-        kept: Option<Arc<Connections>>,
+        return_to: Option<Arc<Connections>>,
     ) -> Self {
         Self {
             connection: Some(connection),
@@ -42,11 +42,11 @@ impl DirectBody {
             piece: None,
             filled: 0,
             pool: pool.clone(),
-            kept,
+            return_to,
         }
     }
 
-    /// Fills the piece that is begun.
+    /// Fills the current piece.
     fn poll_fill(
         connection: &mut Connection,
         piece: &mut [u8],
@@ -73,12 +73,12 @@ impl DirectBody {
         Poll::Ready(Ok(()))
     }
 
-    /// The answer is read: the connection is free, unless the store sent more than it announced.
+    /// Returns the connection to the pool, unless the store sent more than it announced.
     fn end(&mut self) {
-        if let (Some(connection), Some(kept)) = (self.connection.take(), self.kept.take())
+        if let (Some(connection), Some(return_to)) = (self.connection.take(), self.return_to.take())
             && connection.rest.is_empty()
         {
-            kept.keep(connection);
+            return_to.keep(connection);
         }
     }
 }

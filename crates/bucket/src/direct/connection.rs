@@ -1,4 +1,4 @@
-//! Plain connections to a store, kept for the next read.
+//! A pool of TCP connections to a store.
 
 use std::collections::HashMap;
 use std::io;
@@ -11,57 +11,57 @@ use strandline_env::Clock;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use super::head::{self, Address, Answer, Parsed};
+use super::head::{self, Address, Parsed, ResponseHead};
 
-const CONNECT: Duration = Duration::from_secs(5);
-/// Stores close what was idle for longer.
-const IDLE: Duration = Duration::from_secs(20);
-/// Connections to one address that are kept.
-const MAX_KEPT: usize = 64;
-/// A head of an answer at most, in bytes.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+/// Stores close connections that are idle for longer than this.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(20);
+/// Maximum number of idle connections per address.
+const MAX_IDLE_PER_ADDRESS: usize = 64;
+/// Maximum size of a response head, in bytes.
 const MAX_HEAD_BYTES: usize = 64 << 10;
 
-/// A connection that nothing is under way on, or one answer.
+/// A connection with at most one request in progress.
 #[derive(Debug)]
 pub(super) struct Connection {
     pub(super) socket: TcpStream,
-    /// What came behind the head of the answer, and belongs to its body.
+    /// Body bytes that arrived together with the response head.
     pub(super) rest: Bytes,
     address: Address,
 }
 
-/// Those that wait for the next read.
+/// The pool of idle connections.
 #[derive(Debug)]
 pub(super) struct Connections {
     clock: Clock,
-    kept: Mutex<Kept>,
+    idle: Mutex<IdleConnections>,
 }
 
 #[derive(Debug, Default)]
-struct Kept {
+struct IdleConnections {
     by_address: HashMap<Address, Vec<(Connection, Instant)>>,
-    /// Somebody closes those that nobody takes.
-    is_watched: bool,
+    /// Whether the task that closes idle connections is running.
+    has_cleanup_task: bool,
 }
 
-impl Kept {
-    /// Closes what has waited too long; false when nothing is left.
+impl IdleConnections {
+    /// Closes connections that were idle for too long. Returns `false` if the pool is now empty.
     fn close_idle(&mut self, now: Instant) -> bool {
         self.by_address.retain(|_, connections| {
-            connections.retain(|(_, since)| now.saturating_duration_since(*since) < IDLE);
+            connections.retain(|(_, since)| now.saturating_duration_since(*since) < IDLE_TIMEOUT);
             !connections.is_empty()
         });
-        self.is_watched = !self.by_address.is_empty();
-        self.is_watched
+        self.has_cleanup_task = !self.by_address.is_empty();
+        self.has_cleanup_task
     }
 }
 
-/// Ends with the last connection that waits.
-async fn watch(connections: Weak<Connections>, clock: Clock) {
+/// Closes idle connections periodically until the pool is empty.
+async fn cleanup(connections: Weak<Connections>, clock: Clock) {
     loop {
-        clock.sleep(IDLE).await;
+        clock.sleep(IDLE_TIMEOUT).await;
         match connections.upgrade() {
-            Some(connections) if connections.kept.lock().close_idle(clock.instant()) => {}
+            Some(connections) if connections.idle.lock().close_idle(clock.instant()) => {}
             _ => return,
         }
     }
@@ -69,16 +69,16 @@ async fn watch(connections: Weak<Connections>, clock: Clock) {
 
 impl Connections {
     pub(super) fn new(clock: Clock) -> Self {
-        let kept = Mutex::default();
-        Self { clock, kept }
+        let idle = Mutex::default();
+        Self { clock, idle }
     }
 
-    /// Connects. Errors: nothing listens there, or it does not answer in time.
+    /// Opens a connection. Fails if the connection is refused or times out.
     pub(super) async fn open(&self, address: &Address) -> io::Result<Connection> {
         // An IPv6 address has brackets in a URL.
         let host = address.host.trim_matches(['[', ']']);
         let connect = TcpStream::connect((host, address.port));
-        let socket = self.clock.timeout(CONNECT, connect).await??;
+        let socket = self.clock.timeout(CONNECT_TIMEOUT, connect).await??;
         socket.set_nodelay(true)?;
         Ok(Connection {
             socket,
@@ -87,14 +87,14 @@ impl Connections {
         })
     }
 
-    /// One that was kept and is not closed, as far as can be seen.
+    /// Takes an idle connection that still appears to be open.
     pub(super) fn take(&self, address: &Address) -> Option<Connection> {
-        let mut kept = self.kept.lock();
-        let of_address = kept.by_address.get_mut(address)?;
+        let mut idle = self.idle.lock();
+        let connections = idle.by_address.get_mut(address)?;
         // The newest is the least likely to be closed.
-        while let Some((connection, _)) = of_address.pop() {
+        while let Some((connection, _)) = connections.pop() {
             let mut byte = [0];
-            // Nothing is owed: a byte, or an end, means that it is of no use.
+            // No response is pending, so any data or EOF makes the connection unusable.
             let peeked = connection.socket.try_read(&mut byte);
             if peeked.is_err_and(|e| e.kind() == io::ErrorKind::WouldBlock) {
                 return Some(connection);
@@ -103,24 +103,26 @@ impl Connections {
         None
     }
 
-    /// Keeps one whose answer was read to its end. Must be called within a tokio runtime.
+    /// Pools a connection whose response was read completely. Must be called within a tokio
+    /// runtime.
     pub(super) fn keep(self: &Arc<Self>, connection: Connection) {
-        let mut kept = self.kept.lock();
-        let of_address = kept.by_address.entry(connection.address.clone());
-        let of_address = of_address.or_default();
-        if of_address.len() < MAX_KEPT {
-            of_address.push((connection, self.clock.instant()));
+        let mut idle = self.idle.lock();
+        let connections = idle.by_address.entry(connection.address.clone());
+        let connections = connections.or_default();
+        if connections.len() < MAX_IDLE_PER_ADDRESS {
+            connections.push((connection, self.clock.instant()));
         }
-        if !std::mem::replace(&mut kept.is_watched, true) {
-            let watch = watch(Arc::downgrade(self), self.clock.clone());
-            strandline_env::spawn("close idle connections", watch);
+        if !std::mem::replace(&mut idle.has_cleanup_task, true) {
+            let cleanup = cleanup(Arc::downgrade(self), self.clock.clone());
+            strandline_env::spawn("close idle connections", cleanup);
         }
     }
 }
 
 impl Connection {
-    /// Sends a request, and reads the head of its answer. `None`: the answer is not for us.
-    pub(super) async fn ask(&mut self, request: &[u8]) -> io::Result<Option<Answer>> {
+    /// Sends a request and reads the response head. Returns `None` if the fast path cannot handle
+    /// the response.
+    pub(super) async fn send(&mut self, request: &[u8]) -> io::Result<Option<ResponseHead>> {
         self.socket.write_all(request).await?;
         let mut bytes = BytesMut::with_capacity(16 << 10);
         loop {
@@ -128,10 +130,10 @@ impl Connection {
                 return Err(io::ErrorKind::UnexpectedEof.into());
             }
             match head::parse(&bytes) {
-                Ok(Parsed::Head(answer, length)) => {
+                Ok(Parsed::Head(parsed, length)) => {
                     bytes.advance(length);
                     self.rest = bytes.freeze();
-                    return Ok(Some(*answer));
+                    return Ok(Some(*parsed));
                 }
                 Ok(Parsed::Partial) if bytes.len() < MAX_HEAD_BYTES => {}
                 Ok(Parsed::Partial | Parsed::Unusual) | Err(_) => return Ok(None),
@@ -145,7 +147,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn what_nobody_takes_is_closed() {
+    async fn idle_connections_are_closed() {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = Address {
             host: "127.0.0.1".to_owned(),
@@ -155,10 +157,13 @@ mod tests {
         let connections = Arc::new(Connections::new(clock.clone()));
         connections.keep(connections.open(&address).await.unwrap());
         let now = clock.instant();
-        assert!(connections.kept.lock().close_idle(now), "it is new");
-        assert!(!connections.kept.lock().close_idle(now + IDLE));
+        assert!(
+            connections.idle.lock().close_idle(now),
+            "a new connection must stay open"
+        );
+        assert!(!connections.idle.lock().close_idle(now + IDLE_TIMEOUT));
         assert!(connections.take(&address).is_none());
         let (mut other, _) = listener.accept().await.unwrap();
-        assert_eq!(other.read(&mut [0]).await.unwrap(), 0, "it is closed");
+        assert_eq!(other.read(&mut [0]).await.unwrap(), 0, "expected EOF");
     }
 }

@@ -1,9 +1,9 @@
-//! Heads of requests and answers (HTTP/1.1).
+//! Encodes HTTP/1.1 request heads and parses response heads.
 
 use http::{HeaderMap, Response, StatusCode, Uri, header};
 use object_store::client::HttpRequest;
 
-/// Header fields of an answer at most.
+/// Maximum number of header fields in a response.
 const MAX_FIELDS: usize = 64;
 
 /// Host and port of a request.
@@ -13,27 +13,28 @@ pub(super) struct Address {
     pub(super) port: u16,
 }
 
-/// What an answer begins with.
+/// The status line and headers of a response.
 #[derive(Debug)]
-pub(super) struct Answer {
+pub(super) struct ResponseHead {
     pub(super) response: Response<()>,
     pub(super) body_bytes: u64,
-    /// The connection can be used again behind the body.
-    pub(super) is_kept: bool,
+    /// Whether the connection can be reused after the body.
+    pub(super) keep_alive: bool,
 }
 
-/// What the first bytes of an answer are.
+/// The result of parsing the first bytes of a response.
 #[derive(Debug)]
 pub(super) enum Parsed {
-    /// Not all of the head.
+    /// The head is incomplete.
     Partial,
     /// The head, and its length.
-    Head(Box<Answer>, usize),
-    /// A head, but what follows it has no length that it tells, or leads elsewhere.
+    Head(Box<ResponseHead>, usize),
+    /// A response that the fast path does not handle, such as a redirect or a body of unknown
+    /// length.
     Unusual,
 }
 
-/// `None` without a host.
+/// Returns the address in `uri`, or `None` if it has no host.
 pub(super) fn address(uri: &Uri) -> Option<Address> {
     Some(Address {
         host: uri.host()?.to_owned(),
@@ -41,11 +42,11 @@ pub(super) fn address(uri: &Uri) -> Option<Address> {
     })
 }
 
-/// The head of a GET; there is no body.
+/// Encodes a GET request without a body.
 pub(super) fn encode(request: &HttpRequest, address: &Address) -> String {
     let target = request.uri().path_and_query().map_or("/", |p| p.as_str());
     let mut text = format!("GET {target} HTTP/1.1\r\nhost: {}", address.host);
-    // As it was signed.
+    // The host header must match the signed value, which omits the default port.
     if address.port != 80 {
         text.push_str(&format!(":{}", address.port));
     }
@@ -61,7 +62,7 @@ pub(super) fn encode(request: &HttpRequest, address: &Address) -> String {
     text
 }
 
-/// Errors: it is no HTTP.
+/// Parses a response head. Fails if the bytes are not HTTP.
 pub(super) fn parse(bytes: &[u8]) -> Result<Parsed, httparse::Error> {
     let mut fields = [httparse::EMPTY_HEADER; MAX_FIELDS];
     let mut parsed = httparse::Response::new(&mut fields);
@@ -90,14 +91,14 @@ pub(super) fn parse(bytes: &[u8]) -> Result<Parsed, httparse::Error> {
         return Ok(Parsed::Unusual);
     }
     let closes = text(header::CONNECTION).is_some_and(|v| v.eq_ignore_ascii_case("close"));
-    let is_kept = parsed.version == Some(1) && !closes;
+    let keep_alive = parsed.version == Some(1) && !closes;
     let mut response = Response::new(());
     *response.status_mut() = status;
     *response.headers_mut() = headers;
-    let answer = Answer {
+    let head = ResponseHead {
         response,
         body_bytes,
-        is_kept,
+        keep_alive,
     };
-    Ok(Parsed::Head(Box::new(answer), length))
+    Ok(Parsed::Head(Box::new(head), length))
 }

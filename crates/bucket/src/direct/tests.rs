@@ -1,4 +1,4 @@
-//! Direct reads from a store that answers as the test says.
+//! Tests of direct reads against a scripted store.
 
 use futures::{StreamExt, TryStreamExt};
 use object_store::aws::AmazonS3Builder;
@@ -16,29 +16,29 @@ fn content() -> Vec<u8> {
     (0..SIZE).map(|n| (n * 31 % 251) as u8).collect()
 }
 
-/// What the store does with one request.
+/// How the store handles one request.
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Act {
-    /// The whole answer.
+    /// Sends the whole response.
     Good,
-    /// The whole answer, and then it closes the connection without saying so before.
+    /// Sends the whole response, then closes the connection without notice.
     GoodThenClosed,
-    /// Half of the body, and then it closes the connection.
+    /// Sends half of the body, then closes the connection.
     Half,
-    /// In chunks, without a length.
+    /// Sends a chunked body without a length.
     Chunked,
     Missing,
-    /// It closes the connection instead of answering.
+    /// Closes the connection without responding.
     Closed,
 }
 
 struct Store {
     client: Arc<dyn ObjectStore>,
-    /// Connections that were made, when all acts are done.
+    /// Yields the number of accepted connections when the script has finished.
     connections: JoinHandle<usize>,
 }
 
-/// A store that answers one request after the other.
+/// Starts a store that handles requests one at a time, following `acts`.
 async fn store(acts: &'static [Act]) -> Store {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
@@ -63,7 +63,7 @@ async fn store(acts: &'static [Act]) -> Store {
                 "{request}"
             );
             let act = *acts.next().unwrap();
-            if answer(&mut socket, act).await {
+            if respond(&mut socket, act).await {
                 current = Some(socket);
             }
         }
@@ -92,7 +92,7 @@ async fn store(acts: &'static [Act]) -> Store {
     }
 }
 
-/// The head of the next request; `None` at the end of the connection.
+/// Reads the next request head. Returns `None` at EOF.
 async fn request(socket: &mut TcpStream) -> Option<String> {
     let mut head = Vec::new();
     while !head.ends_with(b"\r\n\r\n") {
@@ -105,8 +105,8 @@ async fn request(socket: &mut TcpStream) -> Option<String> {
     ))
 }
 
-/// True when the connection stays open.
-async fn answer(socket: &mut TcpStream, act: Act) -> bool {
+/// Sends the response. Returns `true` if the connection stays open.
+async fn respond(socket: &mut TcpStream, act: Act) -> bool {
     let head = |status: &str, more: &str| {
         format!(
             "HTTP/1.1 {status}\r\nlast-modified: Mon, 30 Nov 2026 00:00:00 GMT\r\netag: \"1\"\r\n\
@@ -131,14 +131,14 @@ async fn answer(socket: &mut TcpStream, act: Act) -> bool {
                 .write_all((chunked + &size).as_bytes())
                 .await
                 .unwrap();
-            // Whoever does not want it has gone.
+            // The client may have disconnected already.
             let _ = socket.write_all(&content).await;
             let _ = socket.write_all(b"\r\n0\r\n\r\n").await;
             return false;
         }
     };
     socket.write_all(head.as_bytes()).await.unwrap();
-    // In two parts, of which the first comes with the head.
+    // Send the body in two parts. The first arrives together with the head.
     let (first, second) = body.split_at(body.len() / 3);
     socket.write_all(first).await.unwrap();
     tokio::task::yield_now().await;
@@ -163,20 +163,21 @@ async fn read(store: &Store) -> object_store::Result<Vec<u8>> {
 }
 
 #[tokio::test]
-async fn a_connection_is_used_again_and_one_that_is_closed_replaced() {
+async fn connections_are_reused_and_replaced_when_closed() {
     use Act::{Closed, Good, GoodThenClosed};
     let store = store(&[Good, Good, GoodThenClosed, Good, Closed, Good]).await;
     for _ in 0..3 {
         assert_eq!(read(&store).await.unwrap(), content());
     }
-    // Closed behind the third answer, and instead of the fifth: both times another one is made.
+    // The store disconnects after the third response and on the fifth request. The client
+    // reconnects both times.
     assert_eq!(read(&store).await.unwrap(), content());
     assert_eq!(read(&store).await.unwrap(), content());
     assert_eq!(store.connections.await.unwrap(), 3);
 }
 
 #[tokio::test]
-async fn an_answer_without_a_length_is_left_to_the_library() {
+async fn response_without_a_length_falls_back_to_the_library() {
     let store = store(&[Act::Chunked, Act::Chunked]).await;
     let error = read(&store).await.unwrap_err();
     assert!(error.to_string().contains("Content-Length"), "{error}");
@@ -184,7 +185,7 @@ async fn an_answer_without_a_length_is_left_to_the_library() {
 }
 
 #[tokio::test]
-async fn errors_are_the_stores() {
+async fn store_errors_reach_the_caller() {
     let store = store(&[Act::Missing, Act::Good]).await;
     let error = read(&store).await.unwrap_err();
     assert!(
@@ -196,7 +197,7 @@ async fn errors_are_the_stores() {
 }
 
 #[tokio::test]
-async fn a_body_that_breaks_off_is_an_error_or_read_on() {
+async fn truncated_body_is_an_error() {
     let store = store(&[Act::Half]).await;
     assert!(read(&store).await.is_err());
 }
