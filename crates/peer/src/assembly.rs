@@ -1,6 +1,7 @@
-//! Puts received chunks together to messages.
+//! Reassembles received chunks into messages.
 //!
-//! **Memory**: it grows with the bytes that arrive, up to [`MAX_IN_TRANSFER`] messages of the largest size.
+//! **Memory**: the buffers grow as bytes arrive. They hold at most [`MAX_IN_TRANSFER`] messages of
+//! the maximum size.
 
 use std::collections::HashMap;
 
@@ -9,7 +10,7 @@ use bytes::{Bytes, BytesMut};
 use crate::frame::{Frame, Kind, ProtocolError};
 use crate::outbox::MAX_IN_TRANSFER;
 
-/// A complete message. Its body has its own memory, not that of a receive buffer.
+/// A complete message. Its body does not share memory with the receive buffer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Message {
     pub(crate) id: u64,
@@ -32,7 +33,7 @@ impl Assembly {
         }
     }
 
-    /// Adds a chunk. Returns its message if that is complete now.
+    /// Adds a chunk. Returns the message if this chunk completes it.
     pub(crate) fn add(&mut self, frame: Frame) -> Result<Option<Message>, ProtocolError> {
         let Frame {
             id,
@@ -79,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn interleaved_messages_are_put_together() {
+    fn interleaved_messages_are_reassembled() {
         let mut assembly = Assembly::new(6);
         let mut add = |frame| assembly.add(frame).unwrap().map(|m| (m.id, m.body));
         assert_eq!(add(chunk(1, false, "abc")), None);

@@ -1,7 +1,7 @@
-//! Calls another node over one shared connection.
+//! The peer client, which sends requests to another node over one shared connection.
 //!
-//! **Retries**: a request that was not sent, because the connection had ended before, is sent over a new connection,
-//! once. Everything else is left to the caller.
+//! **Retries**: if the connection ends before a request is sent, the client retries once on a new
+//! connection. All other retries are up to the caller.
 
 mod calls;
 
@@ -22,8 +22,10 @@ use crate::options::PeerOptions;
 use crate::throttle::Throttle;
 use calls::{Calls, Response};
 
-/// Calls the node at one address. Connects when first needed, and again after a failure. Clones share the connection,
-/// which ends with the last of them.
+/// A client for the node at one address.
+///
+/// It connects on first use and reconnects after a failure. Clones share the connection, which
+/// closes when the last clone is dropped.
 #[derive(Debug, Clone)]
 pub struct PeerClient(Arc<Client>);
 
@@ -42,11 +44,12 @@ struct State {
     attempt: Option<Attempt>,
 }
 
-/// An attempt that all waiting calls share. It continues when they are dropped.
+/// A connection attempt shared by all waiting calls. It continues even if they are cancelled.
 type Attempt = Shared<BoxFuture<'static, Result<Arc<Calls>, PeerError>>>;
 
 impl PeerClient {
-    /// A client for `address` (`host:port`), which is resolved at each connection attempt.
+    /// Creates a client for `address` (`host:port`). Each connection attempt resolves the address
+    /// again.
     pub fn new(address: String, options: PeerOptions) -> Self {
         Self(Arc::new(Client {
             address,
@@ -56,10 +59,11 @@ impl PeerClient {
         }))
     }
 
-    /// Sends a request and waits for its response, both within `timeout`.
+    /// Sends a request and waits for its response. `timeout` covers both steps.
     ///
     /// # Errors
-    /// See [`PeerError::may_have_happened`].
+    /// Returns a [`PeerError`] if no response arrives. Use [`PeerError::may_have_happened`] to
+    /// decide whether a retry is safe.
     pub async fn call(&self, request: Bytes, timeout: Duration) -> Result<Bytes, PeerError> {
         let mut is_sent = false;
         let call = async {
@@ -69,18 +73,18 @@ impl PeerClient {
         };
         match self.0.options.clock.timeout(timeout, call).await {
             Ok(result) => result,
-            Err(_) if is_sent => Err(PeerError::Lost(format!("the time of {timeout:?} ran out"))),
+            Err(_) if is_sent => Err(PeerError::Lost(format!("timed out after {timeout:?}"))),
             Err(_) => Err(PeerError::Timeout),
         }
     }
 
-    /// The node that answered in the latest successful handshake.
+    /// Returns the other node's identity from the latest successful handshake.
     pub fn peer(&self) -> Option<NodeIdentity> {
         let state = self.0.state.lock();
         Some(state.calls.as_ref()?.peer().clone())
     }
 
-    /// Completes when the current connection ends; at once if there is none.
+    /// Waits until the current connection ends. Returns immediately if there is no connection.
     pub async fn disconnected(&self) {
         let calls = self.0.state.lock().calls.clone();
         if let Some(calls) = calls {
@@ -88,14 +92,15 @@ impl PeerClient {
         }
     }
 
-    /// Opens a fresh TCP connection to see whether a process listens at the address: the operating system refuses
-    /// connections to a port that no process listens at.
+    /// Checks whether a process listens at the address by opening a new TCP connection. The
+    /// operating system refuses the connection if the port has no listener.
     pub async fn probe(&self, timeout: Duration) -> Reachability {
         connect::probe(&self.0.address, timeout, &self.0.options.clock).await
     }
 
     async fn send(&self, request: Bytes) -> Result<Response, PeerError> {
-        // The connection may end while the request waits for its turn. Then it was not sent.
+        // The connection may end while the request is queued. The request was not sent in that
+        // case, so a retry is safe.
         for _ in 0..2 {
             let calls = self.connection().await?;
             if let Some(response) = calls.send(request.clone()).await? {
@@ -106,7 +111,7 @@ impl PeerClient {
         Err(PeerError::Unreachable(why.to_owned()))
     }
 
-    /// The current connection, or a new one.
+    /// Returns the current connection, and connects first if necessary.
     async fn connection(&self) -> Result<Arc<Calls>, PeerError> {
         let attempt = {
             let mut state = self.0.state.lock();
@@ -115,7 +120,7 @@ impl PeerClient {
             {
                 return Ok(Arc::clone(calls));
             }
-            // An attempt that panicked is still there.
+            // An attempt that panicked did not remove itself from the state.
             let current = state.attempt.take();
             let current = current.filter(|attempt| attempt.peek().is_none());
             let attempt = current.unwrap_or_else(|| attempt(Arc::clone(&self.0)));
@@ -125,7 +130,7 @@ impl PeerClient {
     }
 }
 
-/// Starts to connect.
+/// Starts a connection attempt in its own task.
 fn attempt(client: Arc<Client>) -> Attempt {
     let task = strandline_env::spawn("connect to a peer", async move {
         let result = client.connect().await;
@@ -137,7 +142,11 @@ fn attempt(client: Arc<Client>) -> Attempt {
         result
     });
     let result = async move {
-        let stopped = || Err(PeerError::Unreachable("the attempt was stopped".to_owned()));
+        let stopped = || {
+            Err(PeerError::Unreachable(
+                "the connection attempt was cancelled".to_owned(),
+            ))
+        };
         task.join()
             .await
             .and_then(Result::ok)
@@ -153,7 +162,7 @@ impl Client {
             connect::connect(&self.address, options.connect_timeout, &options.clock).await?
         };
         let limit = self.options.handshake_timeout;
-        let handshake = handshake::greet(&mut socket, &self.options);
+        let handshake = handshake::initiate(&mut socket, &self.options);
         match self.options.clock.timeout(limit, handshake).await {
             Ok(Ok(agreement)) => {
                 tracing::info!(address = self.address, peer = %agreement.peer, "connected to a node");
@@ -161,12 +170,13 @@ impl Client {
             }
             Ok(Err(error)) => Err(self.failure(error)),
             Err(_) => Err(PeerError::Unreachable(format!(
-                "no answer to the handshake within {limit:?}"
+                "the handshake timed out after {limit:?}"
             ))),
         }
     }
 
-    /// Logs a refusal, which does not end by itself, and returns the error for the callers.
+    /// Converts a handshake error for the callers. Logs rejections, because retrying does not fix
+    /// them.
     fn failure(&self, error: HandshakeError) -> PeerError {
         let reason = error.to_string();
         if !error.is_refusal() {

@@ -1,4 +1,4 @@
-//! Opens TCP connections, and tells a refused connection from an address that does not answer.
+//! Opens TCP connections and distinguishes refused connections from unreachable addresses.
 
 use std::io;
 use std::time::Duration;
@@ -11,13 +11,15 @@ use strandline_env::Clock;
 
 use crate::error::{PeerError, Reachability};
 
-/// A host name may have more addresses than this; the others are not tried.
+/// Maximum number of addresses to try for one host name.
 const MAX_ADDRESSES: usize = 8;
 
-/// Connects to `host:port`. Tries all addresses of the host at once, and keeps the first connection.
+/// Connects to `host:port`. Tries the host's addresses concurrently and keeps the first connection
+/// that succeeds.
 ///
 /// # Errors
-/// `ConnectionRefused` if no process listens at any of the addresses, and `Unreachable`.
+/// Returns `ConnectionRefused` if all addresses refuse the connection, and `Unreachable` for any
+/// other failure.
 pub(crate) async fn connect(
     address: &str,
     timeout: Duration,
@@ -28,7 +30,7 @@ pub(crate) async fn connect(
         .timeout(timeout, tokio::net::lookup_host(address))
         .await
     else {
-        return Err(unreachable("the name was not resolved in time".to_owned()));
+        return Err(unreachable("host name lookup timed out".to_owned()));
     };
     let resolved = resolved.map_err(|error| unreachable(error.to_string()))?;
     let attempts = resolved.take(MAX_ADDRESSES).map(|address| async move {
@@ -46,10 +48,10 @@ pub(crate) async fn connect(
             Err(error) => failure = Some(unreachable(error.to_string())),
         }
     }
-    Err(failure.unwrap_or_else(|| unreachable("the name has no address".to_owned())))
+    Err(failure.unwrap_or_else(|| unreachable("the host name has no address".to_owned())))
 }
 
-/// Whether a process listens at `address`.
+/// Checks whether a process listens at `address`.
 pub(crate) async fn probe(address: &str, timeout: Duration, clock: &Clock) -> Reachability {
     match clock
         .timeout(timeout, connect(address, timeout, clock))
@@ -62,7 +64,8 @@ pub(crate) async fn probe(address: &str, timeout: Duration, clock: &Clock) -> Re
 }
 
 fn check(socket: TcpStream) -> io::Result<TcpStream> {
-    // The system may choose the port that it connects to as the socket's own. Such a socket is connected to itself.
+    // The operating system may pick the destination port as the source port, which connects the
+    // socket to itself.
     if socket.local_addr()? == socket.peer_addr()? {
         return Err(io::ErrorKind::ConnectionRefused.into());
     }

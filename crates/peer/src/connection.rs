@@ -1,4 +1,4 @@
-//! Moves messages over an established connection, in both directions, until it ends.
+//! The read and write loops of an established peer connection.
 
 use std::io;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use crate::frame::{self, Kind, ProtocolError};
 use crate::options::PeerOptions;
 use crate::outbox::Outbox;
 
-/// Room for one read, in bytes. The buffer grows beyond that only after bytes have arrived.
+/// Buffer space reserved for one read, in bytes. The buffer only grows further as data arrives.
 const READ_BYTES: usize = 16 << 10;
 
 /// Why a connection ended.
@@ -25,7 +25,7 @@ pub(crate) enum End {
     Silent(Duration),
     #[error("the connection failed: {0}")]
     Io(#[from] io::Error),
-    #[error("the other node broke the protocol: {0}")]
+    #[error("the other node violated the protocol: {0}")]
     Protocol(#[from] ProtocolError),
 }
 
@@ -49,7 +49,7 @@ pub(crate) async fn run<S: AsyncRead + AsyncWrite>(
     }
 }
 
-/// Has no values: the loops below end with an error only.
+/// An uninhabited type. The read and write loops can only end with an error.
 enum Never {}
 
 async fn read(
@@ -68,7 +68,8 @@ async fn read(
             }
         }
         if buffer.is_empty() {
-            // An idle connection does not keep the memory of a large message.
+            // Release the buffer so that an idle connection does not hold the memory of a large
+            // message.
             buffer = BytesMut::new();
         }
         buffer.reserve(READ_BYTES);

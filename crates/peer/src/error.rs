@@ -1,4 +1,4 @@
-//! Why a call failed, and whether the other node may have executed it.
+//! The errors of peer calls and the result of a reachability probe.
 
 /// Why a call returned no response.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -9,10 +9,11 @@ pub enum PeerError {
     /// No connection could be opened. The request was not sent.
     #[error("cannot connect: {0}")]
     Unreachable(String),
-    /// One of the two nodes refused the handshake, for the given reason. The request was not sent.
+    /// One of the two nodes rejected the handshake for the given reason. The request was not sent.
     #[error("connection rejected: {0}")]
     Rejected(String),
-    /// The request was sent, and no response arrived: the connection ended, the time ran out, or the service failed.
+    /// The request was sent, but no response arrived. The connection ended, the call timed out, or
+    /// the service failed.
     #[error("no response: {0}")]
     Lost(String),
     /// The request is larger than one of the two nodes allows. It was not sent.
@@ -23,13 +24,14 @@ pub enum PeerError {
         /// The smaller limit of the two nodes, in bytes.
         limit: usize,
     },
-    /// The time ran out before the request could be sent. Time that runs out later is [`PeerError::Lost`].
-    #[error("the time ran out before the request could be sent")]
+    /// The call timed out before the request was sent. A later timeout is reported as
+    /// [`PeerError::Lost`].
+    #[error("timed out before the request could be sent")]
     Timeout,
 }
 
 impl PeerError {
-    /// Whether the other node may have executed the request.
+    /// Returns `true` if the other node may have executed the request.
     pub fn may_have_happened(&self) -> bool {
         match self {
             Self::Lost(_) => true,
@@ -42,13 +44,13 @@ impl PeerError {
     }
 }
 
-/// What a fresh TCP connection to an address shows about the process there.
+/// The result of probing an address with a new TCP connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reachability {
-    /// A process accepts connections. It may still refuse the handshake.
+    /// A process accepts connections. It may still reject the handshake.
     Listening,
     /// The operating system refused the connection: no process listens at the port.
     Refused,
-    /// No answer in time, or the address cannot be reached. The process may be running.
+    /// The probe timed out or the address is unreachable. The process may still be running.
     Silent,
 }

@@ -1,27 +1,29 @@
-//! Frames: the bytes of a connection after its handshake. See `docs/formats/peer-protocol.md`.
+//! Encodes and decodes the frames that peers exchange after the handshake. See
+//! `docs/formats/peer-protocol.md`.
 //!
-//! A message is sent as one or more chunks, each in a frame of its own, so that messages can share a connection.
+//! A message is split into one or more chunks, with one frame per chunk. This lets messages
+//! interleave on a connection.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
-/// Largest chunk of a message, in bytes.
+/// Maximum chunk size in bytes.
 pub(crate) const CHUNK_BYTES: usize = 256 << 10;
-/// Bytes of the length field.
+/// Size of the length field.
 const LENGTH_BYTES: usize = 4;
-/// Bytes between the length field and the chunk: the id and the kind.
+/// Size of the id and kind fields, which follow the length field.
 const HEADER_BYTES: usize = 9;
-/// Set in the byte of the kind if more chunks of the message follow.
+/// Flag in the kind byte that is set if more chunks of the message follow.
 const MORE_FOLLOWS: u8 = 0x80;
 
-/// What a message is.
+/// The type of a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(u8)]
 pub(crate) enum Kind {
     Request = 1,
     Response = 2,
-    /// A response without a result; the body is the reason in UTF-8.
+    /// An error response. The body is the reason in UTF-8.
     Failure = 3,
-    /// Shows that the sender is alive. It has no body and no answer.
+    /// Shows that the sender is alive. A ping has no body and gets no response.
     Ping = 4,
 }
 
@@ -35,7 +37,8 @@ impl Kind {
 /// A chunk of a message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Frame {
-    /// Chosen by the node that sent the request. The chunks of a message and its response have the same id.
+    /// The correlation id, chosen by the sender of the request. All chunks of a request and its
+    /// response have the same id.
     pub(crate) id: u64,
     pub(crate) kind: Kind,
     /// Whether this is the last chunk of its message.
@@ -43,10 +46,10 @@ pub(crate) struct Frame {
     pub(crate) chunk: Bytes,
 }
 
-/// Received bytes that break the protocol. The connection ends.
+/// A protocol violation by the other node. It ends the connection.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum ProtocolError {
-    #[error("a frame claims a length of {0} bytes")]
+    #[error("a frame has an invalid length of {0} bytes")]
     FrameLength(u32),
     #[error("a frame has the unknown kind {0}")]
     UnknownKind(u8),
@@ -62,7 +65,7 @@ pub(crate) enum ProtocolError {
     Unexpected(Kind),
 }
 
-/// Appends a frame to `into`. `chunk` must have at most [`CHUNK_BYTES`].
+/// Appends a frame to `into`. `chunk` must not be longer than [`CHUNK_BYTES`].
 pub(crate) fn encode(id: u64, kind: Kind, is_last: bool, chunk: &[u8], into: &mut BytesMut) {
     debug_assert!(chunk.len() <= CHUNK_BYTES, "a chunk is too large");
     into.reserve(LENGTH_BYTES + HEADER_BYTES + chunk.len());
@@ -72,7 +75,7 @@ pub(crate) fn encode(id: u64, kind: Kind, is_last: bool, chunk: &[u8], into: &mu
     into.put_slice(chunk);
 }
 
-/// Takes a frame from the front of `buffer`. Returns `None` until all of its bytes are there.
+/// Removes the first frame from `buffer`. Returns `None` if the frame is still incomplete.
 pub(crate) fn decode(buffer: &mut BytesMut) -> Result<Option<Frame>, ProtocolError> {
     let Some(length) = buffer.first_chunk() else {
         return Ok(None);

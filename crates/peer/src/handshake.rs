@@ -1,11 +1,13 @@
-//! Two nodes agree on a version, prove that they know the secret, and introduce themselves.
+//! The peer handshake: version negotiation, proof of the cluster secret, and exchange of
+//! identities.
 //!
-//! The client proves first: before that, it learns only the server's versions, whether it has a secret, and a nonce.
-//! See `docs/formats/peer-protocol.md`. Callers limit the time of a handshake.
+//! The client authenticates first. Until then, the server reveals only its protocol versions, a
+//! nonce, and whether it has a secret. The caller must enforce the handshake timeout. See
+//! `docs/formats/peer-protocol.md`.
 
 mod messages;
+mod other_protocol;
 mod proof;
-mod stranger;
 
 use std::io;
 
@@ -16,7 +18,7 @@ use crate::options::PeerOptions;
 use messages::{Hello, Introduction, MAGIC, MAX_BYTES, Malformed, Received};
 use proof::{Role, Transcript};
 
-/// The versions of the protocol that this node speaks.
+/// The protocol versions that this node supports.
 const VERSIONS: std::ops::RangeInclusive<u16> = 1..=1;
 
 /// The result of a handshake.
@@ -29,19 +31,19 @@ pub(crate) struct Agreement {
     pub(crate) max_requests_in_flight: usize,
 }
 
-/// Why a handshake failed. The texts of refusals make sense in the logs of both nodes.
+/// Why a handshake failed. Rejection reasons are worded to make sense in the logs of both nodes.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum HandshakeError {
     /// The other side closed the connection before it sent anything, as a probe does.
     #[error("the connection was closed before the handshake")]
     Closed,
-    /// Something else than a node. The text describes what it sent.
+    /// The other side speaks a different protocol. The text describes the bytes it sent.
     #[error("the other side does not speak the peer protocol: it sent {0}")]
-    Stranger(String),
-    /// This node refused, and has sent the reason.
+    OtherProtocol(String),
+    /// This node rejected the other node.
     #[error("{0}")]
     Refused(String),
-    /// The other node refused.
+    /// The other node rejected this node.
     #[error("{0}")]
     RefusedByPeer(String),
     #[error(transparent)]
@@ -51,62 +53,67 @@ pub(crate) enum HandshakeError {
 }
 
 impl HandshakeError {
-    /// Whether one of the sides refused the other. Another attempt fails for the same reason.
+    /// Returns `true` for a rejection or a protocol mismatch. A retry would fail for the same
+    /// reason.
     pub(crate) fn is_refusal(&self) -> bool {
         match self {
-            Self::Stranger(_) | Self::Refused(_) | Self::RefusedByPeer(_) | Self::Malformed(_) => {
-                true
-            }
+            Self::OtherProtocol(_)
+            | Self::Refused(_)
+            | Self::RefusedByPeer(_)
+            | Self::Malformed(_) => true,
             Self::Closed | Self::Io(_) => false,
         }
     }
 }
 
-/// The client's side of a handshake.
-pub(crate) async fn greet<S: AsyncRead + AsyncWrite + Unpin>(
+/// Runs the client side of a handshake.
+pub(crate) async fn initiate<S: AsyncRead + AsyncWrite + Unpin>(
     socket: &mut S,
     options: &PeerOptions,
 ) -> Result<Agreement, HandshakeError> {
-    let mut talk = Talk::new(socket, options);
-    let client = talk.hello();
-    talk.send_opening(&client.encode()).await?;
-    talk.receive_magic().await?;
-    let server = talk.receive_hello().await?;
-    if let Some(reason) = objection(&client, &server) {
-        return Err(talk.refuse(reason).await);
+    let mut handshake = Handshake::new(socket, options);
+    let client = handshake.hello();
+    handshake.send_opening(&client.encode()).await?;
+    handshake.receive_magic().await?;
+    let server = handshake.receive_hello().await?;
+    if let Some(reason) = incompatibility(&client, &server) {
+        return Err(handshake.refuse(reason).await);
     }
-    let own = talk.introduce(Role::Client).await?;
-    let peer = talk.receive_introduction(Role::Server).await?;
+    let own = handshake.introduce(Role::Client).await?;
+    let peer = handshake.receive_introduction(Role::Server).await?;
     Ok(agree(&own, peer))
 }
 
-/// The server's side of a handshake. `is_private` says whether the client's address is a loopback or private one.
-/// `admit` decides about a client that proved the secret; what it returns belongs to the connection.
-pub(crate) async fn answer<S: AsyncRead + AsyncWrite + Unpin, T>(
+/// Runs the server side of a handshake.
+///
+/// `is_private` is `true` if the client has a loopback or private address. `admit` decides whether
+/// to accept an authenticated client. Its result is returned to the caller, which keeps it while
+/// the connection is open.
+pub(crate) async fn accept<S: AsyncRead + AsyncWrite + Unpin, T>(
     socket: &mut S,
     options: &PeerOptions,
     is_private: bool,
     admit: impl FnOnce(&NodeIdentity) -> Result<T, String>,
 ) -> Result<(Agreement, T), HandshakeError> {
-    let mut talk = Talk::new(socket, options);
-    talk.receive_magic().await?;
-    let client = talk.receive_hello().await?;
-    let server = talk.hello();
-    let mut reason = objection(&client, &server);
+    let mut handshake = Handshake::new(socket, options);
+    handshake.receive_magic().await?;
+    let client = handshake.receive_hello().await?;
+    let server = handshake.hello();
+    let mut reason = incompatibility(&client, &server);
     if reason.is_none() && !server.has_secret && !is_private {
         reason = Some(NO_SECRET_FOR_PUBLIC_ADDRESS.to_owned());
     }
     if let Some(reason) = reason {
-        talk.socket.write_all(&MAGIC).await?;
-        return Err(talk.refuse(reason).await);
+        handshake.socket.write_all(&MAGIC).await?;
+        return Err(handshake.refuse(reason).await);
     }
-    talk.send_opening(&server.encode()).await?;
-    let peer = talk.receive_introduction(Role::Client).await?;
+    handshake.send_opening(&server.encode()).await?;
+    let peer = handshake.receive_introduction(Role::Client).await?;
     let admitted = match admit(&peer.identity) {
         Ok(admitted) => admitted,
-        Err(reason) => return Err(talk.refuse(reason).await),
+        Err(reason) => return Err(handshake.refuse(reason).await),
     };
-    let own = talk.introduce(Role::Server).await?;
+    let own = handshake.introduce(Role::Server).await?;
     Ok((agree(&own, peer), admitted))
 }
 
@@ -114,12 +121,12 @@ const NO_SECRET_FOR_PUBLIC_ADDRESS: &str = "the listening node accepts only loop
     addresses, because strandline.cluster.secret is not set";
 const DIFFERENT_SECRETS: &str = "the two nodes have different values of strandline.cluster.secret";
 
-/// Why two nodes cannot connect, judged from their first messages.
-fn objection(client: &Hello, server: &Hello) -> Option<String> {
+/// Compares the two hello messages. Returns the reason if the nodes are incompatible.
+fn incompatibility(client: &Hello, server: &Hello) -> Option<String> {
     let (theirs, ours) = (&client.versions, &server.versions);
     if theirs.start().max(ours.start()) > theirs.end().min(ours.end()) {
         return Some(format!(
-            "the connecting node speaks versions {} to {} of the peer protocol, and the listening node {} to {}",
+            "the connecting node speaks versions {} to {} of the peer protocol, but the listening node speaks {} to {}",
             theirs.start(),
             theirs.end(),
             ours.start(),
@@ -132,7 +139,7 @@ fn objection(client: &Hello, server: &Hello) -> Option<String> {
         _ => return None,
     };
     Some(format!(
-        "the {} node has strandline.cluster.secret set, and the {} node has not",
+        "the {} node has strandline.cluster.secret set, but the {} node does not",
         with.node(),
         without.node()
     ))
@@ -148,13 +155,13 @@ fn agree(own: &Introduction, peer: Introduction) -> Agreement {
 }
 
 /// One side of a handshake in progress.
-struct Talk<'t, S> {
+struct Handshake<'t, S> {
     socket: &'t mut S,
     options: &'t PeerOptions,
     transcript: Transcript,
 }
 
-impl<'t, S: AsyncRead + AsyncWrite + Unpin> Talk<'t, S> {
+impl<'t, S: AsyncRead + AsyncWrite + Unpin> Handshake<'t, S> {
     fn new(socket: &'t mut S, options: &'t PeerOptions) -> Self {
         Self {
             socket,
@@ -182,11 +189,13 @@ impl<'t, S: AsyncRead + AsyncWrite + Unpin> Talk<'t, S> {
         match &bytes[..filled] {
             [] => Err(HandshakeError::Closed),
             received if received == MAGIC => Ok(()),
-            received => Err(HandshakeError::Stranger(stranger::describe(received))),
+            received => Err(HandshakeError::OtherProtocol(other_protocol::describe(
+                received,
+            ))),
         }
     }
 
-    /// Receives a message without its length field.
+    /// Receives a message and strips its length field.
     async fn receive(&mut self) -> Result<Vec<u8>, HandshakeError> {
         let length = usize::from(self.socket.read_u16().await?);
         if length > MAX_BYTES {
@@ -207,7 +216,7 @@ impl<'t, S: AsyncRead + AsyncWrite + Unpin> Talk<'t, S> {
         }
     }
 
-    /// Receives the introduction of the other node, and refuses it if its proof is wrong.
+    /// Receives the other node's introduction, and rejects the node if its proof is wrong.
     async fn receive_introduction(&mut self, role: Role) -> Result<Introduction, HandshakeError> {
         let message = self.receive().await?;
         let (introduction, proof) = match messages::decode(&message)? {
@@ -221,7 +230,7 @@ impl<'t, S: AsyncRead + AsyncWrite + Unpin> Talk<'t, S> {
             let reason = DIFFERENT_SECRETS.to_owned();
             return Err(match role {
                 Role::Client => self.refuse(reason).await,
-                // The server's handshake ended with its introduction: it expects frames now.
+                // Send no rejection: the server has finished its handshake and now expects frames.
                 Role::Server => HandshakeError::Refused(reason),
             });
         }
@@ -229,13 +238,13 @@ impl<'t, S: AsyncRead + AsyncWrite + Unpin> Talk<'t, S> {
         Ok(introduction)
     }
 
-    /// Sends the first message of this side.
+    /// Sends the magic bytes and the hello message.
     async fn send_opening(&mut self, hello: &[u8]) -> Result<(), HandshakeError> {
         self.transcript.add(hello);
         self.send(&MAGIC, hello).await
     }
 
-    /// Introduces this node, with the proof that it knows the secret.
+    /// Sends this node's introduction and the proof that it knows the secret.
     async fn introduce(&mut self, role: Role) -> Result<Introduction, HandshakeError> {
         let limit = |value: usize| u32::try_from(value).unwrap_or(u32::MAX);
         let introduction = Introduction {
@@ -257,7 +266,7 @@ impl<'t, S: AsyncRead + AsyncWrite + Unpin> Talk<'t, S> {
         Ok(introduction)
     }
 
-    /// Tells the other node the reason. A failure to do so changes nothing for this one.
+    /// Sends the rejection reason to the other node. Ignores send errors.
     async fn refuse(&mut self, reason: String) -> HandshakeError {
         let refusal = messages::encode_refusal(&reason);
         if self.send(&[], &refusal).await.is_ok() {

@@ -1,8 +1,8 @@
-//! Who a node is, and the secret that the nodes of a cluster share.
+//! The identity of a node and the shared cluster secret.
 
 use std::fmt;
 
-/// Identifies a node to the node at the other end of a connection. Both sides send theirs in the handshake.
+/// The identity that each node sends in the handshake.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct NodeIdentity {
     /// The node's `node.id`.
@@ -29,7 +29,7 @@ impl fmt::Display for NodeIdentity {
 pub struct ClusterSecret(String);
 
 impl ClusterSecret {
-    /// Takes the secret as it is written in the settings. An empty text counts as no secret.
+    /// Creates a secret from the value of the setting. An empty string means no secret.
     pub fn new(text: impl Into<String>) -> Self {
         Self(text.into())
     }

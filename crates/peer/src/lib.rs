@@ -1,11 +1,13 @@
-//! Authenticated connections between the nodes of a cluster, for requests and their responses.
+//! Authenticated request/response connections between the nodes of a cluster.
 //!
-//! A node listens with a [`PeerServer`] and calls other nodes with a [`PeerClient`]. Both sides prove that they know
-//! the secret of the cluster. Requests and responses are opaque bytes. Many share one connection, and a large one does
-//! not hold up a small one. The bytes on the wire are described in `docs/formats/peer-protocol.md`.
+//! A node listens with a [`PeerServer`] and calls other nodes with a [`PeerClient`]. Both sides
+//! prove that they know the cluster secret. Requests and responses are opaque bytes. Many requests
+//! share one connection, and large messages do not block small messages.
+//! `docs/formats/peer-protocol.md` describes the wire format.
 //!
-//! **Cancellation**: dropping a call forgets its response; the other node may still execute the request. When a
-//! connection ends, the requests that it was executing are dropped at their next await.
+//! **Cancellation**: dropping a call discards its response, but the other node may still execute
+//! the request. When a connection ends, the server cancels its running requests at their next await
+//! point.
 #![cfg_attr(
     test,
     allow(clippy::disallowed_methods, reason = "tests may use the real time")

@@ -8,32 +8,35 @@ use strandline_env::Clock;
 
 use crate::identity::{ClusterSecret, NodeIdentity};
 
-/// Settings of a [`PeerServer`](crate::PeerServer) or a [`PeerClient`](crate::PeerClient). Set `identity` at least:
-/// by default a node calls itself -1.
+/// Settings of a [`PeerServer`](crate::PeerServer) or a [`PeerClient`](crate::PeerClient). Always
+/// set `identity`, because the default node id is -1.
 #[derive(Clone)]
 pub struct PeerOptions {
-    /// Returns the identity of this node. Called at each handshake, because the cluster id may be learnt later.
+    /// Returns the identity of this node. Each handshake calls it, because the cluster id may be
+    /// unknown at startup.
     pub identity: Arc<dyn Fn() -> NodeIdentity + Send + Sync>,
-    /// The secret of the cluster. Without one, a server accepts only loopback and private addresses.
+    /// The cluster secret. If it is not set, the server accepts only loopback and private
+    /// addresses.
     pub secret: Option<ClusterSecret>,
-    /// Largest request and largest response, in bytes. The smaller limit of the two nodes applies.
+    /// Maximum size of a request or response, in bytes. The smaller limit of the two nodes applies.
     pub max_message_bytes: usize,
-    /// Time for a connection attempt to one address.
+    /// Timeout for connecting to one address.
     pub connect_timeout: Duration,
-    /// Time for the handshake, on both sides.
+    /// Handshake timeout for both client and server.
     pub handshake_timeout: Duration,
-    /// Connections that a server keeps after the handshake.
+    /// Maximum number of established connections on a server.
     pub max_connections: usize,
-    /// Connections that may be in the handshake at the same time.
+    /// Maximum number of concurrent handshakes on a server.
     pub max_handshakes: usize,
-    /// Unanswered requests per connection. The smaller limit of the two nodes applies; further calls wait.
+    /// Maximum number of pending requests per connection. Further calls wait. The smaller limit of
+    /// the two nodes applies.
     pub max_requests_in_flight: usize,
-    /// An idle connection sends a ping this often.
+    /// Interval between pings on an idle connection.
     pub ping_interval: Duration,
-    /// A connection ends when nothing was received for this long. Must be longer than the other node's
-    /// `ping_interval`.
+    /// A connection is closed if it receives no data for this long. Must be longer than the other
+    /// node's `ping_interval`.
     pub silence_timeout: Duration,
-    /// Measures all of these times.
+    /// The clock for all timeouts and intervals.
     pub clock: Clock,
 }
 
@@ -61,7 +64,7 @@ impl Default for PeerOptions {
 }
 
 impl PeerOptions {
-    /// The secret, unless it is empty.
+    /// Returns the secret, or `None` if it is unset or empty.
     pub(crate) fn secret(&self) -> Option<&ClusterSecret> {
         let secret = self.secret.as_ref();
         secret.filter(|secret| !secret.as_bytes().is_empty())

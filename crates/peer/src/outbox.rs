@@ -1,6 +1,7 @@
-//! Messages that wait for the socket. They take turns, one chunk each, so that a small message passes a large one.
+//! The send queue of a peer connection.
 //!
-//! The queue has no limit of its own: its callers hold a permit for each message, from the limit of requests in flight.
+//! Messages are sent round-robin, one chunk at a time, so large messages do not block small
+//! messages. The queue needs no limit because callers hold an in-flight permit for each message.
 
 use std::collections::VecDeque;
 
@@ -10,9 +11,9 @@ use tokio::sync::{Notify, OwnedSemaphorePermit};
 
 use crate::frame::{self, CHUNK_BYTES, Kind};
 
-/// Messages of more than one chunk that may be in transfer at the same time, in each direction.
+/// Maximum number of multi-chunk messages in transfer per direction.
 pub(crate) const MAX_IN_TRANSFER: usize = 4;
-/// Frames are written together up to about this size, in bytes.
+/// Frames are combined into writes of about this many bytes.
 const COALESCE_BYTES: usize = 64 << 10;
 
 /// The outgoing messages of a connection.
@@ -24,11 +25,11 @@ pub(crate) struct Outbox {
 
 #[derive(Debug, Default)]
 struct Queue {
-    /// Messages that take turns, with the number of bytes that were already taken.
-    in_turn: VecDeque<(Outgoing, usize)>,
-    /// Large messages that wait until one of those in transfer is complete.
+    /// The messages being sent round-robin, each with the number of bytes sent so far.
+    sending: VecDeque<(Outgoing, usize)>,
+    /// Large messages that wait for another large message to finish.
     waiting: VecDeque<Outgoing>,
-    /// Number of large messages in `in_turn`.
+    /// Number of large messages in `sending`.
     in_transfer: usize,
 }
 
@@ -49,7 +50,6 @@ impl Outgoing {
 }
 
 impl Outbox {
-    /// Adds a message.
     pub(crate) fn push(&self, message: Outgoing) {
         self.queue.lock().push(message);
         self.added.notify_one();
@@ -76,13 +76,13 @@ impl Queue {
             }
             self.in_transfer += 1;
         }
-        self.in_turn.push_back((message, 0));
+        self.sending.push_back((message, 0));
     }
 
     fn take(&mut self) -> BytesMut {
         let mut frames = BytesMut::new();
         while frames.len() < COALESCE_BYTES
-            && let Some((message, sent)) = self.in_turn.pop_front()
+            && let Some((message, sent)) = self.sending.pop_front()
         {
             self.take_chunk(message, sent, &mut frames);
         }
@@ -95,7 +95,7 @@ impl Queue {
         let chunk = &message.body[sent..end];
         frame::encode(message.id, message.kind, is_last, chunk, frames);
         if !is_last {
-            self.in_turn.push_back((message, end));
+            self.sending.push_back((message, end));
             return;
         }
         if message.is_large() {
@@ -121,7 +121,7 @@ mod tests {
         });
     }
 
-    /// The ids of the frames that are taken together, until the queue is empty.
+    /// Drains the queue. Returns the frame ids of each write.
     fn take_all(queue: &mut Queue) -> Vec<Vec<u64>> {
         let mut all = Vec::new();
         loop {

@@ -1,9 +1,10 @@
-//! Accepts connections of other nodes.
+//! The peer server, which accepts connections from other nodes.
 //!
-//! **Hostile input**: until a node has proved the secret, its connection costs at most one message of the handshake,
-//! for the time of the handshake. The number of such connections is limited, in total and per address.
+//! **Hostile input**: an unauthenticated connection buffers at most one handshake message and is
+//! closed after the handshake timeout. The number of such connections is limited in total and per
+//! address.
 
-mod door;
+mod limiter;
 mod presence;
 mod session;
 
@@ -19,19 +20,19 @@ use crate::handshake::{self, HandshakeError};
 use crate::options::PeerOptions;
 use crate::service::PeerService;
 use crate::throttle::Throttle;
-use door::{Door, Place};
+use limiter::{HandshakeLimiter, HandshakePermit};
 use presence::Presence;
 use session::Session;
 
 /// Pause after a failed accept, which is usually caused by a lack of file descriptors.
 const ACCEPT_BACK_OFF: Duration = Duration::from_millis(50);
 
-/// Serves the connections of other nodes.
+/// Serves connections from other nodes.
 #[derive(Debug)]
 pub struct PeerServer;
 
 impl PeerServer {
-    /// Serves a bound listener until shutdown. Everything runs in `tasks`.
+    /// Starts serving `listener` in `tasks` until shutdown.
     pub fn start(
         listener: TcpListener,
         options: PeerOptions,
@@ -51,20 +52,20 @@ impl PeerServer {
     }
 }
 
-/// What the connections of a listener share.
+/// State shared by all connections of a listener.
 pub(crate) struct Server {
     options: PeerOptions,
     service: Arc<dyn PeerService>,
     tasks: Tasks,
     shutdown: Shutdown,
-    door: Arc<Door>,
+    limiter: Arc<HandshakeLimiter>,
     presence: Arc<Presence>,
-    /// Bounds the log lines about nodes that were refused.
+    /// Rate limit for log lines about rejected nodes.
     refusals: Throttle,
-    /// Bounds those about connections that do not come from a node.
-    strangers: Throttle,
-    /// Bounds those about connections beyond the limits.
-    crowds: Throttle,
+    /// Rate limit for log lines about connections that use another protocol.
+    other_protocols: Throttle,
+    /// Rate limit for log lines about too many concurrent handshakes.
+    overloads: Throttle,
 }
 
 impl Server {
@@ -78,11 +79,11 @@ impl Server {
         Self {
             tasks,
             shutdown,
-            door: Arc::new(Door::new(options.max_handshakes)),
+            limiter: Arc::new(HandshakeLimiter::new(options.max_handshakes)),
             presence: Arc::new(Presence::new(Arc::clone(&service), options.max_connections)),
             refusals: Throttle::new(clock.clone()),
-            strangers: Throttle::new(clock.clone()),
-            crowds: Throttle::new(clock),
+            other_protocols: Throttle::new(clock.clone()),
+            overloads: Throttle::new(clock),
             options,
             service,
         }
@@ -93,7 +94,7 @@ impl Server {
             match accepted {
                 Ok((socket, from)) => self.start(socket, from),
                 Err(error) => {
-                    tracing::warn!(%error, "cannot accept connections of other nodes");
+                    tracing::warn!(%error, "cannot accept connections from other nodes; retrying");
                     self.options.clock.sleep(ACCEPT_BACK_OFF).await;
                 }
             }
@@ -101,9 +102,9 @@ impl Server {
     }
 
     fn start(self: &Arc<Self>, socket: TcpStream, from: SocketAddr) {
-        let Some(place) = self.door.enter(from.ip()) else {
-            if let Some(suppressed) = self.crowds.pass() {
-                tracing::warn!(%from, suppressed, "connection closed: too many connections are in the handshake");
+        let Some(permit) = self.limiter.try_acquire(from.ip()) else {
+            if let Some(suppressed) = self.overloads.pass() {
+                tracing::warn!(%from, suppressed, "connection closed: too many handshakes are in progress");
             }
             return;
         };
@@ -112,33 +113,32 @@ impl Server {
         }
         let server = Arc::clone(self);
         let serving = async move {
-            // In a box of its own: the futures around it would each have room for a copy.
-            let serving = Box::pin(server.serve(socket, from, Some(place)));
+            // Box this future, or each enclosing future would reserve space for a copy of it.
+            let serving = Box::pin(server.serve(socket, from, Some(permit)));
             server.shutdown.run_until(serving).await;
         };
-        self.tasks
-            .spawn("watch a connection of a peer", async move {
-                // A panic in `tasks` ends the process. Another node must not be able to cause that.
-                strandline_env::spawn("serve a connection of a peer", serving)
-                    .join()
-                    .await;
-            });
+        self.tasks.spawn("watch a peer connection", async move {
+            // A panic in `tasks` ends the process. Another node must not be able to cause that.
+            strandline_env::spawn("serve a peer connection", serving)
+                .join()
+                .await;
+        });
     }
 
-    /// Serves a connection from its first byte to its end. The place is freed after the handshake.
+    /// Runs the handshake, releases the handshake permit, and serves the connection until it ends.
     pub(crate) async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
         &self,
         mut socket: S,
         from: SocketAddr,
-        place: Option<Place>,
+        permit: Option<HandshakePermit>,
     ) {
-        let admit = |peer: &_| self.presence.enter(peer);
+        let admit = |peer: &_| self.presence.register(peer);
         let is_private = is_private(from.ip());
-        let handshake = handshake::answer(&mut socket, &self.options, is_private, admit);
+        let handshake = handshake::accept(&mut socket, &self.options, is_private, admit);
         let limit = self.options.handshake_timeout;
         let handshake = self.options.clock.timeout(limit, handshake).await;
-        drop(place);
-        let (agreement, _present) = match handshake {
+        drop(permit);
+        let (agreement, _guard) = match handshake {
             Ok(Ok(agreed)) => agreed,
             Ok(Err(error)) => return self.log_failure(from, &error),
             Err(_) => {
@@ -151,23 +151,23 @@ impl Server {
         let service = Arc::clone(&self.service);
         let session = Session::new(agreement, service, self.tasks.clone());
         let reason = session.run(socket, &self.options).await;
-        tracing::info!(%from, %peer, %reason, "the connection of a node ended");
+        tracing::info!(%from, %peer, %reason, "connection from a node ended");
     }
 
     fn log_failure(&self, from: SocketAddr, error: &HandshakeError) {
         match error {
             HandshakeError::Refused(reason) => {
                 if let Some(suppressed) = self.refusals.pass() {
-                    tracing::warn!(%from, reason, suppressed, "refused the connection of a node");
+                    tracing::warn!(%from, reason, suppressed, "rejected a connection from a node");
                 }
             }
             HandshakeError::RefusedByPeer(reason) => {
                 if let Some(suppressed) = self.refusals.pass() {
-                    tracing::warn!(%from, reason, suppressed, "a node that connected refused this node");
+                    tracing::warn!(%from, reason, suppressed, "a connecting node rejected the handshake with this node");
                 }
             }
-            HandshakeError::Stranger(sent) => {
-                if let Some(suppressed) = self.strangers.pass() {
+            HandshakeError::OtherProtocol(sent) => {
+                if let Some(suppressed) = self.other_protocols.pass() {
                     tracing::info!(%from, sent, suppressed, "connection closed: only nodes of the cluster may connect to this port");
                 }
             }
@@ -178,7 +178,7 @@ impl Server {
     }
 }
 
-/// Whether an address is a loopback, private (RFC 1918, unique local) or link-local one.
+/// Returns `true` for loopback, private (RFC 1918, unique local) and link-local addresses.
 fn is_private(ip: IpAddr) -> bool {
     match ip.to_canonical() {
         IpAddr::V4(ip) => ip.is_loopback() || ip.is_private() || ip.is_link_local(),

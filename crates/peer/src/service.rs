@@ -1,23 +1,28 @@
-//! What a server needs to know about requests and nodes.
+//! The trait through which a peer server admits nodes and handles their requests.
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
 
 use crate::identity::NodeIdentity;
 
-/// Decides which nodes may connect, and answers their requests.
+/// Decides which nodes may connect and handles their requests.
 pub trait PeerService: Send + Sync + 'static {
-    /// Decides whether a node that proved the secret may connect. Both nodes log the reason of a refusal.
+    /// Decides whether an authenticated node may connect.
     ///
     /// # Errors
-    /// The reason to refuse the node, at most 512 bytes; the rest is cut off.
+    /// Returns the reason for rejecting the node. Both nodes log it. The rejected node receives
+    /// only the first 512 bytes.
     fn admit(&self, peer: &NodeIdentity) -> Result<(), String>;
 
-    /// Answers a request. The requests of a connection run concurrently. The future is dropped when the connection
-    /// ends. After a panic, the caller receives [`PeerError::Lost`](crate::PeerError::Lost).
+    /// Handles a request. Requests on one connection run concurrently. The future is dropped when
+    /// the connection ends. If it panics, the caller receives
+    /// [`PeerError::Lost`](crate::PeerError::Lost).
     fn call(&self, peer: NodeIdentity, request: Bytes) -> BoxFuture<'static, Bytes>;
 
-    /// Called when the last connection of an admitted node ended. `has_namesake` is true while a node with the same id and another
-    /// metadata directory is connected. It must return quickly: handshakes wait for it.
-    fn disconnected(&self, peer: &NodeIdentity, has_namesake: bool);
+    /// Called when the last connection of an admitted node ends. It must return quickly, because it
+    /// blocks handshakes.
+    ///
+    /// `has_duplicate_id` is `true` if a node with the same id but a different metadata directory is
+    /// still connected.
+    fn disconnected(&self, peer: &NodeIdentity, has_duplicate_id: bool);
 }

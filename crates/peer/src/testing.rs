@@ -1,4 +1,4 @@
-//! One connection of a server without a socket, for the fuzzer.
+//! Lets the fuzzer serve a peer connection without a socket.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Client and server together, over real sockets.
+//! Tests the peer client and server together over real sockets.
 
 mod hostile;
 mod transfer;
@@ -18,7 +18,7 @@ use tokio::sync::{Semaphore, mpsc};
 use crate::{ClusterSecret, NodeIdentity, PeerClient, PeerError, PeerOptions, PeerServer};
 use crate::{PeerService, Reachability};
 
-/// Longer than any test takes.
+/// A timeout that no test reaches.
 const LONG: Duration = Duration::from_secs(30);
 
 fn node(node_id: i32) -> NodeIdentity {
@@ -38,31 +38,31 @@ fn options(node_id: i32, secret: Option<&str>) -> PeerOptions {
     }
 }
 
-/// Answers by the first byte of a request.
+/// A service that chooses its behaviour by the first byte of the request.
 struct Service {
     /// Requests that begin with `w` wait for a permit.
     gate: Arc<Semaphore>,
     refuses: Mutex<Option<String>>,
-    /// What happened: `admit 1`, `disconnected 1`, `waiting`.
+    /// Receives events such as `admit 1`, `disconnected 1` and `waiting`.
     events: mpsc::Sender<String>,
 }
 
 impl Service {
-    fn tell(&self, event: String) {
+    fn emit(&self, event: String) {
         self.events.try_send(event).unwrap();
     }
 }
 
 impl PeerService for Service {
     fn admit(&self, peer: &NodeIdentity) -> Result<(), String> {
-        self.tell(format!("admit {}", peer.node_id));
+        self.emit(format!("admit {}", peer.node_id));
         self.refuses.lock().clone().map_or(Ok(()), Err)
     }
 
     fn call(&self, peer: NodeIdentity, request: Bytes) -> BoxFuture<'static, Bytes> {
         match request.first() {
-            Some(b'w') => self.tell("waiting".to_owned()),
-            Some(b'p') => panic!("as the test asked"),
+            Some(b'w') => self.emit("waiting".to_owned()),
+            Some(b'p') => panic!("panic requested by the test"),
             _ => {}
         }
         let gate = Arc::clone(&self.gate);
@@ -77,13 +77,13 @@ impl PeerService for Service {
         .boxed()
     }
 
-    fn disconnected(&self, peer: &NodeIdentity, has_namesake: bool) {
-        let rest = if has_namesake {
-            ", not its namesake"
+    fn disconnected(&self, peer: &NodeIdentity, has_duplicate_id: bool) {
+        let rest = if has_duplicate_id {
+            ", duplicate id still connected"
         } else {
             ""
         };
-        self.tell(format!("disconnected {}{rest}", peer.node_id));
+        self.emit(format!("disconnected {}{rest}", peer.node_id));
     }
 }
 
@@ -142,13 +142,13 @@ async fn call(client: &PeerClient, request: &'static str) -> Result<Bytes, PeerE
 }
 
 #[tokio::test]
-async fn a_request_is_answered_and_both_nodes_know_each_other() {
+async fn call_succeeds_and_nodes_exchange_identities() {
     let mut server = Server::start(options(1, Some("secret"))).await;
     let client = server.client(options(2, Some("secret")));
     assert_eq!(client.peer(), None);
     client.disconnected().await;
-    let who = call(&client, "i").await.unwrap();
-    assert_eq!(who, node(2).to_string());
+    let identity = call(&client, "i").await.unwrap();
+    assert_eq!(identity, node(2).to_string());
     assert_eq!(call(&client, "").await.unwrap(), "");
     assert_eq!(client.peer(), Some(node(1)));
     assert_eq!(server.event().await, "admit 2");
@@ -200,7 +200,7 @@ async fn a_call_is_lost_when_the_server_dies() {
     assert_eq!(refused, PeerError::ConnectionRefused);
     assert!(!refused.may_have_happened());
     assert_eq!(client.probe(LONG).await, Reachability::Refused);
-    assert_eq!(client.peer(), Some(node(1)), "the latest handshake");
+    assert_eq!(client.peer(), Some(node(1)), "the last identity is kept");
 
     // Another node takes over the address.
     let _server = Server::start_at(address, options(3, None)).await;
@@ -217,7 +217,10 @@ async fn a_panicking_service_fails_its_request_only() {
     assert_eq!(error, PeerError::Lost(expected.to_owned()));
     assert_eq!(call(&client, "a").await.unwrap(), "a");
     let panicked = server.tasks.panicked().now_or_never();
-    assert_eq!(panicked, None, "the owner of the tasks was told");
+    assert_eq!(
+        panicked, None,
+        "the panic must not reach the owner of the tasks"
+    );
 }
 
 #[tokio::test]
@@ -257,7 +260,7 @@ async fn a_node_is_disconnected_when_its_last_connection_ends() {
 }
 
 #[tokio::test]
-async fn two_nodes_with_one_id_are_told_apart_by_their_directories() {
+async fn directory_id_distinguishes_nodes_with_the_same_node_id() {
     let mut server = Server::start(options(1, None)).await;
     let copied = NodeIdentity {
         directory_id: "another".to_owned(),
@@ -271,7 +274,11 @@ async fn two_nodes_with_one_id_are_told_apart_by_their_directories() {
     call(&first, "a").await.unwrap();
     call(&second, "a").await.unwrap();
     drop(second);
-    for expected in ["admit 2", "admit 2", "disconnected 2, not its namesake"] {
+    for expected in [
+        "admit 2",
+        "admit 2",
+        "disconnected 2, duplicate id still connected",
+    ] {
         assert_eq!(server.event().await, expected);
     }
     drop(first);
@@ -279,7 +286,7 @@ async fn two_nodes_with_one_id_are_told_apart_by_their_directories() {
 }
 
 #[tokio::test]
-async fn each_handshake_tells_the_current_identity() {
+async fn each_handshake_sends_the_current_identity() {
     let server = Server::start(options(1, None)).await;
     let identity = Arc::new(Mutex::new(node(2)));
     identity.lock().cluster_id = None;
@@ -303,7 +310,7 @@ async fn each_handshake_tells_the_current_identity() {
 }
 
 #[tokio::test]
-async fn a_node_that_the_service_refuses_learns_the_reason() {
+async fn rejected_node_receives_the_reason() {
     let mut server = Server::start(options(1, None)).await;
     *server.service.refuses.lock() = Some("another cluster".to_owned());
     let client = server.client(options(2, None));
@@ -318,8 +325,8 @@ async fn a_node_that_the_service_refuses_learns_the_reason() {
 }
 
 #[tokio::test]
-async fn a_call_that_cannot_be_sent_in_time_did_not_happen() {
-    // Accepts connections and says nothing.
+async fn timeout_before_sending_returns_timeout_error() {
+    // This listener never responds.
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
     let client = PeerClient::new(address, options(2, None));

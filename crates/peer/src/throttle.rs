@@ -1,12 +1,12 @@
-//! How often a line may be logged.
+//! A rate limit for log lines.
 
 use parking_lot::Mutex;
 use strandline_env::Clock;
 
-/// Time between two log lines of the same kind, in ms.
+/// Minimum time between two log lines of the same kind, in ms.
 const LINE_INTERVAL_MS: i64 = 10_000;
 
-/// Bounds the number of log lines about something that other machines can cause at any rate.
+/// Limits log lines about events that other machines can trigger at any rate.
 #[derive(Debug)]
 pub(crate) struct Throttle {
     clock: Clock,
@@ -27,7 +27,8 @@ impl Throttle {
         }
     }
 
-    /// Returns `Some` if a line may be written now, with the number of lines suppressed since the last one.
+    /// Returns the number of lines suppressed since the last logged line, or `None` if this line
+    /// must be suppressed too.
     pub(crate) fn pass(&self) -> Option<u64> {
         let now_ms = self.clock.monotonic_ms();
         let mut lines = self.lines.lock();
@@ -48,12 +49,12 @@ mod tests {
 
     #[test]
     fn one_line_per_interval_passes() {
-        let (clock, hands) = Clock::manual(0);
+        let (clock, control) = Clock::manual(0);
         let throttle = Throttle::new(clock);
         assert_eq!([throttle.pass(), throttle.pass()], [Some(0), None]);
-        hands.advance(Duration::from_millis(9_999));
+        control.advance(Duration::from_millis(9_999));
         assert_eq!(throttle.pass(), None);
-        hands.advance(Duration::from_millis(1));
+        control.advance(Duration::from_millis(1));
         assert_eq!([throttle.pass(), throttle.pass()], [Some(2), None]);
     }
 }

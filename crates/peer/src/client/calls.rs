@@ -1,4 +1,4 @@
-//! The calls that share one connection.
+//! Tracks the pending calls of a client connection and matches responses to them.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -18,17 +18,18 @@ use crate::identity::NodeIdentity;
 use crate::options::PeerOptions;
 use crate::outbox::{Outbox, Outgoing};
 
-/// An established connection and the calls that wait for a response from it.
+/// An established connection and its pending calls.
 #[derive(Debug)]
 pub(super) struct Calls {
     agreement: Agreement,
     outbox: Outbox,
-    /// Limits the requests in flight, those whose call was dropped included: the other node counts them too.
+    /// Limits the requests in flight. Cancelled calls keep their permit, because the other node
+    /// still counts their requests.
     in_flight: Arc<Semaphore>,
     waiting: Mutex<Waiting>,
-    /// Asks the connection to end.
+    /// Signals the connection task to close the connection.
     closing: Shutdown,
-    /// The connection has ended.
+    /// Signals that the connection has ended.
     ended: Shutdown,
 }
 
@@ -45,7 +46,7 @@ struct Call {
     _permit: OwnedSemaphorePermit,
 }
 
-/// The response to a request that was sent.
+/// The pending response to a request.
 #[derive(Debug)]
 pub(super) struct Response(oneshot::Receiver<Result<Bytes, PeerError>>);
 
@@ -57,7 +58,7 @@ impl Response {
 }
 
 impl Calls {
-    /// Serves a connection after its handshake, in a task of its own.
+    /// Spawns the task that serves a connection after its handshake.
     pub(super) fn start(
         socket: TcpStream,
         agreement: Agreement,
@@ -71,14 +72,15 @@ impl Calls {
             ended: Shutdown::new(),
             agreement,
         });
-        let serving = Serving(Arc::clone(&calls));
+        let serving = CallsGuard(Arc::clone(&calls));
         strandline_env::spawn("serve a connection to a peer", async move {
             serving.run(socket, &options).await;
         });
         calls
     }
 
-    /// Sends a request when the limit of requests in flight allows it. Returns `None` if the connection ended before.
+    /// Waits for an in-flight permit and sends the request. Returns `None` if the connection ends
+    /// first.
     pub(super) async fn send(&self, request: Bytes) -> Result<Option<Response>, PeerError> {
         let (bytes, limit) = (request.len(), self.agreement.max_message_bytes);
         if bytes > limit {
@@ -123,7 +125,7 @@ impl Calls {
         self.ended.cancelled().await;
     }
 
-    /// Ends the connection soon.
+    /// Starts closing the connection without waiting for it to end.
     pub(super) fn close(&self) {
         self.closing.cancel();
     }
@@ -144,7 +146,7 @@ impl Calls {
         Ok(())
     }
 
-    /// Fails the waiting calls, and has later ones use another connection.
+    /// Fails the pending calls and marks the connection as ended, so that later calls reconnect.
     fn end(&self, reason: &str) {
         let calls = {
             let mut waiting = self.waiting.lock();
@@ -159,10 +161,10 @@ impl Calls {
     }
 }
 
-/// Ends the calls when the connection's task ends, however that happens.
-struct Serving(Arc<Calls>);
+/// A guard that fails the pending calls when the connection task ends for any reason.
+struct CallsGuard(Arc<Calls>);
 
-impl Serving {
+impl CallsGuard {
     async fn run(&self, socket: TcpStream, options: &PeerOptions) {
         let calls = &self.0;
         let limit = calls.agreement.max_message_bytes;
@@ -175,7 +177,7 @@ impl Serving {
     }
 }
 
-impl Drop for Serving {
+impl Drop for CallsGuard {
     fn drop(&mut self) {
         self.0.end("the connection was closed");
     }

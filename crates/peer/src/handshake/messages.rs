@@ -1,7 +1,7 @@
-//! The messages of a handshake as bytes. See `docs/formats/peer-protocol.md`.
+//! Encodes and decodes handshake messages. See `docs/formats/peer-protocol.md`.
 //!
-//! All versions of the protocol share the layout of [`Hello`] and of refusals, so that nodes of different versions can
-//! tell each other what is wrong.
+//! [`Hello`] and refusals have the same layout in all protocol versions, so incompatible nodes can
+//! still report the problem to each other.
 
 use std::ops::RangeInclusive;
 
@@ -11,11 +11,11 @@ use crate::identity::NodeIdentity;
 
 /// The first bytes that each side sends.
 pub(crate) const MAGIC: [u8; 8] = *b"SLNDPEER";
-/// Largest message, in bytes, without its length field.
+/// Maximum message size in bytes, excluding the length field.
 pub(crate) const MAX_BYTES: usize = 1024;
-/// Longest directory id and longest cluster id, in bytes.
+/// Maximum length of a directory id or cluster id, in bytes.
 const MAX_ID_BYTES: usize = 256;
-/// Longest reason of a refusal, in bytes.
+/// Maximum length of the reason in a refusal, in bytes.
 const MAX_REASON_BYTES: usize = 512;
 
 const HELLO: u8 = 1;
@@ -27,7 +27,7 @@ pub(crate) type Nonce = [u8; 32];
 /// An HMAC-SHA256; zeros if no secret is set.
 pub(crate) type Proof = [u8; 32];
 
-/// Opens the handshake on each side. It contains nothing that a stranger may not know.
+/// The first message from each side. It is safe to send to an unauthenticated peer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Hello {
     pub(crate) versions: RangeInclusive<u16>,
@@ -35,7 +35,7 @@ pub(crate) struct Hello {
     pub(crate) nonce: Nonce,
 }
 
-/// Who a node is and what it accepts, followed by the proof that it knows the secret.
+/// A node's identity and limits. On the wire, the proof that the node knows the secret follows.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Introduction {
     pub(crate) identity: NodeIdentity,
@@ -52,7 +52,7 @@ pub(crate) enum Received {
     Refusal(String),
 }
 
-/// Received bytes that are not a message of a handshake.
+/// The error for bytes that are not a valid handshake message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("malformed handshake")]
 pub(crate) struct Malformed;
@@ -67,7 +67,7 @@ impl Hello {
         bytes
     }
 
-    /// Ignores bytes after the known fields: later versions may append some.
+    /// Ignores trailing bytes, because later versions may append fields.
     fn decode(mut bytes: &[u8]) -> Result<Self, Malformed> {
         let lowest = bytes.try_get_u16().map_err(|_| Malformed)?;
         let highest = bytes.try_get_u16().map_err(|_| Malformed)?;
@@ -81,7 +81,7 @@ impl Hello {
 }
 
 impl Introduction {
-    /// The message without its proof. Returns `None` if an id is too long to be sent.
+    /// Encodes the message without its proof. Returns `None` if an id is too long.
     pub(crate) fn encode(&self) -> Option<Vec<u8>> {
         let identity = &self.identity;
         let cluster_id = identity.cluster_id.as_deref().unwrap_or_default();
@@ -119,7 +119,7 @@ impl Introduction {
     }
 }
 
-/// Encodes a refusal. A long reason is cut off.
+/// Encodes a refusal. Truncates a long reason.
 pub(crate) fn encode_refusal(reason: &str) -> Vec<u8> {
     let reason = reason.replace(char::is_control, " ");
     let mut bytes = vec![REFUSAL];
@@ -150,7 +150,7 @@ fn put_text(text: &str, bytes: &mut Vec<u8>) {
     bytes.put_slice(text.as_bytes());
 }
 
-/// Takes a text that can be written to a log as it is.
+/// Reads a string. Rejects control characters so that the string is safe to log.
 fn take_text(bytes: &mut &[u8], max_bytes: usize) -> Result<String, Malformed> {
     let length = usize::from(bytes.try_get_u16().map_err(|_| Malformed)?);
     let (text, rest) = bytes.split_at_checked(length).ok_or(Malformed)?;
@@ -181,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn messages_survive_their_encoding() {
+    fn messages_round_trip() {
         let hello = Hello {
             versions: 1..=3,
             has_secret: true,
@@ -206,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_reason_is_cut_at_a_character() {
+    fn long_reason_is_truncated_at_a_char_boundary() {
         let bytes = encode_refusal(&"é€".repeat(300));
         assert!(bytes.len() <= MAX_BYTES);
         let Ok(Received::Refusal(reason)) = decode(&bytes) else {

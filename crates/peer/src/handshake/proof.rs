@@ -1,7 +1,7 @@
-//! Proves knowledge of the secret without sending it.
+//! HMAC proofs that a node knows the cluster secret, which itself is never sent.
 //!
-//! Both sides hash every byte of the handshake, with the nonces of both, so that a recorded proof is worthless in any
-//! other handshake. The label of the role keeps a node's own proof from being sent back to it.
+//! Both sides hash the whole handshake, including both nonces, so a recorded proof cannot be
+//! replayed. The role label prevents an attacker from reflecting a node's proof back to it.
 
 use hmac::{Hmac, Mac as _};
 use sha2::{Digest as _, Sha256};
@@ -9,7 +9,7 @@ use sha2::{Digest as _, Sha256};
 use super::messages::Proof;
 use crate::identity::ClusterSecret;
 
-/// Whose proof it is.
+/// The side of the connection that creates a proof.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Role {
     Client,
@@ -17,7 +17,7 @@ pub(crate) enum Role {
 }
 
 impl Role {
-    /// What the texts of refusals call the node.
+    /// Returns the word for this side in error messages.
     pub(crate) fn node(self) -> &'static str {
         match self {
             Self::Client => "connecting",
@@ -33,18 +33,18 @@ impl Role {
     }
 }
 
-/// Everything that both sides sent so far, as a running hash.
+/// A running hash of all messages that both sides have sent.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Transcript(Sha256);
 
 impl Transcript {
-    /// Adds a message. Its length is hashed too, so that no two sequences of messages look the same.
+    /// Adds a message. Also hashes its length to make message boundaries unambiguous.
     pub(crate) fn add(&mut self, message: &[u8]) {
         self.0.update((message.len() as u64).to_be_bytes());
         self.0.update(message);
     }
 
-    /// The proof of a node that has this transcript. Without a secret, it is all zeros.
+    /// Returns the proof for this transcript, or all zeros if there is no secret.
     pub(crate) fn prove(&self, secret: Option<&ClusterSecret>, role: Role) -> Proof {
         match secret {
             Some(secret) => self.mac(secret, role).finalize().into_bytes().into(),
@@ -58,7 +58,8 @@ impl Transcript {
     }
 
     fn mac(&self, secret: &ClusterSecret, role: Role) -> Hmac<Sha256> {
-        // HMAC fills short keys with zeros to the size of a block. A whole block cannot have the wrong length.
+        // HMAC pads short keys with zeros to the block size. Passing a full block avoids the
+        // fallible constructor.
         let mut key = [0; 64];
         key[..32].copy_from_slice(&Sha256::digest(secret.as_bytes()));
         let mut mac = <Hmac<Sha256> as hmac::digest::KeyInit>::new(&key.into());

@@ -1,4 +1,4 @@
-//! Which nodes are connected, and when the last connection of a node ends.
+//! Tracks connected nodes and notifies the service when a node's last connection ends.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -8,7 +8,8 @@ use parking_lot::Mutex;
 use crate::identity::NodeIdentity;
 use crate::service::PeerService;
 
-/// Counts the connections of each node. A restart with another metadata directory makes another node.
+/// Counts the connections of each node. A node is identified by its node id and its directory id
+/// together.
 pub(super) struct Presence {
     service: Arc<dyn PeerService>,
     max_connections: usize,
@@ -18,12 +19,12 @@ pub(super) struct Presence {
 #[derive(Debug, Default)]
 struct Connections {
     open: usize,
-    /// Whether the service admitted one of them.
+    /// Whether the service has admitted at least one of the connections.
     is_admitted: bool,
 }
 
-/// A connection of a node. Dropping it ends the connection for the service.
-pub(super) struct Present {
+/// A guard that counts one connection as open until it is dropped.
+pub(super) struct ConnectionGuard {
     presence: Arc<Presence>,
     peer: NodeIdentity,
 }
@@ -37,14 +38,18 @@ impl Presence {
         }
     }
 
-    /// Counts a connection, and asks the service whether to keep it.
+    /// Registers a connection and lets the service admit or reject it.
     ///
     /// # Errors
-    /// The reason to refuse it.
-    pub(super) fn enter(self: &Arc<Self>, peer: &NodeIdentity) -> Result<Present, String> {
-        // Counted before the service is asked: the end of an older connection must not look like the node's end.
+    /// Returns the reason if the connection is rejected.
+    pub(super) fn register(
+        self: &Arc<Self>,
+        peer: &NodeIdentity,
+    ) -> Result<ConnectionGuard, String> {
+        // Count the connection first. Otherwise an older connection that ends now would report the
+        // node as disconnected.
         self.count(peer)?;
-        let present = Present {
+        let guard = ConnectionGuard {
             presence: Arc::clone(self),
             peer: peer.clone(),
         };
@@ -52,7 +57,7 @@ impl Presence {
         if let Some(connections) = self.nodes.lock().get_mut(&key(peer)) {
             connections.is_admitted = true;
         }
-        Ok(present)
+        Ok(guard)
     }
 
     fn count(&self, peer: &NodeIdentity) -> Result<(), String> {
@@ -61,7 +66,7 @@ impl Presence {
         if open >= self.max_connections {
             let max = self.max_connections;
             return Err(format!(
-                "the listening node has {max} connections, its limit"
+                "the listening node has reached its limit of {max} connections"
             ));
         }
         nodes.entry(key(peer)).or_default().open += 1;
@@ -69,7 +74,7 @@ impl Presence {
     }
 }
 
-impl Drop for Present {
+impl Drop for ConnectionGuard {
     fn drop(&mut self) {
         let key = key(&self.peer);
         let mut nodes = self.presence.nodes.lock();
@@ -81,9 +86,11 @@ impl Drop for Present {
             let was_admitted = connections.is_admitted;
             nodes.remove(&key);
             if was_admitted {
-                // Under the lock, so that the service is not asked about a new connection before.
-                let has_namesake = nodes.keys().any(|(id, _)| *id == self.peer.node_id);
-                self.presence.service.disconnected(&self.peer, has_namesake);
+                // Hold the lock so that the service sees the disconnect before any new connection.
+                let has_duplicate_id = nodes.keys().any(|(id, _)| *id == self.peer.node_id);
+                self.presence
+                    .service
+                    .disconnected(&self.peer, has_duplicate_id);
             }
         }
     }

@@ -1,4 +1,4 @@
-//! The requests of one connection.
+//! Executes the requests of one server connection.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use crate::options::PeerOptions;
 use crate::outbox::{Outbox, Outgoing};
 use crate::service::PeerService;
 
-/// A connection after its handshake. Dropping it drops the requests that are being executed.
+/// An established connection. Dropping it cancels its running requests.
 pub(super) struct Session {
     agreement: Agreement,
     service: Arc<dyn PeerService>,
@@ -48,7 +48,7 @@ impl Session {
         connection::run(socket, &self.outbox, limit, options, receive).await
     }
 
-    /// Starts to execute a request.
+    /// Spawns the tasks that execute a request and send its response.
     fn start(&self, request: Message) -> Result<(), ProtocolError> {
         if request.kind != Kind::Request {
             return Err(ProtocolError::Unexpected(request.kind));
@@ -59,8 +59,8 @@ impl Session {
 
         let (service, ended) = (Arc::clone(&self.service), self.ended.clone());
         let peer = self.agreement.peer.clone();
-        // Not in `tasks`, where a panic ends the process.
-        let call = strandline_env::spawn("execute a request of a peer", async move {
+        // Spawn outside `tasks`, because a panic in `tasks` ends the process.
+        let call = strandline_env::spawn("execute a peer request", async move {
             // The service may panic before it returns a future.
             let call = async { service.call(peer, request.body).await };
             ended.run_until(call).await
@@ -68,9 +68,9 @@ impl Session {
         let (outbox, limit) = (Arc::clone(&self.outbox), self.agreement.max_message_bytes);
         self.tasks.spawn("respond to a peer", async move {
             let (kind, body) = match call.join().await {
-                Some(Ok(Some(response))) => checked(response, limit),
+                Some(Ok(Some(response))) => limit_size(response, limit),
                 Some(Err(_)) => (Kind::Failure, Bytes::from_static(b"its service panicked")),
-                // The connection or the process ends.
+                // The connection has ended or the process is shutting down.
                 Some(Ok(None)) | None => return,
             };
             outbox.push(Outgoing {
@@ -90,8 +90,8 @@ impl Drop for Session {
     }
 }
 
-/// Replaces a response that is too large by the reason.
-fn checked(response: Bytes, limit: usize) -> (Kind, Bytes) {
+/// Replaces an oversized response with a failure message.
+fn limit_size(response: Bytes, limit: usize) -> (Kind, Bytes) {
     let bytes = response.len();
     if bytes <= limit {
         return (Kind::Response, response);

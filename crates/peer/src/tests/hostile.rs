@@ -1,4 +1,4 @@
-//! What strangers and broken nodes send.
+//! Tests the peer server against other protocols and misbehaving nodes.
 
 use bytes::BytesMut;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -8,10 +8,10 @@ use super::*;
 use crate::frame::{self, Kind};
 use crate::handshake;
 
-/// Waits until the server closes a connection. Returns what it sent.
+/// Waits until the server closes the connection. Returns the bytes received.
 async fn closed(mut socket: TcpStream) -> Vec<u8> {
     let mut received = Vec::new();
-    // A reset is as good as a regular end.
+    // A connection reset also counts as closed.
     let _ = socket.read_to_end(&mut received).await;
     received
 }
@@ -22,7 +22,7 @@ async fn still_works(server: &Server) {
 }
 
 #[tokio::test]
-async fn strangers_are_closed_without_an_answer() {
+async fn other_protocols_are_disconnected_without_a_response() {
     let server = Server::start(options(1, Some("secret"))).await;
     let api_versions = b"\0\0\0\x28\0\x12\0\x04\0\0\0\x01";
     for sent in [&b"GET / HTTP/1.1\r\n\r\n"[..], api_versions, &[0xff; 5000]] {
@@ -34,12 +34,12 @@ async fn strangers_are_closed_without_an_answer() {
 }
 
 #[tokio::test]
-async fn a_connection_without_a_handshake_ends() {
-    let impatient = PeerOptions {
+async fn incomplete_handshake_times_out() {
+    let short_timeout = PeerOptions {
         handshake_timeout: Duration::from_millis(20),
         ..options(1, Some("secret"))
     };
-    let server = Server::start(impatient).await;
+    let server = Server::start(short_timeout).await;
     let mut socket = TcpStream::connect(server.address).await.unwrap();
     socket.write_all(b"SLND").await.unwrap();
     assert_eq!(closed(socket).await, b"");
@@ -77,7 +77,7 @@ async fn an_authenticated_node_that_breaks_the_protocol_is_disconnected() {
         BytesMut::from(&[0xff; 4][..]),
         frames(&[(1, Kind::Response, b"")]),
         frames(&[(1, Kind::Request, &[0; 101])]),
-        // The third request while two wait.
+        // The third request exceeds the limit of two in flight.
         frames(&[
             (1, Kind::Request, b"w"),
             (2, Kind::Request, b"w"),
@@ -87,7 +87,7 @@ async fn an_authenticated_node_that_breaks_the_protocol_is_disconnected() {
     for bytes in hostile {
         let mut socket = TcpStream::connect(server.address).await.unwrap();
         let own = options(2, Some("secret"));
-        handshake::greet(&mut socket, &own).await.unwrap();
+        handshake::initiate(&mut socket, &own).await.unwrap();
         socket.write_all(&bytes).await.unwrap();
         assert_eq!(closed(socket).await, b"");
         while server.event().await != "disconnected 2" {}
@@ -96,26 +96,26 @@ async fn an_authenticated_node_that_breaks_the_protocol_is_disconnected() {
 }
 
 #[tokio::test]
-async fn a_silent_node_is_disconnected_and_an_idle_one_is_not() {
-    let impatient = PeerOptions {
+async fn idle_node_is_disconnected_unless_it_pings() {
+    let short_timeout = PeerOptions {
         silence_timeout: Duration::from_millis(300),
         ..options(1, None)
     };
-    let mut server = Server::start(impatient).await;
-    let lively = PeerOptions {
+    let mut server = Server::start(short_timeout).await;
+    let pinging = PeerOptions {
         ping_interval: Duration::from_millis(10),
         ..options(3, None)
     };
-    let lively = server.client(lively);
-    call(&lively, "a").await.unwrap();
+    let pinging = server.client(pinging);
+    call(&pinging, "a").await.unwrap();
     assert_eq!(server.event().await, "admit 3");
     let mut silent = TcpStream::connect(server.address).await.unwrap();
-    handshake::greet(&mut silent, &options(2, None))
+    handshake::initiate(&mut silent, &options(2, None))
         .await
         .unwrap();
     assert_eq!(server.event().await, "admit 2");
     assert_eq!(server.event().await, "disconnected 2");
-    assert_eq!(call(&lively, "a").await.unwrap(), "a");
+    assert_eq!(call(&pinging, "a").await.unwrap(), "a");
     assert!(
         server.events.is_empty(),
         "the idle node had to connect again"

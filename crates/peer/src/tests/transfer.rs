@@ -1,4 +1,4 @@
-//! Large messages.
+//! Tests large peer messages and the message size limit.
 
 use std::pin::pin;
 
@@ -9,7 +9,7 @@ use super::*;
 
 const MIB: usize = 1 << 20;
 
-/// Forwards one connection to `to`. Each byte towards it needs a permit.
+/// Forwards one connection to `to`. Each byte sent to the server consumes a permit.
 async fn relay(to: SocketAddr, permits: Arc<Semaphore>) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
@@ -19,7 +19,7 @@ async fn relay(to: SocketAddr, permits: Arc<Semaphore>) -> SocketAddr {
         let (mut from_client, mut to_client) = client.into_split();
         let (mut from_server, mut to_server) = server.into_split();
         let back = tokio::io::copy(&mut from_server, &mut to_client);
-        let forth = async {
+        let forward = async {
             let mut buffer = vec![0; 64 << 10];
             loop {
                 let read = from_client.read(&mut buffer).await.unwrap();
@@ -31,7 +31,7 @@ async fn relay(to: SocketAddr, permits: Arc<Semaphore>) -> SocketAddr {
                 to_server.write_all(&buffer[..read]).await.unwrap();
             }
         };
-        futures::future::join(back, forth).await
+        futures::future::join(back, forward).await
     });
     address
 }
@@ -44,9 +44,9 @@ fn large_options(node_id: i32) -> PeerOptions {
 }
 
 #[tokio::test]
-async fn a_small_call_passes_a_large_one() {
+async fn large_call_does_not_block_a_small_call() {
     let server = Server::start(large_options(1)).await;
-    // Half of the large request, and more than all socket buffers on the way.
+    // Allow half of the large request, which is more than all socket buffers can hold.
     let permits = Arc::new(Semaphore::new(30 * MIB));
     let address = relay(server.address, Arc::clone(&permits)).await;
     let client = PeerClient::new(address.to_string(), large_options(2));

@@ -1,4 +1,4 @@
-//! Describes what arrived from something that does not speak the peer protocol, for the log.
+//! Recognizes other protocols on the peer port, such as TLS or HTTP, for log messages.
 
 /// Describes the first bytes of a connection.
 pub(crate) fn describe(first: &[u8]) -> String {
@@ -6,7 +6,7 @@ pub(crate) fn describe(first: &[u8]) -> String {
         [0x16, 0x03, 0..=4, ..] => Some("a TLS handshake"),
         [b'S', b'S', b'H', b'-', ..] => Some("an SSH greeting"),
         // The length, API key and API version of a request.
-        [0, _, _, _, 0, 0..=127, 0, 0..=31] => Some("a request of a Kafka client"),
+        [0, _, _, _, 0, 0..=127, 0, 0..=31] => Some("a Kafka client request"),
         _ => HTTP
             .iter()
             .any(|start| first.starts_with(start))
@@ -39,7 +39,7 @@ mod tests {
         assert_eq!(describe(b"GET / HT"), "HTTP");
         assert_eq!(describe(&[0x16, 3, 1, 2, 0, 1, 0, 1]), "a TLS handshake");
         let api_versions = [0, 0, 0, 40, 0, 18, 0, 4];
-        assert_eq!(describe(&api_versions), "a request of a Kafka client");
+        assert_eq!(describe(&api_versions), "a Kafka client request");
         assert_eq!(describe(b"hi\n"), "the bytes \"hi\\n\"");
     }
 }
