@@ -1,5 +1,6 @@
-//! How fast a log takes batches, and what a byte costs: MB/s and CPU seconds per GB of the whole
-//! process (validation and sockets are not part of it).
+//! Benchmark of append throughput and CPU cost.
+//!
+//! Reports MB/s and CPU seconds per GB for the whole process. Validation and sockets are excluded.
 //!
 //! `cargo run --release --example append_bench -- <folder> [GB per case]`
 #![allow(
@@ -20,7 +21,7 @@ use strandline_types::{BrokerId, Offset, TopicId, TopicName, TopicPartition};
 
 type Outcome<T> = Result<T, Box<dyn std::error::Error>>;
 
-/// Bytes of a partition that may be appended and not written, as if so much were in flight.
+/// Maximum unwritten bytes per partition. Simulates in-flight requests.
 const IN_FLIGHT: usize = 8 << 20;
 const RING_BYTES: usize = 64 << 20;
 const TAIL_BYTES: usize = 256 << 20;
@@ -51,7 +52,7 @@ fn batch(size: usize) -> Batch {
     Batch::build(&header, Bytes::from(vec![0x5a; size]))
 }
 
-/// User and system time of this process in seconds.
+/// Returns the user and system time of this process in seconds.
 fn cpu_seconds() -> Outcome<f64> {
     let stat = std::fs::read_to_string("/proc/self/stat")?;
     let fields = stat.rsplit(')').next().unwrap_or_default();
@@ -71,21 +72,21 @@ fn run(folder: &Path, partitions: usize, size: usize, total: usize) -> Outcome<(
     for n in 0..partitions {
         let tp = TopicPartition::new(TopicName::new("bench")?, n as i32);
         let log = dir.create_log(tp, TopicId::random(), LogConfig::default())?;
-        let told = Arc::clone(&written);
+        let progress = Arc::clone(&written);
         log.set_on_written(Box::new(move |end| {
-            if let (Ok(end), Some(slot)) = (end, told.ends.lock().get_mut(n)) {
+            if let (Ok(end), Some(slot)) = (end, progress.ends.lock().get_mut(n)) {
                 *slot = end;
             }
-            told.changed.notify_one();
+            progress.changed.notify_one();
         }));
         logs.push(log);
     }
-    // As many batches as a processor cannot keep in its near caches.
+    // Use more batches than fit into the nearest CPU caches.
     let ring: Vec<Batch> = (0..(RING_BYTES / size).max(2))
         .map(|_| batch(size))
         .collect();
     let template = batch(size);
-    // Ahead by at most this many batches, so that memory stays in bounds.
+    // Limit how far appends run ahead of the writer, to bound memory use.
     let ahead = (IN_FLIGHT / size).max(2) as i64 * i64::from(template.header().record_count);
     let (cpu, begun) = (cpu_seconds()?, Instant::now());
     let rounds = total / size / partitions;
@@ -116,7 +117,7 @@ fn run(folder: &Path, partitions: usize, size: usize, total: usize) -> Outcome<(
 
 fn main() -> Outcome<()> {
     let mut args = std::env::args().skip(1);
-    let folder = args.next().ok_or("the folder to write in is missing")?;
+    let folder = args.next().ok_or("missing argument: output directory")?;
     let gigabytes: f64 = args.next().map_or(Ok(1.0), |g| g.parse())?;
     let mut out = io::stdout().lock();
     for partitions in [1, 6] {

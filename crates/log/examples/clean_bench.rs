@@ -1,5 +1,7 @@
-//! How fast compaction goes through a log of 1 KiB records, in MB of log per second and per CPU
-//! second, for few keys (nearly all goes) and many (nearly all stays), plain and compressed.
+//! Benchmark of compaction on a log of 1 KiB records.
+//!
+//! Reports MB of log per second and per CPU second, with and without compression. With few keys,
+//! compaction removes most records. With many keys, it keeps most of them.
 //!
 //! `cargo run --release --example clean_bench -- <folder> [MB of log]`
 #![allow(
@@ -26,7 +28,7 @@ const VALUE_BYTES: usize = 1000;
 fn batch(first: u64, keys: u64, codec: Compression, noise: &[u8]) -> Outcome<Batch> {
     let mut builder = BatchBuilder::new(codec, TimestampType::CreateTime, 0);
     for number in first..first + RECORDS_PER_BATCH {
-        // Spread, so that each batch loses some records and keeps others.
+        // Spread the keys so that each batch loses some records and keeps others.
         let key = number.wrapping_mul(0x9E37_79B9_7F4A_7C15) % keys;
         let at = (number as usize * 37) % (noise.len() - VALUE_BYTES);
         let value = noise.get(at..at + VALUE_BYTES);
@@ -35,7 +37,7 @@ fn batch(first: u64, keys: u64, codec: Compression, noise: &[u8]) -> Outcome<Bat
     Ok(builder.build()?)
 }
 
-/// User and system time of this process in seconds.
+/// Returns the user and system time of this process in seconds.
 fn cpu_seconds() -> Outcome<f64> {
     let stat = std::fs::read_to_string("/proc/self/stat")?;
     let fields = stat.rsplit(')').next().unwrap_or_default();
@@ -76,7 +78,7 @@ fn run(folder: &Path, bytes: u64, keys: u64, codec: Compression) -> Outcome<Stri
     let cleaner = LogCleaner::new(CleanerOptions::default());
     let (cpu, begun) = (cpu_seconds()?, Instant::now());
     let (mut rounds, mut read, mut written) = (0, 0, 0);
-    // The writer may still be at the last roll.
+    // The writer may still be processing the last roll.
     while rounds == 0 || log.size_in_bytes() > 2 * keys * 1100 {
         let Some(report) = cleaner.clean_dirtiest(&[Arc::clone(&log)], 1).report() else {
             if rounds > 0 {
@@ -109,7 +111,7 @@ fn run(folder: &Path, bytes: u64, keys: u64, codec: Compression) -> Outcome<Stri
 
 fn main() -> Outcome<()> {
     let mut args = std::env::args().skip(1);
-    let folder = args.next().ok_or("the folder to write in is missing")?;
+    let folder = args.next().ok_or("missing argument: output directory")?;
     let megabytes: u64 = args.next().map_or(Ok(2000), |m| m.parse())?;
     let folder = Path::new(&folder).join(format!("clean-bench-{}", std::process::id()));
     let bytes = megabytes << 20;

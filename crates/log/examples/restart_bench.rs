@@ -1,4 +1,4 @@
-//! How long a directory takes to open: after a clean end, and after a kill.
+//! Benchmark of opening a log directory after a clean shutdown and after a kill.
 //!
 //! `cargo run --release --example restart_bench -- <folder> [GB] [partitions]`
 #![allow(
@@ -18,7 +18,7 @@ use strandline_types::{BrokerId, TimestampType, TopicId, TopicName, TopicPartiti
 
 type Outcome<T> = Result<T, Box<dyn std::error::Error>>;
 
-/// A batch of 16 records of 1 KiB, as an idempotent producer sends it.
+/// Builds an idempotent producer's batch of 16 records of 1 KiB.
 fn batch(producer: i64, sequence: i32, value: &Bytes) -> Outcome<Batch> {
     let mut builder = BatchBuilder::new(Compression::None, TimestampType::CreateTime, 0)
         .with_producer(producer, 0, sequence);
@@ -54,7 +54,7 @@ fn fill(dir: &LogDir, logs: &[Arc<Log>], from: i32, bytes: usize) -> Outcome<i32
     Ok(sequence)
 }
 
-/// Opens, loads, and checks that everything is there.
+/// Opens the directory and checks that all partitions load.
 fn reopen(folder: &Path, partitions: usize) -> Outcome<(Arc<LogDir>, Vec<Arc<Log>>, f64)> {
     let begun = Instant::now();
     let dir = open(folder)?;
@@ -82,7 +82,7 @@ fn run(folder: PathBuf, bytes: usize, partitions: usize) -> Outcome<()> {
     dir.close()?;
     drop((dir, logs));
     let (dir, logs, seconds) = reopen(&folder, partitions)?;
-    writeln!(out, "after a clean end: {seconds:.2} s")?;
+    writeln!(out, "after a clean shutdown: {seconds:.2} s")?;
     fill(&dir, &logs, end, bytes / 20)?;
     drop((dir, logs));
     let (_dir, _logs, seconds) = reopen(&folder, partitions)?;
@@ -92,7 +92,7 @@ fn run(folder: PathBuf, bytes: usize, partitions: usize) -> Outcome<()> {
 
 fn main() -> Outcome<()> {
     let mut args = std::env::args().skip(1);
-    let folder = args.next().ok_or("the folder to write in is missing")?;
+    let folder = args.next().ok_or("missing argument: output directory")?;
     let gigabytes: f64 = args.next().map_or(Ok(10.0), |g| g.parse())?;
     let partitions = args.next().map_or(Ok(200), |n| n.parse())?;
     let folder = Path::new(&folder).join(format!("restart-bench-{}", std::process::id()));

@@ -1,4 +1,4 @@
-//! Kafka's text checkpoints of a log directory: one offset per partition.
+//! Kafka's checkpoint file format, which stores one offset per partition.
 
 use std::collections::HashMap;
 use std::fmt::Write;
@@ -16,7 +16,7 @@ pub(crate) const CLEANED_TO: &str = "cleaner-offset-checkpoint";
 
 pub(crate) type OffsetMap = HashMap<TopicPartition, Offset>;
 
-/// The text of a checkpoint: version, count, then `topic partition offset` lines.
+/// Encodes a checkpoint: version, count, then `topic partition offset` lines.
 pub(crate) fn encode(entries: &mut [(TopicPartition, Offset)]) -> String {
     entries.sort_unstable();
     let mut text = String::with_capacity(16 + entries.len() * 32);
@@ -27,13 +27,16 @@ pub(crate) fn encode(entries: &mut [(TopicPartition, Offset)]) -> String {
     text
 }
 
-/// Reads a checkpoint; a missing one is empty. Errors: it cannot be read, or is not one.
+/// Reads a checkpoint. A missing file counts as empty. Fails if the file is unreadable or
+/// malformed.
 pub(crate) fn read(path: &Path) -> Result<OffsetMap, LogError> {
     match fs::read_to_string(path) {
-        Ok(text) => decode(&text).ok_or_else(|| LogError::corrupt(path, "not a checkpoint")),
+        Ok(text) => {
+            decode(&text).ok_or_else(|| LogError::corrupt(path, "invalid checkpoint format"))
+        }
         Err(e) if e.kind() == std::io::ErrorKind::NotFound => Ok(OffsetMap::new()),
         Err(e) if e.kind() == std::io::ErrorKind::InvalidData => {
-            Err(LogError::corrupt(path, "not text"))
+            Err(LogError::corrupt(path, "invalid UTF-8"))
         }
         Err(e) => Err(LogError::io("read", path, e)),
     }
@@ -64,7 +67,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_text_is_kafkas_and_reads_back() {
+    fn checkpoint_round_trips_in_kafka_format() {
         let tp = |n: &str, p| TopicPartition::new(TopicName::new(n).unwrap(), p);
         let mut entries = vec![(tp("b", 1), 7), (tp("a", 10), 1 << 40)];
         let text = encode(&mut entries);

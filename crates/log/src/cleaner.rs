@@ -1,9 +1,10 @@
-//! Compaction of the hot log: which log is cleaned next, by how many at a time, what failed
-//! (`cleanup.policy=compact`, L-40…L-49).
+//! The log cleaner, which selects logs for compaction and tracks failures (L-40…L-49).
 //!
-//! The decisions are in [`plan`], [`retention`] and [`transactions`]; [`round`] carries one out.
-//! **Crash safety**: a round that is cut off leaves the log as it was, segment by segment; the next one
-//! begins where the last completed one ended.
+//! It serves logs with `cleanup.policy=compact`. [`plan`], [`retention`] and [`transactions`] make
+//! the decisions, and [`round`] executes them.
+//!
+//! **Crash safety**: after an interrupted round, each segment is either unchanged or fully
+//! replaced. The next round starts where the last completed round ended.
 
 mod offset_map;
 mod output;
@@ -28,16 +29,16 @@ use plan::CleanPlan;
 use round::{Round, RoundError};
 use throttle::Throttle;
 
-/// Wait before a log whose cleaning failed is tried again, in ms; doubled with each failure.
+/// Initial backoff after a failed round, in ms. Doubles with each failure.
 const FIRST_RETRY_MS: i64 = 15_000;
 const MAX_RETRY_MS: i64 = 3_600_000;
 
-/// How the cleaner works; Kafka's settings `log.cleaner.…`.
+/// Cleaner options, from Kafka's `log.cleaner.…` settings.
 #[derive(Debug, Clone)]
 pub struct CleanerOptions {
-    /// Threads that call [`LogCleaner::clean_dirtiest`], which share the memory below.
+    /// Number of threads that call [`LogCleaner::clean_dirtiest`]. They share the memory below.
     pub threads: usize,
-    /// Memory for the maps of keys, in bytes (`dedupe.buffer.size`).
+    /// Memory for the offset maps, in bytes (`dedupe.buffer.size`).
     pub dedupe_buffer_bytes: usize,
     /// How full a map may be, 0 to 1 (`io.buffer.load.factor`).
     pub load_factor: f64,
@@ -45,15 +46,15 @@ pub struct CleanerOptions {
     pub io_buffer_bytes: usize,
     /// Bytes that all threads together read and write in a second (`io.max.bytes.per.second`).
     pub max_bytes_per_second: f64,
-    /// A batch that decompresses to more than this, in bytes, stays as it is, and so do older records of its
-    /// keys, and all tombstones behind it.
+    /// Maximum decompressed size of a batch, in bytes. The cleaner keeps a larger batch unchanged.
+    /// Such a batch supersedes no older records, and all tombstones after it are kept.
     pub max_decompressed_bytes: usize,
-    /// Measures the rate. [`LogCleaner::set_options`] does not change it.
+    /// Clock for throttling. [`LogCleaner::set_options`] does not change it.
     pub clock: Clock,
 }
 
 impl Default for CleanerOptions {
-    /// Kafka's defaults.
+    /// Returns Kafka's defaults.
     fn default() -> Self {
         Self {
             threads: 1,
@@ -67,35 +68,35 @@ impl Default for CleanerOptions {
     }
 }
 
-/// What one round did.
+/// Statistics of one cleaning round.
 #[derive(Debug, Clone, PartialEq)]
 pub struct CleanReport {
     /// The log that was cleaned.
     pub partition: TopicPartition,
-    /// Bytes read, the dirty part twice.
+    /// Bytes read. The dirty part is read twice.
     pub read_bytes: u64,
     /// Bytes of the cleaned segments.
     pub written_bytes: u64,
-    /// Bytes of the segments that they replace.
+    /// Bytes of the replaced segments.
     pub replaced_bytes: u64,
-    /// How full the map of keys was, 0 to 1.
+    /// Utilization of the offset map, 0 to 1.
     pub map_utilization: f64,
 }
 
-/// What became of a call of [`LogCleaner::clean_dirtiest`].
+/// The result of [`LogCleaner::clean_dirtiest`].
 #[derive(Debug, Clone, PartialEq)]
 #[must_use]
 pub enum Cleaning {
     /// A log was cleaned.
     Done(CleanReport),
-    /// One was begun, and not completed; others may be due.
+    /// A round started but did not complete. Other logs may still need cleaning.
     CutShort,
-    /// None is due.
+    /// No log needs cleaning.
     NothingDue,
 }
 
 impl Cleaning {
-    /// Of a log that was cleaned.
+    /// Returns the report if a log was cleaned.
     pub fn report(self) -> Option<CleanReport> {
         match self {
             Self::Done(report) => Some(report),
@@ -104,16 +105,16 @@ impl Cleaning {
     }
 }
 
-/// How the logs stand, for metrics.
+/// Compaction metrics over a set of logs.
 #[derive(Debug, Clone, Copy, PartialEq, Default)]
 pub struct CleanerStatus {
-    /// Greatest share of a log that is dirty and could be cleaned, 0 to 1.
+    /// Highest dirty ratio of any log's cleanable part, 0 to 1.
     pub max_dirty_ratio: f64,
-    /// Longest time that a record has been longer uncleaned than `max.compaction.lag.ms`, in ms.
+    /// Longest time by which an uncleaned record exceeds `max.compaction.lag.ms`, in ms.
     pub max_compaction_delay_ms: i64,
-    /// Logs whose last cleaning failed.
+    /// Number of logs whose last cleaning round failed.
     pub uncleanable_partitions: usize,
-    /// Their bytes that could be cleaned.
+    /// Dirty bytes in those logs.
     pub uncleanable_bytes: u64,
 }
 
@@ -125,7 +126,7 @@ pub struct LogCleaner {
     inner: Mutex<Inner>,
 }
 
-/// By the numbers of logs, which are unique in the process's life.
+/// Per-log state, keyed by the log number, which is unique within the process.
 #[derive(Debug, Default)]
 struct Inner {
     in_progress: HashSet<u64>,
@@ -139,20 +140,21 @@ struct Failure {
 }
 
 impl Failure {
-    /// Not for a clock that was set back since, which might make it wait for as long again.
+    /// Returns true during the backoff. If the clock is set back to before the failure, the backoff
+    /// ends instead of growing.
     fn is_waiting(&self, now_ms: i64) -> bool {
         (self.at_ms..self.at_ms.saturating_add(self.wait_ms)).contains(&now_ms)
     }
 }
 
-/// A log that is to be cleaned, and how far.
+/// A log to clean, with its plan.
 struct Candidate<'l> {
     log: &'l Arc<Log>,
     plan: CleanPlan,
 }
 
 impl LogCleaner {
-    /// A cleaner that nobody has called yet.
+    /// Creates an idle cleaner.
     pub fn new(options: CleanerOptions) -> Self {
         Self {
             throttle: Throttle::new(options.max_bytes_per_second, options.clock.clone()),
@@ -161,15 +163,16 @@ impl LogCleaner {
         }
     }
 
-    /// Works in another way from now on; rounds that are under way keep their memory. Ends the waits of
-    /// [`LogCleaner::wait`], so that threads look at their own settings.
+    /// Replaces the options. Running rounds keep their buffers. Wakes the threads in
+    /// [`LogCleaner::wait`] so that they reread their settings.
     pub fn set_options(&self, options: CleanerOptions) {
         self.throttle.change(options.max_bytes_per_second);
         *self.options.lock() = options;
     }
 
-    /// Cleans the dirtiest of `logs` that is due and that nobody else is cleaning. One whose cleaning
-    /// failed is not due for a while: that is logged. Blocks for long.
+    /// Cleans the dirtiest of `logs` that is due and not being cleaned by another thread.
+    ///
+    /// A failure is logged, and that log is skipped during a backoff. May block for a long time.
     pub fn clean_dirtiest(&self, logs: &[Arc<Log>], now_ms: i64) -> Cleaning {
         let Some(Candidate { log, plan }) = self.take_dirtiest(logs, now_ms) else {
             return Cleaning::NothingDue;
@@ -193,11 +196,14 @@ impl LogCleaner {
                 Cleaning::Done(report)
             }
             Err(RoundError::Stopped | RoundError::Changed) => Cleaning::CutShort,
-            // Whatever it met, it is the end of the log that it met.
+            // Errors are expected if the log was deleted during the round.
             Err(RoundError::Failed(_)) if log.is_deleted() => Cleaning::CutShort,
             Err(RoundError::Failed(error)) => {
                 let wait_ms = inner.failed(log.number(), now_ms);
-                tracing::error!(%partition, %error, wait_ms, "a log cannot be cleaned");
+                tracing::error!(
+                    %partition, %error, wait_ms,
+                    "log compaction failed; retrying after a backoff"
+                );
                 Cleaning::CutShort
             }
         }
@@ -217,9 +223,9 @@ impl LogCleaner {
             if waits || inner.in_progress.contains(&number) {
                 continue;
             }
-            // Errors: it is closed, and has no facts either.
+            // This fails only if the log is closed, and then `cleaner_view` returns `None`.
             let _ = log.roll_for_compaction(now_ms);
-            let Some(facts) = log.clean_facts() else {
+            let Some(facts) = log.cleaner_view() else {
                 continue;
             };
             let config = log.config();
@@ -232,12 +238,12 @@ impl LogCleaner {
         Some(candidate)
     }
 
-    /// How these logs stand.
+    /// Returns the compaction metrics of `logs`.
     pub fn status(&self, logs: &[Arc<Log>], now_ms: i64) -> CleanerStatus {
         let failed: HashSet<u64> = self.inner.lock().failures.keys().copied().collect();
         let mut status = CleanerStatus::default();
         for log in logs {
-            let Some(facts) = log.clean_facts() else {
+            let Some(facts) = log.cleaner_view() else {
                 continue;
             };
             let plan = plan::plan(&facts, &log.config(), now_ms);
@@ -256,18 +262,18 @@ impl LogCleaner {
         self.throttle.wait(time);
     }
 
-    /// Ends what is being done, as soon as it can be left.
+    /// Stops all running rounds as soon as it is safe.
     pub fn stop(&self) {
         self.throttle.stop();
     }
 
-    /// True after [`LogCleaner::stop`].
+    /// Returns true after [`LogCleaner::stop`].
     pub fn is_stopped(&self) -> bool {
         self.throttle.is_stopped()
     }
 }
 
-/// A log that is being cleaned, until the round has ended in whatever way.
+/// Guard that marks a log as being cleaned until it is dropped.
 struct InProgress<'c> {
     cleaner: &'c LogCleaner,
     number: u64,
@@ -280,7 +286,7 @@ impl Drop for InProgress<'_> {
 }
 
 impl Inner {
-    /// Notes a failure; the wait before the next try, in ms.
+    /// Records a failure and returns the backoff in ms.
     fn failed(&mut self, number: u64, now_ms: i64) -> i64 {
         let before = self.failures.get(&number).map_or(0, |f| f.wait_ms);
         let wait_ms = (before * 2).clamp(FIRST_RETRY_MS, MAX_RETRY_MS);

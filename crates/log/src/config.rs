@@ -1,28 +1,30 @@
-//! Settings of one log, already resolved from topic and broker.
+//! The settings of one log, resolved from the topic and broker configuration.
 
-/// Settings of one log. Nothing is enforced here beyond what the rules need: small values are for
-/// tests, the limits for users live in the config crate.
+/// Settings of one log. The config crate enforces the limits for users, so tests can use small
+/// values here.
 #[derive(Debug, Clone, PartialEq)]
 pub struct LogConfig {
     /// Largest size of a segment (`segment.bytes`), L-1.
     pub segment_bytes: u64,
     /// Longest time span of a segment in ms (`segment.ms`), L-2.
     pub segment_ms: i64,
-    /// Upper bound (exclusive) of what is randomly taken off `segment_ms` for each segment.
+    /// Upper bound (exclusive) of the random jitter subtracted from `segment_ms` for each segment.
     pub segment_jitter_ms: i64,
     /// Log bytes between two index entries (`index.interval.bytes`).
     pub index_interval_bytes: u32,
     /// Largest size of an index file (`segment.index.bytes`), L-3.
     pub segment_index_bytes: u32,
-    /// Total retention in ms, -1 = none (L-33).
+    /// Total retention in ms, or -1 for unlimited (L-33).
     pub retention_ms: i64,
-    /// Total retention in bytes, -1 = none.
+    /// Total retention in bytes, or -1 for unlimited.
     pub retention_bytes: i64,
-    /// Local retention in ms, resolved (-2 is gone), -1 = none. Only with `remote`.
+    /// Local retention in ms, or -1 for unlimited. Kafka's -2 is already resolved. Only used with
+    /// `remote`.
     pub local_retention_ms: i64,
-    /// Local retention in bytes, resolved, -1 = none. Only with `remote`.
+    /// Local retention in bytes, resolved likewise, or -1 for unlimited. Only used with `remote`.
     pub local_retention_bytes: i64,
-    /// Tiered: local deletion waits for the upload and moves only the local log start offset (S-20).
+    /// The log is tiered. Local deletion waits for the upload and moves only the local log start
+    /// offset (S-20).
     pub remote: bool,
     /// `remote.log.copy.disable`: total retention applies locally, without waiting (S-23).
     pub remote_copy_disabled: bool,
@@ -30,16 +32,16 @@ pub struct LogConfig {
     pub delete: bool,
     /// `cleanup.policy` contains compact.
     pub compact: bool,
-    /// Segments end at 2 MiB, so that what is dead in them is cleaned soon: the whole log is read at
-    /// each start.
+    /// Rolls segments at 2 MiB so that obsolete records are compacted soon. Used for logs that are
+    /// read in full at each startup.
     pub rolls_early: bool,
     /// Share of a compacted log that must be dirty before it is cleaned, 0 to 1 (L-40).
     pub min_cleanable_dirty_ratio: f64,
-    /// A record stays out of compaction for this long, in ms.
+    /// Minimum age of a record before it is compacted, in ms.
     pub min_compaction_lag_ms: i64,
-    /// A record is compacted after this long, in ms, however clean the log is.
+    /// Age in ms after which a record is compacted regardless of the dirty ratio.
     pub max_compaction_lag_ms: i64,
-    /// How long tombstones and the markers of transactions stay when nothing needs them, in ms.
+    /// How long obsolete tombstones and transaction markers are kept, in ms.
     pub delete_retention_ms: i64,
     /// How long a deleted segment stays on the disk, in ms.
     pub file_delete_delay_ms: i64,
@@ -47,12 +49,12 @@ pub struct LogConfig {
     pub flush_messages: i64,
     /// Flush to the device after this many ms (`flush.ms`), `i64::MAX` = never.
     pub flush_ms: i64,
-    /// A producer without a batch for this long is forgotten (P-59).
+    /// Idle time after which a producer expires (P-59).
     pub producer_id_expiration_ms: i64,
 }
 
 impl Default for LogConfig {
-    /// Kafka's defaults, not tiered.
+    /// Returns Kafka's defaults, not tiered.
     fn default() -> Self {
         Self {
             segment_bytes: 1 << 30,
@@ -81,11 +83,12 @@ impl Default for LogConfig {
     }
 }
 
-/// Loaded in some ms, also fifty times. Cleaned segments are joined up to `segment_bytes`.
+/// Segment size for `rolls_early`. Even fifty such segments load in milliseconds. Cleaned segments
+/// are still merged up to `segment_bytes`.
 const EARLY_BYTES: u64 = 2 << 20;
 
 impl LogConfig {
-    /// Largest size of a segment that is appended to.
+    /// Returns the maximum size of the active segment.
     pub(crate) fn effective_segment_bytes(&self) -> u64 {
         if self.rolls_early {
             self.segment_bytes.min(EARLY_BYTES)
@@ -94,7 +97,7 @@ impl LogConfig {
         }
     }
 
-    /// Longest time span of a segment in ms: a compacted log rolls early enough for
+    /// Returns the maximum time span of a segment in ms. A compacted log rolls early enough to meet
     /// `max.compaction.lag.ms` (L-40).
     pub fn effective_segment_ms(&self) -> i64 {
         if self.compact {
@@ -104,12 +107,12 @@ impl LogConfig {
         }
     }
 
-    /// True when local deletion depends on the upload (S-20, S-23).
+    /// Returns true if local deletion depends on the upload (S-20, S-23).
     pub fn tiers_before_deletion(&self) -> bool {
         self.remote && !self.remote_copy_disabled
     }
 
-    /// Retention in ms and bytes that applies to the local disk; -1 = none.
+    /// Returns the retention on the local disk in ms and bytes. -1 means unlimited.
     pub fn effective_local_retention(&self) -> (i64, i64) {
         if self.tiers_before_deletion() {
             (self.local_retention_ms, self.local_retention_bytes)

@@ -1,4 +1,5 @@
-//! What the logs of one directory share: queue, files, fault, background thread (L-27).
+//! State shared by the logs of a directory: write queue, open files, storage fault and background
+//! tasks (L-27).
 
 mod checkpoints;
 
@@ -23,19 +24,19 @@ use crate::reserve::DiskReserve;
 use crate::tail::TailBudget;
 use crate::vouching;
 use crate::write_queue::WriteQueue;
-use checkpoints::WrittenLast;
+use checkpoints::LastWritten;
 
-/// Between two tries to get a file handle when none is left.
+/// Retry interval when no file handle is available.
 const HANDLE_RETRY: Duration = Duration::from_millis(100);
-/// Between two tries to write to a full disk.
+/// Retry interval for writes to a full disk.
 pub(crate) const SPACE_RETRY: Duration = Duration::from_millis(200);
 
 /// Called once when the directory goes offline.
 pub type OnOffline = Box<dyn Fn(&StorageFault) + Send + Sync>;
 
-/// The partitions that could not be loaded, and their entries of the checkpoint files.
+/// The partitions that failed to load, and their checkpoint entries.
 #[derive(Debug, Default)]
-pub(crate) struct KeptOffsets {
+pub(crate) struct UnloadedOffsets {
     pub(crate) partitions: HashSet<TopicPartition>,
     pub(crate) recovery: OffsetMap,
     pub(crate) log_start: OffsetMap,
@@ -43,7 +44,7 @@ pub(crate) struct KeptOffsets {
     pub(crate) cleaned_to: OffsetMap,
 }
 
-impl KeptOffsets {
+impl UnloadedOffsets {
     pub(crate) fn forget(&mut self, partition: &TopicPartition) {
         self.partitions.remove(partition);
         self.recovery.remove(partition);
@@ -63,16 +64,16 @@ pub(crate) struct DirShared {
     pub(crate) reserve: DiskReserve,
     /// Bytes appended and not yet written.
     pub(crate) backlog_bytes: AtomicUsize,
-    /// The file system takes reservations.
-    pub(crate) can_reserve: AtomicBool,
+    /// The file system supports preallocation.
+    pub(crate) can_preallocate: AtomicBool,
     pub(crate) logs: RwLock<HashMap<TopicPartition, Arc<Log>>>,
     /// Partitions that could not be loaded: their checkpointed offsets must stay.
-    pub(crate) kept: Mutex<KeptOffsets>,
-    checkpoints: Mutex<WrittenLast>,
-    /// Something that the checkpoints hold may differ from them.
+    pub(crate) unloaded: Mutex<UnloadedOffsets>,
+    checkpoints: Mutex<LastWritten>,
+    /// The checkpoint files may be out of date.
     is_changed: AtomicBool,
-    /// They were to be written, and were not.
-    is_checkpoint_owed: AtomicBool,
+    /// The checkpoints must be written before the next log is created.
+    is_checkpoint_stale: AtomicBool,
     fault: OnceLock<StorageFault>,
     is_stopped: AtomicBool,
     on_offline: Mutex<Vec<OnOffline>>,
@@ -95,12 +96,12 @@ impl DirShared {
             clock,
             reserve,
             backlog_bytes: AtomicUsize::new(0),
-            can_reserve: AtomicBool::new(true),
+            can_preallocate: AtomicBool::new(true),
             logs: RwLock::default(),
-            kept: Mutex::default(),
+            unloaded: Mutex::default(),
             checkpoints: Mutex::default(),
             is_changed: AtomicBool::new(true),
-            is_checkpoint_owed: AtomicBool::new(false),
+            is_checkpoint_stale: AtomicBool::new(false),
             fault: OnceLock::new(),
             is_stopped: AtomicBool::new(false),
             on_offline: Mutex::default(),
@@ -117,7 +118,7 @@ impl DirShared {
             .map_or(Ok(()), |fault| Err(fault.clone().into()))
     }
 
-    /// As [`DirShared::check_online`], and fails too when the threads are gone.
+    /// Like [`DirShared::check_online`], but also fails after the threads were stopped.
     pub(crate) fn check_running(&self) -> Result<(), LogError> {
         self.check_online()?;
         if self.is_stopped.load(Ordering::Acquire) {
@@ -136,25 +137,31 @@ impl DirShared {
         }
     }
 
-    /// Releases the reserved space after an error that says that there is none.
-    pub(crate) fn note_full(&self, error: &LogError) {
+    /// Releases the disk reserve if `error` reports a full disk.
+    pub(crate) fn release_reserve_if_full(&self, error: &LogError) {
         if error.is_disk_full() {
             self.reserve.release();
         }
     }
 
-    /// Does `work` as soon as there is a file handle for it: for the threads that no error may stop. What
-    /// it promises is not promised until then. `work` begins anew each time.
+    /// Runs `work`, retrying it from the start until a file handle is available.
+    ///
+    /// Used by threads that must survive a handle shortage. Acknowledgements that depend on `work`
+    /// wait until it succeeds.
     pub(crate) fn with_handles<T>(
         &self,
         work: impl Fn() -> Result<T, LogError>,
     ) -> Result<T, LogError> {
-        let mut is_told = false;
+        let mut is_logged = false;
         loop {
-            match self.files.spare(&work) {
+            match self.files.with_eviction(&work) {
                 Err(error) if error.is_out_of_handles() => {
-                    if !std::mem::replace(&mut is_told, true) {
-                        tracing::error!(%error, "no file handle is left: writing waits for one");
+                    if !std::mem::replace(&mut is_logged, true) {
+                        tracing::error!(
+                            %error,
+                            "out of file handles; writes are paused until one is free; raise the \
+                             open file limit"
+                        );
                     }
                     self.check_running()?;
                     self.clock.block_for(HANDLE_RETRY);
@@ -164,8 +171,11 @@ impl DirShared {
         }
     }
 
-    /// As [`DirShared::with_handles`], and waits for space on the disk, too: for steps that cannot be undone. Not for
-    /// the writer, which must serve deletions in the meantime. Errors: also if nobody needs it any more.
+    /// Like [`DirShared::with_handles`], but also waits for disk space. Gives up if `is_needed`
+    /// returns false.
+    ///
+    /// Used for steps that cannot be undone. The writer must not call this, because it has to serve
+    /// deletions while the disk is full.
     pub(crate) fn with_handles_and_space<T>(
         &self,
         is_needed: impl Fn() -> bool,
@@ -174,7 +184,7 @@ impl DirShared {
         loop {
             match self.with_handles(&work) {
                 Err(error) if error.is_disk_full() => {
-                    self.note_full(&error);
+                    self.release_reserve_if_full(&error);
                     self.check_running()?;
                     if !is_needed() {
                         return Err(LogError::Closed);
@@ -194,7 +204,7 @@ impl DirShared {
         }
     }
 
-    /// Takes the directory offline: every log learns of it, appends and reads fail from now on.
+    /// Takes the directory offline and notifies its logs. All later appends and reads fail.
     pub(crate) fn go_offline(&self, operation: &'static str, path: PathBuf, source: io::Error) {
         let dir = Arc::clone(&self.path);
         let fault = StorageFault {
@@ -206,7 +216,11 @@ impl DirShared {
         if self.fault.set(fault.clone()).is_err() {
             return;
         }
-        tracing::error!(%fault, "log directory goes offline");
+        tracing::error!(
+            %fault,
+            "log directory goes offline; its partitions are unavailable on this broker; check the \
+             disk and restart"
+        );
         for log in self.all_logs() {
             log.drop_pending(&fault.clone().into());
         }
@@ -215,14 +229,15 @@ impl DirShared {
         for callback in callbacks {
             callback(&fault);
         }
-        // After a failed flush, the kernel has dropped what it could not write. A restart must not find a directory that vouches for it.
-        if let Err(error) = vouching::doubt(&self.path) {
-            tracing::debug!(%error, "the failed log directory cannot be marked");
+        // After a failed flush, the kernel drops the unwritten data. The next startup must
+        // therefore assume that records are missing.
+        if let Err(error) = vouching::revoke(&self.path) {
+            tracing::debug!(%error, "cannot remove last-run from the failed log directory");
         }
     }
 
-    /// As [`DirShared::go_offline`], from an error of a step on one file. That the directory is stopped is
-    /// no fault.
+    /// Calls [`DirShared::go_offline`] for a failed file operation. Ignores errors that only report
+    /// a closed or offline directory.
     pub(crate) fn fail(&self, error: LogError) {
         match error {
             LogError::Io {
@@ -245,17 +260,18 @@ impl DirShared {
         self.logs.read().values().cloned().collect()
     }
 
-    /// No checkpoint is written while this is held.
+    /// Returns a guard that blocks checkpoint writes.
     #[cfg(test)]
     pub(crate) fn hold_checkpoints(&self) -> impl Sized + '_ {
         self.checkpoints.lock()
     }
 
-    /// Ends the threads and wakes who waits for them.
+    /// Stops the threads and wakes all waiters.
     pub(crate) fn stop(&self) {
         {
-            // None is written from here on: it would be empty, and stand behind the clean marker.
-            let _not_meanwhile = self.checkpoints.lock();
+            // No checkpoint may be written after this. It would be empty, and the clean shutdown
+            // marker would make the next startup trust it.
+            let _guard = self.checkpoints.lock();
             self.is_stopped.store(true, Ordering::Release);
         }
         self.queue.stop();

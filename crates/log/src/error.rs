@@ -1,4 +1,4 @@
-//! What can go wrong in the hot log, as facts with values (P-50…P-57, F-20, L-20).
+//! Error types of the local log (P-50…P-57, F-20, L-20).
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -9,23 +9,23 @@ use strandline_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, TopicPart
 
 use crate::sys;
 
-/// An I/O error that took a whole log directory offline. Cheap to clone: it is told to every
-/// log of the directory.
+/// An I/O error that took a whole log directory offline. Cheap to clone, because every log in the
+/// directory gets a copy.
 #[derive(Debug, Clone, thiserror::Error)]
 #[error("log directory {} is offline: {operation} {}: {source}", dir.display(), path.display())]
 pub struct StorageFault {
     /// The log directory.
     pub dir: Arc<Path>,
-    /// What was tried, as a verb.
+    /// The failed operation, as a verb.
     pub operation: &'static str,
-    /// The file that it was tried on.
+    /// The affected file.
     pub path: PathBuf,
-    /// The system's answer.
+    /// The underlying I/O error.
     #[source]
     pub source: Arc<io::Error>,
 }
 
-/// A log or its directory cannot do what was asked.
+/// An error from a log or its directory.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum LogError {
     /// The offset is below the local log start offset or above the log end offset (F-20). When it
@@ -35,9 +35,9 @@ pub enum LogError {
          {local_log_start_offset}, log end {log_end_offset}"
     )]
     OffsetOutOfRange {
-        /// Offset asked for.
+        /// The requested offset.
         requested: Offset,
-        /// First offset over both tiers.
+        /// First offset across both tiers.
         log_start_offset: Offset,
         /// First offset on the local disk.
         local_log_start_offset: Offset,
@@ -47,26 +47,26 @@ pub enum LogError {
     /// The directory is offline after an I/O error.
     #[error(transparent)]
     Storage(#[from] StorageFault),
-    /// The disk of the directory is full. Nothing was done; it can be tried again.
+    /// The disk is full. The operation had no effect and can be retried.
     #[error("the disk of log directory {} is full", .0.display())]
     DiskFull(Arc<Path>),
-    /// An I/O error that concerns one file only (at start, or while reading it).
+    /// An I/O error that affects only one file, at startup or during a read.
     #[error("{operation} {}: {source}", path.display())]
     Io {
-        /// What was tried, as a verb.
+        /// The failed operation, as a verb.
         operation: &'static str,
         /// The file.
         path: PathBuf,
-        /// The system's answer.
+        /// The underlying I/O error.
         #[source]
         source: Arc<io::Error>,
     },
-    /// A file's content is not what was written there.
+    /// A file is corrupt.
     #[error("{} is corrupt: {reason}", path.display())]
     Corrupt {
         /// The file.
         path: PathBuf,
-        /// What is wrong with it.
+        /// Description of the corruption.
         reason: String,
     },
     /// The log was deleted.
@@ -75,16 +75,16 @@ pub enum LogError {
     /// The log or its directory was closed.
     #[error("the log directory is closed")]
     Closed,
-    /// A log of this partition is already there.
+    /// A log for this partition already exists.
     #[error("a log of {0} already exists in this directory")]
     AlreadyExists(TopicPartition),
-    /// Another process holds the directory.
+    /// Another process holds the directory lock.
     #[error("log directory {} is in use by another process", .0.display())]
     DirectoryInUse(PathBuf),
     /// The directory has partitions and no `meta.properties`.
     #[error(
-        "log directory {} has partitions, such as {partition}, but no meta.properties that says whose they are: use \
-         an empty directory, or bring the file back if it was lost",
+        "log directory {} has partitions, such as {partition}, but no meta.properties to identify their owner: use \
+         an empty directory, or restore the file if it was lost",
         dir.display()
     )]
     UnknownOwner {
@@ -95,7 +95,7 @@ pub enum LogError {
     },
     /// The directory belongs to another cluster.
     #[error(
-        "log directory {} belongs to cluster {found}, this broker is of cluster {expected}",
+        "log directory {} belongs to cluster {found}, but this broker is in cluster {expected}",
         path.display()
     )]
     WrongCluster {
@@ -137,7 +137,7 @@ impl LogError {
         }
     }
 
-    /// True when the process or the system has no file handle left.
+    /// Returns true if the process or the system has no file handle left.
     pub(crate) fn is_out_of_handles(&self) -> bool {
         let Self::Io { source, .. } = self else {
             return false;
@@ -151,7 +151,7 @@ impl LogError {
         )
     }
 
-    /// True when there was no space on the disk.
+    /// Returns true if there was no space on the disk.
     pub(crate) fn is_disk_full(&self) -> bool {
         match self {
             Self::DiskFull(_) => true,
@@ -160,22 +160,22 @@ impl LogError {
         }
     }
 
-    /// True for what can be tried again later: the process has no file handle left, or the disk no space.
-    pub(crate) fn is_passing(&self) -> bool {
+    /// Returns true if the error is transient: no free file handle, or a full disk.
+    pub(crate) fn is_transient(&self) -> bool {
         self.is_out_of_handles() || self.is_disk_full()
     }
 
-    /// True when the file was not there (it was renamed or removed meanwhile).
+    /// Returns true if the file was not found, for example after a concurrent rename or removal.
     pub(crate) fn is_not_found(&self) -> bool {
         matches!(self, Self::Io { source, .. } if source.kind() == io::ErrorKind::NotFound)
     }
 }
 
-/// A batch was not appended; nothing of it is stored.
+/// The reason why a batch was rejected. No part of it is stored.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum AppendError {
-    /// The leadership with which the append began is over.
-    #[error("leader epoch {epoch} is over")]
+    /// The leader epoch of the append has ended.
+    #[error("leader epoch {epoch} has ended")]
     LeadershipOver {
         /// The epoch.
         epoch: LeaderEpoch,
@@ -205,20 +205,21 @@ pub enum AppendError {
         /// Newest epoch seen here.
         current: ProducerEpoch,
     },
-    /// A plain batch of a producer that has a transaction open here (P-57): INVALID_TXN_STATE.
+    /// A producer with an open transaction sent a non-transactional batch (P-57):
+    /// INVALID_TXN_STATE.
     #[error("producer {producer_id} has an open transaction and sent a non-transactional batch")]
     InvalidTransactionState {
         /// The producer.
         producer_id: ProducerId,
     },
-    /// A transactional batch whose transaction is not open here, and whose coordinator did not
-    /// vouch for it, or did so before the transaction ended (P-70, P-74): INVALID_TXN_STATE.
+    /// The batch's transaction is not open on this partition, and its verification is missing or
+    /// predates the last marker (P-70, P-74): INVALID_TXN_STATE.
     #[error("a batch of producer {producer_id} is not part of an ongoing transaction")]
     NotVerified {
         /// The producer.
         producer_id: ProducerId,
     },
-    /// A marker of a deposed coordinator (T-40): TRANSACTION_COORDINATOR_FENCED.
+    /// The marker comes from a fenced coordinator (T-40): TRANSACTION_COORDINATOR_FENCED.
     #[error(
         "marker for producer {producer_id} with coordinator epoch {coordinator_epoch}, epoch \
          {current} is already known"
@@ -231,7 +232,7 @@ pub enum AppendError {
         /// Newest epoch seen here.
         current: i32,
     },
-    /// Larger than a segment may be (P-23): RECORD_LIST_TOO_LARGE.
+    /// The batch is larger than `segment.bytes` (P-23): RECORD_LIST_TOO_LARGE.
     #[error("a batch of {size} bytes does not fit into a segment of {segment_bytes} bytes")]
     BatchLargerThanSegment {
         /// Size of the batch.
@@ -239,13 +240,13 @@ pub enum AppendError {
         /// `segment.bytes`.
         segment_bytes: u64,
     },
-    /// The batch cannot be stored as it is (P-24, a malformed marker).
+    /// The batch is invalid, for example a malformed marker (P-24).
     #[error("invalid batch: {0}")]
     InvalidBatch(String),
-    /// The batch's bytes are wrong.
+    /// The batch is corrupt.
     #[error(transparent)]
     Batch(#[from] BatchError),
-    /// The log cannot take anything now.
+    /// The log cannot accept appends.
     #[error(transparent)]
     Log(#[from] LogError),
 }

@@ -1,4 +1,4 @@
-//! What a read gives: whole batches in memory or as ranges of files (F-4).
+//! Read results: whole batches, in memory or as file ranges (F-4).
 
 use std::fs::File;
 use std::io;
@@ -12,8 +12,8 @@ use strandline_types::Offset;
 use crate::error::LogError;
 use crate::tail::TailRead;
 
-/// A range of whole batches in a segment file. The handle keeps it readable whatever retention
-/// does meanwhile.
+/// A range of whole batches in a segment file. The handle keeps it readable even if retention
+/// deletes the segment.
 #[derive(Debug, Clone)]
 pub struct FileSlice {
     /// The segment's file.
@@ -33,19 +33,19 @@ impl FileSlice {
     }
 }
 
-/// A piece of a read: always whole batches.
+/// A part of a read result. Always contains whole batches.
 #[derive(Debug, Clone)]
 pub enum FetchPart {
     /// A batch in memory.
     Batch(Arc<Batch>),
     /// A range of a file.
     File(FileSlice),
-    /// Bytes from elsewhere (the cold tier).
+    /// Bytes from the remote tier.
     Bytes(Bytes),
 }
 
 impl FetchPart {
-    /// Size in bytes.
+    /// Returns the size in bytes.
     pub fn len(&self) -> usize {
         match self {
             Self::Batch(batch) => batch.size_in_bytes(),
@@ -54,12 +54,12 @@ impl FetchPart {
         }
     }
 
-    /// True when there is nothing in it.
+    /// Returns true if the part has no bytes.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// The bytes in memory, read if need be.
+    /// Returns the bytes, reading them from the file if necessary.
     pub fn to_bytes(&self) -> io::Result<Bytes> {
         match self {
             Self::Batch(batch) => Ok(batch.to_bytes()),
@@ -69,14 +69,15 @@ impl FetchPart {
     }
 }
 
-/// What a read gives: consecutive whole batches, the first of which holds the offset asked for.
+/// The result of a read: consecutive whole batches, starting with the batch that holds the
+/// requested offset.
 #[derive(Debug, Clone)]
 pub struct LogRead {
-    /// The pieces, in order.
+    /// The parts, in offset order.
     pub parts: Vec<FetchPart>,
-    /// Bytes of all pieces.
+    /// Total size of the parts.
     pub size_in_bytes: usize,
-    /// Offset after the last batch (exclusive); the offset asked for when there is none.
+    /// Offset after the last batch, or the requested offset if the read is empty.
     pub end_offset: Offset,
 }
 
@@ -89,8 +90,8 @@ impl LogRead {
         }
     }
 
-    /// All batches, read into memory if need be; their records' bytes are slices, not copies.
-    /// Errors: a file cannot be read, or what is in it is no batch.
+    /// Returns all batches, reading files if necessary. Record bytes are shared, not copied. Fails
+    /// on a read error or a malformed batch.
     pub fn batches(&self) -> Result<Vec<Batch>, LogError> {
         let mut batches = Vec::new();
         for part in &self.parts {

@@ -1,4 +1,4 @@
-//! Open files of a log directory, bounded: an idle segment holds no handle.
+//! A bounded cache of a log directory's open files, so that idle segments need no file handle.
 
 use std::collections::HashMap;
 use std::fs::File;
@@ -12,17 +12,17 @@ use crate::error::LogError;
 use crate::segment::{SegmentFile, SegmentId};
 use crate::sys;
 
-const SPARE_TRIES: usize = 8;
+const EVICTION_RETRIES: usize = 8;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct FileKey {
-    /// Number of the log, unique in the process's life.
+    /// The log's file generation, unique within the process.
     pub(crate) log: u64,
     pub(crate) segment: SegmentId,
     pub(crate) kind: SegmentFile,
 }
 
-/// The handles used last. A handle that was given out stays valid however long it is held.
+/// An LRU cache of file handles. A returned handle stays valid after eviction.
 #[derive(Debug)]
 pub(crate) struct FileCache {
     capacity: usize,
@@ -43,7 +43,8 @@ impl FileCache {
         }
     }
 
-    /// The open file of `key` in `folder`; opened, and with `create` created, if need be.
+    /// Returns the cached file for `key`, or opens it in `folder`. Creates a missing file if
+    /// `create` is set.
     pub(crate) fn open(
         &self,
         key: FileKey,
@@ -58,7 +59,7 @@ impl FileCache {
         Ok(self.put(key, file))
     }
 
-    /// The open file of `key`, if it is open.
+    /// Returns the cached file for `key`.
     pub(crate) fn get(&self, key: FileKey) -> Option<Arc<File>> {
         let mut inner = self.inner.lock();
         inner.uses += 1;
@@ -68,7 +69,7 @@ impl FileCache {
         Some(Arc::clone(file))
     }
 
-    /// Keeps an open file; the one that is kept already wins.
+    /// Caches and returns `file`. If `key` is already cached, returns that file instead.
     pub(crate) fn put(&self, key: FileKey, file: File) -> Arc<File> {
         let mut inner = self.inner.lock();
         if inner.files.len() >= self.capacity {
@@ -79,17 +80,24 @@ impl FileCache {
         Arc::clone(file)
     }
 
-    /// Does `work`; when it finds no free handle, gives up cached ones and tries again. Others may
-    /// take them at the same time, so more than once. Errors: its own, [`LogError::is_out_of_handles`]
-    /// when there is nothing left to give up.
-    pub(crate) fn spare<T>(&self, work: impl Fn() -> Result<T, LogError>) -> Result<T, LogError> {
-        for _ in 0..SPARE_TRIES {
+    /// Runs `work`. If it runs out of file handles, evicts cached handles and retries.
+    ///
+    /// Retries several times, because other threads may take the freed handles. Returns the error
+    /// of `work`, including [`LogError::is_out_of_handles`] if nothing is left to evict.
+    pub(crate) fn with_eviction<T>(
+        &self,
+        work: impl Fn() -> Result<T, LogError>,
+    ) -> Result<T, LogError> {
+        for _ in 0..EVICTION_RETRIES {
             match work() {
                 Err(error) if error.is_out_of_handles() => {
                     if self.inner.lock().drop_oldest(self.capacity / 2) == 0 {
                         return Err(error);
                     }
-                    tracing::warn!(%error, "no free file handle, giving up cached ones");
+                    tracing::warn!(
+                        %error,
+                        "out of file handles; closing cached files and retrying"
+                    );
                 }
                 other => return other,
             }
@@ -97,7 +105,7 @@ impl FileCache {
         work()
     }
 
-    /// Drops the handles of the segments of `log` for which `gone` holds.
+    /// Evicts the handles of `log` whose base offset matches `gone`.
     pub(crate) fn forget(&self, log: u64, gone: impl Fn(Offset) -> bool) {
         self.inner
             .lock()
@@ -107,8 +115,8 @@ impl FileCache {
 }
 
 impl Inner {
-    /// Drops those `count` that were not used for longest; several, so that the search is rare. How many
-    /// there were to drop.
+    /// Evicts about `count` least recently used handles and returns how many it evicted. Evicting
+    /// in bulk keeps this scan rare.
     fn drop_oldest(&mut self, count: usize) -> usize {
         let mut uses: Vec<u64> = self.files.values().map(|(_, used)| *used).collect();
         uses.sort_unstable();
@@ -123,7 +131,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_handles_used_last_stay_and_the_number_is_bounded() {
+    fn cache_is_bounded_and_keeps_recently_used_handles() {
         let folder = tempfile::tempdir().unwrap();
         let cache = FileCache::new(16);
         let key = |base_offset| FileKey {

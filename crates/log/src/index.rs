@@ -1,4 +1,4 @@
-//! What both sparse index files share: a part in the file, a part still in memory, binary search.
+//! Buffering and binary search shared by the offset index and the time index.
 
 use std::fs::File;
 use std::io;
@@ -6,7 +6,7 @@ use std::os::unix::fs::FileExt;
 
 /// One fixed-size entry of an index file.
 pub(crate) trait IndexEntry: Copy {
-    /// Bytes of an entry.
+    /// Size of an entry in bytes.
     const BYTES: usize;
     fn encode(&self, out: &mut Vec<u8>);
     /// Reads an entry; `bytes` has the right length.
@@ -16,9 +16,9 @@ pub(crate) trait IndexEntry: Copy {
 /// An index whose newest entries are still in memory. It costs no memory once written out.
 #[derive(Debug, Clone)]
 pub(crate) struct Index<E> {
-    /// Entries in the file.
+    /// Number of entries in the file.
     in_file: u32,
-    /// Entries behind those.
+    /// Later entries that are not written yet.
     buffer: Vec<E>,
     last: Option<E>,
 }
@@ -33,17 +33,17 @@ impl<E> Default for Index<E> {
     }
 }
 
-/// Where an entry that was looked for is.
+/// The result of searching the in-memory part of an index.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Found<E> {
     Entry(E),
-    /// Among the first so many entries of the file.
+    /// The caller must search the file, which has this many entries.
     InFile(u32),
     Nowhere,
 }
 
 impl<E: IndexEntry> Index<E> {
-    /// An index that lies wholly in its file.
+    /// Creates an index whose entries are all in its file.
     pub(crate) fn in_file(count: u32, last: Option<E>) -> Self {
         Self {
             in_file: count,
@@ -73,7 +73,8 @@ impl<E: IndexEntry> Index<E> {
         self.last = Some(entry);
     }
 
-    /// The last entry for which `wanted` holds; it holds for a prefix of the entries.
+    /// Finds the last entry that matches `wanted`. Matching entries must form a prefix of the
+    /// index.
     pub(crate) fn last_where(&self, wanted: impl Fn(&E) -> bool) -> Found<E> {
         let n = self.buffer.partition_point(&wanted);
         match n.checked_sub(1).and_then(|i| self.buffer.get(i)) {
@@ -83,8 +84,8 @@ impl<E: IndexEntry> Index<E> {
         }
     }
 
-    /// The buffered entries for which `ready` holds as bytes, and where in the file they go.
-    pub(crate) fn take_bytes(&self, ready: impl Fn(&E) -> bool) -> IndexBytes {
+    /// Encodes the leading buffered entries that match `ready`, with their file position.
+    pub(crate) fn encode_buffered(&self, ready: impl Fn(&E) -> bool) -> IndexBytes {
         let count = self.buffer.partition_point(ready);
         let mut bytes = Vec::with_capacity(count * E::BYTES);
         for entry in self.buffer.iter().take(count) {
@@ -97,7 +98,7 @@ impl<E: IndexEntry> Index<E> {
         }
     }
 
-    /// Notes that the first `count` buffered entries are in the file now.
+    /// Records that the first `count` buffered entries are in the file now.
     pub(crate) fn written(&mut self, count: usize) {
         let count = count.min(self.buffer.len());
         self.buffer.drain(..count);
@@ -108,7 +109,7 @@ impl<E: IndexEntry> Index<E> {
     }
 }
 
-/// Entries on their way into the file.
+/// Encoded entries to write to the index file.
 #[derive(Debug)]
 pub(crate) struct IndexBytes {
     pub(crate) position: u64,
@@ -117,13 +118,13 @@ pub(crate) struct IndexBytes {
 }
 
 impl IndexBytes {
-    /// Size of the file with these entries.
+    /// Returns the file size after these entries are written.
     pub(crate) fn end(&self) -> u64 {
         self.position + self.bytes.len() as u64
     }
 }
 
-/// The last of the first `count` entries of `file` for which `wanted` holds.
+/// Returns the last entry that matches `wanted` among the first `count` entries of `file`.
 pub(crate) fn search_file<E: IndexEntry>(
     file: &File,
     count: u32,
@@ -146,7 +147,7 @@ pub(crate) fn search_file<E: IndexEntry>(
     Ok(best)
 }
 
-/// All entries of a file's bytes; `None` when they do not divide evenly.
+/// Decodes all entries. Returns `None` if the length is not a multiple of the entry size.
 pub(crate) fn decode_all<E: IndexEntry>(bytes: &[u8]) -> Option<Vec<E>> {
     let chunks = bytes.chunks_exact(E::BYTES);
     chunks
@@ -155,7 +156,8 @@ pub(crate) fn decode_all<E: IndexEntry>(bytes: &[u8]) -> Option<Vec<E>> {
         .then(|| chunks.map(E::decode).collect())
 }
 
-/// Fixed-size piece of an entry; zero when it is not there, which the checks of the indexes refuse.
+/// Returns a fixed-size field of an entry. Missing bytes yield zeros, which the index checks
+/// reject.
 pub(crate) fn field<const N: usize>(bytes: &[u8], at: usize) -> [u8; N] {
     bytes
         .get(at..at + N)

@@ -1,4 +1,4 @@
-//! The background thread of a directory: flushes rolled segments, removes what was deleted
+//! The background thread of a log directory, which flushes segments and removes deleted files
 //! (L-27, L-32, S-24).
 
 use std::cmp::Reverse;
@@ -16,31 +16,31 @@ use crate::error::LogError;
 use crate::log::Log;
 use crate::sys;
 
-/// After so long a flush is tried again for which there was no file handle, or no space.
+/// Delay before retrying a flush that lacked a file handle or disk space.
 const RETRY_MS: i64 = 1000;
 
-/// Something to do, now or later.
+/// A task for the background thread.
 #[derive(Debug)]
-pub(crate) enum Chore {
-    /// Flush a rolled segment, from its base offset to the next one, and all before it.
+pub(crate) enum Task {
+    /// Flush a rolled segment and all earlier ones. Holds the segment's base offset and end offset.
     FlushRolled(Weak<Log>, Offset, Offset),
     /// Flush a log that has had unflushed data for `flush.ms`.
     FlushDue(Weak<Log>),
     /// Remove files.
     RemoveFiles(Vec<PathBuf>),
-    /// Remove a folder with all that is in it.
+    /// Remove a directory recursively.
     RemoveFolder(PathBuf),
 }
 
 #[derive(Debug)]
 pub(crate) struct Janitor {
     clock: Clock,
-    inner: Mutex<Chores>,
+    inner: Mutex<TaskQueue>,
     ready: Condvar,
 }
 
 #[derive(Debug, Default)]
-struct Chores {
+struct TaskQueue {
     due: BinaryHeap<Reverse<Due>>,
     count: u64,
     is_stopped: bool,
@@ -50,7 +50,7 @@ struct Chores {
 struct Due {
     at: Instant,
     number: u64,
-    chore: Chore,
+    task: Task,
 }
 
 impl PartialEq for Due {
@@ -79,38 +79,38 @@ impl Janitor {
         }
     }
 
-    /// In `delay_ms`; `None` when that is beyond what the clock can express: never.
+    /// Returns the time `delay_ms` from now, or `None` (never) on overflow.
     pub(crate) fn due(&self, delay_ms: i64) -> Option<Instant> {
         let delay = Duration::from_millis(u64::try_from(delay_ms).unwrap_or(0));
         self.clock.instant().checked_add(delay)
     }
 
-    /// Queues a chore for `delay_ms` from now.
-    pub(crate) fn add(&self, chore: Chore, delay_ms: i64) {
-        // Never: the next start removes it.
+    /// Schedules a task for `delay_ms` from now.
+    pub(crate) fn add(&self, task: Task, delay_ms: i64) {
+        // If the task is never due, the next startup removes the files.
         if let Some(at) = self.due(delay_ms) {
-            self.add_at(chore, at);
+            self.add_at(task, at);
         }
     }
 
-    pub(crate) fn add_at(&self, chore: Chore, at: Instant) {
+    pub(crate) fn add_at(&self, task: Task, at: Instant) {
         let mut inner = self.inner.lock();
         if inner.is_stopped {
             return;
         }
         inner.count += 1;
         let number = inner.count;
-        inner.due.push(Reverse(Due { at, number, chore }));
+        inner.due.push(Reverse(Due { at, number, task }));
         self.ready.notify_one();
     }
 
-    /// Has everything removed now that would be later, to free space.
+    /// Makes all delayed removals due now, to free disk space.
     pub(crate) fn remove_now(&self) {
         let mut inner = self.inner.lock();
         let now = self.clock.instant();
         let mut due = std::mem::take(&mut inner.due).into_vec();
         for Reverse(due) in &mut due {
-            if matches!(due.chore, Chore::RemoveFiles(_) | Chore::RemoveFolder(_)) {
+            if matches!(due.task, Task::RemoveFiles(_) | Task::RemoveFolder(_)) {
                 due.at = due.at.min(now);
             }
         }
@@ -125,7 +125,7 @@ impl Janitor {
         self.ready.notify_all();
     }
 
-    fn next(&self) -> Option<Chore> {
+    fn next(&self) -> Option<Task> {
         let mut inner = self.inner.lock();
         loop {
             if inner.is_stopped {
@@ -136,45 +136,45 @@ impl Janitor {
                 continue;
             };
             if at <= self.clock.instant() {
-                return inner.due.pop().map(|Reverse(due)| due.chore);
+                return inner.due.pop().map(|Reverse(due)| due.task);
             }
             self.clock.wait_until(&self.ready, &mut inner, at);
         }
     }
 
-    /// The thread's body; ends after [`Janitor::stop`].
+    /// Runs tasks until [`Janitor::stop`] is called.
     pub(crate) fn run(dir: &Arc<DirShared>) {
-        while let Some(chore) = dir.janitor.next() {
-            match chore {
-                Chore::FlushRolled(ref to_flush, base, next) => {
+        while let Some(task) = dir.janitor.next() {
+            match task {
+                Task::FlushRolled(ref to_flush, base, next) => {
                     if let Some(log) = to_flush.upgrade() {
-                        report(dir, log.flush_rolled(base, next), chore);
+                        report(dir, log.flush_rolled(base, next), task);
                     }
                 }
-                Chore::FlushDue(ref to_flush) => {
+                Task::FlushDue(ref to_flush) => {
                     if let Some(log) = to_flush.upgrade() {
-                        report(dir, log.flush_planned(), chore);
+                        report(dir, log.run_scheduled_flush(), task);
                     }
                 }
-                Chore::RemoveFiles(paths) => {
+                Task::RemoveFiles(paths) => {
                     for path in paths {
-                        if let Err(error) = sys::remove_if_there(&path) {
+                        if let Err(error) = sys::remove_if_exists(&path) {
                             tracing::warn!(%error, "cannot remove a deleted file");
                         }
                     }
                 }
-                Chore::RemoveFolder(path) => remove_folder(&path),
+                Task::RemoveFolder(path) => remove_folder(&path),
             }
         }
     }
 }
 
-fn report(dir: &DirShared, result: Result<(), LogError>, chore: Chore) {
+fn report(dir: &DirShared, result: Result<(), LogError>, task: Task) {
     match result {
-        Err(error) if error.is_passing() => {
-            dir.note_full(&error);
-            tracing::warn!(%error, "a flush is put off");
-            dir.janitor.add(chore, RETRY_MS);
+        Err(error) if error.is_transient() => {
+            dir.release_reserve_if_full(&error);
+            tracing::warn!(%error, "cannot flush the log; retrying later");
+            dir.janitor.add(task, RETRY_MS);
         }
         Ok(()) | Err(LogError::Deleted(_) | LogError::Closed | LogError::Storage(_)) => {}
         Err(error) => dir.fail(error),

@@ -1,4 +1,4 @@
-//! Which leader epoch began where, and its file `leader-epoch-checkpoint` (O-21, R-9, L-23).
+//! The leader epoch cache and its file, `leader-epoch-checkpoint` (O-21, R-9, L-23).
 
 use std::fmt::Write;
 use std::fs;
@@ -10,7 +10,7 @@ use crate::error::LogError;
 
 pub(crate) const FILE_NAME: &str = "leader-epoch-checkpoint";
 
-/// An epoch and the first offset that was, or would have been, appended in it.
+/// A leader epoch and its start offset. The epoch may have no records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct EpochEntry {
     /// The leader epoch.
@@ -19,12 +19,12 @@ pub struct EpochEntry {
     pub start_offset: Offset,
 }
 
-/// The answer to "where did this epoch end" (O-21).
+/// The result of looking up the end offset of an epoch (O-21).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct EpochEnd {
-    /// Largest known epoch that is not above the one asked for; -1 when unknown.
+    /// Largest known epoch at or below the requested epoch, or -1 if unknown.
     pub epoch: LeaderEpoch,
-    /// Offset after the last one of that epoch; -1 when unknown.
+    /// End offset of that epoch (exclusive), or -1 if unknown.
     pub end_offset: Offset,
 }
 
@@ -35,18 +35,18 @@ pub struct LeaderEpochs {
 }
 
 impl LeaderEpochs {
-    /// All entries, oldest first.
+    /// Returns all entries, oldest first.
     pub fn entries(&self) -> &[EpochEntry] {
         &self.entries
     }
 
-    /// The newest epoch.
+    /// Returns the newest epoch.
     pub fn latest(&self) -> Option<LeaderEpoch> {
         self.entries.last().map(|e| e.epoch)
     }
 
-    /// Notes that `epoch` begins at `start`; true when that is news. An entry that began
-    /// where nothing was written is replaced.
+    /// Records that `epoch` starts at `start`, replacing a preceding epoch without records. Returns
+    /// true if the epoch is new.
     pub(crate) fn assign(&mut self, epoch: LeaderEpoch, start: Offset) -> bool {
         if epoch < 0 || self.latest().is_some_and(|latest| latest >= epoch) {
             return false;
@@ -61,16 +61,17 @@ impl LeaderEpochs {
         true
     }
 
-    /// Takes what `older` knows of offsets and epochs below all of these; true when that is news.
-    /// The first epoch of these may have begun in `older`: what was rebuilt from batches knows it
-    /// only from the first batch on that is left (O-22).
+    /// Prepends the earlier entries of `older`. Returns true if anything changed.
+    ///
+    /// The start of the first epoch may also move back, because a cache rebuilt from local batches
+    /// only knows that epoch from the first remaining batch (O-22).
     pub(crate) fn complete_with(&mut self, older: &Self) -> bool {
-        let mut is_news = false;
+        let mut is_changed = false;
         if let Some(first) = self.entries.first_mut() {
             let same = older.entries.iter().find(|e| e.epoch == first.epoch);
             if let Some(began) = same.filter(|e| e.start_offset < first.start_offset) {
                 first.start_offset = began.start_offset;
-                is_news = true;
+                is_changed = true;
             }
         }
         let first = self.entries.first().copied();
@@ -78,12 +79,13 @@ impl LeaderEpochs {
             first.is_none_or(|f| entry.epoch < f.epoch && entry.start_offset < f.start_offset)
         };
         let missing: Vec<_> = older.entries.iter().filter(is_before).copied().collect();
-        is_news |= !missing.is_empty();
+        is_changed |= !missing.is_empty();
         self.entries.splice(0..0, missing);
-        is_news
+        is_changed
     }
 
-    /// Epochs with their first offsets, oldest first; an entry that does not follow the one before it is left out.
+    /// Creates a cache from epochs and their start offsets, oldest first. Skips epochs that do not
+    /// increase.
     pub fn new(starts: impl IntoIterator<Item = (LeaderEpoch, Offset)>) -> Self {
         let mut epochs = Self::default();
         for (epoch, start_offset) in starts {
@@ -92,19 +94,19 @@ impl LeaderEpochs {
         epochs
     }
 
-    /// The newest epoch with a record below `end`.
+    /// Returns the newest epoch with a record below `end`.
     pub fn latest_before(&self, end: Offset) -> Option<LeaderEpoch> {
         let before = self.entries.iter().rfind(|e| e.start_offset < end);
         before.map(|e| e.epoch)
     }
 
-    /// The epoch that offset `offset` was written in.
+    /// Returns the epoch that offset `offset` was written in.
     pub fn epoch_for_offset(&self, offset: Offset) -> Option<LeaderEpoch> {
         let after = self.entries.partition_point(|e| e.start_offset <= offset);
         self.entries.get(after.checked_sub(1)?).map(|e| e.epoch)
     }
 
-    /// Where `epoch` ended (O-21).
+    /// Returns the end offset of `epoch` (O-21).
     pub fn end_offset_for(&self, epoch: LeaderEpoch, log_end: Offset) -> EpochEnd {
         const UNKNOWN: EpochEnd = EpochEnd {
             epoch: -1,
@@ -141,15 +143,15 @@ impl LeaderEpochs {
         }
     }
 
-    /// Forgets epochs that begin at or after `end` (L-23); true when something changed.
+    /// Removes epochs that start at or after `end` (L-23). Returns true if anything changed.
     pub(crate) fn truncate_from_end(&mut self, end: Offset) -> bool {
         let before = self.entries.len();
         self.entries.retain(|e| e.start_offset < end);
         before != self.entries.len()
     }
 
-    /// Forgets epochs that ended at or before `start`; the one that holds `start` begins there.
-    /// True when something changed.
+    /// Removes epochs that ended at or before `start`, and moves the start of the epoch that
+    /// contains it to `start`. Returns true if anything changed.
     pub(crate) fn truncate_from_start(&mut self, start: Offset) -> bool {
         let after = self.entries.partition_point(|e| e.start_offset <= start);
         let Some(holder) = after.checked_sub(1) else {
@@ -163,7 +165,7 @@ impl LeaderEpochs {
         changed
     }
 
-    /// The entries of offsets in `[from, end)`, the first one beginning at `from` (S-4).
+    /// Returns the entries that cover `[from, end)`. The first entry starts at `from` (S-4).
     pub fn between(&self, from: Offset, end: Offset) -> Self {
         let mut part = self.clone();
         part.truncate_from_end(end);
@@ -171,7 +173,7 @@ impl LeaderEpochs {
         part
     }
 
-    /// The file's text: version, count, then `epoch start` lines.
+    /// Encodes the checkpoint: version, count, then `epoch start` lines.
     pub fn encode(&self) -> String {
         let mut text = String::new();
         let _ = write!(text, "0\n{}\n", self.entries.len());
@@ -181,7 +183,7 @@ impl LeaderEpochs {
         text
     }
 
-    /// Reads the text of the file; `None` when it is not one.
+    /// Parses a checkpoint. Returns `None` if it is malformed.
     pub fn decode(text: &str) -> Option<Self> {
         let mut lines = text.lines();
         if lines.next()?.trim() != "0" {
@@ -206,14 +208,14 @@ impl LeaderEpochs {
         (entries.len() == count).then_some(Self { entries })
     }
 
-    /// Reads the file of a partition folder. `Ok(None)`: missing or not readable as one, to be
-    /// rebuilt from the batches.
+    /// Reads the checkpoint in a partition directory. Returns `Ok(None)` if it is missing or
+    /// malformed. The caller must then rebuild it from the batches.
     pub(crate) fn read(folder: &Path) -> Result<Option<Self>, LogError> {
         let path = folder.join(FILE_NAME);
         match fs::read(&path) {
             Ok(bytes) => {
                 let text = std::str::from_utf8(&bytes).ok();
-                // A power cut may have left a part of it that ends within a number.
+                // A power loss may have truncated the file in the middle of a number.
                 let whole = text.filter(|text| text.ends_with('\n'));
                 Ok(whole.and_then(Self::decode))
             }
@@ -227,10 +229,10 @@ impl LeaderEpochs {
 mod tests {
     use super::*;
 
-    // S-13, O-22, O-23: epochs of the tiered range come back from the bucket, the one that spans the
-    // border with its true start
+    // S-13, O-22, O-23: tiered epochs are restored from the bucket. An epoch that spans both tiers
+    // gets its real start offset back.
     #[test]
-    fn older_epochs_complete_what_is_known() {
+    fn older_epochs_are_prepended() {
         let of = |text: &str| LeaderEpochs::decode(text).unwrap();
         let mut known = of("0\n2\n5 700\n6 900\n");
         let older = of("0\n4\n0 0\n3 500\n5 650\n6 900\n");
@@ -257,7 +259,7 @@ mod tests {
 
     // O-21
     #[test]
-    fn every_kind_of_epoch_has_its_answer() {
+    fn end_offset_lookup_handles_known_and_unknown_epochs() {
         let end = |e| {
             let end = epochs().end_offset_for(e, 40);
             (end.epoch, end.end_offset)
@@ -301,7 +303,7 @@ mod tests {
 
     // L-23
     #[test]
-    fn of_a_file_that_was_cut_off_nothing_is_believed() {
+    fn truncated_checkpoint_is_ignored() {
         let folder = tempfile::tempdir().unwrap();
         let text = epochs().encode();
         for end in 0..=text.len() {
@@ -312,7 +314,7 @@ mod tests {
     }
 
     #[test]
-    fn the_text_is_kafkas_and_reads_back() {
+    fn checkpoint_round_trips_in_kafka_format() {
         assert_eq!(epochs().encode(), "0\n3\n2 0\n4 10\n7 25\n");
         assert_eq!(LeaderEpochs::decode(&epochs().encode()), Some(epochs()));
         for bad in [

@@ -1,9 +1,9 @@
-//! The hot log of partitions on local disk, in Kafka's files.
+//! The local (hot) log of each partition, stored in Kafka's file formats.
 //!
-//! A [`LogDir`] is one directory with a thread that writes and one that tidies up. A [`Log`] is one
-//! partition: appends get their offsets under its lock, go into the in-memory tail at once, and are
-//! written in groups by the directory's writer thread, which then tells the log's owner. Reads give
-//! whole batches, from memory or as ranges of files.
+//! A [`LogDir`] is one log directory with a writer thread and a background thread. A [`Log`] is one
+//! partition. An append gets its offsets under the log's lock and enters the in-memory tail
+//! immediately. The writer thread writes batches in groups and then notifies the log's owner. Reads
+//! return whole batches, from memory or as file ranges.
 #![cfg_attr(
     test,
     allow(clippy::disallowed_methods, reason = "tests may use the real time")
@@ -55,12 +55,12 @@ pub use error::{AppendError, LogError, StorageFault};
 pub use fetch::{FetchPart, FileSlice, LogRead};
 pub use leader_epochs::{EpochEnd, EpochEntry, LeaderEpochs};
 pub use log::{
-    Appended, Behind, Log, OnWritten, RetentionOutcome, TimestampedOffset, waits_too_long,
+    Appended, Log, LogSuffix, OnWritten, RetentionOutcome, TimestampedOffset, waits_too_long,
 };
 pub use log_dir::{FailedLog, LoadedLogs, LogDir, LogDirOptions, RemoteStart, Strays};
 pub use log_range::{Damage, LogPlace, LogRange};
 pub use offsets::LogOffsets;
-pub use producer_state::{BatchMemory, OpenTransactions, ProducerEntry};
+pub use producer_state::{BatchMetadata, OpenTransactions, ProducerEntry};
 pub use reserve::DiskReserve;
 pub use tail::TailBudget;
 pub use transaction_index::{AbortedTransaction, decode_transaction_index};

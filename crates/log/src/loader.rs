@@ -1,4 +1,4 @@
-//! Loading a partition's folder: exact recovery after a crash, trust after a clean end (L-20…L-26).
+//! Loads a partition directory, and recovers it after a crash (L-20…L-26).
 
 mod recover;
 mod swap;
@@ -29,7 +29,7 @@ pub(crate) use tidy::modified_ms;
 pub(crate) use tidy::names;
 pub(crate) use tidy::remove_segments;
 
-/// What the directory knows about a partition before it is loaded.
+/// The inputs for loading a partition.
 pub(crate) struct LoadRequest<'r> {
     pub(crate) partition: TopicPartition,
     pub(crate) topic_id: TopicId,
@@ -37,11 +37,12 @@ pub(crate) struct LoadRequest<'r> {
     pub(crate) config: LogConfig,
     /// The directory was closed cleanly.
     pub(crate) is_clean: bool,
-    /// A damaged batch ends the log. Otherwise a damaged header is an error, and readers find wrong checksums.
-    pub(crate) may_cut: bool,
-    /// The segments as they were then; nothing otherwise.
-    pub(crate) at_stop: &'r StopSummary,
-    /// 0 when the checkpoint does not say.
+    /// Truncate the log at a corrupt batch. If false, a corrupt header is an error and checksums
+    /// are left to readers.
+    pub(crate) may_truncate: bool,
+    /// The segment metadata saved at a clean shutdown. Empty otherwise.
+    pub(crate) stop_summary: &'r StopSummary,
+    /// The checkpointed recovery point, or 0 if there is none.
     pub(crate) recovery_point: Offset,
     pub(crate) is_recovery_point_known: bool,
     pub(crate) log_start: Option<Offset>,
@@ -52,25 +53,26 @@ pub(crate) struct LoadRequest<'r> {
     pub(crate) recovered: &'r AtomicUsize,
 }
 
-/// Why a segment begins above the end of the one before.
+/// The cause of an offset gap between two segments.
 enum Gap {
-    /// What lay there was cleaned away (L-42).
+    /// Compaction removed the records (L-42).
     Cleaned,
-    /// It lay on the device once: what follows stays.
+    /// The missing records had been flushed, or are below the log start. Later segments are kept.
     Unexplained,
-    /// It was not flushed, and a power cut took it, but not the name of what follows (L-20).
+    /// A power loss dropped unflushed records, but the next segment's file survived (L-20).
     Lost,
 }
 
 impl LoadRequest<'_> {
-    /// `end` is where the segment before it ends.
+    /// Classifies the gap between `end` of the previous segment and `base`.
     fn gap_before(&self, base: Offset, end: Offset) -> Gap {
         let was_cleaned = self.cleaned_to.is_some_and(|to| base <= to);
         let is_unflushed =
             !self.is_clean && end >= self.recovery_point && base > self.recovery_point;
-        // What retention has not removed yet is no reason to lose what it keeps.
+        // A gap after a segment below the log start is left by an interrupted retention pass. It
+        // must not cause the removal of later segments.
         let is_remnant = self.log_start.is_some_and(|start| end <= start);
-        // A cleaning has written the recovery point down before it puts anything in.
+        // The cleaner checkpoints the recovery point before it replaces any segment.
         let may_be_cleaned = self.config.compact && !(is_unflushed && self.is_recovery_point_known);
         if was_cleaned || may_be_cleaned {
             Gap::Cleaned
@@ -82,8 +84,8 @@ impl LoadRequest<'_> {
     }
 }
 
-/// Loads one partition. Errors: it cannot be read, or what lies before the recovery point is
-/// damaged; the partition is then offline, the others are not concerned.
+/// Loads one partition. Fails on a read error or on corruption below the recovery point. Only this
+/// partition then goes offline.
 pub(crate) fn load(request: LoadRequest<'_>) -> Result<LogParts, LogError> {
     let folder = Arc::clone(&request.folder);
     swap::finish_swaps(&folder)?;
@@ -93,7 +95,7 @@ pub(crate) fn load(request: LoadRequest<'_>) -> Result<LogParts, LogError> {
     if loaded.log_end < checkpointed && !bases.is_empty() {
         tracing::warn!(
             partition = %request.partition, log_end = loaded.log_end, log_start = checkpointed,
-            "the log ends before its start: it begins anew" // L-22
+            "the log ends below its start offset; replacing it with an empty log at that offset" // L-22
         );
         tidy::remove_segments(&folder, &bases)?;
         loaded = start_empty(&folder, checkpointed)?;
@@ -142,9 +144,9 @@ pub(crate) fn load(request: LoadRequest<'_>) -> Result<LogParts, LogError> {
 struct LoadedSegments {
     segments: Segments,
     log_end: Offset,
-    /// Something was cut, or checked batch by batch.
+    /// The log was truncated or validated batch by batch.
     was_recovered: bool,
-    /// The producers at the log's end, where its last segment was gone through.
+    /// The producer state at the log end, if the last segment was recovered.
     producers: Option<ProducerState>,
 }
 
@@ -172,7 +174,7 @@ fn start_empty(folder: &Path, base: Offset) -> Result<LoadedSegments, LogError> 
     })
 }
 
-/// Checks or recovers each segment in turn; a cut ends the log there (L-20).
+/// Checks or recovers each segment in order. Stops at a segment that had to be truncated (L-20).
 fn load_segments(request: &LoadRequest<'_>, bases: &[Offset]) -> Result<LoadedSegments, LogError> {
     let mut loading = Loading {
         request,
@@ -183,28 +185,28 @@ fn load_segments(request: &LoadRequest<'_>, bases: &[Offset]) -> Result<LoadedSe
         producers: None,
     };
     for (at, base) in bases.iter().copied().enumerate() {
-        if !loading.follows(at, base)? || !loading.load(at, base)? {
+        if !loading.check_continuity(at, base)? || !loading.load(at, base)? {
             break;
         }
     }
     Ok(loading.finish())
 }
 
-/// The segments that are loaded, and where the log ends so far.
+/// The state of a load in progress: the segments and the log end offset so far.
 struct Loading<'r> {
     request: &'r LoadRequest<'r>,
     bases: &'r [Offset],
     segments: VecDeque<Segment>,
     log_end: Offset,
     was_recovered: bool,
-    /// With the offset up to which they are known.
+    /// The producer state and the offset up to which it is valid.
     producers: Option<(ProducerState, Offset)>,
 }
 
 impl Loading<'_> {
-    /// Compares the beginning of a segment with the end of the one before. False: the log ends there, and what follows
-    /// was removed.
-    fn follows(&mut self, at: usize, base: Offset) -> Result<bool, LogError> {
+    /// Checks the segment's base offset against the end of the previous segment. Returns false if
+    /// this segment and all later ones had to be removed.
+    fn check_continuity(&mut self, at: usize, base: Offset) -> Result<bool, LogError> {
         let (request, log_end) = (self.request, self.log_end);
         if at == 0 || base == log_end {
             return Ok(true);
@@ -217,14 +219,18 @@ impl Loading<'_> {
         match request.gap_before(base, log_end) {
             Gap::Cleaned => Ok(true),
             Gap::Unexplained => {
-                tracing::warn!(partition = %request.partition, log_end, base, "a gap between segments");
+                tracing::warn!(
+                    partition = %request.partition, log_end, base,
+                    "found an offset gap between two segments; keeping both"
+                );
                 Ok(true)
             }
             Gap::Lost => {
                 tracing::warn!(
                     partition = %request.partition, base, log_end,
-                    reason = "the end of the segment before was not flushed",
-                    deleted_segments = self.bases.len() - at, "the log was cut at its last valid batch"
+                    reason = "the end of the previous segment was not flushed",
+                    deleted_segments = self.bases.len() - at,
+                    "truncated the log after its last valid batch"
                 );
                 tidy::remove_segments(&request.folder, self.bases.get(at..).unwrap_or(&[]))?;
                 self.was_recovered = true;
@@ -233,16 +239,21 @@ impl Loading<'_> {
         }
     }
 
-    /// Loads a segment. False: the log was cut in it, and ends there.
+    /// Loads a segment. Returns false if it was truncated, which ends the log.
     fn load(&mut self, at: usize, base: Offset) -> Result<bool, LogError> {
         let request = self.request;
         let next_base = self.bases.get(at + 1).copied();
         let is_unflushed = next_base.is_none_or(|next| next > request.recovery_point);
-        let at_stop = request.at_stop.segment(&request.partition, base);
-        let checked =
-            recover::check_segment(&request.folder, base, next_base, at_stop, &request.config)?;
+        let stop_summary = request.stop_summary.segment(&request.partition, base);
+        let checked = recover::check_segment(
+            &request.folder,
+            base,
+            next_base,
+            stop_summary,
+            &request.config,
+        )?;
         let reason = match checked {
-            // It holds something that was not flushed when the broker stopped.
+            // The segment has data that was not flushed when the broker stopped.
             Checked::Good(_, end)
                 if !request.is_clean && is_unflushed && end != request.recovery_point =>
             {
@@ -271,20 +282,21 @@ impl Loading<'_> {
             later: self.bases.get(at + 1..).unwrap_or(&[]),
             config: &request.config,
             recovery_point: request.recovery_point,
-            may_cut: request.may_cut && is_unflushed,
+            may_truncate: request.may_truncate && is_unflushed,
         };
         let recovered = recovery.run()?;
         self.was_recovered = true;
         self.log_end = recovered.next_offset;
         self.producers = Some((recovered.producers, self.log_end));
         self.segments.push_back(recovered.segment);
-        if let Some(reason) = &recovered.cut {
+        if let Some(reason) = &recovered.truncation_reason {
             tracing::warn!(
                 partition = %request.partition, base, log_end = self.log_end, reason,
-                deleted_segments = self.bases.len() - at - 1, "the log was cut at its last valid batch"
+                deleted_segments = self.bases.len() - at - 1,
+                "truncated the log after its last valid batch"
             );
         }
-        Ok(recovered.cut.is_none())
+        Ok(recovered.truncation_reason.is_none())
     }
 
     fn finish(mut self) -> LoadedSegments {
@@ -302,7 +314,7 @@ impl Loading<'_> {
     }
 }
 
-/// The newest good snapshot, then what the log says since (L-24).
+/// Rebuilds the producer state from the latest valid snapshot and the batches after it (L-24).
 fn load_producers(
     request: &LoadRequest<'_>,
     loaded: &mut LoadedSegments,
@@ -316,7 +328,7 @@ fn load_producers(
     }
 }
 
-/// The epochs file, corrected by what the log says where it was recovered (L-23).
+/// Loads the leader epoch checkpoint and corrects it from the recovered batches (L-23).
 fn load_epochs(
     request: &LoadRequest<'_>,
     loaded: &LoadedSegments,
@@ -324,7 +336,7 @@ fn load_epochs(
 ) -> Result<LeaderEpochs, LogError> {
     let folder = &request.folder;
     let mut stored = LeaderEpochs::read(folder)?;
-    // The file may know of a log start that a power cut has taken back.
+    // The file may reflect a log start offset that a power loss rolled back.
     let first = log_start.max(loaded.segments.first_base());
     let begins_late = |epochs: &LeaderEpochs| {
         let begins = epochs.entries().first().map(|entry| entry.start_offset);

@@ -1,4 +1,4 @@
-//! One partition's log: its state, its offsets, and what does not append or read.
+//! The `Log` type for one partition, with accessors for its offsets, settings and leader epochs.
 
 mod append;
 mod cleaning;
@@ -35,20 +35,20 @@ use crate::tail::Tail;
 
 pub use append::Appended;
 pub(crate) use append::jitter;
-pub(crate) use cleaning::{LastOfProducer, SealedView};
-pub(crate) use file_names::FileNames;
-pub(crate) use folder_use::FolderUse;
+pub(crate) use cleaning::{ProducerPosition, SealedView};
+pub(crate) use file_names::DirEntries;
+pub(crate) use folder_use::FolderGuard;
 pub(crate) use lifecycle::{MAX_FILE_NAME, marked_name};
 pub(crate) use replace::{CLEANED, CLEANED_KINDS, DELETED, SWAP, rename as rename_file};
 pub(crate) use state::{
     Cleaning, LogParts, LogState, RemovedSegments, RollItem, Status, WriteItem, WriterQueue,
 };
-pub use status::Behind;
+pub use status::LogSuffix;
 pub use time_lookup::TimestampedOffset;
 pub use upkeep::{RetentionOutcome, waits_too_long};
 
-/// Called when the writer has written up to an offset (exclusive), or will not write all that was
-/// appended any more. Compare with `written_end_offset()` then: what is below it is written.
+/// Callback that receives the new written end offset (exclusive), or the error that prevents
+/// writing. After an error, batches below `written_end_offset()` are still written.
 pub type OnWritten = Box<dyn Fn(Result<Offset, LogError>) + Send + Sync>;
 
 static NEXT_NUMBER: AtomicU64 = AtomicU64::new(0);
@@ -57,13 +57,13 @@ fn next_number() -> u64 {
     NEXT_NUMBER.fetch_add(1, Ordering::Relaxed)
 }
 
-/// The hot log of one partition. Shared and internally locked; no method holds the lock while it
-/// waits for a device, except where it says so.
+/// The local log of one partition. It is shared and locked internally. Unless documented otherwise,
+/// no method holds the lock during disk I/O.
 pub struct Log {
     number: u64,
-    /// Tells the files of this log from those of others, and from those that a truncation replaced: a reader may open
-    /// one of these until the end.
-    files_number: AtomicU64,
+    /// Identifies this log's files in the file cache. It changes on truncation, because a
+    /// concurrent reader may still open a replaced file.
+    file_generation: AtomicU64,
     partition: TopicPartition,
     topic_id: TopicId,
     folder: Arc<Path>,
@@ -71,13 +71,14 @@ pub struct Log {
     offsets: Offsets,
     tail: Arc<Tail>,
     state: Mutex<LogState>,
-    /// Held by a pass of retention: files go in the order of their offsets, so that a crash leaves no hole.
-    retaining: Mutex<()>,
-    /// Told when the writer has made progress that someone waits for.
+    /// Serializes retention passes. Files are deleted in offset order, so that a crash leaves no
+    /// gap.
+    retention_lock: Mutex<()>,
+    /// Notified when the writer makes progress and a thread is waiting.
     progress: Condvar,
     on_written: RwLock<Option<Arc<OnWritten>>>,
     is_log_start_known: AtomicBool,
-    names: FileNames,
+    names: DirEntries,
     me: Weak<Log>,
 }
 
@@ -86,16 +87,16 @@ impl Log {
         let mut producers = parts.producers;
         let mut offsets = parts.offsets;
         offsets.last_stable = producers.last_stable_offset(offsets.high_watermark);
-        let writing = parts.segments.active().base_offset;
+        let writer_base = parts.segments.active().base_offset;
         let state = LogState {
             config: parts.config,
             segments: parts.segments,
-            writing,
+            writer_base,
             queue: WriterQueue::default(),
             status: Status::Open,
             producers,
             epochs: parts.epochs,
-            oldest_leadership: LeaderEpoch::MIN,
+            min_leader_epoch: LeaderEpoch::MIN,
             unwritten_aborts: Vec::new(),
             waiters: 0,
             folder_users: 0,
@@ -111,16 +112,16 @@ impl Log {
         tail.set_written_end(offsets.written_end, &dir.tail);
         Arc::new_cyclic(|me| Self {
             number: next_number(),
-            files_number: AtomicU64::new(next_number()),
+            file_generation: AtomicU64::new(next_number()),
             partition: parts.partition,
             topic_id: parts.topic_id,
-            names: FileNames::new(Arc::clone(&parts.folder)),
+            names: DirEntries::new(Arc::clone(&parts.folder)),
             folder: parts.folder,
             dir: Arc::clone(dir),
             offsets: Offsets::new(offsets, parts.recovery_point),
             tail,
             state: Mutex::new(state),
-            retaining: Mutex::new(()),
+            retention_lock: Mutex::new(()),
             progress: Condvar::new(),
             on_written: RwLock::new(None),
             is_log_start_known: AtomicBool::new(parts.is_log_start_known),
@@ -128,27 +129,27 @@ impl Log {
         })
     }
 
-    /// Number of the log, unique in the process's life.
+    /// Returns the log's number, which is unique within the process.
     pub(crate) fn number(&self) -> u64 {
         self.number
     }
 
-    /// The partition.
+    /// Returns the partition.
     pub fn partition(&self) -> &TopicPartition {
         &self.partition
     }
 
-    /// Id of the partition's topic.
+    /// Returns the topic id.
     pub fn topic_id(&self) -> TopicId {
         self.topic_id
     }
 
-    /// The partition's folder.
+    /// Returns the partition's directory.
     pub fn folder(&self) -> &Path {
         &self.folder
     }
 
-    pub(crate) fn names(&self) -> &FileNames {
+    pub(crate) fn names(&self) -> &DirEntries {
         &self.names
     }
 
@@ -157,13 +158,13 @@ impl Log {
         &self.dir
     }
 
-    /// The log directory that the log lies in.
+    /// Returns the log directory that contains this log.
     pub fn log_dir(&self) -> &Path {
         &self.dir.path
     }
 
-    /// Sets who is told about written batches; replaces the one before. Called from the writer
-    /// thread, outside of all locks, in order; it must not block.
+    /// Sets or replaces the callback for written batches. The writer thread calls it in order, with
+    /// no locks held. It must not block.
     pub fn set_on_written(&self, on_written: OnWritten) {
         *self.on_written.write() = Some(Arc::new(on_written));
     }
@@ -175,48 +176,48 @@ impl Log {
         }
     }
 
-    /// All offsets at once, in an order that holds (F-9).
+    /// Returns a consistent view of all offsets (F-9).
     pub fn offsets(&self) -> LogOffsets {
         self.offsets.view()
     }
 
-    /// First offset over both tiers (inclusive).
+    /// Returns the first offset across both tiers (inclusive).
     pub fn log_start_offset(&self) -> Offset {
         self.offsets.log_start()
     }
 
-    /// First offset on the local disk (inclusive).
+    /// Returns the first offset on the local disk (inclusive).
     pub fn local_log_start_offset(&self) -> Offset {
         self.offsets.local_log_start()
     }
 
-    /// Offset of the next record.
+    /// Returns the offset of the next record.
     pub fn log_end_offset(&self) -> Offset {
         self.offsets.log_end()
     }
 
-    /// Below it everything is written (exclusive): an acknowledgement may go out.
+    /// Returns the end of the written batches (exclusive). Batches below it may be acknowledged.
     pub fn written_end_offset(&self) -> Offset {
         self.offsets.written_end()
     }
 
-    /// Below it everything is replicated (exclusive).
+    /// Returns the high watermark, below which all records are replicated.
     pub fn high_watermark(&self) -> Offset {
         self.offsets.high_watermark()
     }
 
-    /// Below it no transaction is open (exclusive).
+    /// Returns the last stable offset, below which no transaction is open.
     pub fn last_stable_offset(&self) -> Offset {
         self.offsets.view().last_stable
     }
 
-    /// Below it everything is on the device (exclusive, L-27).
+    /// Returns the recovery point, below which all records are flushed (L-27).
     pub fn recovery_point(&self) -> Offset {
         self.offsets.recovery_point()
     }
 
-    /// Raises the high watermark, at most to the log end offset, and with it the last stable
-    /// offset. It never goes down here. The new value.
+    /// Raises the high watermark, at most to the log end offset, and updates the last stable
+    /// offset. Never lowers it. Returns the new high watermark.
     pub fn set_high_watermark(&self, offset: Offset) -> Offset {
         if offset <= self.high_watermark() {
             return self.high_watermark();
@@ -231,7 +232,7 @@ impl Log {
         self.high_watermark()
     }
 
-    /// The settings in force.
+    /// Returns the current settings.
     pub fn config(&self) -> LogConfig {
         self.state.lock().config.clone()
     }
@@ -242,45 +243,47 @@ impl Log {
         {
             let mut state = self.state.lock();
             state.config = config;
-            self.dir.note_change(); // whether the log start is checkpointed depends on them
+            self.dir.note_change(); // the settings decide whether the log start is checkpointed
         }
         if self.recovery_point() < self.written_end_offset() {
-            self.plan_flush(flush_ms); // the next append may be long in coming
+            self.schedule_flush(flush_ms); // there may be no further append to trigger it
         }
     }
 
-    /// Bytes of all local segments, what is not written yet included.
+    /// Returns the size of all local segments, including unwritten batches.
     pub fn size_in_bytes(&self) -> u64 {
         self.state.lock().segments.size()
     }
 
-    /// Number of local segments, the active one included.
+    /// Returns the number of local segments, including the active one.
     pub fn segment_count(&self) -> usize {
         self.state.lock().segments.len()
     }
 
-    /// What is known of each producer (DescribeProducers).
+    /// Returns the state of each producer, for DescribeProducers.
     pub fn producers(&self) -> HashMap<ProducerId, ProducerEntry> {
         self.state.lock().producers.entries().clone()
     }
 
-    /// Forgets producers that were silent for `producer.id.expiration.ms` (P-59); how many.
+    /// Removes producers that were idle for `producer.id.expiration.ms` and returns their number
+    /// (P-59).
     pub fn expire_producers(&self, now_ms: i64) -> usize {
         let mut state = self.state.lock();
         let expiration_ms = state.config.producer_id_expiration_ms;
         state.producers.expire(now_ms, expiration_ms)
     }
 
-    /// Begins a leadership: its epoch begins at the log end offset, and appends of earlier ones are refused.
+    /// Starts a leader epoch at the log end offset. Appends with earlier epochs are then
+    /// rejected.
     pub fn begin_leadership(&self, epoch: LeaderEpoch) -> Result<(), LogError> {
         let mut state = self.state.lock();
         self.check_open(&state)?;
-        state.oldest_leadership = state.oldest_leadership.max(epoch);
+        state.min_leader_epoch = state.min_leader_epoch.max(epoch);
         self.assign_epoch_locked(&mut state, epoch, self.log_end_offset());
         Ok(())
     }
 
-    /// Forgets epochs in which nothing was appended: a follower learns them from its leader.
+    /// Removes trailing epochs without records. A follower gets its epochs from the leader.
     pub fn forget_empty_epochs(&self) {
         let mut state = self.state.lock();
         if state.epochs.truncate_from_end(self.log_end_offset()) {
@@ -299,22 +302,22 @@ impl Log {
         self.push_item(state, WriteItem::Epochs(text));
     }
 
-    /// Newest leader epoch.
+    /// Returns the newest leader epoch.
     pub fn latest_epoch(&self) -> Option<LeaderEpoch> {
         self.state.lock().epochs.latest()
     }
 
-    /// All leader epochs since the log start offset.
+    /// Returns all leader epochs since the log start offset.
     pub fn leader_epochs(&self) -> LeaderEpochs {
         self.state.lock().epochs.clone()
     }
 
-    /// The leader epoch in which `offset` was, or will be, written.
+    /// Returns the leader epoch in which `offset` was, or will be, written.
     pub fn epoch_for_offset(&self, offset: Offset) -> Option<LeaderEpoch> {
         self.state.lock().epochs.epoch_for_offset(offset)
     }
 
-    /// Where `epoch` ended (O-21).
+    /// Returns the end offset of `epoch` (O-21).
     pub fn end_offset_for_epoch(&self, epoch: LeaderEpoch) -> EpochEnd {
         let state = self.state.lock();
         state.epochs.end_offset_for(epoch, self.log_end_offset())
@@ -332,8 +335,8 @@ impl Log {
         &self.tail
     }
 
-    /// A file of the segment that is appended to, or was before it was ever cleaned. Sealed ones are
-    /// opened with [`Log::open_segment_file`].
+    /// Opens a file of the active segment, or of a segment that was never cleaned. Use
+    /// [`Log::open_segment_file`] for sealed segments.
     pub(crate) fn open_file(
         &self,
         base: Offset,
@@ -349,31 +352,31 @@ impl Log {
         );
         self.dir
             .files
-            .spare(|| self.dir.files.open(key, &self.folder, create))
+            .with_eviction(|| self.dir.files.open(key, &self.folder, create))
     }
 
     fn file_key(&self, segment: SegmentId, kind: SegmentFile) -> FileKey {
         FileKey {
-            log: self.files_number.load(Ordering::Acquire),
+            log: self.file_generation.load(Ordering::Acquire),
             segment,
             kind,
         }
     }
 
-    /// Tells the files of the log from those that it has after a truncation.
-    pub(crate) fn files_number(&self) -> u64 {
-        self.files_number.load(Ordering::Acquire)
+    /// Returns the file generation, which changes on each truncation.
+    pub(crate) fn file_generation(&self) -> u64 {
+        self.file_generation.load(Ordering::Acquire)
     }
 
-    /// Closes the files of segments that are gone, as soon as no reader has them.
-    pub(crate) fn forget_files(&self, gone: impl Fn(Offset) -> bool) {
-        let number = self.files_number.load(Ordering::Acquire);
+    /// Evicts the cached files of removed segments. Each file closes when its last reader drops it.
+    pub(crate) fn evict_files(&self, gone: impl Fn(Offset) -> bool) {
+        let number = self.file_generation.load(Ordering::Acquire);
         self.dir.files.forget(number, gone);
     }
 
-    /// After a truncation, which made other files under the same names.
-    fn forget_all_files(&self) {
-        let old = self.files_number.swap(next_number(), Ordering::AcqRel);
+    /// Evicts all cached files after a truncation, which reuses their names.
+    fn evict_all_files(&self) {
+        let old = self.file_generation.swap(next_number(), Ordering::AcqRel);
         self.dir.files.forget(old, |_| true);
     }
 
@@ -381,7 +384,7 @@ impl Log {
         self.me.upgrade()
     }
 
-    /// Fails when nothing can be read or appended any more.
+    /// Fails if the log is offline, closed, deleted or being truncated.
     pub(crate) fn check_open(&self, state: &LogState) -> Result<(), LogError> {
         self.dir.check_online()?;
         match state.status {
@@ -391,7 +394,7 @@ impl Log {
         }
     }
 
-    /// Gives the writer something to do.
+    /// Queues an item for the writer.
     pub(crate) fn push_item(&self, state: &mut LogState, item: WriteItem) {
         state.queue.items.push(item);
         if !state.queue.is_scheduled

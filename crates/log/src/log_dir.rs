@@ -1,4 +1,5 @@
-//! One locked directory of logs: opening, loading, checkpoints, clean end (L-20…L-27, S-24).
+//! A locked log directory: opening, creating logs, checkpointing and clean shutdown (L-20…L-27,
+//! S-24).
 
 mod load;
 mod restore;
@@ -20,7 +21,7 @@ use strandline_types::{BrokerId, TopicId, TopicPartition};
 use crate::config::LogConfig;
 use crate::dir::{DirShared, OnOffline};
 use crate::error::{LogError, StorageFault};
-use crate::janitor::{Chore, Janitor};
+use crate::janitor::{Janitor, Task};
 use crate::leader_epochs::LeaderEpochs;
 use crate::loader;
 use crate::log::{Log, LogParts, marked_name};
@@ -39,34 +40,35 @@ use crate::{meta_properties, partition_metadata, sys, writer};
 pub use restore::RemoteStart;
 pub use strays::Strays;
 
-/// Most producer ids that may be missing in restored metadata: with a thousand producers a second, two years of them.
-const MOST_LOST_PRODUCER_IDS: i64 = 1 << 36;
+/// Maximum number of producer ids that restored metadata may be missing. Equals two years at a
+/// thousand new producers per second.
+const MAX_LOST_PRODUCER_IDS: i64 = 1 << 36;
 
-/// Up to so many changed logs are flushed file by file at a clean end; more of them with one call
-/// for the whole file system, since each flush of a file costs the device a turn.
-const FLUSH_ONE_BY_ONE: usize = 4;
+/// Maximum number of changed logs that a clean shutdown flushes file by file. Above this it flushes
+/// the whole file system at once, because each file flush costs a device round trip.
+const MAX_INDIVIDUAL_FLUSHES: usize = 4;
 
-/// What a log directory needs to know of its broker.
+/// Options for opening a log directory.
 #[derive(Debug, Clone)]
 pub struct LogDirOptions {
-    /// Id of the cluster; a directory of another one is refused.
+    /// The cluster id. A directory of another cluster is rejected.
     pub cluster_id: String,
-    /// Id of this node; a directory of another one is refused.
+    /// The id of this node. A directory of another node is rejected.
     pub node_id: BrokerId,
     /// Memory for the newest batches, shared by all directories of the broker.
     pub tail: Arc<TailBudget>,
     /// Threads that load and recover logs at start.
     pub recovery_threads: usize,
-    /// Segment and index files that stay open.
+    /// Maximum number of cached segment and index file handles.
     pub open_files: usize,
-    /// Space that is kept for when the disk is full, see [`DiskReserve`].
+    /// Space reserved for recovering from a full disk. See [`DiskReserve`].
     pub reserve_bytes: u64,
-    /// Tells the threads of the directory when something is due.
+    /// Clock for the timers of the directory's threads.
     pub clock: Clock,
 }
 
 impl LogDirOptions {
-    /// Options with usual numbers of threads and files, and without a reserve.
+    /// Creates options with default thread and file counts and no disk reserve.
     pub fn new(cluster_id: &str, node_id: BrokerId, tail: Arc<TailBudget>) -> Self {
         let recovery_threads = std::thread::available_parallelism().map_or(2, |n| n.get());
         Self {
@@ -81,15 +83,15 @@ impl LogDirOptions {
     }
 }
 
-/// A directory of logs, held by this process alone, with its I/O thread and its background thread.
-/// Dropping it without [`LogDir::close`] is like a crash: the next start recovers.
+/// An exclusively locked log directory with its writer thread and background thread. Dropping it
+/// without [`LogDir::close`] is like a crash: the next startup runs recovery.
 pub struct LogDir {
     shared: Arc<DirShared>,
     directory_id: String,
     recovery_threads: usize,
     was_clean: bool,
     power_was_lost: bool,
-    /// It had partitions when it was opened.
+    /// The directory had partitions when it was opened.
     was_used: bool,
     last_run: Option<LastRun>,
     is_closed: AtomicBool,
@@ -99,9 +101,10 @@ pub struct LogDir {
 }
 
 impl LogDir {
-    /// Opens a directory, creating it if need be, and starts its two threads.
-    /// Errors: another process holds it, it belongs to another cluster or node, it has partitions and does not
-    /// say whose they are, it cannot be read or written.
+    /// Opens or creates a log directory and starts its two threads.
+    ///
+    /// Fails on I/O errors, or if the directory is locked by another process, belongs to another
+    /// cluster or node, or has partitions but no `meta.properties`.
     pub fn open(path: impl AsRef<Path>, options: LogDirOptions) -> Result<Arc<Self>, LogError> {
         let path: Arc<Path> = path.as_ref().into();
         fs::create_dir_all(&path).map_err(|e| LogError::io("create", path.to_path_buf(), e))?;
@@ -111,8 +114,8 @@ impl LogDir {
         if !sys::try_lock(&lock).map_err(|e| LogError::io("lock", lock_path, e))? {
             return Err(LogError::DirectoryInUse(path.to_path_buf()));
         }
-        load::refuse_foreign_partitions(&path)?;
-        // First: a full disk has room from here on.
+        load::reject_foreign_partitions(&path)?;
+        // Open the reserve first. On a full disk, this frees space for the writes below.
         let reserve = DiskReserve::open(&path, options.reserve_bytes);
         let directory_id = meta_properties::claim(&path, &options.cluster_id, options.node_id.0)?;
         let was_clean = meta_properties::take_clean_marker(&path)?;
@@ -137,7 +140,7 @@ impl LogDir {
         let writer = Arc::clone(&shared);
         dir.spawn("log-writer", move || writer::run(&writer))?;
         dir.spawn("log-janitor", move || {
-            // Without it nothing is flushed or removed any more.
+            // Without this thread, nothing would be flushed or removed.
             let run = AssertUnwindSafe(|| Janitor::run(&shared));
             if catch_unwind(run).is_err() {
                 let source = io::Error::other("the background thread panicked");
@@ -154,68 +157,72 @@ impl LogDir {
         Ok(())
     }
 
-    /// The directory.
+    /// Returns the directory.
     pub fn path(&self) -> &Path {
         &self.shared.path
     }
 
-    /// The budget of the in-memory tail.
+    /// Returns the budget of the in-memory tail.
     pub fn tail(&self) -> &Arc<TailBudget> {
         &self.shared.tail
     }
 
-    /// Bytes of the file system in all, and those that this process may still take; `None` when
-    /// the system does not say.
+    /// Returns the total and available bytes of the file system, if known.
     pub fn space(&self) -> Option<(u64, u64)> {
         reserve::space(self.path())
     }
 
-    /// True while the disk is full: appends fail until there is space again.
+    /// Returns true while the disk is full: appends fail until there is space again.
     pub fn is_full(&self) -> bool {
         self.shared.reserve.is_full()
     }
 
-    /// Compares the free space with the reserve, see [`DiskReserve::look`]. True while the disk is full; then
-    /// deleted files go at once. To be called every few seconds, as other programs fill disks, too.
+    /// Checks the free space with [`DiskReserve::refresh`]. If the disk is full, removes deleted files
+    /// immediately and returns true.
+    ///
+    /// Call this every few seconds, because other programs can also fill the disk.
     pub fn look_at_space(&self) -> bool {
-        let is_full = self.shared.reserve.look();
+        let is_full = self.shared.reserve.refresh();
         if is_full {
             self.shared.janitor.remove_now();
         }
         is_full
     }
 
-    /// The directory's own id, as Kafka writes it.
+    /// Returns the directory id in Kafka's format.
     pub fn directory_id(&self) -> &str {
         &self.directory_id
     }
 
-    /// True when the last process that used the directory closed it cleanly.
+    /// Returns true if the last process that used the directory closed it cleanly.
     pub fn was_closed_cleanly(&self) -> bool {
         self.was_clean
     }
 
-    /// The greatest broker epoch of a run that used the directory, -1 for none.
+    /// Returns the highest broker epoch that used the directory, or -1.
     pub fn last_broker_epoch(&self) -> i64 {
         self.last_run.as_ref().map_or(-1, |run| run.broker_epoch)
     }
 
-    /// True if the directory has every record that was acknowledged in it. `broker_epoch` is the epoch of the
-    /// broker's last run. False for a restored backup, a copied disk, and after a power loss, until
-    /// the bucket was asked ([`LogDir::begin_run`]).
+    /// Returns true if the directory still has every record that it acknowledged. `broker_epoch` is
+    /// the epoch of the broker's last run.
+    ///
+    /// Returns false for a restored backup, a copied disk, or after a power loss, until the broker
+    /// has checked the bucket ([`LogDir::begin_run`]).
     pub fn vouches(&self, broker_epoch: Option<i64>) -> bool {
         let Some(run) = &self.last_run else {
-            // A new directory lacks nothing but what it never had.
+            // A new directory cannot have lost any records.
             return !self.was_used;
         };
         let is_newest = broker_epoch.is_none_or(|epoch| run.broker_epoch >= epoch);
-        // Recovery removes the file when it cuts a log at a damaged batch.
+        // Recovery removes the file when it truncates a log at a corrupt batch.
         let is_whole = LastRun::read(self.path()).is_some();
-        is_newest && is_whole && !self.power_was_lost && run.was_here(self.path(), self.was_clean)
+        is_newest && is_whole && !self.power_was_lost && run.matches(self.path(), self.was_clean)
     }
 
-    /// Notes the epoch of this run. `vouches` is true if the directory vouches for its records, or if the bucket was
-    /// asked for those that it may lack. Errors: the disk's; the next start asks the bucket.
+    /// Records the broker epoch of this run. Pass `vouches` as true if the directory vouches for
+    /// its records or the bucket was checked for missing ones. After an I/O error, the next startup
+    /// checks the bucket.
     pub fn begin_run(&self, broker_epoch: i64, vouches: bool) -> Result<(), LogError> {
         self.shared.check_running()?;
         if self.power_was_lost && vouches {
@@ -224,61 +231,65 @@ impl LogDir {
         vouching::begin_run(self.path(), broker_epoch, vouches)
     }
 
-    /// The first producer id that was not given away, as far as this directory knows. `known` is what the metadata know.
+    /// Returns the first unallocated producer id according to this directory. `known` is the value
+    /// in the metadata.
     pub fn next_producer_id(&self, known: i64) -> i64 {
         let noted = known.max(vouching::next_producer_id(self.path()));
-        // Clients can send any id. One that is far away was not given out, and would use up the ids.
-        let limit = noted.saturating_add(MOST_LOST_PRODUCER_IDS);
+        // Clients can send any id. Ignore ids far above the allocated range, which would exhaust
+        // the id space.
+        let limit = noted.saturating_add(MAX_LOST_PRODUCER_IDS);
         let logs = self.logs();
         let ids = logs.iter().filter_map(|log| log.highest_producer_id(limit));
         ids.max().map_or(noted, |id| noted.max(id + 1))
     }
 
-    /// Notes which producer ids are given away, for a restore of older metadata.
+    /// Stores the next unallocated producer id, in case older metadata is restored later.
     pub fn note_next_producer_id(&self, next: i64) -> Result<(), LogError> {
         self.shared.check_running()?;
         vouching::note_next_producer_id(self.path(), next)
     }
 
-    /// True when the directory was not closed cleanly and the machine went down since: what was not
-    /// flushed may be gone. After a process that was only killed, it is there. True at every start
-    /// until [`LogDir::begin_run`].
+    /// Returns true if the machine restarted without a clean shutdown, so unflushed data may be
+    /// lost. Killing only the process loses no written data. Stays true across restarts until
+    /// [`LogDir::begin_run`] is called with `vouches` set.
     pub fn power_was_lost(&self) -> bool {
         self.power_was_lost
     }
 
-    /// True after an I/O error: everything in it fails from then on.
+    /// Returns true after an I/O error took the directory offline. All operations then fail.
     pub fn is_offline(&self) -> bool {
         self.shared.fault().is_some()
     }
 
-    /// The error that took the directory offline.
+    /// Returns the error that took the directory offline.
     pub fn fault(&self) -> Option<StorageFault> {
         self.shared.fault().cloned()
     }
 
-    /// Has `callback` called once when the directory goes offline, at once if it is.
+    /// Registers a callback that runs once when the directory goes offline, or immediately if it
+    /// already is.
     pub fn on_offline(&self, callback: OnOffline) {
         self.shared.on_offline(callback);
     }
 
-    /// Bytes appended and not yet written: when it grows without end, the device is too slow.
+    /// Returns the bytes appended but not yet written. Steady growth means that the device is too
+    /// slow.
     pub fn backlog_bytes(&self) -> usize {
         self.shared.backlog_bytes.load(Ordering::Relaxed)
     }
 
-    /// The log of a partition.
+    /// Returns the log of a partition.
     pub fn log(&self, partition: &TopicPartition) -> Option<Arc<Log>> {
         self.shared.logs.read().get(partition).cloned()
     }
 
-    /// All logs, in no order.
+    /// Returns all logs in arbitrary order.
     pub fn logs(&self) -> Vec<Arc<Log>> {
         self.shared.all_logs()
     }
 
-    /// Creates the log of a new partition. Errors: there is one already, or the directory is
-    /// offline or cannot be written.
+    /// Creates the log of a new partition. Fails if the log exists, or if the directory is offline
+    /// or not writable.
     pub fn create_log(
         &self,
         partition: TopicPartition,
@@ -286,9 +297,9 @@ impl LogDir {
         config: LogConfig,
     ) -> Result<Arc<Log>, LogError> {
         self.shared.check_running()?;
-        self.shared.write_owed_checkpoints()?;
+        self.shared.write_stale_checkpoints()?;
         let folder: Arc<Path> = self.path().join(partition.to_string()).into();
-        // Held meanwhile, so that two cannot make the same one.
+        // Hold the lock so that two threads cannot create the same log.
         let mut logs = self.shared.logs.write();
         match sys::create_dir(&folder) {
             Ok(()) => {}
@@ -302,7 +313,7 @@ impl LogDir {
             sys::open(&path, true).map_err(|e| LogError::io("create", path.clone(), e))
         });
         if let Err(error) = made {
-            let _ = sys::remove_dir_all(&folder); // half a log would be in the way of the next try
+            let _ = sys::remove_dir_all(&folder); // a partial log would block a retry
             return Err(error);
         }
         let now_ms = loader::modified_ms(&path);
@@ -325,7 +336,7 @@ impl LogDir {
             },
             recovery_point: 0,
             cleaned_to: None,
-            // A clean end must make durable whose folder it is.
+            // A clean shutdown must flush `partition.metadata`.
             is_changed: true,
             is_log_start_known: true,
         };
@@ -335,8 +346,8 @@ impl LogDir {
         Ok(log)
     }
 
-    /// Deletes the folder of a partition that is not loaded (one of [`LoadedLogs::failed`]): renamed
-    /// at once, removed in the background. A folder that is not there is fine.
+    /// Deletes the directory of a partition in [`LoadedLogs::failed`]. It is renamed immediately
+    /// and removed in the background. A missing directory is not an error.
     pub fn delete_unloaded(&self, partition: &TopicPartition) -> Result<(), LogError> {
         if self.shared.logs.read().contains_key(partition) {
             return Err(LogError::AlreadyExists(partition.clone()));
@@ -346,31 +357,33 @@ impl LogDir {
         match sys::rename(&folder, &target) {
             Err(e) if e.kind() == std::io::ErrorKind::NotFound => {}
             Err(e) => return Err(LogError::io("rename", folder, e)),
-            Ok(()) => self.shared.janitor.add(Chore::RemoveFolder(target), 0),
+            Ok(()) => self.shared.janitor.add(Task::RemoveFolder(target), 0),
         }
-        let mut kept = self.shared.kept.lock();
-        kept.forget(partition);
-        self.shared.owe_checkpoints();
+        let mut unloaded = self.shared.unloaded.lock();
+        unloaded.forget(partition);
+        self.shared.mark_checkpoints_stale();
         Ok(())
     }
 
-    /// Writes the recovery point, log start offset and high watermark checkpoints if anything in
-    /// them changed. Blocks on the device. Errors: the directory is offline, or goes offline with this; when
-    /// no file handle is left or the disk is full, it does not, and the next call writes what this one did not.
+    /// Writes the checkpoints that changed. Blocks on disk I/O.
+    ///
+    /// Fails if the directory is offline. If file handles or disk space run out, the next call
+    /// retries the write. Any other error takes the directory offline.
     pub fn checkpoint(&self) -> Result<(), LogError> {
         self.shared.check_running()?;
         self.shared.write_checkpoints().inspect_err(|error| {
-            self.shared.note_full(error);
-            if !error.is_passing() {
+            self.shared.release_reserve_if_full(error);
+            if !error.is_transient() {
                 self.shared.fail(error.clone());
             }
         })
     }
 
-    /// Ends cleanly: everything appended is written and flushed, indexes and snapshots are
-    /// complete, and the marker that spares the next start its recovery is written, unless
-    /// something failed, or a partition could not be loaded. Everything in the directory fails
-    /// afterwards. Blocks.
+    /// Shuts down cleanly: writes and flushes all batches, indexes and snapshots. Blocks. All later
+    /// operations fail.
+    ///
+    /// Also writes the clean shutdown marker, which lets the next startup skip recovery. The marker
+    /// is omitted after an error or if a partition failed to load.
     pub fn close(&self) -> Result<(), LogError> {
         if self.is_closed.swap(true, Ordering::AcqRel) {
             return Ok(());
@@ -378,7 +391,10 @@ impl LogDir {
         let result = self.close_logs();
         self.stop();
         if let Err(error) = &result {
-            tracing::error!(dir = %self.path().display(), %error, "not closed cleanly");
+            tracing::error!(
+                dir = %self.path().display(), %error,
+                "cannot close the log directory cleanly; the next startup will run recovery"
+            );
         }
         result
     }
@@ -386,37 +402,41 @@ impl LogDir {
     fn close_logs(&self) -> Result<(), LogError> {
         self.shared.check_online()?;
         let changed = self.close_files()?;
-        if changed.len() > FLUSH_ONE_BY_ONE {
+        if changed.len() > MAX_INDIVIDUAL_FLUSHES {
             let files = &self.shared.files;
-            files.spare(|| sys::sync_file_system(self.path()))?;
+            files.with_eviction(|| sys::sync_file_system(self.path()))?;
         } else {
             changed.iter().try_for_each(|log| log.flush_closed())?;
         }
-        changed.iter().for_each(|log| log.closed_on_device());
-        self.shared.note_change(); // the last ones are written whatever is known of them
+        changed.iter().for_each(|log| log.mark_fully_flushed());
+        self.shared.note_change(); // never skip the final checkpoints
         self.shared.write_checkpoints()?;
         self.put_clean_marker()
     }
 
-    /// Vouches for everything in the directory: the next start trusts it.
+    /// Writes the clean shutdown marker, which makes the next startup trust all logs.
     fn put_clean_marker(&self) -> Result<(), LogError> {
-        let unloaded = self.shared.kept.lock().partitions.len();
+        let unloaded = self.shared.unloaded.lock().partitions.len();
         if unloaded > 0 {
-            // Repaired until then, they must be recovered; the others end at their recovery points.
+            // If the operator repairs these partitions, they will need recovery. The other logs end
+            // at their recovery points, so they skip it.
             tracing::warn!(
                 dir = %self.path().display(), unloaded,
-                "no marker of a clean stop: some partitions could not be loaded"
+                "skipping the clean shutdown marker because some partitions failed to load"
             );
             return Ok(());
         }
         if let Err(error) = StopSummary::of(&self.shared.all_logs()).write(self.path()) {
-            tracing::warn!(%error, "the next start looks at every segment");
+            tracing::warn!(
+                %error,
+                "cannot write the segment summary; the next startup will check every segment"
+            );
         }
-        self.shared.check_online()?; // what failed meanwhile may not be on the device
+        self.shared.check_online()?; // after a concurrent failure, data may be unflushed
         meta_properties::put_clean_marker(self.path())
     }
 
-    /// Completes the files of all logs, several at once: those that had changed.
+    /// Closes the files of all logs in parallel. Returns the logs that had changed.
     fn close_files(&self) -> Result<Vec<Arc<Log>>, LogError> {
         let logs = Mutex::new(self.shared.all_logs());
         let changed = Mutex::new(Vec::new());
@@ -444,7 +464,7 @@ impl LogDir {
         for thread in std::mem::take(&mut *self.threads.lock()) {
             // The last handle may be dropped by a callback on one of the threads themselves.
             if thread.thread().id() != me && thread.join().is_err() {
-                tracing::error!(dir = %self.path().display(), "a thread of the log panicked");
+                tracing::error!(dir = %self.path().display(), "a log directory thread panicked");
             }
         }
     }
@@ -495,7 +515,7 @@ mod tests {
 
     // L-20
     #[test]
-    fn a_fault_that_comes_during_the_stop_is_not_followed_by_the_marker() {
+    fn fault_during_shutdown_prevents_the_clean_marker() {
         let folder = tempfile::tempdir().unwrap();
         let dir = open(folder.path());
         create(&dir);
@@ -507,16 +527,17 @@ mod tests {
         assert!(!open(folder.path()).was_closed_cleanly());
     }
 
-    // L-20: the recovery points behind a clean marker are trusted, and those that are missing are 0
+    // L-20: after a clean shutdown, startup trusts the recovery points and treats missing ones as
+    // 0.
     #[test]
-    fn nothing_is_checkpointed_behind_the_stop() {
+    fn no_checkpoint_is_written_after_shutdown() {
         let folder = tempfile::tempdir().unwrap();
         let dir = open(folder.path());
         create(&dir);
         dir.close().unwrap();
         let path = folder.path().join(crate::checkpoint::RECOVERY_POINT);
         let before = fs::read_to_string(&path).unwrap();
-        // One that looked whether the directory is stopped a moment before it was.
+        // Simulate a thread that passed `check_running` just before the shutdown.
         assert!(matches!(
             dir.shared.write_checkpoints(),
             Err(LogError::Closed)
@@ -527,7 +548,7 @@ mod tests {
 
     // 6.1: an idle directory is not written to
     #[test]
-    fn a_checkpoint_is_written_again_when_what_is_in_it_changed() {
+    fn checkpoint_is_rewritten_only_after_a_change() {
         use std::os::unix::fs::MetadataExt;
         let folder = tempfile::tempdir().unwrap();
         let dir = open(folder.path());
@@ -543,7 +564,7 @@ mod tests {
         let starts = || fs::read_to_string(folder.path().join(crate::checkpoint::LOG_START));
         let empty = file();
         assert_eq!(file(), empty);
-        // L-26: the start of a tiered log always has a line
+        // L-26: a tiered log always has an entry in the log start checkpoint.
         for (remote, lines) in [(true, "0\n1\nt 0 0\n"), (false, "0\n0\n")] {
             log.update_config(LogConfig {
                 remote,
@@ -563,15 +584,15 @@ mod tests {
         log.set_log_start_offset(1).unwrap();
         dir.checkpoint().unwrap();
         assert_eq!(starts().unwrap(), "0\n1\nt 0 1\n");
-        // Another of that name, which is where the first one began.
+        // Recreate the log. Its offsets start at 0 again.
         log.delete().unwrap();
         create(&dir);
         assert_eq!(file().1, empty.1);
     }
 
-    // 6.1: whoever asks for the checkpoints finds in them what was true when it asked
+    // 6.1: when `checkpoint` returns, the files include all changes made before the call.
     #[test]
-    fn a_checkpoint_that_another_thread_is_writing_is_waited_for() {
+    fn checkpoint_waits_for_a_concurrent_write() {
         let folder = tempfile::tempdir().unwrap();
         let dir = open(folder.path());
         let count = 200;
@@ -591,7 +612,8 @@ mod tests {
                     log.append_as_leader(batch.build(), 0, 0).unwrap();
                     for offset in 1..=Offset::from(count) {
                         log.set_high_watermark(offset);
-                        // Time for the other one to begin, with this change noted.
+                        // Give the other thread time to start a checkpoint that includes this
+                        // change.
                         for _ in 0..offset * 997 % 20_000 {
                             std::hint::spin_loop();
                         }
@@ -604,9 +626,9 @@ mod tests {
         });
     }
 
-    // L-27: one directory that fails leaves the memory of all to the others
+    // L-27: a failed directory frees its part of the shared tail budget.
     #[test]
-    fn the_tails_of_a_directory_that_failed_are_empty() {
+    fn failed_directory_empties_its_tails() {
         let folders = [(); 2].map(|()| tempfile::tempdir().unwrap());
         let budget = TailBudget::new(1 << 20);
         let dirs = folders.each_ref().map(|folder| {

@@ -1,4 +1,4 @@
-//! Ranges of a log as the uploader needs them (S-1, S-3, S-4).
+//! Ranges of a log for the uploader (S-1, S-3, S-4).
 //!
 //! A range may begin and end in the middle of a segment, so uploads do not depend on where this broker
 //! rolled its segments.
@@ -19,11 +19,11 @@ use crate::segment::SegmentFile;
 use crate::transaction_index::AbortedTransaction;
 
 const OUT_OF_ORDER: &str = "the offsets are out of order";
-/// Bytes that the search for damage reads at once.
+/// Buffer size for the corruption scan.
 const VERIFY_BYTES: usize = 256 * 1024;
 
-/// Whole, written batches that follow each other in one segment. The batches stay readable through the
-/// open file, whatever retention does.
+/// Consecutive written batches in one segment. The open file keeps them readable even if retention
+/// deletes the segment.
 #[derive(Debug, Clone)]
 pub struct LogRange {
     /// First offset (inclusive); the first batch may begin later.
@@ -39,14 +39,14 @@ pub struct LogRange {
     log: std::sync::Arc<Log>,
 }
 
-/// Where an offset is in the files of a log.
+/// The position of an offset in the log's files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LogPlace {
     /// The offset.
     pub offset: Offset,
     /// First offset of its segment.
     pub segment_base: Offset,
-    /// Bytes of the segment before it.
+    /// Byte position within the segment.
     pub position: u64,
 }
 
@@ -55,15 +55,15 @@ pub struct LogPlace {
 pub struct Damage {
     /// First offset that is lost (inclusive).
     pub from: Offset,
-    /// First offset after it that can be read, or the end of the range.
+    /// Next readable offset, or the end of the range.
     pub to: Offset,
-    /// What is wrong.
+    /// Description of the corruption.
     pub reason: String,
 }
 
 impl Log {
-    /// The written batches from `from` up to `limit` (exclusive), but not beyond the end of their segment.
-    /// `None` if there are none. A `from` inside a batch gives the whole batch.
+    /// Returns the written batches from `from` up to `limit` (exclusive) or the segment end, if
+    /// there are any. If `from` is inside a batch, the whole batch is included.
     pub fn range_from(&self, from: Offset, limit: Offset) -> Result<Option<LogRange>, LogError> {
         let from = from.max(self.local_log_start_offset());
         let Some((slice, next_offset)) = self.written_slice(from, limit)? else {
@@ -77,9 +77,9 @@ impl Log {
             let state = self.lock_state();
             let next = state.segments.floor(next_offset);
             let is_border = next.is_some_and(|(segment, _)| segment.base_offset == next_offset);
-            // The files of a segment are complete when the writer has left it.
+            // A segment's files are complete once the writer has moved to the next segment.
             (
-                is_border && state.writing >= next_offset,
+                is_border && state.writer_base >= next_offset,
                 state.epochs.clone(),
             )
         };
@@ -96,7 +96,7 @@ impl Log {
         }))
     }
 
-    /// True if the written batch that holds `offset` is damaged. Blocks on the device.
+    /// Returns true if the written batch that holds `offset` is damaged. Blocks on the device.
     pub fn is_damaged_at(&self, offset: Offset) -> bool {
         let slice = match self.written_slice(offset, Offset::MAX) {
             Ok(Some((slice, _))) => slice,
@@ -110,7 +110,7 @@ impl Log {
         matches!(verified, Err(WalkError::Damaged { .. }))
     }
 
-    /// Where the first written batch at or after `offset` begins; `None` if there is none.
+    /// Returns the position of the first written batch at or after `offset`, if any.
     pub fn place_of(&self, offset: Offset) -> Result<Option<LogPlace>, LogError> {
         let slice = self.written_slice(offset, Offset::MAX)?;
         let state = self.lock_state();
@@ -141,7 +141,7 @@ impl LogRange {
         let end = start + self.slice.len as u64;
         let mut walk = BatchWalk::new(&self.slice.file, start, end, VERIFY_BYTES);
         let mut from = self.base_offset;
-        // Where the records ended before the last batch, if that batch left a gap.
+        // Start of the offset gap before the previous batch, if there was one.
         let mut before_gap = None;
         loop {
             let found = match walk.next() {
@@ -177,7 +177,7 @@ impl LogRange {
         }
     }
 
-    /// Offset of the next batch that is whole, or the end of the range.
+    /// Returns the offset of the next intact batch, or the end of the range.
     fn first_intact(&self, walk: &mut BatchWalk<'_>) -> Result<Offset, LogError> {
         let fail = |e: WalkError| LogError::corrupt(self.log.folder(), e.to_string());
         if !walk.skip_damage().map_err(fail)? {
@@ -187,7 +187,7 @@ impl LogRange {
         Ok(next.map_or(self.next_offset, |batch| batch.header.base_offset))
     }
 
-    /// Transactions whose abort markers are in the range.
+    /// Returns the transactions whose abort markers are in the range.
     pub fn aborted_transactions(&self) -> Result<Vec<AbortedTransaction>, LogError> {
         let (base, next) = (self.base_offset, self.next_offset);
         let mut aborted = self.log.aborted_transactions(base, next)?;
@@ -195,8 +195,8 @@ impl LogRange {
         Ok(aborted)
     }
 
-    /// The state of the producers at the end of the range, in Kafka's format. Replays the log if no snapshot
-    /// was taken there.
+    /// Returns the state of the producers at the end of the range, in Kafka's format. Replays the
+    /// log if no snapshot was taken there.
     pub fn producer_snapshot(&self) -> Result<Bytes, LogError> {
         let folder = self.log.folder();
         let path = SegmentFile::ProducerSnapshot.path(folder, self.next_offset);

@@ -1,7 +1,8 @@
-//! `meta.properties`: whose directory this is (cluster, node, directory id), and the marker of a
-//! clean end. Beside it the machine's boot id as of the last start: it tells a process
-//! that was killed, which loses nothing that it wrote, from a machine that went down. That the machine
-//! went down stays noted until somebody says that it does not matter any more, over any number of starts.
+//! A log directory's identity (`meta.properties`), clean shutdown marker and boot id.
+//!
+//! The identity consists of the cluster, node and directory ids. The boot id of the last startup
+//! distinguishes a machine restart from a killed process, which loses no written data. A power loss
+//! stays recorded across restarts until the broker clears it.
 
 use std::fs;
 use std::path::Path;
@@ -17,15 +18,14 @@ const BOOT_ID: &str = "boot-id";
 const POWER_LOST: &str = "power-was-lost";
 const MACHINE_BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
 
-/// True when the directory says whose it is.
-pub(crate) fn is_there(dir: &Path) -> Result<bool, LogError> {
+/// Returns true if the directory has a `meta.properties` file.
+pub(crate) fn exists(dir: &Path) -> Result<bool, LogError> {
     let path = dir.join(FILE_NAME);
-    path.try_exists()
-        .map_err(|e| LogError::io("look at", path, e))
+    path.try_exists().map_err(|e| LogError::io("stat", path, e))
 }
 
-/// Reads a directory's identity, or writes it into a new one. The directory id.
-/// Errors: it belongs to another cluster or node, or the file cannot be read.
+/// Checks the directory's identity, or writes it for a new directory. Returns the directory id.
+/// Fails if the file is unreadable or belongs to another cluster or node.
 pub(crate) fn claim(dir: &Path, cluster_id: &str, node_id: i32) -> Result<String, LogError> {
     let path = dir.join(FILE_NAME);
     let text = match fs::read_to_string(&path) {
@@ -73,8 +73,8 @@ pub(crate) fn claim(dir: &Path, cluster_id: &str, node_id: i32) -> Result<String
     need("directory.id")
 }
 
-/// True when the directory was closed cleanly. The marker is taken away, so that a crash from now
-/// on is seen.
+/// Returns true if the directory was closed cleanly. Removes the marker, so that a later crash is
+/// detected.
 pub(crate) fn take_clean_marker(dir: &Path) -> Result<bool, LogError> {
     let path = dir.join(CLEAN_MARKER);
     match sys::remove_file(&path) {
@@ -84,19 +84,19 @@ pub(crate) fn take_clean_marker(dir: &Path) -> Result<bool, LogError> {
     }
 }
 
-/// Notes that the directory was closed cleanly.
+/// Records that the directory was closed cleanly.
 pub(crate) fn put_clean_marker(dir: &Path) -> Result<(), LogError> {
     let path = dir.join(CLEAN_MARKER);
     sys::replace_file(&path, b"{\"version\":0,\"brokerEpoch\":-1}", true)
 }
 
-/// A name that the machine gets at each of its starts.
+/// Returns the machine's boot id, which changes on each reboot.
 pub(crate) fn boot_id() -> Option<String> {
     fs::read_to_string(MACHINE_BOOT_ID).ok()
 }
 
-/// True when the machine was restarted since the last start, which had not ended cleanly, or when that
-/// cannot be told; not for a directory that was never used. Stays true until [`forget_power_loss`].
+/// Stores the boot id. Returns true if the last shutdown was unclean and the machine may have
+/// rebooted since. Returns false for a new directory. Stays true until [`forget_power_loss`].
 pub(crate) fn note_boot(dir: &Path, was_clean: bool) -> Result<bool, LogError> {
     let path = dir.join(BOOT_ID);
     let before = fs::read_to_string(&path).ok();
@@ -104,17 +104,16 @@ pub(crate) fn note_boot(dir: &Path, was_clean: bool) -> Result<bool, LogError> {
     let is_same = before.is_some() && before == now;
     let lost = dir.join(POWER_LOST);
     if !is_same && before.is_some() && !was_clean {
-        // First, as the boot id tells it only once.
+        // Write this first, because updating the boot id erases the evidence.
         sys::replace_file(&lost, &[], true)?;
     }
     if !is_same {
         sys::replace_file(&path, now.unwrap_or_default().as_bytes(), true)?;
     }
-    lost.try_exists()
-        .map_err(|e| LogError::io("look at", lost, e))
+    lost.try_exists().map_err(|e| LogError::io("stat", lost, e))
 }
 
-/// What the power loss took is known by now, or was replaced.
+/// Clears the power loss marker once the lost records are identified or restored.
 pub(crate) fn forget_power_loss(dir: &Path) -> Result<(), LogError> {
     let path = dir.join(POWER_LOST);
     match sys::remove_file(&path) {

@@ -1,4 +1,4 @@
-//! `.index`: last offset of a batch → position of its first byte (L-3, L-21).
+//! The offset index (`.index`), which maps a batch's last offset to its file position (L-3, L-21).
 
 use crate::index::{IndexEntry, field};
 
@@ -27,7 +27,7 @@ impl IndexEntry for OffsetEntry {
     }
 }
 
-/// True when both columns grow and stay inside the segment (L-21).
+/// Returns true if offsets and positions increase and stay inside the segment (L-21).
 pub(crate) fn is_sane(entries: &[OffsetEntry], size: u64, offsets: u64) -> bool {
     let grows = entries
         .is_sorted_by(|a, b| a.relative_offset < b.relative_offset && a.position < b.position);

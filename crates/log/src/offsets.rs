@@ -1,4 +1,4 @@
-//! The offsets of a log, their order, and who may move each (F-9).
+//! The offsets of a log, their ordering invariants and their updates (F-9).
 
 use std::sync::atomic::{AtomicI64, Ordering};
 
@@ -9,22 +9,22 @@ use strandline_types::Offset;
 /// `written_end <= log_end`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LogOffsets {
-    /// First offset over both tiers (inclusive). Moved by DeleteRecords and retention.
+    /// First offset across both tiers (inclusive). Moved by DeleteRecords and retention.
     pub log_start: Offset,
     /// First offset on the local disk (inclusive). Moved by local retention.
     pub local_log_start: Offset,
-    /// Below it no transaction is open (exclusive, F-30). Moved by markers and the high watermark.
+    /// No transaction is open below this offset (F-30). Moved by markers and the high watermark.
     pub last_stable: Offset,
-    /// Below it everything is replicated (exclusive). Moved by the partition's leader logic.
+    /// All records below this offset are replicated. Moved by the partition's leader logic.
     pub high_watermark: Offset,
-    /// Below it everything is in the page cache or better (exclusive). Moved by the writer.
+    /// All records below this offset are in the page cache or on disk. Moved by the writer.
     pub written_end: Offset,
     /// Offset of the next record. Moved by appends.
     pub log_end: Offset,
 }
 
-/// The live offsets. Moved under the log's lock only; read anywhere. Each operation raises what it names, and only
-/// [`Offsets::truncated`] lowers the ends.
+/// The live offsets. Updates require the log's lock, but reads do not. Only [`Offsets::truncated`]
+/// lowers the end offsets.
 #[derive(Debug)]
 pub(crate) struct Offsets {
     log_start: AtomicI64,
@@ -33,7 +33,7 @@ pub(crate) struct Offsets {
     high_watermark: AtomicI64,
     written_end: AtomicI64,
     log_end: AtomicI64,
-    /// Below it everything is on the device (exclusive, L-27).
+    /// All records below this offset are flushed (L-27).
     recovery_point: AtomicI64,
 }
 
@@ -74,8 +74,9 @@ impl Offsets {
         get(&self.recovery_point)
     }
 
-    /// Reads the smaller offsets first: each only grows, so the order holds without a lock. A follower's truncation lowers
-    /// the upper ones, the smallest first, so each is bounded by the next.
+    /// Returns a consistent view without locking. Offsets normally only grow, so reading the
+    /// smaller ones first preserves their order. A follower's truncation lowers them, so each is
+    /// also clamped to the next larger one.
     pub(crate) fn view(&self) -> LogOffsets {
         let (log_start, local_log_start) = (self.log_start(), self.local_log_start());
         let last_stable = get(&self.last_stable);
@@ -88,8 +89,8 @@ impl Offsets {
         LogOffsets {
             log_start,
             local_log_start,
-            // The beginning of an open transaction may have been deleted: what is left is no less
-            // stable than the log's start.
+            // The start of an open transaction may have been deleted. Never report a last stable
+            // offset below the log start.
             last_stable: last_stable.max(log_start),
             high_watermark,
             written_end,
@@ -97,12 +98,12 @@ impl Offsets {
         }
     }
 
-    /// A batch was appended, which ends here.
+    /// Advances the log end offset after an append.
     pub(crate) fn appended(&self, log_end: Offset) {
         raise(&self.log_end, log_end);
     }
 
-    /// Everything up to here was written. False: that was known.
+    /// Advances the written end offset. Returns false if it did not change.
     pub(crate) fn written(&self, end: Offset) -> bool {
         debug_assert!(end <= self.log_end(), "written beyond the end of the log");
         let is_new = end > self.written_end();
@@ -112,35 +113,37 @@ impl Offsets {
         is_new
     }
 
-    /// Everything up to here is committed, and below `last_stable` no transaction is open.
+    /// Advances the high watermark and sets the last stable offset.
     pub(crate) fn committed(&self, high_watermark: Offset, last_stable: Offset) {
         debug_assert!(last_stable <= high_watermark && high_watermark <= self.log_end());
         raise(&self.high_watermark, high_watermark);
         set(&self.last_stable, last_stable);
     }
 
-    /// Everything up to here is on the device.
+    /// Sets the recovery point.
     pub(crate) fn flushed(&self, recovery_point: Offset) {
         set(&self.recovery_point, recovery_point);
     }
 
-    /// What lies before is no longer part of the log.
-    pub(crate) fn log_starts_at(&self, log_start: Offset) {
+    /// Advances the log start offset.
+    pub(crate) fn advance_log_start(&self, log_start: Offset) {
         raise(&self.log_start, log_start);
     }
 
-    /// What lies before is no longer on the local disk.
-    pub(crate) fn local_log_starts_at(&self, local_log_start: Offset) {
+    /// Advances the local log start offset.
+    pub(crate) fn advance_local_log_start(&self, local_log_start: Offset) {
         raise(&self.local_log_start, local_log_start);
     }
 
-    /// After a restart without its checkpoint the log begins where the remote tier says, which is earlier (L-26).
-    pub(crate) fn found_log_start(&self, log_start: Offset) {
+    /// Lowers the log start offset to the start of the remote tier after the checkpoint was lost
+    /// (L-26).
+    pub(crate) fn lower_log_start(&self, log_start: Offset) {
         debug_assert!(log_start <= self.log_start());
         set(&self.log_start, log_start);
     }
 
-    /// A follower cut its log, and has this now. The smaller ones first, as readers without the lock expect.
+    /// Lowers the offsets after a truncation. Sets the smaller ones first, as lock-free readers
+    /// expect.
     pub(crate) fn truncated(&self, to: &LogOffsets, recovery_point: Offset) {
         debug_assert!(to.last_stable <= to.high_watermark && to.high_watermark <= to.log_end);
         set(&self.last_stable, to.last_stable);

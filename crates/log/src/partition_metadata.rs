@@ -1,4 +1,4 @@
-//! `partition.metadata`: the topic id of a partition folder.
+//! `partition.metadata`: the topic id of a partition directory.
 
 use std::fs;
 use std::path::Path;
@@ -15,7 +15,7 @@ pub(crate) fn write(folder: &Path, topic_id: TopicId) -> Result<(), LogError> {
     sys::replace_file(&folder.join(FILE_NAME), text.as_bytes(), false)
 }
 
-/// The topic id, or `None` when the file is missing.
+/// Returns the topic id, or `None` when the file is missing.
 pub(crate) fn read(folder: &Path) -> Result<Option<TopicId>, LogError> {
     let path = folder.join(FILE_NAME);
     let text = match fs::read_to_string(&path) {
@@ -37,8 +37,8 @@ pub(crate) fn read(folder: &Path) -> Result<Option<TopicId>, LogError> {
         .ok_or_else(|| LogError::corrupt(path, "the topic id cannot be read"))
 }
 
-/// A crash interrupted the creation of this folder before its first file was complete. Nothing else was in it yet. A
-/// folder that cannot be listed counts as finished.
+/// Returns true if a crash interrupted the directory's creation before its first file was complete.
+/// Returns false if the directory cannot be listed.
 pub(crate) fn is_unfinished(folder: &Path) -> bool {
     let begun = format!("{FILE_NAME}.tmp");
     fs::read_dir(folder).is_ok_and(|mut files| {

@@ -2,13 +2,13 @@
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
-use crate::producer_state::{BatchMemory, ProducerEntry, ProducerState};
+use crate::producer_state::{BatchMetadata, ProducerEntry, ProducerState};
 
 const VERSION: i16 = 1;
 const CRC_END: usize = 6;
 const ENTRY_BYTES: usize = 46;
 
-/// The file's bytes, producers in ascending order.
+/// Encodes a snapshot, ordered by producer id.
 pub(crate) fn encode(state: &ProducerState) -> Bytes {
     let mut ids: Vec<_> = state.entries().iter().collect();
     ids.sort_unstable_by_key(|(id, _)| **id);
@@ -17,7 +17,7 @@ pub(crate) fn encode(state: &ProducerState) -> Bytes {
     out.put_u32(0);
     out.put_i32(ids.len() as i32);
     for (id, e) in ids {
-        let none = BatchMemory {
+        let none = BatchMetadata {
             last_sequence: -1,
             offset_delta: 0,
             last_offset: e.last_data_offset(),
@@ -40,7 +40,7 @@ pub(crate) fn encode(state: &ProducerState) -> Bytes {
     out.freeze()
 }
 
-/// Reads the file's bytes; `None` when they are not a snapshot or damaged.
+/// Decodes a snapshot. Returns `None` if it is malformed or corrupt.
 pub(crate) fn decode(mut bytes: &[u8]) -> Option<ProducerState> {
     let computed = crc32c::crc32c(bytes.get(CRC_END..)?);
     if bytes.try_get_i16().ok()? != VERSION || bytes.try_get_u32().ok()? != computed {
@@ -60,7 +60,7 @@ pub(crate) fn decode(mut bytes: &[u8]) -> Option<ProducerState> {
         let timestamp = bytes.get_i64();
         let coordinator_epoch = bytes.get_i32();
         let txn_first = bytes.get_i64();
-        let last = BatchMemory {
+        let last = BatchMetadata {
             last_sequence,
             offset_delta,
             last_offset,
@@ -79,9 +79,9 @@ mod tests {
     use super::*;
     use crate::tests::batches::{BatchSpec, marker_batch};
 
-    // L-42, T-22: as in Kafka, such a batch has an offset there, and no sequence
+    // L-42, T-22: as in Kafka, the snapshot stores the offset of such a batch but no sequence.
     #[test]
-    fn a_batch_without_a_sequence_is_known_by_its_offset_alone() {
+    fn batch_without_a_sequence_keeps_only_its_offset() {
         let mut state = ProducerState::default();
         let batch = |sequence, base| {
             let spec = BatchSpec {
@@ -99,7 +99,7 @@ mod tests {
         assert_eq!(seven, state.entries()[&7]);
         assert_eq!((seven.last_data_offset(), seven.last_sequence()), (42, -1));
         assert_eq!(seven.batches().len(), 0);
-        // With the first sequence it is known by that, whatever else comes.
+        // A batch with a sequence takes precedence over later batches without one.
         again.apply_data(&batch(0, 43));
         again.apply_data(&batch(-1, 46));
         let seven = decode(&encode(&again)).unwrap().entries()[&7];
@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn a_snapshot_reads_back_and_damage_is_seen() {
+    fn snapshot_round_trips_and_detects_corruption() {
         let mut state = ProducerState::default();
         for i in 0..3 {
             let mut batch = BatchSpec {

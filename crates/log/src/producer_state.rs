@@ -1,4 +1,4 @@
-//! What a log remembers of idempotent and transactional producers (P-50…P-62, F-30, T-41, T-42).
+//! A log's state for idempotent and transactional producers (P-50…P-62, F-30, T-41, T-42).
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -11,24 +11,24 @@ use crate::error::AppendError;
 use crate::transaction_index::AbortedTransaction;
 use crate::verification::{AppendChecks, VerificationGuard, VerificationRequest, Verifications};
 
-/// Batches remembered per producer.
+/// Number of recent batches tracked per producer.
 pub(crate) const WINDOW: usize = 5;
 
-/// One remembered batch.
+/// Metadata of a recent batch, used to detect duplicates.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct BatchMemory {
+pub struct BatchMetadata {
     /// Sequence of the last record.
     pub last_sequence: i32,
     /// Last offset minus first offset.
     pub offset_delta: i32,
     /// Offset of the last record.
     pub last_offset: Offset,
-    /// The batch's greatest timestamp in ms.
+    /// The batch's maximum timestamp in ms.
     pub timestamp: i64,
 }
 
-impl BatchMemory {
-    /// Sequence of the first record; sequences wrap from 2^31-1 to 0 (P-53).
+impl BatchMetadata {
+    /// Returns the sequence of the first record; sequences wrap from 2^31-1 to 0 (P-53).
     pub fn first_sequence(&self) -> i32 {
         (i64::from(self.last_sequence) - i64::from(self.offset_delta)).rem_euclid(1 << 31) as i32
     }
@@ -45,10 +45,10 @@ pub struct ProducerEntry {
     pub last_timestamp: i64,
     /// First offset of the open transaction, -1 for none.
     pub current_txn_first_offset: Offset,
-    batches: [BatchMemory; WINDOW],
+    batches: [BatchMetadata; WINDOW],
     count: u8,
     /// Last offset of the newest batch without a sequence (T-22), -1 for none in this epoch.
-    last_unnumbered_offset: Offset,
+    last_unsequenced_offset: Offset,
 }
 
 impl ProducerEntry {
@@ -58,42 +58,42 @@ impl ProducerEntry {
             coordinator_epoch: -1,
             last_timestamp: NO_TIMESTAMP,
             current_txn_first_offset: -1,
-            batches: [BatchMemory::default(); WINDOW],
+            batches: [BatchMetadata::default(); WINDOW],
             count: 0,
-            last_unnumbered_offset: -1,
+            last_unsequenced_offset: -1,
         }
     }
 
-    /// The remembered batches, oldest first.
-    pub fn batches(&self) -> &[BatchMemory] {
+    /// Returns the recent batches, oldest first.
+    pub fn batches(&self) -> &[BatchMetadata] {
         self.batches.get(..usize::from(self.count)).unwrap_or(&[])
     }
 
-    /// Sequence of the last record, -1 when no batch is remembered.
+    /// Returns the sequence of the last record, or -1 if no batch is tracked.
     pub fn last_sequence(&self) -> i32 {
         self.batches()
             .last()
             .map_or(NO_SEQUENCE, |b| b.last_sequence)
     }
 
-    /// Last offset of the data batch that tells where the producer is, -1 when only markers are known.
-    /// Batches without a sequence count only as long as there are no others (L-42).
+    /// Returns the last offset of the producer's latest data batch, or -1 if only markers are
+    /// known. Batches without a sequence count only if there are no others (L-42).
     pub(crate) fn last_data_offset(&self) -> Offset {
         let last = self.batches().last();
-        last.map_or(self.last_unnumbered_offset, |b| b.last_offset)
+        last.map_or(self.last_unsequenced_offset, |b| b.last_offset)
     }
 
-    /// The remembered batch that this one repeats (P-50).
-    fn original_of(&self, h: &BatchHeader) -> Option<BatchMemory> {
+    /// Returns the recent batch that `h` duplicates, if any (P-50).
+    fn find_duplicate(&self, h: &BatchHeader) -> Option<BatchMetadata> {
         let (first, last) = (h.base_sequence, h.last_sequence());
-        let same = |b: &&BatchMemory| b.first_sequence() == first && b.last_sequence == last;
-        let is_numbered = h.base_sequence >= 0;
+        let same = |b: &&BatchMetadata| b.first_sequence() == first && b.last_sequence == last;
+        let has_sequence = h.base_sequence >= 0;
         let batches = self.batches().iter();
-        let mut batches = batches.filter(|_| is_numbered && h.producer_epoch == self.epoch);
+        let mut batches = batches.filter(|_| has_sequence && h.producer_epoch == self.epoch);
         batches.find(same).copied()
     }
 
-    fn push(&mut self, batch: BatchMemory) {
+    fn push(&mut self, batch: BatchMetadata) {
         if usize::from(self.count) == WINDOW {
             self.batches.rotate_left(1);
             self.count -= 1;
@@ -108,17 +108,17 @@ impl ProducerEntry {
         if epoch != self.epoch {
             self.epoch = epoch;
             self.count = 0;
-            self.last_unnumbered_offset = -1;
+            self.last_unsequenced_offset = -1;
         }
     }
 
-    /// An entry as a snapshot stores it: at most one batch. As in Kafka, one without a sequence has only
-    /// its offset there.
+    /// Creates an entry from a snapshot, which stores at most one batch. As in Kafka, a batch
+    /// without a sequence keeps only its offset.
     pub(crate) fn restored(
         epoch: ProducerEpoch,
         coordinator_epoch: i32,
         current_txn_first_offset: Offset,
-        last: BatchMemory,
+        last: BatchMetadata,
     ) -> Self {
         let mut entry = Self {
             coordinator_epoch,
@@ -127,7 +127,7 @@ impl ProducerEntry {
         };
         entry.last_timestamp = last.timestamp;
         if last.last_sequence < 0 {
-            entry.last_unnumbered_offset = last.last_offset;
+            entry.last_unsequenced_offset = last.last_offset;
         } else if last.last_offset >= 0 {
             entry.push(last);
         }
@@ -138,18 +138,18 @@ impl ProducerEntry {
 /// Transactions that are open on a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct OpenTransactions {
-    /// How many.
+    /// Number of open transactions.
     pub count: u64,
-    /// Timestamp of the last batch of the one that has been silent for longest, in ms.
+    /// Timestamp of the last batch of the longest-idle transaction, in ms.
     pub oldest_append_ms: i64,
 }
 
-/// What to do with a batch.
+/// The result of checking a batch against the producer state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Verdict {
     Append(Option<EndTransactionMarker>),
-    /// The batch is already there (P-50).
-    Duplicate(BatchMemory),
+    /// The batch is already in the log (P-50).
+    Duplicate(BatchMetadata),
 }
 
 /// All producers of a log.
@@ -176,7 +176,7 @@ impl ProducerState {
         self.entries.insert(id, entry);
     }
 
-    /// `None` if the transaction is open here (P-70).
+    /// Returns a verification guard, or `None` if the transaction is already open (P-70).
     pub(crate) fn begin_verification(
         &mut self,
         request: &VerificationRequest,
@@ -188,7 +188,7 @@ impl ProducerState {
         Some(self.verifications.begin(request, now_ms))
     }
 
-    /// The guard is the one of the transaction that is about to begin.
+    /// Returns true if `guard` belongs to the producer's pending verification.
     pub(crate) fn holds_guard(
         &self,
         producer_id: ProducerId,
@@ -198,9 +198,9 @@ impl ProducerState {
         self.verifications.holds(producer_id, epoch, Some(guard))
     }
 
-    /// The guard of an epoch is not needed any more; that of a newer one stays.
+    /// Drops the guard for `epoch`. A guard for a newer epoch is kept.
     pub(crate) fn end_verification(&mut self, producer_id: ProducerId, epoch: ProducerEpoch) {
-        self.verifications.refuse(producer_id, epoch);
+        self.verifications.reject(producer_id, epoch);
     }
 
     fn is_open(&self, producer_id: ProducerId, epoch: ProducerEpoch) -> bool {
@@ -208,7 +208,7 @@ impl ProducerState {
         entry.is_some_and(|e| e.current_txn_first_offset >= 0 && e.epoch == epoch)
     }
 
-    /// Decides about a batch from a client or coordinator, without changing anything.
+    /// Validates a batch from a client or coordinator without changing the state.
     pub(crate) fn check(
         &self,
         batch: &Batch,
@@ -241,14 +241,14 @@ impl ProducerState {
             sequence: h.base_sequence,
             expected,
         };
-        let is_numbered = h.base_sequence >= 0; // a coordinator's own batches are not (T-22)
+        let has_sequence = h.base_sequence >= 0; // coordinator batches have no sequence (T-22)
         let (id, epoch) = (h.producer_id, h.producer_epoch);
         let known = self.entries.get(&id).filter(|_| h.has_producer_id());
-        if let Some(original) = known.and_then(|entry| entry.original_of(h)) {
+        if let Some(original) = known.and_then(|entry| entry.find_duplicate(h)) {
             return Ok(Verdict::Duplicate(original)); // P-50
         }
         let lowest = self.verifications.lowest_sequence(id, epoch);
-        if let Some(lowest) = lowest.filter(|lowest| is_numbered && h.base_sequence > *lowest) {
+        if let Some(lowest) = lowest.filter(|lowest| has_sequence && h.base_sequence > *lowest) {
             return Err(out_of_order(lowest)); // P-56
         }
         let Some(entry) = known else {
@@ -269,7 +269,7 @@ impl ProducerState {
         } else {
             entry.last_sequence().checked_add(1).unwrap_or(0) // P-53
         };
-        if is_numbered && h.base_sequence != expected && entry.epoch != NO_PRODUCER_EPOCH {
+        if has_sequence && h.base_sequence != expected && entry.epoch != NO_PRODUCER_EPOCH {
             return Err(out_of_order(expected));
         }
         if entry.current_txn_first_offset >= 0 && !h.attributes.is_transactional() {
@@ -289,8 +289,8 @@ impl ProducerState {
         let marker = EndTransactionMarker::of_batch(batch)?
             .ok_or_else(|| AppendError::InvalidBatch("not a transaction marker".into()))?;
         if let Some(entry) = self.entries.get(&h.producer_id) {
-            // T-42: of the second generation the epoch rises with the end; a marker that comes once
-            // more finds nothing open.
+            // T-42: with KIP-890, ending a transaction bumps the epoch. A retried marker is
+            // accepted because no transaction is open.
             let must_rise = checks.marker_epoch_must_rise && entry.current_txn_first_offset >= 0;
             if h.producer_epoch < entry.epoch || (must_rise && h.producer_epoch == entry.epoch) {
                 return Err(AppendError::InvalidProducerEpoch {
@@ -310,7 +310,7 @@ impl ProducerState {
         Ok(marker)
     }
 
-    /// Takes note of a stored batch (appended, or replayed from the log).
+    /// Applies an appended or replayed data batch.
     pub(crate) fn apply_data(&mut self, h: &BatchHeader) {
         if !h.has_producer_id() {
             return;
@@ -322,14 +322,14 @@ impl ProducerState {
         entry.set_epoch(h.producer_epoch);
         entry.last_timestamp = h.max_timestamp;
         if h.base_sequence >= 0 {
-            entry.push(BatchMemory {
+            entry.push(BatchMetadata {
                 last_sequence: h.last_sequence(),
                 offset_delta: h.last_offset_delta,
                 last_offset: h.last_offset(),
                 timestamp: h.max_timestamp,
             });
         } else {
-            entry.last_unnumbered_offset = h.last_offset();
+            entry.last_unsequenced_offset = h.last_offset();
         }
         if h.attributes.is_transactional() {
             self.verifications.end(h.producer_id);
@@ -340,7 +340,7 @@ impl ProducerState {
         }
     }
 
-    /// Takes note of a stored marker; the aborted transaction that it ends, if any (T-42).
+    /// Applies a stored marker. Returns the transaction that it aborts, if any (T-42).
     pub(crate) fn apply_marker(
         &mut self,
         h: &BatchHeader,
@@ -370,21 +370,23 @@ impl ProducerState {
         })
     }
 
-    /// Replays a stored batch; `whole` is asked for only for markers.
+    /// Replays a stored batch. Calls `read_batch` to read the full batch only for markers.
     pub(crate) fn replay(
         &mut self,
         h: &BatchHeader,
-        whole: impl FnOnce() -> Option<Batch>,
+        read_batch: impl FnOnce() -> Option<Batch>,
     ) -> Option<AbortedTransaction> {
         if !h.attributes.is_control() {
             self.apply_data(h);
             return None;
         }
-        let marker = EndTransactionMarker::of_batch(&whole()?).ok().flatten()?;
+        let marker = EndTransactionMarker::of_batch(&read_batch()?)
+            .ok()
+            .flatten()?;
         self.apply_marker(h, marker)
     }
 
-    /// The last stable offset for a high watermark (F-30, T-44).
+    /// Returns the last stable offset for a high watermark (F-30, T-44).
     pub(crate) fn last_stable_offset(&mut self, high_watermark: Offset) -> Offset {
         if !self.unreplicated.is_empty() {
             self.unreplicated
@@ -404,7 +406,7 @@ impl ProducerState {
         }
     }
 
-    /// Forgets producers that were silent for too long (P-59); how many.
+    /// Removes producers that were idle for too long and returns their number (P-59).
     pub(crate) fn expire(&mut self, now_ms: i64, expiration_ms: i64) -> usize {
         self.verifications.expire(now_ms, expiration_ms);
         let before = self.entries.len();
@@ -484,7 +486,7 @@ mod tests {
             }
         }
         assert_eq!(out_of_order(log.append(spec(1, 0, 0, 10).build())), 60);
-        // the same first sequence with another length is no duplicate
+        // The same first sequence with a different length is not a duplicate.
         assert_eq!(out_of_order(log.append(spec(1, 0, 50, 9).build())), 60);
     }
 
@@ -571,7 +573,7 @@ mod tests {
 
     // P-59
     #[test]
-    fn silent_producers_are_forgotten_but_not_those_in_a_transaction() {
+    fn idle_producers_expire_unless_in_a_transaction() {
         let mut log = Log::new();
         log.append(
             BatchSpec {

@@ -1,4 +1,4 @@
-//! Going over stored batches again: producers at an offset, epochs since one (L-23, L-24, P-60).
+//! Replays stored batches to rebuild producer state and leader epochs (L-23, L-24, P-60).
 
 use std::fs::File;
 use std::io;
@@ -16,9 +16,9 @@ use crate::segment::{Segment, SegmentFile};
 use crate::sys;
 use crate::transaction_index::AbortedTransaction;
 
-/// Replays read this much at once.
+/// Read buffer size for a replay.
 const WINDOW_BYTES: usize = 64 * 1024;
-/// Largest marker that is looked at.
+/// Maximum size of a marker batch that is parsed.
 const MARKER_BYTES: usize = 4096;
 
 /// The written part of a segment.
@@ -26,7 +26,7 @@ const MARKER_BYTES: usize = 4096;
 pub(crate) struct Extent {
     pub(crate) base: Offset,
     pub(crate) size: u64,
-    /// Offset after it.
+    /// End offset (exclusive).
     pub(crate) end: Offset,
 }
 
@@ -40,8 +40,8 @@ impl Extent {
     }
 }
 
-/// Shows the batches whose last offset is at or above `from`. Errors: a file cannot be read, or
-/// is damaged.
+/// Calls `visit` for each batch whose last offset is at least `from`. Fails if a file is unreadable
+/// or corrupt.
 pub(crate) fn walk_from(
     folder: &Path,
     extents: &[Extent],
@@ -68,8 +68,8 @@ pub(crate) fn walk_from(
     Ok(())
 }
 
-/// Where in a segment to begin for the batches from `from` on: at an index entry that points to a batch
-/// before it. An index that is missing or wrong costs time only.
+/// Returns the position of an indexed batch before `from`, at which a scan can start. Returns 0 if
+/// the index is missing or wrong, which is only slower.
 pub(crate) fn index_position(folder: &Path, extent: &Extent, from: Offset, log: &File) -> u64 {
     if from <= extent.base {
         return 0;
@@ -88,24 +88,24 @@ pub(crate) fn index_position(folder: &Path, extent: &Extent, from: Offset, log: 
     }
 }
 
-/// Replays one batch of a walk into `producers`; the aborted transaction that it ends, if any.
+/// Replays one batch into `producers`. Returns the transaction that it aborts, if any.
 pub(crate) fn replay_batch(
     producers: &mut ProducerState,
     walk: &BatchWalk<'_>,
     batch: &FileBatch,
 ) -> io::Result<Option<AbortedTransaction>> {
     let mut failed = None;
-    let whole = || {
-        walk.whole(batch, MARKER_BYTES).unwrap_or_else(|e| {
+    let read_batch = || {
+        walk.read_batch(batch, MARKER_BYTES).unwrap_or_else(|e| {
             failed = Some(e);
             None
         })
     };
-    let aborted = producers.replay(&batch.header, whole);
+    let aborted = producers.replay(&batch.header, read_batch);
     failed.map_or(Ok(aborted), Err)
 }
 
-/// The producers as they were at `at`: from `snapshot` (with its offset), then from the log.
+/// Rebuilds the producer state at `at` by replaying the log from `snapshot` and its offset.
 pub(crate) fn producers_at(
     folder: &Path,
     extents: &[Extent],
@@ -125,8 +125,8 @@ pub(crate) fn producers_at(
     Ok(producers)
 }
 
-/// The producers as they were at `at`, where the segments `before` end: from the newest readable
-/// snapshot of then, and the log behind it.
+/// Rebuilds the producer state at `at` from the latest valid snapshot at or below it and the
+/// segments in `before`.
 pub(crate) fn producers_before(
     folder: &Path,
     before: &[Extent],
@@ -144,7 +144,7 @@ pub(crate) fn producers_before(
     producers_at(folder, before, snapshot, at)
 }
 
-/// Offsets of the snapshots in a folder, ascending.
+/// Returns the offsets of the snapshots in a directory, ascending.
 pub(crate) fn snapshot_offsets(folder: &Path) -> Result<Vec<Offset>, LogError> {
     let fail = |e| LogError::io("list", folder, e);
     let mut offsets = Vec::new();
@@ -160,7 +160,8 @@ pub(crate) fn snapshot_offsets(folder: &Path) -> Result<Vec<Offset>, LogError> {
     Ok(offsets)
 }
 
-/// Reads the snapshot at `offset`: its path, and what it says unless it is missing or damaged.
+/// Reads the snapshot at `offset`. Returns its path and its state, which is `None` if the file is
+/// missing or corrupt.
 pub(crate) fn read_snapshot(
     folder: &Path,
     offset: Offset,

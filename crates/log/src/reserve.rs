@@ -1,9 +1,12 @@
-//! Whether a disk is full, and the space that is kept for such a time.
+//! Detects a full disk and reserves the space needed to recover from it.
 //!
-//! Deletions need space before they free any: a manifest, an entry of the metadata log, a checkpoint. So a
-//! file reserves some. Most of it is released when the disk is full, and taken again when there is room for it and
-//! as much again. In between nothing that grows may be written: the space is for what frees more. The rest is
-//! released by the next start only, which has to write too, and may find that another program took all else.
+//! A deletion must write a manifest, a metadata log entry or a checkpoint before it frees any
+//! space. A placeholder file reserves space for these writes. Most of it is released when the disk
+//! fills up, and reserved again once twice its size is free. Until then, only writes that help to
+//! free space are allowed.
+//!
+//! The rest is kept for the next startup, which must write even if another program has used all
+//! other space.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -13,86 +16,88 @@ use parking_lot::Mutex;
 
 use crate::sys;
 
-/// Name of the file in its folder.
+/// Name of the placeholder file.
 const FILE_NAME: &str = "reserved-space";
-/// A reserve takes at most one part in so many of its disk.
-const PART_OF_DISK: u64 = 32;
-/// The disk is full when less than one part in so many of the reserve's size is free.
-const FULL_BELOW_PART: u64 = 4;
-/// One part in so many of the reserve is left for the next start.
-const PART_FOR_START: u64 = 8;
-/// Free space, in bytes, with which a start needs nothing of the reserve.
-const START_NEEDS: u64 = 2 << 20;
-/// Free space without which a disk without a reserve stays full.
+/// The reserve is at most the disk size divided by this.
+const MAX_SIZE_DIVISOR: u64 = 32;
+/// The disk counts as full when the free space is below the reserve size divided by this.
+const FULL_THRESHOLD_DIVISOR: u64 = 4;
+/// The reserve size divided by this is kept for the next startup.
+const STARTUP_SHARE_DIVISOR: u64 = 8;
+/// Startup leaves the reserve in place if at least this many bytes are free.
+const STARTUP_FREE_BYTES: u64 = 2 << 20;
+/// Minimum free bytes before a disk stops counting as full, even without a reserve.
 const MIN_FREE: u64 = 64 * 1024;
 
-/// The reserve of one folder's disk.
+/// Reserved space on the disk that holds a directory.
 #[derive(Debug)]
 pub struct DiskReserve {
     folder: PathBuf,
     bytes: u64,
     is_full: AtomicBool,
-    /// One change at a time.
+    /// Serializes changes to the reserve.
     changing: Mutex<()>,
 }
 
 impl DiskReserve {
-    /// Opens the reserve of a folder, which exists, and makes it if there is room. It has at most
-    /// `most_bytes`, and fewer on a small disk; with 0 there is no file, only the knowledge that the disk is
-    /// full. On a full disk it is released at once, so that the caller can write.
-    pub fn open(folder: &Path, most_bytes: u64) -> Self {
+    /// Opens the reserve in an existing directory, creating it if there is space.
+    ///
+    /// Its size is `max_bytes`, or less on a small disk. With 0, no space is reserved and only the
+    /// full state is tracked. On a full disk, the reserve is released immediately so that the
+    /// caller can write.
+    pub fn open(folder: &Path, max_bytes: u64) -> Self {
         let total = space(folder).map_or(u64::MAX, |(total, _)| total);
         let reserve = Self {
             folder: folder.to_path_buf(),
-            bytes: most_bytes.min(total / PART_OF_DISK),
+            bytes: max_bytes.min(total / MAX_SIZE_DIVISOR),
             is_full: AtomicBool::new(false),
             changing: Mutex::new(()),
         };
         let found = std::fs::metadata(reserve.path());
         let is_there = found.is_ok_and(|found| found.len() >= reserve.bytes);
-        if !is_there && !reserve.take_if_room() {
+        if !is_there && !reserve.allocate_if_room() {
             reserve.release();
         }
-        reserve.look();
+        reserve.refresh();
         reserve
     }
 
-    /// Removes what is left of a folder's reserve if its disk is full: for a start, which has to write before it can
-    /// open the reserve.
+    /// Removes the remaining reserve if the disk is full. Startup calls this because it must write
+    /// before it can open the reserve.
     pub fn make_room(folder: &Path) {
         let path = folder.join(FILE_NAME);
         let Ok(found) = std::fs::metadata(&path) else {
             return;
         };
-        if space(folder).is_some_and(|(_, free)| free < found.len().min(START_NEEDS)) {
-            // Opening the reserve tells of an error.
-            let _ = sys::remove_if_there(&path);
+        if space(folder).is_some_and(|(_, free)| free < found.len().min(STARTUP_FREE_BYTES)) {
+            // Any error is reported later, when the reserve is opened.
+            let _ = sys::remove_if_exists(&path);
         }
     }
 
-    /// True while the disk is full: nothing may be written that does not help to free space.
+    /// Returns true while the disk is full. Only writes that help to free space are then allowed.
     pub fn is_full(&self) -> bool {
         self.is_full.load(Ordering::Acquire)
     }
 
-    /// Gives the reserved space free, after a write that found none.
+    /// Releases the reserve after a write failed on a full disk.
     pub fn release(&self) {
         let _changing = self.changing.lock();
         self.release_locked();
     }
 
-    /// Compares with the free space of the disk: releases the reserve, or takes it again. True while the disk
-    /// is full. One call to the system, unless something changes.
-    pub fn look(&self) -> bool {
+    /// Checks the free space and releases or restores the reserve. Returns true while the disk is
+    /// full. Costs one system call unless the state changes.
+    pub fn refresh(&self) -> bool {
         let _changing = self.changing.lock();
         let Some((_, free)) = space(&self.folder) else {
             return self.is_full();
         };
         if !self.is_full() {
-            if free < self.bytes / FULL_BELOW_PART {
+            if free < self.bytes / FULL_THRESHOLD_DIVISOR {
                 self.release_locked();
             }
-        } else if self.take_if_room() {
+        } else if self.allocate_if_room() {
             self.is_full.store(false, Ordering::Release);
             tracing::info!(folder = %self.folder.display(), free, "the disk has space again");
         }
@@ -109,7 +114,7 @@ impl DiskReserve {
         }
         tracing::error!(
             folder = %self.folder.display(),
-            "the disk is full: records are refused until there is space again; delete topics, lower \
+            "the disk is full: records are rejected until there is space again; delete topics, lower \
              their retention, or enlarge the disk"
         );
         if let Err(error) = self.shrink() {
@@ -120,19 +125,19 @@ impl DiskReserve {
         }
     }
 
-    /// Leaves the part for the next start, or as much of it as there is room for.
+    /// Shrinks the reserve to the part kept for startup, or to as much of it as fits.
     fn shrink(&self) -> io::Result<()> {
-        let part = self.bytes / PART_FOR_START;
+        let part = self.bytes / STARTUP_SHARE_DIVISOR;
         let path = self.path();
         if std::fs::metadata(&path).is_ok_and(|found| found.len() >= part) {
             return sys::set_len(&sys::open(&path, false)?, part);
         }
         let (_, free) = space(&self.folder).unwrap_or_default();
-        let _ = self.take(part.min(free / 2)); // a start may find enough without it
+        let _ = self.take(part.min(free / 2)); // startup may succeed without it
         Ok(())
     }
 
-    fn take_if_room(&self) -> bool {
+    fn allocate_if_room(&self) -> bool {
         let needed = (2 * self.bytes).max(MIN_FREE);
         let has_room = space(&self.folder).is_none_or(|(_, free)| free >= needed);
         if !has_room {
@@ -140,7 +145,7 @@ impl DiskReserve {
         }
         let taken = self.take(self.bytes);
         if taken.is_err() {
-            let _ = self.shrink(); // the part for the next start went with it
+            let _ = self.shrink(); // the failed attempt also removed the part for startup
         }
         taken.is_ok()
     }
@@ -152,7 +157,7 @@ impl DiskReserve {
         let path = self.path();
         let file = sys::create(&path)?;
         match sys::allocate(&file, bytes) {
-            // Without reservations the file stays empty.
+            // If the file system cannot preallocate, the file stays empty.
             Err(e) if matches!(e.kind(), io::ErrorKind::Unsupported) => Ok(()),
             Err(e) => {
                 let _ = sys::remove_file(&path); // part of it may be allocated
@@ -163,8 +168,7 @@ impl DiskReserve {
     }
 }
 
-/// Bytes of a folder's file system in all, and those that this process may still take; `None` when the system
-/// does not say.
+/// Returns the total and available bytes of a directory's file system, if known.
 pub(crate) fn space(folder: &Path) -> Option<(u64, u64)> {
     let stat = rustix::fs::statvfs(folder).ok()?;
     Some((
@@ -186,7 +190,7 @@ mod tests {
         assert_eq!((size(), reserve.is_full()), (Some(1 << 20), false));
         reserve.release();
         assert_eq!((size(), reserve.is_full()), (Some(1 << 17), true));
-        assert!(!reserve.look());
+        assert!(!reserve.refresh());
         assert_eq!(size(), Some(1 << 20));
     }
 
@@ -196,8 +200,8 @@ mod tests {
         let (_, free) = space(folder.path()).unwrap();
         let mut reserve = DiskReserve::open(folder.path(), 0);
         reserve.bytes = free * 8;
-        assert!(reserve.look());
+        assert!(reserve.refresh());
         reserve.bytes = 0;
-        assert!(!reserve.look());
+        assert!(!reserve.refresh());
     }
 }

@@ -1,40 +1,40 @@
-//! Which segments may leave the local disk (L-30…L-33, L-5, S-20, S-23); pure.
+//! Pure functions that decide which segments local retention deletes (L-30…L-33, L-5, S-20, S-23).
 
 use strandline_types::Offset;
 
 use crate::config::LogConfig;
 
-/// What retention needs to know of a segment.
+/// The properties of a segment that retention uses.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct SegmentFacts {
     /// Offset after the segment: base of the next one, or the log's end for the active one.
     pub(crate) next_offset: Offset,
     pub(crate) size: u64,
-    /// Greatest timestamp, or the time of the last change (L-30).
+    /// Maximum timestamp, or the modification time if there is none (L-30).
     pub(crate) largest_timestamp: i64,
     pub(crate) is_active: bool,
 }
 
-/// What retention needs to know of a log.
+/// The offsets of a log that retention uses.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct LogFacts {
     pub(crate) log_start: Offset,
-    /// Nothing at or above it may go (L-31).
+    /// Records at or above this offset are never deleted (L-31).
     pub(crate) high_watermark: Offset,
     /// Last offset in the remote tier, inclusive (S-20).
     pub(crate) highest_offset_in_remote_storage: Option<Offset>,
 }
 
-/// How many of the oldest segments may go.
+/// The actions of one retention pass.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct RetentionPlan {
-    /// Number of segments from the oldest; the active one may be among them.
+    /// Number of oldest segments to delete. May include the active segment.
     pub(crate) delete: usize,
     /// The active segment is due but must be rolled first, for its upload (L-5).
     pub(crate) roll_active: bool,
 }
 
-/// Walks from the oldest segment and stops at the first that must stay.
+/// Selects segments to delete, from the oldest up to the first that must be kept.
 pub(crate) fn plan(
     segments: impl Iterator<Item = SegmentFacts> + Clone,
     log: &LogFacts,
@@ -113,7 +113,7 @@ mod tests {
 
     // L-30 (a), L-33
     #[test]
-    fn by_time() {
+    fn expired_segments_are_deleted() {
         let config = LogConfig {
             retention_ms: 50,
             ..none()
@@ -132,7 +132,7 @@ mod tests {
 
     // L-30 (b)
     #[test]
-    fn by_size_only_what_exceeds_as_a_whole() {
+    fn size_retention_deletes_only_segments_fully_over_the_limit() {
         let config = |bytes| LogConfig {
             retention_bytes: bytes,
             ..none()
@@ -146,7 +146,7 @@ mod tests {
 
     // L-30 (c), L-31
     #[test]
-    fn below_the_log_start_and_never_above_the_high_watermark() {
+    fn deletes_below_the_log_start_but_never_above_the_high_watermark() {
         let at = |start, hw| LogFacts {
             log_start: start,
             high_watermark: hw,

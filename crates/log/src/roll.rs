@@ -1,4 +1,4 @@
-//! When the active segment ends (L-1…L-4); pure.
+//! The pure function that decides when to roll the active segment (L-1…L-4).
 
 use strandline_records::BatchHeader;
 
@@ -8,13 +8,13 @@ use crate::segment::Segment;
 /// Why a new segment begins.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum RollReason {
-    /// L-1.
+    /// The batch would exceed the segment size (L-1).
     Size,
-    /// L-2.
+    /// The segment spans too much time (L-2).
     Time,
-    /// L-3.
+    /// An index is full (L-3).
     IndexFull,
-    /// L-4.
+    /// The relative offset would overflow (L-4).
     OffsetSpan,
 }
 
@@ -26,7 +26,7 @@ pub(crate) fn should_roll(
     now_ms: i64,
 ) -> Option<RollReason> {
     if active.size == 0 {
-        return None; // a fresh segment takes whatever the size check let through
+        return None; // an empty segment accepts any batch that passed the size check
     }
     if active.size.saturating_add(incoming.size_in_bytes() as u64)
         > config.effective_segment_bytes()
@@ -86,7 +86,7 @@ mod tests {
 
     // L-1
     #[test]
-    fn by_size() {
+    fn rolls_by_size() {
         let mut segment = active(0);
         let h = header(11, 0);
         segment.size = 1000 - h.size_in_bytes() as u64;
@@ -100,7 +100,7 @@ mod tests {
 
     // L-2
     #[test]
-    fn by_the_time_of_the_records_less_the_jitter() {
+    fn rolls_by_record_time_minus_jitter() {
         let mut segment = active(2_000);
         let at = |s: &Segment, t| should_roll(s, &header(11, t), &config(), 0);
         assert_eq!(at(&segment, 2_500), None);
@@ -111,7 +111,7 @@ mod tests {
 
     // L-2
     #[test]
-    fn by_the_clock_when_records_have_no_time() {
+    fn rolls_by_wall_clock_without_timestamps() {
         let segment = active(-1);
         let at = |now| should_roll(&segment, &header(11, -1), &config(), now);
         assert_eq!(at(7_500), None);
@@ -125,12 +125,12 @@ mod tests {
 
     // L-3, L-4
     #[test]
-    fn by_full_indexes_and_by_the_span_of_offsets() {
+    fn rolls_on_full_index_or_offset_overflow() {
         let mut config = config();
         config.segment_index_bytes = 24;
         let mut segment = active(0);
         assert_eq!(should_roll(&segment, &header(11, 0), &config, 0), None);
-        segment.index_time(); // 1 of 2 entries, one is kept free for the last
+        segment.index_max_timestamp(); // 1 of 2 entries, one is kept free for the last
         assert_eq!(
             should_roll(&segment, &header(11, 0), &config, 0),
             Some(RollReason::IndexFull)
@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn a_log_that_rolls_early_has_small_segments_whatever_its_setting_says() {
+    fn rolls_early_overrides_segment_bytes() {
         let early = LogConfig {
             rolls_early: true,
             ..LogConfig::default()

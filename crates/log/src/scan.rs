@@ -1,4 +1,4 @@
-//! Walking the batch headers of a log file through a window, with or without checksums (L-20).
+//! A buffered scan of the batch headers in a log file, with optional checksum validation (L-20).
 
 use std::fs::File;
 use std::io;
@@ -7,7 +7,7 @@ use strandline_records::{BATCH_HEAD_BYTES, Batch, BatchError, BatchHeader};
 
 use crate::sys;
 
-/// From here on a batch's bytes are under its checksum.
+/// Position within a batch of the first byte that the checksum covers.
 const CHECKED_FROM: u64 = 21;
 
 /// A batch in a file.
@@ -41,7 +41,7 @@ impl WalkError {
     }
 }
 
-/// Goes from batch to batch in `[position, end)` of a file.
+/// Iterates over the batches in `[position, end)` of a file.
 #[derive(Debug)]
 pub(crate) struct BatchWalk<'f> {
     file: &'f File,
@@ -53,7 +53,7 @@ pub(crate) struct BatchWalk<'f> {
 }
 
 impl<'f> BatchWalk<'f> {
-    /// A walk that reads `window_bytes` (at least a header) at once.
+    /// Creates a scan with a buffer of `window_bytes`, but at least one header.
     pub(crate) fn new(file: &'f File, position: u64, end: u64, window_bytes: usize) -> Self {
         let window_bytes = window_bytes.max(BATCH_HEAD_BYTES);
         Self {
@@ -66,7 +66,7 @@ impl<'f> BatchWalk<'f> {
         }
     }
 
-    /// Makes the window begin at `position`.
+    /// Refills the buffer from `position`.
     fn fill(&mut self, position: u64) -> io::Result<()> {
         let left = usize::try_from(self.end - position).unwrap_or(usize::MAX);
         self.window.resize(self.window_bytes.min(left), 0);
@@ -81,7 +81,8 @@ impl<'f> BatchWalk<'f> {
         self.window.get(at..at.checked_add(len)?)
     }
 
-    /// The next batch, `None` at the end. Errors: the bytes are no batch, or it passes the end.
+    /// Returns the next batch, or `None` at the end. Fails if the batch is malformed or extends
+    /// past the end.
     pub(crate) fn next(&mut self) -> Result<Option<FileBatch>, WalkError> {
         let position = self.position;
         if position >= self.end {
@@ -120,7 +121,7 @@ impl<'f> BatchWalk<'f> {
         Ok(Some(batch))
     }
 
-    /// True if the file ends inside the next batch.
+    /// Returns true if the file ends inside the next batch.
     pub(crate) fn is_at_partial_batch(&mut self) -> bool {
         let position = self.position;
         if self.fill(position).is_err() {
@@ -132,8 +133,8 @@ impl<'f> BatchWalk<'f> {
         BatchHeader::parse(head).is_ok_and(|header| FileBatch { position, header }.end() > self.end)
     }
 
-    /// After damage: moves to the next batch, from here on, that is whole and has the right checksum. Looks at every
-    /// byte, since the length of the damaged batch may be wrong. False if no such batch follows.
+    /// Skips to the next complete batch with a valid checksum. Returns false if there is none.
+    /// Tries every byte position, because a corrupt batch's length may be wrong.
     pub(crate) fn skip_damage(&mut self) -> Result<bool, WalkError> {
         for position in self.position..self.end.saturating_sub(BATCH_HEAD_BYTES as u64) {
             if self.in_window(position, BATCH_HEAD_BYTES).is_none() {
@@ -157,7 +158,7 @@ impl<'f> BatchWalk<'f> {
         Ok(false)
     }
 
-    /// Compares the checksum of `batch` with its bytes. If they differ, the walk is at this batch again.
+    /// Verifies the checksum of `batch`. On a mismatch, rewinds the scan to this batch.
     pub(crate) fn verify(&mut self, batch: &FileBatch) -> Result<(), WalkError> {
         let from = batch.position + CHECKED_FROM;
         let len = batch.header.size_in_bytes() - CHECKED_FROM as usize;
@@ -200,8 +201,8 @@ impl<'f> BatchWalk<'f> {
         Ok(crc)
     }
 
-    /// The whole of a small batch (a marker); `None` for one above `limit` bytes.
-    pub(crate) fn whole(&self, batch: &FileBatch, limit: usize) -> io::Result<Option<Batch>> {
+    /// Reads a small batch, such as a marker, in full. Returns `None` if it exceeds `limit` bytes.
+    pub(crate) fn read_batch(&self, batch: &FileBatch, limit: usize) -> io::Result<Option<Batch>> {
         let len = batch.header.size_in_bytes();
         if len > limit {
             return Ok(None);

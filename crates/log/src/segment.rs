@@ -1,4 +1,4 @@
-//! One segment: its sizes, its timestamps, its sparse indexes, its file names.
+//! The in-memory state and file names of a segment.
 
 use std::path::{Path, PathBuf};
 
@@ -39,17 +39,17 @@ impl SegmentFile {
         }
     }
 
-    /// Path of this file of the segment that begins at `base`.
+    /// Returns the path of this file of the segment that begins at `base`.
     pub(crate) fn path(self, folder: &Path, base: Offset) -> PathBuf {
         folder.join(format!("{base:020}.{}", self.extension()))
     }
 
-    /// As [`SegmentFile::path`], with a suffix such as `.cleaned` (L-25).
-    pub(crate) fn marked_path(self, folder: &Path, base: Offset, mark: &str) -> PathBuf {
+    /// Like [`SegmentFile::path`], with a suffix such as `.cleaned` (L-25).
+    pub(crate) fn path_with_suffix(self, folder: &Path, base: Offset, mark: &str) -> PathBuf {
         folder.join(format!("{base:020}.{}{mark}", self.extension()))
     }
 
-    /// Reads a file name; `None` when it is no file of a segment.
+    /// Parses a file name. Returns `None` if it is not a segment file.
     pub(crate) fn parse(name: &str) -> Option<(Offset, Self)> {
         let (base, extension) = name.split_once('.')?;
         let kind = Self::ALL.into_iter().find(|k| k.extension() == extension)?;
@@ -58,42 +58,43 @@ impl SegmentFile {
     }
 }
 
-/// A segment with its files: cleaning puts another one of the same base offset in its place.
+/// Identifies one version of a segment. Compaction creates a new version with the same base offset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct SegmentId {
     pub(crate) base_offset: Offset,
-    /// 0 for one that was appended to or loaded, then counted by the cleanings of the log.
+    /// 0 for an appended or loaded segment. For a cleaned segment, the number of the swap that
+    /// installed it.
     pub(crate) incarnation: u32,
 }
 
-/// A segment as the log's state knows it. `size` runs ahead of `written_size` by what the writer
-/// has not written yet.
+/// The in-memory state of a segment. `size` includes unwritten batches, and `written_size` does
+/// not.
 #[derive(Debug, Clone)]
 pub(crate) struct Segment {
     pub(crate) base_offset: Offset,
     pub(crate) incarnation: u32,
     /// Its files still have the suffix `.swap`.
-    pub(crate) is_at_swap: bool,
+    pub(crate) has_swap_suffix: bool,
     pub(crate) size: u64,
     pub(crate) written_size: u64,
-    /// Blocks are reserved up to this size.
-    pub(crate) reserved_to: u64,
+    /// Blocks are preallocated up to this size.
+    pub(crate) preallocated_to: u64,
     pub(crate) max_timestamp: i64,
     /// Last offset of the first batch that has `max_timestamp`.
     pub(crate) offset_of_max_timestamp: Offset,
-    /// Greatest timestamp of the first batch, -1 for none (L-2).
+    /// Maximum timestamp of the first batch, -1 for none (L-2).
     pub(crate) first_timestamp: i64,
     pub(crate) created_ms: i64,
     /// When the first batch arrived; meaningless while the segment is empty.
     pub(crate) first_append_ms: i64,
     pub(crate) modified_ms: i64,
-    /// Taken off `segment.ms` for this segment (L-2).
+    /// Jitter subtracted from `segment.ms` for this segment (L-2).
     pub(crate) jitter_ms: i64,
-    pub(crate) since_index_entry: u64,
-    /// It has a `.txnindex`, or will.
+    pub(crate) bytes_since_index_entry: u64,
+    /// The segment has written or pending `.txnindex` entries.
     pub(crate) has_aborts: bool,
-    /// Its `.txnindex` holds what the writer has not flushed: the recovery point must wait for it, since
-    /// nothing tells a start that entries are missing.
+    /// The `.txnindex` has unflushed entries. They must be flushed before the recovery point
+    /// advances, because recovery cannot detect missing entries.
     pub(crate) has_unflushed_aborts: bool,
     pub(crate) offset_index: Index<OffsetEntry>,
     pub(crate) time_index: Index<TimeEntry>,
@@ -104,10 +105,10 @@ impl Segment {
         Self {
             base_offset,
             incarnation: 0,
-            is_at_swap: false,
+            has_swap_suffix: false,
             size: 0,
             written_size: 0,
-            reserved_to: 0,
+            preallocated_to: 0,
             max_timestamp: NO_TIMESTAMP,
             offset_of_max_timestamp: -1,
             first_timestamp: NO_TIMESTAMP,
@@ -115,7 +116,7 @@ impl Segment {
             first_append_ms: now_ms,
             modified_ms: now_ms,
             jitter_ms,
-            since_index_entry: 0,
+            bytes_since_index_entry: 0,
             has_aborts: false,
             has_unflushed_aborts: false,
             offset_index: Index::default(),
@@ -130,7 +131,7 @@ impl Segment {
         }
     }
 
-    /// Accounts for a batch at the end of the segment, and indexes it if it is time to.
+    /// Accounts for an appended batch, and indexes it if the index interval has passed.
     pub(crate) fn append(&mut self, h: &BatchHeader, index_interval_bytes: u32, now_ms: i64) {
         if self.size == 0 {
             self.first_timestamp = h.max_timestamp;
@@ -140,15 +141,15 @@ impl Segment {
             self.max_timestamp = h.max_timestamp;
             self.offset_of_max_timestamp = h.last_offset();
         }
-        if self.since_index_entry > u64::from(index_interval_bytes) {
+        if self.bytes_since_index_entry > u64::from(index_interval_bytes) {
             self.offset_index.push(OffsetEntry {
                 relative_offset: self.relative(h.last_offset()),
                 position: self.size as u32,
             });
-            self.index_time();
-            self.since_index_entry = 0;
+            self.index_max_timestamp();
+            self.bytes_since_index_entry = 0;
         }
-        self.since_index_entry += h.size_in_bytes() as u64;
+        self.bytes_since_index_entry += h.size_in_bytes() as u64;
         self.size += h.size_in_bytes() as u64;
         self.modified_ms = now_ms;
     }
@@ -157,9 +158,9 @@ impl Segment {
         u32::try_from(offset - self.base_offset).unwrap_or(u32::MAX)
     }
 
-    /// Adds the greatest timestamp to the time index if it is news; the last thing before a roll
-    /// or a clean end.
-    pub(crate) fn index_time(&mut self) {
+    /// Adds the maximum timestamp to the time index if it has increased. Must be called just before
+    /// a roll or a clean shutdown.
+    pub(crate) fn index_max_timestamp(&mut self) {
         let last = self.time_index.last().map_or(NO_TIMESTAMP, |e| e.timestamp);
         if self.max_timestamp > last {
             self.time_index.push(TimeEntry {
@@ -169,14 +170,14 @@ impl Segment {
         }
     }
 
-    /// True when one of the indexes can take no more (L-3).
+    /// Returns true if either index is full (L-3).
     pub(crate) fn is_index_full(&self, config: &LogConfig) -> bool {
         let bytes = config.segment_index_bytes;
         self.offset_index.len() >= bytes / 8 || self.time_index.len() + 1 >= bytes / 12
     }
 
-    /// What retention by time compares with: the greatest timestamp, or the time of the last
-    /// change for a segment without timestamps (L-30).
+    /// Returns the timestamp for time-based retention: the maximum timestamp, or the modification
+    /// time if there is none (L-30).
     pub(crate) fn largest_timestamp(&self) -> i64 {
         if self.max_timestamp >= 0 {
             self.max_timestamp
@@ -186,8 +187,8 @@ impl Segment {
     }
 }
 
-/// Greatest timestamp of the records of a batch; a batch that compaction emptied keeps a timestamp in
-/// its header, for the age of its producer, but no record that a lookup by time could find (O-5).
+/// Returns the maximum record timestamp of a batch, or -1 if it is empty. A batch emptied by
+/// compaction keeps its header timestamp for producer expiry, but lookups must ignore it (O-5).
 pub(crate) fn timestamp_of_records(h: &BatchHeader) -> i64 {
     if h.record_count > 0 {
         h.max_timestamp

@@ -1,4 +1,4 @@
-//! The ordered segments of a log; never empty.
+//! The ordered, non-empty list of a log's segments.
 
 use std::collections::VecDeque;
 
@@ -49,7 +49,6 @@ impl Segments {
             .push_back(std::mem::replace(&mut self.active, next));
     }
 
-    /// Base offset of the first segment.
     pub(crate) fn first_base(&self) -> Offset {
         self.sealed.front().unwrap_or(&self.active).base_offset
     }
@@ -63,13 +62,13 @@ impl Segments {
             .checked_sub(1)
     }
 
-    /// The segment that `offset` lies in, and the base offset of the one behind it.
+    /// Returns the segment that contains `offset`, and the base offset of the next segment.
     pub(crate) fn floor(&self, offset: Offset) -> Option<(&Segment, Option<Offset>)> {
         let at = self.index_of(offset)?;
         Some((self.get(at)?, self.get(at + 1).map(|s| s.base_offset)))
     }
 
-    /// The segment with exactly this base offset.
+    /// Returns the segment with exactly this base offset.
     pub(crate) fn at_mut(&mut self, base: Offset) -> Option<&mut Segment> {
         if self.active.base_offset == base {
             return Some(&mut self.active);
@@ -81,7 +80,7 @@ impl Segments {
         self.sealed.get_mut(at)
     }
 
-    /// Each segment with the offset after it.
+    /// Iterates over the segments with their end offsets.
     pub(crate) fn with_ends(&self, log_end: Offset) -> impl Iterator<Item = (&Segment, Offset)> {
         let ends = self
             .iter()
@@ -91,17 +90,18 @@ impl Segments {
         self.iter().zip(ends)
     }
 
-    /// The segments from the one that holds `offset` on.
+    /// Iterates over the segments, starting with the one that contains `offset`.
     pub(crate) fn from(&self, offset: Offset) -> impl Iterator<Item = &Segment> {
         self.iter().skip(self.index_of(offset).unwrap_or(0))
     }
 
-    /// Bytes of all segments.
+    /// Returns the total size of the segments in bytes.
     pub(crate) fn size(&self) -> u64 {
         self.iter().map(|s| s.size).sum()
     }
 
-    /// Where consecutive sealed segments are, if they are there as they were.
+    /// Returns the index range of these consecutive sealed segments, unless one was removed or
+    /// replaced.
     fn range_of(&self, ids: &[SegmentId]) -> Option<std::ops::Range<usize>> {
         let base = ids.first()?.base_offset;
         let at = self
@@ -116,13 +116,13 @@ impl Segments {
             .then_some(range)
     }
 
-    /// True when these consecutive sealed segments are there as they were.
+    /// Returns true if none of these consecutive sealed segments was removed or replaced.
     pub(crate) fn has(&self, ids: &[SegmentId]) -> bool {
         self.range_of(ids).is_some()
     }
 
-    /// Puts `new` in the place of consecutive sealed segments; false, with nothing done, when they are
-    /// not there as they were.
+    /// Replaces consecutive sealed segments with `new`. Returns false and does nothing if one of
+    /// them was already removed or replaced.
     pub(crate) fn replace(&mut self, old: &[SegmentId], new: Segment) -> bool {
         let Some(range) = self.range_of(old) else {
             return false;
@@ -134,7 +134,7 @@ impl Segments {
         true
     }
 
-    /// Takes the first `count` segments out; the active one always stays.
+    /// Removes and returns the first `count` segments, but never the active one.
     pub(crate) fn remove_first(&mut self, count: usize) -> Vec<Segment> {
         let removed = self.sealed.drain(..count.min(self.sealed.len())).collect();
         if self.sealed.capacity() > 64 && self.sealed.len() * 4 < self.sealed.capacity() {

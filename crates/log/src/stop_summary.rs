@@ -1,8 +1,8 @@
-//! `segments-at-stop`: what a clean end knows of each segment that only its batches tell otherwise, so
-//! that the next start reads none of them (L-20). The bytes are in docs/formats/segments-at-stop.md.
+//! The `segments-at-stop` file, which saves segment metadata at a clean shutdown so that startup
+//! reads no batches (L-20).
 //!
-//! Each entry names the size and the time of the last change of its file: one that anybody else has
-//! touched since is gone through as if there were no entry.
+//! Each entry includes the size and modification time of its file. If the file has changed, the
+//! entry is ignored. See docs/formats/segments-at-stop.md for the format.
 
 use std::collections::HashMap;
 use std::fs::{self, Metadata};
@@ -25,7 +25,7 @@ const FILE_NAME: &str = "segments-at-stop";
 const MAGIC: &[u8; 8] = b"SLSTOP01";
 const CRC_END: usize = 12;
 
-/// An index file: how many entries it has, and the last one.
+/// The entry count and last entry of an index file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct IndexSummary<E> {
     count: u32,
@@ -61,7 +61,7 @@ impl<E: IndexEntry + PartialEq> IndexSummary<E> {
     }
 }
 
-/// One segment as it was at a clean end.
+/// The state of a segment at a clean shutdown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct SegmentSummary {
     base: Offset,
@@ -72,7 +72,7 @@ pub(crate) struct SegmentSummary {
     end: Offset,
     first_timestamp: i64,
     first_append_ms: i64,
-    since_index_entry: u64,
+    bytes_since_index_entry: u64,
     offsets: IndexSummary<OffsetEntry>,
     times: IndexSummary<TimeEntry>,
 }
@@ -83,7 +83,7 @@ fn modified_ns(metadata: &Metadata) -> i64 {
 }
 
 impl SegmentSummary {
-    /// `None` when its file is not there under its own name.
+    /// Summarizes a segment. Returns `None` if its log file does not exist under its final name.
     fn of(folder: &Path, segment: &Segment, end: Offset) -> Option<Self> {
         let path = SegmentFile::Log.path(folder, segment.base_offset);
         let metadata = fs::metadata(path).ok()?;
@@ -94,14 +94,14 @@ impl SegmentSummary {
             end,
             first_timestamp: segment.first_timestamp,
             first_append_ms: segment.first_append_ms,
-            since_index_entry: segment.since_index_entry,
+            bytes_since_index_entry: segment.bytes_since_index_entry,
             offsets: IndexSummary::of(&segment.offset_index),
             times: IndexSummary::of(&segment.time_index),
         })
     }
 
-    /// Completes a segment that was made from its indexes, if its files are as they were at the stop:
-    /// the offset after it.
+    /// Fills in the fields that the indexes do not provide and returns the segment's end offset.
+    /// Returns `None` if the files changed since the shutdown.
     pub(crate) fn complete(&self, segment: &mut Segment, metadata: &Metadata) -> Option<Offset> {
         let is_same = self.base == segment.base_offset
             && self.size == segment.size
@@ -113,7 +113,7 @@ impl SegmentSummary {
         }
         segment.first_timestamp = self.first_timestamp;
         segment.first_append_ms = self.first_append_ms;
-        segment.since_index_entry = self.since_index_entry;
+        segment.bytes_since_index_entry = self.bytes_since_index_entry;
         Some(self.end)
     }
 
@@ -124,7 +124,7 @@ impl SegmentSummary {
         out.put_i64(self.end);
         out.put_i64(self.first_timestamp);
         out.put_i64(self.first_append_ms);
-        out.put_u64(self.since_index_entry);
+        out.put_u64(self.bytes_since_index_entry);
         self.offsets.put(out);
         self.times.put(out);
     }
@@ -137,19 +137,19 @@ impl SegmentSummary {
             end: bytes.try_get_i64().ok()?,
             first_timestamp: bytes.try_get_i64().ok()?,
             first_append_ms: bytes.try_get_i64().ok()?,
-            since_index_entry: bytes.try_get_u64().ok()?,
+            bytes_since_index_entry: bytes.try_get_u64().ok()?,
             offsets: IndexSummary::take(bytes)?,
             times: IndexSummary::take(bytes)?,
         })
     }
 }
 
-/// The segments of each partition of a directory at a clean end, ascending.
+/// Each partition's segments at a clean shutdown, in offset order.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct StopSummary(HashMap<TopicPartition, Vec<SegmentSummary>>);
 
 impl StopSummary {
-    /// What there is to say of these logs, which are closed.
+    /// Summarizes closed logs.
     pub(crate) fn of(logs: &[Arc<Log>]) -> Self {
         let of_log = |log: &Arc<Log>| {
             let state = log.lock_state();
@@ -161,33 +161,39 @@ impl StopSummary {
         Self(logs.iter().map(of_log).collect())
     }
 
-    /// Writes it into its directory. Blocks on the device.
+    /// Writes the summary to `dir`. Blocks on disk I/O.
     pub(crate) fn write(&self, dir: &Path) -> Result<(), LogError> {
         sys::replace_file(&dir.join(FILE_NAME), &self.encode(), true)
     }
 
-    /// Takes it out of its directory: it is of one stop alone. Nothing when it is missing or damaged,
-    /// and the segments are looked at.
+    /// Reads and removes the summary, which is valid for one startup only. Returns an empty summary
+    /// if the file is missing or corrupt, so that startup checks the segments instead.
     pub(crate) fn take(dir: &Path) -> Self {
         let path = dir.join(FILE_NAME);
         let bytes = match fs::read(&path) {
             Ok(bytes) => bytes,
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Self::default(),
             Err(error) => {
-                tracing::warn!(path = %path.display(), %error, "not read, segments are looked at");
+                tracing::warn!(
+                    path = %path.display(), %error,
+                    "cannot read the segment summary; checking every segment instead"
+                );
                 Vec::new()
             }
         };
-        if let Err(error) = sys::remove_if_there(&path) {
-            tracing::warn!(%error, "it stays, and is of no use any more");
+        if let Err(error) = sys::remove_if_exists(&path) {
+            tracing::warn!(%error, "cannot remove the obsolete segment summary");
         }
         Self::decode(&bytes).unwrap_or_else(|| {
-            tracing::warn!(path = %path.display(), "damaged, segments are looked at");
+            tracing::warn!(
+                path = %path.display(),
+                "invalid segment summary; checking every segment instead"
+            );
             Self::default()
         })
     }
 
-    /// A segment of a partition.
+    /// Returns the summary of the partition's segment at `base`.
     pub(crate) fn segment(
         &self,
         partition: &TopicPartition,
@@ -251,7 +257,7 @@ mod tests {
             end: base + 10,
             first_timestamp: -1,
             first_append_ms: 5,
-            since_index_entry: 4_000,
+            bytes_since_index_entry: 4_000,
             offsets: IndexSummary {
                 count,
                 last: (count > 0).then_some(OffsetEntry {
@@ -275,7 +281,7 @@ mod tests {
     }
 
     #[test]
-    fn it_reads_back() {
+    fn summary_round_trips() {
         let summary = summary();
         assert_eq!(StopSummary::decode(&summary.encode()), Some(summary));
         let nothing = StopSummary::default();
@@ -283,7 +289,7 @@ mod tests {
     }
 
     #[test]
-    fn damage_of_any_byte_is_seen() {
+    fn corruption_of_any_byte_is_detected() {
         let bytes = summary().encode();
         for at in 0..bytes.len() {
             let mut damaged = bytes.to_vec();
@@ -295,7 +301,7 @@ mod tests {
     }
 
     #[test]
-    fn it_is_of_one_stop_alone() {
+    fn summary_is_used_only_once() {
         let dir = tempfile::tempdir().unwrap();
         summary().write(dir.path()).unwrap();
         assert_eq!(StopSummary::take(dir.path()), summary());

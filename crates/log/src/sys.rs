@@ -1,5 +1,5 @@
-//! Every change to files and folders, the few system calls that `std` lacks, and files replaced in one
-//! step. Tests keep a journal of the changes.
+//! Wrappers for all file system changes, atomic file replacement, and system calls that `std`
+//! lacks. In tests, they record each change in a journal.
 
 #[cfg(test)]
 pub(crate) mod tests;
@@ -15,7 +15,7 @@ use crate::error::LogError;
 #[cfg(test)]
 use crate::sys::tests::{full_disk, handles, journal};
 
-/// Largest number of pieces that one vectored write takes.
+/// Maximum number of buffers in one vectored write.
 pub(crate) const IOV_MAX: usize = 1024;
 
 /// Opens a file of a log for reading and writing; it must exist unless `create`.
@@ -41,7 +41,7 @@ pub(crate) fn open(path: &Path, create: bool) -> io::Result<File> {
     Ok(file)
 }
 
-/// Creates a file, empty whatever was there.
+/// Creates a file, or truncates an existing one.
 pub(crate) fn create(path: &Path) -> io::Result<File> {
     #[cfg(test)]
     handles::check(path)?;
@@ -53,7 +53,7 @@ pub(crate) fn create(path: &Path) -> io::Result<File> {
     Ok(file)
 }
 
-/// Creates a folder. Errors: also when it is there.
+/// Creates a directory. Fails if it exists.
 pub(crate) fn create_dir(path: &Path) -> io::Result<()> {
     fs::create_dir(path)?;
     #[cfg(test)]
@@ -71,7 +71,6 @@ pub(crate) fn write_all_at(file: &File, bytes: &[u8], position: u64) -> io::Resu
     Ok(())
 }
 
-/// Cuts or extends a file.
 pub(crate) fn set_len(file: &File, len: u64) -> io::Result<()> {
     file.set_len(len)?;
     #[cfg(test)]
@@ -79,8 +78,8 @@ pub(crate) fn set_len(file: &File, len: u64) -> io::Result<()> {
     Ok(())
 }
 
-/// Makes what was written to a file durable; its name is another matter, see [`sync_parent`].
-/// Errors: never those of a full disk, see [`flush_failed`].
+/// Flushes a file's data. Use [`sync_parent`] for its directory entry. Errors are never reported as
+/// a full disk: see [`flush_failed`].
 pub(crate) fn sync_data(file: &File) -> io::Result<()> {
     #[cfg(test)]
     let until = journal::position_of(file);
@@ -92,13 +91,13 @@ pub(crate) fn sync_data(file: &File) -> io::Result<()> {
     Ok(())
 }
 
-/// The kernel may drop what it could not flush, also for want of space. So this must not look like a write that
-/// can be repeated on a full disk.
+/// Hides the kind of a flush error. The kernel may drop data that it failed to flush, even on a
+/// full disk, so the error must not look retriable.
 fn flush_failed(error: io::Error) -> io::Error {
     io::Error::other(error)
 }
 
-/// True when there is no space on the disk, or in the quota of this process.
+/// Returns true if there is no space on the disk, or in the quota of this process.
 pub(crate) fn is_disk_full(error: &io::Error) -> bool {
     matches!(
         error.kind(),
@@ -112,13 +111,13 @@ fn open_to_flush(path: &Path) -> io::Result<File> {
     File::open(path)
 }
 
-/// As [`sync_data`], of a file that is not open.
+/// Like [`sync_data`], but opens the file first.
 pub(crate) fn sync_path(path: &Path) -> Result<(), LogError> {
     let flushed = open_to_flush(path).and_then(|file| sync_data(&file));
     flushed.map_err(|e| LogError::io("flush", path, e))
 }
 
-/// Gives a file or folder another name; what had it is gone.
+/// Renames a file or directory, replacing any existing target.
 pub(crate) fn rename(from: &Path, to: &Path) -> io::Result<()> {
     fs::rename(from, to)?;
     #[cfg(test)]
@@ -126,7 +125,6 @@ pub(crate) fn rename(from: &Path, to: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Removes a file.
 pub(crate) fn remove_file(path: &Path) -> io::Result<()> {
     fs::remove_file(path)?;
     #[cfg(test)]
@@ -134,7 +132,6 @@ pub(crate) fn remove_file(path: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Removes a folder with all that is in it.
 pub(crate) fn remove_dir_all(path: &Path) -> io::Result<()> {
     fs::remove_dir_all(path)?;
     #[cfg(test)]
@@ -183,8 +180,8 @@ fn write_pieces(
     Ok(())
 }
 
-/// Reserves blocks behind the end of a file without changing its size.
-pub(crate) fn reserve(file: &File, position: u64, len: u64) -> io::Result<()> {
+/// Preallocates blocks after the end of a file without changing its size.
+pub(crate) fn preallocate(file: &File, position: u64, len: u64) -> io::Result<()> {
     Ok(rustix::fs::fallocate(
         file,
         FallocateFlags::KEEP_SIZE,
@@ -193,7 +190,7 @@ pub(crate) fn reserve(file: &File, position: u64, len: u64) -> io::Result<()> {
     )?)
 }
 
-/// Gives a new file its size, and blocks for all of it.
+/// Extends a new file to `len` bytes and allocates all its blocks.
 pub(crate) fn allocate(file: &File, len: u64) -> io::Result<()> {
     Ok(rustix::fs::fallocate(
         file,
@@ -203,8 +200,7 @@ pub(crate) fn allocate(file: &File, len: u64) -> io::Result<()> {
     )?)
 }
 
-/// Takes the exclusive lock of an open file; false when another process (or another handle of
-/// this one) has it.
+/// Locks a file exclusively. Returns false if another process or handle holds the lock.
 pub(crate) fn try_lock(file: &File) -> io::Result<bool> {
     match rustix::fs::flock(file, FlockOperation::NonBlockingLockExclusive) {
         Ok(()) => Ok(true),
@@ -227,8 +223,8 @@ pub(crate) fn read_up_to(file: &File, buffer: &mut [u8], position: u64) -> io::R
     Ok(done)
 }
 
-/// Replaces a file by way of a temporary one, so that a reader finds the old or the new content,
-/// never half of it; with `sync` also after a power cut.
+/// Replaces a file atomically through a temporary file. With `sync`, the replacement is also atomic
+/// across a power loss.
 pub(crate) fn replace_file(path: &Path, content: &[u8], sync: bool) -> Result<(), LogError> {
     let mut name = path.file_name().unwrap_or_default().to_owned();
     name.push(".tmp");
@@ -246,12 +242,12 @@ pub(crate) fn replace_file(path: &Path, content: &[u8], sync: bool) -> Result<()
     Ok(())
 }
 
-/// Makes the name of a file or folder durable, with all other names beside it.
+/// Flushes the directory that contains `path`.
 pub(crate) fn sync_parent(path: &Path) -> Result<(), LogError> {
     path.parent().map_or(Ok(()), sync_folder)
 }
 
-/// Makes the names in a folder durable.
+/// Flushes the entries of a directory.
 pub(crate) fn sync_folder(folder: &Path) -> Result<(), LogError> {
     let open = open_to_flush(folder).map_err(|e| LogError::io("open", folder, e))?;
     #[cfg(test)]
@@ -274,8 +270,8 @@ pub(crate) fn sync_file_system(folder: &Path) -> Result<(), LogError> {
     Ok(())
 }
 
-/// Removes a file; one that is not there is fine.
-pub(crate) fn remove_if_there(path: &Path) -> Result<(), LogError> {
+/// Removes a file if it exists.
+pub(crate) fn remove_if_exists(path: &Path) -> Result<(), LogError> {
     match remove_file(path) {
         Err(e) if e.kind() != io::ErrorKind::NotFound => Err(LogError::io("remove", path, e)),
         _ => Ok(()),

@@ -1,4 +1,4 @@
-//! The newest batches in memory, as the bytes that arrived; one budget for the broker.
+//! The in-memory cache of each log's newest batches, with one memory budget per broker.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -8,17 +8,17 @@ use parking_lot::Mutex;
 use strandline_records::Batch;
 use strandline_types::Offset;
 
-/// What a batch costs besides its bytes: its struct, its places in the two queues.
+/// Memory overhead per batch: its struct and its slots in the two queues.
 const OVERHEAD_BYTES: usize = 192;
-/// Arrivals of one log in a row are evicted together up to this size.
+/// Consecutive batches of one log are evicted together, up to this size.
 const GROUP_BYTES: usize = 64 * 1024;
 
 fn cost(batch: &Batch) -> usize {
     batch.size_in_bytes() + OVERHEAD_BYTES
 }
 
-/// The memory that all tails of a broker share. When it is used up, the oldest arrivals leave
-/// first, whichever log they belong to; what is not written yet never leaves.
+/// The memory budget shared by all tails of a broker. When it is exceeded, the oldest batches
+/// across all logs are evicted. Unwritten batches are never evicted.
 #[derive(Debug)]
 pub struct TailBudget {
     capacity: usize,
@@ -35,7 +35,7 @@ struct Arrival {
 }
 
 impl TailBudget {
-    /// A budget of `capacity` bytes.
+    /// Creates a budget of `capacity` bytes.
     pub fn new(capacity: usize) -> Arc<Self> {
         let (used, arrivals) = (AtomicUsize::new(0), Mutex::default());
         Arc::new(Self {
@@ -45,7 +45,7 @@ impl TailBudget {
         })
     }
 
-    /// Bytes in use. Above the capacity only by what is not written yet.
+    /// Returns the bytes in use. Only unwritten batches can push this above the capacity.
     pub fn used_bytes(&self) -> usize {
         self.used.load(Ordering::Relaxed)
     }
@@ -66,9 +66,11 @@ impl TailBudget {
         }
     }
 
-    /// Lets the oldest written batches go until the budget holds. Those whose turn comes before they are
-    /// written are left to [`Tail::set_written_end`]: a directory that hangs holds up no other, and what
-    /// waits in it is not gone through again. Call without a log's lock.
+    /// Evicts the oldest written batches until the budget is met. Call this without holding a log's
+    /// lock.
+    ///
+    /// Unwritten batches leave the eviction queue until [`Tail::set_written_end`] requeues them. A
+    /// stalled directory therefore blocks no other, and its batches are not scanned repeatedly.
     pub(crate) fn enforce(&self) {
         loop {
             let excess = self.used_bytes().saturating_sub(self.capacity);
@@ -86,7 +88,7 @@ impl TailBudget {
         }
     }
 
-    /// Forgets the arrivals that are gone: to be called when tails were emptied.
+    /// Removes stale entries from the eviction queue. Call this after emptying tails.
     pub(crate) fn sweep(&self) {
         let mut arrivals = self.arrivals.lock();
         arrivals.retain(|arrival| arrival.last >= arrival.tail.inner.lock().first);
@@ -110,11 +112,11 @@ struct Inner {
     first: u64,
     /// Mirror of the log's written end.
     written_end: Offset,
-    /// Up to this number it was the batches' turn to leave, and they were not written.
+    /// Batches up to this number were due for eviction but not yet written.
     due: Option<u64>,
 }
 
-/// What a read of the tail gives.
+/// The result of reading the tail.
 #[derive(Debug)]
 pub(crate) struct TailRead {
     pub(crate) batches: Vec<Arc<Batch>>,
@@ -134,7 +136,8 @@ impl Tail {
         budget.arrived(self, number, bytes);
     }
 
-    /// Notes what is written. What was to leave before it was is the first to leave now.
+    /// Updates the written end offset. Batches whose eviction was deferred move to the front of the
+    /// queue.
     pub(crate) fn set_written_end(self: &Arc<Self>, offset: Offset, budget: &TailBudget) {
         let due = {
             let mut inner = self.inner.lock();
@@ -145,13 +148,13 @@ impl Tail {
             budget.arrivals.lock().push_front(Arrival {
                 tail: Arc::clone(self),
                 last,
-                bytes: GROUP_BYTES, // nothing is added to it
+                bytes: GROUP_BYTES, // keeps later batches out of this group
             });
         }
     }
 
-    /// Lets batches up to number `last` go, of about `enough` bytes: the bytes that went, and whether
-    /// there are more that can.
+    /// Evicts about `enough` bytes of batches, up to number `last`. Returns the freed bytes and
+    /// whether more can be evicted.
     fn evict(&self, last: u64, enough: usize) -> (usize, bool) {
         let mut freed = 0;
         let mut inner = self.inner.lock();
@@ -176,7 +179,7 @@ impl Tail {
         (freed, false)
     }
 
-    /// Lets the batches below `end` go: cleaning has changed what is in the file.
+    /// Drops the batches below `end` after compaction has rewritten them on disk.
     pub(crate) fn drop_below(self: &Arc<Self>, end: Offset, budget: &TailBudget) {
         let mut freed = 0;
         let mut inner = self.inner.lock();
@@ -190,21 +193,21 @@ impl Tail {
         let first = inner.first;
         inner.due = inner.due.filter(|due| *due >= first);
         drop(inner);
-        // Arrivals whose turn never comes would gather where little arrives between two cleanings.
+        // Remove their queue entries, which would accumulate on a broker that never needs to evict.
         let is_left =
             |arrival: &Arrival| !Arc::ptr_eq(&arrival.tail, self) || arrival.last >= first;
         budget.arrivals.lock().retain(is_left);
         budget.used.fetch_sub(freed, Ordering::Relaxed);
     }
 
-    /// Lets everything go, as the log does.
+    /// Drops all batches and their eviction queue entries.
     pub(crate) fn clear(self: &Arc<Self>, budget: &TailBudget) {
-        self.empty(budget);
+        self.drop_batches(budget);
         budget.forget(self);
     }
 
-    /// Lets everything go, but for the arrivals: see [`TailBudget::sweep`].
-    pub(crate) fn empty(&self, budget: &TailBudget) {
+    /// Drops all batches but leaves their queue entries to [`TailBudget::sweep`].
+    pub(crate) fn drop_batches(&self, budget: &TailBudget) {
         let batches = {
             let mut inner = self.inner.lock();
             inner.first += inner.batches.len() as u64;
@@ -215,9 +218,9 @@ impl Tail {
         budget.used.fetch_sub(freed, Ordering::Relaxed);
     }
 
-    /// Whole batches from the one that holds `start`, that end at or below `upper` (exclusive),
-    /// of at most `max_bytes` (the first one of any size if `min_one`). `None` when the tail begins
-    /// after `start`.
+    /// Reads up to `max_bytes` of whole batches, from the batch that holds `start` up to `upper`
+    /// (exclusive). With `min_one`, the first batch may have any size. Returns `None` if the tail
+    /// starts after `start`.
     pub(crate) fn read(
         &self,
         start: Offset,
@@ -269,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn the_oldest_arrival_leaves_first_over_all_logs_but_never_unwritten() {
+    fn oldest_written_batch_of_any_log_is_evicted_first() {
         let one = cost(&batch(0, GROUP_BYTES));
         let budget = TailBudget::new(3 * one);
         let (a, b) = (Arc::new(Tail::default()), Arc::new(Tail::default()));
@@ -292,7 +295,7 @@ mod tests {
 
     // L-27: the budget is shared by all directories
     #[test]
-    fn what_a_hanging_directory_does_not_write_holds_up_no_other() {
+    fn stalled_directory_does_not_block_eviction() {
         let one = cost(&batch(0, GROUP_BYTES));
         let budget = TailBudget::new(12 * one);
         let (hung, other) = (Arc::new(Tail::default()), Arc::new(Tail::default()));
@@ -304,12 +307,12 @@ mod tests {
             other.set_written_end(base + 2, &budget);
             budget.enforce();
             assert!(budget.used_bytes() <= 12 * one, "{base}");
-            // Each of the other's costs the same, however much waits.
+            // The cost per append does not grow with the stalled log's backlog.
             assert!(budget.arrivals.lock().len() <= 12, "{base}");
         }
         assert_eq!(hung.read(0, 1, 100, true).unwrap().end_offset, 2);
         assert_eq!(budget.arrivals.lock().len(), 2);
-        // It goes on, and its own are the oldest; no more of them leave than must.
+        // The stalled log resumes. Its batches are the oldest, and only the excess is evicted.
         hung.set_written_end(20, &budget);
         other.push(batch(100, GROUP_BYTES), &budget);
         budget.enforce();
@@ -320,7 +323,7 @@ mod tests {
     }
 
     #[test]
-    fn a_batch_that_is_written_while_its_turn_comes_is_not_forgotten() {
+    fn deferred_batch_is_evicted_once_written() {
         let one = cost(&batch(0, GROUP_BYTES));
         let budget = TailBudget::new(0);
         let tail = Arc::new(Tail::default());
@@ -341,7 +344,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cleaning_takes_leaves_no_trace() {
+    fn dropped_batches_free_their_budget_and_queue_entries() {
         let budget = TailBudget::new(1 << 30);
         let tail = Arc::new(Tail::default());
         for base in (0..100).step_by(2) {
@@ -354,7 +357,7 @@ mod tests {
         tail.drop_below(100, &budget);
         assert_eq!((budget.used_bytes(), budget.arrivals.lock().len()), (0, 0));
         tail.push(batch(100, 10), &budget);
-        tail.empty(&budget);
+        tail.drop_batches(&budget);
         budget.sweep();
         assert_eq!((budget.used_bytes(), budget.arrivals.lock().len()), (0, 0));
     }

@@ -1,4 +1,4 @@
-//! Tests of the crate as a whole, and the batches that its tests append.
+//! Crate-wide fault tests and their batch builders.
 
 pub(crate) mod batches;
 mod full_disk;

@@ -1,11 +1,12 @@
-//! `.timeindex`: greatest timestamp so far → last offset of its batch (L-3, O-5).
+//! The time index (`.timeindex`), which maps the maximum timestamp so far to the last offset of its
+//! batch (L-3, O-5).
 
 use crate::index::{IndexEntry, field};
 
 /// One entry: 12 bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct TimeEntry {
-    /// Greatest timestamp up to here, in ms.
+    /// Maximum timestamp up to here, in ms.
     pub(crate) timestamp: i64,
     /// Last offset of the first batch with that timestamp, minus the segment's base offset.
     pub(crate) relative_offset: u32,
@@ -27,7 +28,7 @@ impl IndexEntry for TimeEntry {
     }
 }
 
-/// True when timestamps and offsets grow and stay inside the segment (L-21).
+/// Returns true if timestamps and offsets grow and stay inside the segment (L-21).
 pub(crate) fn is_sane(entries: &[TimeEntry], offsets: u64) -> bool {
     let grows = entries
         .is_sorted_by(|a, b| a.timestamp < b.timestamp && a.relative_offset < b.relative_offset);

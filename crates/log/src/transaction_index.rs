@@ -9,7 +9,7 @@ use strandline_types::{Offset, ProducerId};
 use crate::error::LogError;
 use crate::sys;
 
-/// Bytes of an entry.
+/// Size of an entry in bytes.
 const ENTRY_BYTES: usize = 34;
 
 /// One aborted transaction.
@@ -21,7 +21,7 @@ pub struct AbortedTransaction {
     pub first_offset: Offset,
     /// Offset of the abort marker (inclusive).
     pub last_offset: Offset,
-    /// Last stable offset when the marker was appended: below it nothing else was open.
+    /// Last stable offset when the marker was appended. No other transaction was open below it.
     pub last_stable_offset: Offset,
 }
 
@@ -69,8 +69,8 @@ pub(crate) fn read(path: &Path) -> Result<Vec<AbortedTransaction>, LogError> {
         .ok_or_else(|| LogError::corrupt(path, "an entry cannot be read"))
 }
 
-/// As [`read`], from an open file that may be growing: half an entry at its end is not there yet, and still
-/// on its log's list; `path` is for the error.
+/// Like [`read`], but for an open file that may be growing. Ignores a partial last entry, which is
+/// still in the log's `unwritten_aborts`. `path` is only used in errors.
 pub(crate) fn read_file(
     file: &File,
     path: impl Fn() -> PathBuf,
@@ -87,7 +87,7 @@ pub(crate) fn read_file(
         .ok_or_else(|| LogError::corrupt(path(), "an entry cannot be read"))
 }
 
-/// Reads entries; `None` when the length or a version is wrong, or the order is.
+/// Decodes a transaction index. Returns `None` if the length, a version or the order is invalid.
 pub fn decode_transaction_index(bytes: &[u8]) -> Option<Vec<AbortedTransaction>> {
     let (entries, rest) = bytes.as_chunks::<ENTRY_BYTES>();
     let entries: Option<Vec<_>> = entries.iter().map(AbortedTransaction::decode).collect();
@@ -97,7 +97,8 @@ pub fn decode_transaction_index(bytes: &[u8]) -> Option<Vec<AbortedTransaction>>
         .then_some(entries)
 }
 
-/// Adds those of `entries` that overlap `[from, to)`; true when no later one can (5.8).
+/// Adds the entries that overlap `[from, to)` to `found`. Returns true if no later entry can
+/// overlap (5.8).
 pub(crate) fn collect(
     entries: &[AbortedTransaction],
     from: Offset,
@@ -147,9 +148,9 @@ mod tests {
         assert_eq!(found.len(), 3);
     }
 
-    // F-31: a page at a time, a reader may see half of what is being written.
+    // F-31: writes become visible page by page, so a reader may see a partial entry.
     #[test]
-    fn half_an_entry_at_the_end_of_an_open_file_is_not_there() {
+    fn partial_last_entry_of_an_open_file_is_ignored() {
         let entry = AbortedTransaction {
             producer_id: 1,
             first_offset: 2,
@@ -162,6 +163,6 @@ mod tests {
         std::fs::write(&path, bytes).unwrap();
         let found = read_file(&File::open(&path).unwrap(), || path.clone());
         assert_eq!(found.unwrap(), [entry]);
-        assert!(read(&path).is_err(), "a start makes it anew");
+        assert!(read(&path).is_err(), "startup must rebuild the index");
     }
 }

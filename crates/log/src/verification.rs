@@ -1,25 +1,24 @@
-//! Which producers are about to begin a transaction here while their coordinator is asked whether
-//! they may (P-55, P-56, P-70…P-74).
+//! Tracks transactions that are being verified with their coordinator (P-55, P-56, P-70…P-74).
 //!
-//! A guard is given out before the coordinator is asked and must be shown at the append. A marker
-//! that arrives in between drops it, so that an answer from before the end cannot open the ended
-//! transaction again.
+//! The broker gets a guard before it contacts the coordinator and passes the guard to the append. A
+//! marker that arrives in between invalidates the guard, so a stale response cannot reopen a
+//! completed transaction.
 
 use std::collections::HashMap;
 
 use strandline_types::{ProducerEpoch, ProducerId};
 
-/// Given out by [`crate::Log::begin_verification`]; good for one transaction of one producer.
+/// A token from [`crate::Log::begin_verification`], valid for one transaction of one producer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct VerificationGuard(u64);
 
-/// What an append must satisfy beside what every append must; the default asks for nothing.
+/// Additional checks for an append. The default enables none.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct AppendChecks {
     /// A transactional batch must belong to a transaction that is open here, or come with the guard
     /// (P-70, P-74).
     pub must_be_verified: bool,
-    /// What [`crate::Log::begin_verification`] gave, after the coordinator's consent.
+    /// The guard from [`crate::Log::begin_verification`], once the coordinator has agreed.
     pub guard: Option<VerificationGuard>,
     /// A marker must have a higher epoch than the records of the transaction that it ends (T-42).
     pub marker_epoch_must_rise: bool,
@@ -28,9 +27,9 @@ pub struct AppendChecks {
 /// A transactional batch that is about to be verified.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct VerificationRequest {
-    /// Its producer.
+    /// The producer id.
     pub producer_id: ProducerId,
-    /// Its epoch.
+    /// The producer epoch.
     pub producer_epoch: ProducerEpoch,
     /// First sequence, -1 for a coordinator's own batch.
     pub base_sequence: i32,
@@ -55,7 +54,7 @@ pub(crate) struct Verifications {
 }
 
 impl Verifications {
-    /// The producer's guard: the one that is there, unless it is of an older epoch.
+    /// Returns the producer's guard. Creates a new one if there is none or its epoch is older.
     pub(crate) fn begin(
         &mut self,
         request: &VerificationRequest,
@@ -80,7 +79,8 @@ impl Verifications {
         VerificationGuard(self.last_guard)
     }
 
-    /// True for the guard that the producer was given since its last transaction here ended.
+    /// Returns true if `guard` was issued to the producer after its last transaction on this log
+    /// ended.
     pub(crate) fn holds(
         &self,
         producer_id: ProducerId,
@@ -91,8 +91,8 @@ impl Verifications {
         entry.is_some_and(|e| guard == Some(VerificationGuard(e.guard)))
     }
 
-    /// The lowest sequence that the producer tried while it was verified, if it is being verified:
-    /// what follows it must wait for it (P-56).
+    /// Returns the lowest sequence seen during a pending verification. Higher sequences are
+    /// rejected until that batch is appended (P-56).
     pub(crate) fn lowest_sequence(
         &self,
         producer_id: ProducerId,
@@ -101,7 +101,8 @@ impl Verifications {
         self.entry(producer_id, epoch).map(|e| e.lowest_sequence)
     }
 
-    /// The producer is being verified and begins each transaction at sequence 0 (P-55).
+    /// Returns true if the producer is being verified and starts each transaction at sequence 0
+    /// (P-55).
     pub(crate) fn begins_at_zero(&self, producer_id: ProducerId, epoch: ProducerEpoch) -> bool {
         self.entry(producer_id, epoch)
             .is_some_and(|e| e.epoch_rises)
@@ -112,19 +113,19 @@ impl Verifications {
         entry.filter(|e| e.epoch == epoch)
     }
 
-    /// The transaction has begun, or the one before has ended.
+    /// Drops the guard because the transaction has started or the previous one has ended.
     pub(crate) fn end(&mut self, producer_id: ProducerId) {
         self.entries.remove(&producer_id);
     }
 
-    /// The transaction of this epoch will not begin.
-    pub(crate) fn refuse(&mut self, producer_id: ProducerId, epoch: ProducerEpoch) {
+    /// Drops the guard for `epoch` because the coordinator rejected the transaction.
+    pub(crate) fn reject(&mut self, producer_id: ProducerId, epoch: ProducerEpoch) {
         if self.entry(producer_id, epoch).is_some() {
             self.entries.remove(&producer_id);
         }
     }
 
-    /// Forgets those that were never used.
+    /// Removes unused guards that have expired.
     pub(crate) fn expire(&mut self, now_ms: i64, expiration_ms: i64) {
         self.entries
             .retain(|_, e| now_ms.saturating_sub(e.begun_ms) < expiration_ms);
@@ -146,7 +147,7 @@ mod tests {
 
     // P-74
     #[test]
-    fn a_guard_is_good_until_the_next_marker() {
+    fn guard_is_valid_until_the_next_marker() {
         let mut all = Verifications::default();
         let guard = all.begin(&request(0, 5), 0);
         assert_eq!(all.begin(&request(0, 3), 0), guard);
@@ -165,10 +166,10 @@ mod tests {
         let old = all.begin(&request(0, 0), 0);
         let new = all.begin(&request(1, 0), 0);
         assert!(old != new && !all.holds(7, 0, Some(old)) && all.holds(7, 1, Some(new)));
-        // A refusal of the old one does not concern the new one.
-        all.refuse(7, 0);
+        // Rejecting the old epoch does not affect the new one.
+        all.reject(7, 0);
         assert!(all.holds(7, 1, Some(new)));
-        all.refuse(7, 1);
+        all.reject(7, 1);
         assert!(all.entries.is_empty());
         let again = all.begin(&request(1, 0), 0);
         all.expire(100, 100);

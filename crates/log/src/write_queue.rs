@@ -1,8 +1,8 @@
-//! Which log the writer of a directory serves next (L-27).
+//! The queue that decides which log a directory's writer serves next (L-27).
 //!
-//! A log that has just got something to write goes before the logs that have had a turn and have more: a
-//! small producer does not wait for the megabytes of a large one. After [`NEW_IN_A_ROW`] of them one of the
-//! others has its turn, so that these are served too.
+//! A newly active log has priority over logs that already had a turn, so a small producer does not
+//! wait for a large one. To prevent starvation, one of the other logs is served after
+//! [`MAX_NEW_IN_A_ROW`] new logs.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -14,10 +14,10 @@ use strandline_env::Clock;
 use crate::dir::SPACE_RETRY;
 use crate::log::Log;
 
-/// Turns of new logs in a row while others have more.
-const NEW_IN_A_ROW: usize = 16;
+/// Maximum consecutive turns for new logs while other logs are waiting.
+const MAX_NEW_IN_A_ROW: usize = 16;
 
-/// Logs that have something for the writer; each at most once, so the queue is bounded by the number of logs.
+/// Logs with pending writes. Each log appears at most once, which bounds the queue.
 pub(crate) struct WriteQueue {
     clock: Clock,
     inner: Mutex<Queued<Arc<Log>>>,
@@ -25,15 +25,15 @@ pub(crate) struct WriteQueue {
 }
 
 struct Queued<T> {
-    /// Had nothing to write before.
+    /// Logs that were idle before.
     new: VecDeque<T>,
-    /// Have had a turn, and have more.
-    again: VecDeque<T>,
-    /// Turns of new logs since the last of the others.
+    /// Logs that had a turn and have more to write.
+    requeued: VecDeque<T>,
+    /// Number of consecutive turns given to new logs.
     new_in_a_row: usize,
-    /// Found the disk full. They have another turn at `held_until`.
-    held: Vec<T>,
-    held_until: Option<Instant>,
+    /// Logs that hit a full disk. They are retried at `retry_at`.
+    delayed: Vec<T>,
+    retry_at: Option<Instant>,
     is_stopped: bool,
 }
 
@@ -41,10 +41,10 @@ impl<T> Default for Queued<T> {
     fn default() -> Self {
         Self {
             new: VecDeque::new(),
-            again: VecDeque::new(),
+            requeued: VecDeque::new(),
             new_in_a_row: 0,
-            held: Vec::new(),
-            held_until: None,
+            delayed: Vec::new(),
+            retry_at: None,
             is_stopped: false,
         }
     }
@@ -52,14 +52,14 @@ impl<T> Default for Queued<T> {
 
 impl<T> Queued<T> {
     fn pop(&mut self) -> Option<T> {
-        if self.new_in_a_row < NEW_IN_A_ROW
+        if self.new_in_a_row < MAX_NEW_IN_A_ROW
             && let Some(log) = self.new.pop_front()
         {
             self.new_in_a_row += 1;
             return Some(log);
         }
         self.new_in_a_row = 0;
-        self.again.pop_front().or_else(|| self.new.pop_front())
+        self.requeued.pop_front().or_else(|| self.new.pop_front())
     }
 }
 
@@ -78,35 +78,32 @@ impl WriteQueue {
         self.ready.notify_one();
     }
 
-    /// Adds a log that has had a turn. For the thread that pops: it wakes no other.
-    pub(crate) fn push_again(&self, log: Arc<Log>) {
-        self.inner.lock().again.push_back(log);
+    /// Requeues a log after its turn. Only the writer may call this, because it wakes no thread.
+    pub(crate) fn requeue(&self, log: Arc<Log>) {
+        self.inner.lock().requeued.push_back(log);
     }
 
-    /// Gives out a log again when the disk may have space for it.
-    pub(crate) fn hold(&self, log: Arc<Log>) {
+    /// Requeues a log after a delay, when the disk may have space again.
+    pub(crate) fn retry_later(&self, log: Arc<Log>) {
         let mut inner = self.inner.lock();
-        inner.held.push(log);
+        inner.delayed.push(log);
         let until = self.clock.after(SPACE_RETRY);
-        inner.held_until.get_or_insert(until);
+        inner.retry_at.get_or_insert(until);
     }
 
-    /// The next log, waiting for one; `None` after [`WriteQueue::stop`].
+    /// Waits for the next log. Returns `None` after [`WriteQueue::stop`].
     pub(crate) fn pop(&self) -> Option<Arc<Log>> {
         let mut inner = self.inner.lock();
         loop {
             if inner.is_stopped {
                 return None;
             }
-            if inner
-                .held_until
-                .is_some_and(|at| at <= self.clock.instant())
-            {
-                inner.held_until = None;
-                let held = std::mem::take(&mut inner.held);
-                inner.again.extend(held);
+            if inner.retry_at.is_some_and(|at| at <= self.clock.instant()) {
+                inner.retry_at = None;
+                let delayed = std::mem::take(&mut inner.delayed);
+                inner.requeued.extend(delayed);
             }
-            match (inner.pop(), inner.held_until) {
+            match (inner.pop(), inner.retry_at) {
                 (Some(log), _) => return Some(log),
                 (None, None) => self.ready.wait(&mut inner),
                 (None, Some(at)) => {
@@ -116,18 +113,18 @@ impl WriteQueue {
         }
     }
 
-    /// Logs that wait.
+    /// Returns the number of waiting logs.
     pub(crate) fn len(&self) -> usize {
         let inner = self.inner.lock();
-        inner.new.len() + inner.again.len()
+        inner.new.len() + inner.requeued.len()
     }
 
     pub(crate) fn stop(&self) {
         let mut inner = self.inner.lock();
         inner.is_stopped = true;
         inner.new.clear();
-        inner.again.clear();
-        inner.held.clear();
+        inner.requeued.clear();
+        inner.delayed.clear();
         self.ready.notify_all();
     }
 }
@@ -137,19 +134,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_log_with_something_new_goes_before_those_that_had_a_turn_but_does_not_starve_them() {
+    fn new_logs_have_priority_without_starving_busy_logs() {
         let mut queue = Queued::default();
-        queue.again.extend(["large", "larger"]);
+        queue.requeued.extend(["large", "larger"]);
         queue.new.push_back("small");
         assert_eq!(queue.pop(), Some("small"));
         assert_eq!(queue.pop(), Some("large"));
 
-        queue.new.extend([""; 2 * NEW_IN_A_ROW]);
+        queue.new.extend([""; 2 * MAX_NEW_IN_A_ROW]);
         let served: Vec<_> = std::iter::from_fn(|| queue.pop()).collect();
-        assert_eq!(served.len(), 2 * NEW_IN_A_ROW + 1);
+        assert_eq!(served.len(), 2 * MAX_NEW_IN_A_ROW + 1);
         assert_eq!(
             served.iter().position(|log| *log == "larger"),
-            Some(NEW_IN_A_ROW)
+            Some(MAX_NEW_IN_A_ROW)
         );
     }
 }

@@ -1,9 +1,9 @@
-//! The I/O thread of a directory: grouped writes, indexes, rolls, flushes (L-1, L-27).
+//! The writer thread of a log directory: grouped writes, indexes, rolls and flushes (L-1, L-27).
 //!
-//! **Retries**: on a full disk a log keeps what it has for the writer, in its order, and is tried again until there
-//! is space. Each step begins anew at the place where it began before, so that a part of it that was written is
-//! overwritten with the same bytes. Nothing counts as written before, and so nothing is acknowledged. New batches
-//! are refused in the meantime. Any other error, and one of a flush, takes the directory offline.
+//! **Retries**: on a full disk, a log keeps its pending items in order and the writer retries until
+//! there is space. A retry starts at the same file position, so it overwrites a partial write with
+//! the same bytes. Until then, these batches are not acknowledged and new batches are rejected. A
+//! flush error or any other write error takes the directory offline.
 
 use std::fs::File;
 use std::io::{self, IoSlice};
@@ -17,35 +17,37 @@ use strandline_types::Offset;
 use crate::dir::DirShared;
 use crate::error::LogError;
 use crate::index::{Index, IndexBytes, IndexEntry};
-use crate::janitor::Chore;
+use crate::janitor::Task;
 use crate::leader_epochs;
 use crate::log::{Log, RollItem, Status, WriteItem};
 use crate::segment::{Segment, SegmentFile};
 use crate::sys;
 
-/// Batches of one vectored write; each has two pieces.
+/// Maximum batches per vectored write. Each batch needs two buffers.
 const GROUP_BATCHES: usize = sys::IOV_MAX / 2;
-/// What one log writes before the next one has its turn: a millisecond's work, and enough for each call.
+/// Bytes written per log and turn: about a millisecond of work, and enough to amortize the system
+/// call.
 const TURN_BYTES: usize = 1 << 20;
-/// Room in a log's list of what is pending that it keeps while it is idle.
+/// Capacity that an idle log keeps in its list of pending items.
 const KEPT_ITEMS: usize = 16;
 /// Index entries that may wait in memory.
 const INDEX_BUFFER: usize = 128;
-/// Blocks are reserved only in segments that have grown to this size, so that a quiet partition
-/// costs no disk, then in steps as large as the segment, up to a limit.
+/// Minimum segment size for preallocation, so that a quiet partition wastes no disk space. Each
+/// step then preallocates the current segment size, up to a limit.
 ///
-/// It saves a bulk load a tenth of its CPU. But the file system may have to read its maps of free blocks, behind all that it writes
-/// back at the time: whoever waits for single records would then wait for seconds. So only logs that grow fast reserve any.
-const RESERVE_FROM: u64 = 64 * 1024;
-const RESERVE_FROM_BYTES_PER_S: u64 = 16_000_000;
-const RESERVE_AT_MOST: u64 = 32 * 1024 * 1024;
+/// Preallocation saves a tenth of the CPU in a bulk load. But the file system may have to read its
+/// free block maps, and those reads wait for pending writeback. That can delay single records by
+/// seconds, so only fast-growing logs preallocate.
+const PREALLOCATE_MIN_BYTES: u64 = 64 * 1024;
+const PREALLOCATE_MIN_BYTES_PER_S: u64 = 16_000_000;
+const PREALLOCATE_MAX_BYTES: u64 = 32 * 1024 * 1024;
 
-/// The thread's body; ends when the queue is stopped.
+/// Serves logs until the queue is stopped.
 pub(crate) fn run(dir: &Arc<DirShared>) {
     let mut items = Vec::new();
     while let Some(log) = dir.queue.pop() {
         if dir.reserve.is_full() {
-            dir.reserve.look();
+            dir.reserve.refresh();
         }
         let done = catch_unwind(AssertUnwindSafe(|| serve(dir, &log, &mut items)));
         let failed = match done {
@@ -64,8 +66,8 @@ pub(crate) fn run(dir: &Arc<DirShared>) {
     }
 }
 
-/// Does what one log has pending, or a turn's worth of it. `items` is a list that goes from log to log: each gets
-/// it empty for what it has, so that neither side allocates.
+/// Writes up to one turn of a log's pending items. `items` is a reusable buffer that is swapped
+/// with the log's list to avoid allocations.
 fn serve(dir: &Arc<DirShared>, log: &Arc<Log>, items: &mut Vec<WriteItem>) -> Result<(), LogError> {
     items.clear();
     if items.capacity() > KEPT_ITEMS {
@@ -74,7 +76,7 @@ fn serve(dir: &Arc<DirShared>, log: &Arc<Log>, items: &mut Vec<WriteItem>) -> Re
     let mut backlog = {
         let mut state = log.lock_state();
         dir.check_online()?;
-        state.queue.is_held = false;
+        state.queue.is_waiting_for_space = false;
         let bytes = state.queue.take_turn(items, TURN_BYTES);
         Backlog { dir, bytes }
     };
@@ -83,8 +85,8 @@ fn serve(dir: &Arc<DirShared>, log: &Arc<Log>, items: &mut Vec<WriteItem>) -> Re
     drop(backlog);
     match result {
         Err(error) if error.is_disk_full() => {
-            dir.note_full(&error);
-            hold(dir, log, items.drain(done..));
+            dir.release_reserve_if_full(&error);
+            retry_later(dir, log, items.drain(done..));
             Ok(())
         }
         Err(error) => Err(error),
@@ -104,8 +106,8 @@ fn bytes_of(items: &[WriteItem]) -> usize {
     batches.sum()
 }
 
-/// Does one item after the other. After an error the caller repeats the items after the first `done`: each
-/// begins anew at the same place.
+/// Writes the items in order and counts the completed ones in `done`. After an error, the caller
+/// can retry the rest at the same file positions.
 fn write_items(
     backlog: &mut Backlog<'_>,
     log: &Arc<Log>,
@@ -118,11 +120,11 @@ fn write_items(
         && let Some(item) = rest.first()
     {
         if !matches!(item, WriteItem::Batch(_)) {
-            dir.with_handles(|| do_item(dir, log, item))?;
+            dir.with_handles(|| write_item(dir, log, item))?;
             *done += 1;
             continue;
         }
-        // What is left on a full disk is for what frees more.
+        // On a full disk, the remaining space is reserved for operations that free space.
         dir.check_space()?;
         group.clear();
         let batches = rest.iter().map_while(|item| match item {
@@ -136,9 +138,9 @@ fn write_items(
     Ok(())
 }
 
-/// Keeps what found the disk full, before what came since; the queue gives the log out again after a while.
-/// Waiting requests are told, so that they do not wait for it.
-fn hold(dir: &Arc<DirShared>, log: &Arc<Log>, rest: impl Iterator<Item = WriteItem>) {
+/// Puts unwritten items back at the front of the log's queue and schedules a retry. Notifies
+/// waiting requests of the full disk so that they stop waiting.
+fn retry_later(dir: &Arc<DirShared>, log: &Arc<Log>, rest: impl Iterator<Item = WriteItem>) {
     {
         let mut state = log.lock_state();
         if state.status != Status::Deleted {
@@ -148,14 +150,14 @@ fn hold(dir: &Arc<DirShared>, log: &Arc<Log>, rest: impl Iterator<Item = WriteIt
             state.queue.bytes += bytes;
             state.queue.items.splice(0..0, held);
         }
-        state.queue.is_held = true;
-        dir.queue.hold(Arc::clone(log));
+        state.queue.is_waiting_for_space = true;
+        dir.queue.retry_later(Arc::clone(log));
         log.wake_waiters(&state);
     }
     log.notify_written(Err(LogError::DiskFull(Arc::clone(&dir.path))));
 }
 
-/// Bytes in the writer's hands; they leave the backlog whatever becomes of them.
+/// Bytes that the writer is processing. They leave the backlog on success and on failure.
 struct Backlog<'d> {
     dir: &'d Arc<DirShared>,
     bytes: usize,
@@ -176,19 +178,19 @@ impl Drop for Backlog<'_> {
     }
 }
 
-/// Gives the log back to the queue if there is more.
+/// Requeues the log if it has more pending items.
 fn finish(dir: &DirShared, log: &Arc<Log>) {
     let mut state = log.lock_state();
     if !state.queue.items.is_empty() {
-        dir.queue.push_again(Arc::clone(log));
+        dir.queue.requeue(Arc::clone(log));
         return;
     }
     state.queue.is_scheduled = false;
     log.wake_waiters(&state);
 }
 
-/// A step that is not done for want of a file handle can be begun anew.
-fn do_item(dir: &Arc<DirShared>, log: &Arc<Log>, item: &WriteItem) -> Result<(), LogError> {
+/// Writes an item other than a batch. Safe to retry after running out of file handles.
+fn write_item(dir: &Arc<DirShared>, log: &Arc<Log>, item: &WriteItem) -> Result<(), LogError> {
     match item {
         WriteItem::Batch(_) => Ok(()),
         WriteItem::Roll(roll) => roll_files(dir, log, roll),
@@ -199,13 +201,13 @@ fn do_item(dir: &Arc<DirShared>, log: &Arc<Log>, item: &WriteItem) -> Result<(),
             Ok(())
         }
         WriteItem::Aborted(aborted) => {
-            let base = log.lock_state().writing;
+            let base = log.lock_state().writer_base;
             let file = log.open_file(base, SegmentFile::TransactionIndex, true)?;
             let path = || SegmentFile::TransactionIndex.path(log.folder(), base);
             let found = file
                 .metadata()
-                .map_err(|e| LogError::io("look at", path(), e))?;
-            // On a full disk a part of it may be there.
+                .map_err(|e| LogError::io("stat", path(), e))?;
+            // Overwrite any partial entry left by a full disk.
             let end = found.len() - found.len() % aborted.encode().len() as u64;
             sys::write_all_at(&file, &aborted.encode(), end)
                 .map_err(|e| LogError::io("write", path(), e))?;
@@ -219,12 +221,12 @@ fn do_item(dir: &Arc<DirShared>, log: &Arc<Log>, item: &WriteItem) -> Result<(),
     }
 }
 
-/// Where the next group goes.
+/// The destination of the next write.
 struct Target {
     base: Offset,
     position: u64,
-    reserved_to: u64,
-    /// How fast the segment has grown until now.
+    preallocated_to: u64,
+    /// Average growth rate of the segment.
     bytes_per_s: u64,
     segment_bytes: u64,
     has_unflushed_aborts: bool,
@@ -235,7 +237,7 @@ struct Target {
 
 fn target(log: &Log) -> Option<Target> {
     let mut state = log.lock_state();
-    let (segment_bytes, base) = (state.config.segment_bytes, state.writing);
+    let (segment_bytes, base) = (state.config.segment_bytes, state.writer_base);
     let (flush_messages, flush_ms) = (state.config.flush_messages, state.config.flush_ms);
     let segment = state.segments.at_mut(base)?;
     let age_ms = segment.modified_ms.saturating_sub(segment.first_append_ms);
@@ -244,7 +246,7 @@ fn target(log: &Log) -> Option<Target> {
         base,
         position: segment.written_size,
         bytes_per_s: segment.size.saturating_mul(1000) / (age_ms + 1),
-        reserved_to: segment.reserved_to,
+        preallocated_to: segment.preallocated_to,
         segment_bytes,
         has_unflushed_aborts: segment.has_unflushed_aborts,
         flush_messages,
@@ -252,8 +254,8 @@ fn target(log: &Log) -> Option<Target> {
     })
 }
 
-/// Writes consecutive batches with one call, then tells who waits for them. On an error none of
-/// them counts as written.
+/// Writes consecutive batches in one call and notifies the log's owner. On error, none of them
+/// counts as written.
 fn write_group(
     backlog: &mut Backlog<'_>,
     log: &Arc<Log>,
@@ -268,7 +270,7 @@ fn write_group(
     };
     let size: usize = group.iter().map(|b| b.size_in_bytes()).sum();
     let file = dir.with_handles(|| log.open_file(target.base, SegmentFile::Log, true))?;
-    reserve(dir, &file, &mut target, size as u64);
+    preallocate(dir, &file, &mut target, size as u64);
     let pieces = group
         .iter()
         .flat_map(|b| [IoSlice::new(b.head()), IoSlice::new(b.body())]);
@@ -279,45 +281,48 @@ fn write_group(
     let end = last.header().next_offset();
     let is_flushed = dir.with_handles(|| flush_if_due(dir, log, &file, &target, end))?;
     backlog.done(size);
-    written(dir, log, &target, size as u64, end, is_flushed)?;
+    publish_write(dir, log, &target, size as u64, end, is_flushed)?;
     if !is_flushed {
-        // After the write is published, so that the flush sees it however soon it comes.
-        log.plan_flush(target.flush_ms);
+        // Schedule the flush after publishing the write, so that even an immediate flush covers it.
+        log.schedule_flush(target.flush_ms);
     }
     dir.tail.enforce();
     log.notify_written(Ok(end));
     Ok(())
 }
 
-/// Reserves blocks for a segment that grows. A refusal is no error: the write itself will tell.
-fn reserve(dir: &DirShared, file: &File, target: &mut Target, size: u64) {
+/// Preallocates blocks for a growing segment. Ignores errors, because the write reports any real
+/// problem.
+fn preallocate(dir: &DirShared, file: &File, target: &mut Target, size: u64) {
     let end = target.position + size;
-    let is_slow = target.bytes_per_s < RESERVE_FROM_BYTES_PER_S;
-    if end <= target.reserved_to
-        || end < RESERVE_FROM
+    let is_slow = target.bytes_per_s < PREALLOCATE_MIN_BYTES_PER_S;
+    if end <= target.preallocated_to
+        || end < PREALLOCATE_MIN_BYTES
         || is_slow
-        || !dir.can_reserve.load(Ordering::Relaxed)
+        || !dir.can_preallocate.load(Ordering::Relaxed)
     {
         return;
     }
-    let from = target.position.max(target.reserved_to);
-    let step = target.position.clamp(RESERVE_FROM, RESERVE_AT_MOST);
+    let from = target.position.max(target.preallocated_to);
+    let step = target
+        .position
+        .clamp(PREALLOCATE_MIN_BYTES, PREALLOCATE_MAX_BYTES);
     let to = (end + step).min(target.segment_bytes.max(end));
-    match sys::reserve(file, from, to - from) {
-        Ok(()) => target.reserved_to = to,
+    match sys::preallocate(file, from, to - from) {
+        Ok(()) => target.preallocated_to = to,
         Err(e)
             if matches!(
                 e.kind(),
                 io::ErrorKind::Unsupported | io::ErrorKind::InvalidInput
             ) =>
         {
-            dir.can_reserve.store(false, Ordering::Relaxed);
+            dir.can_preallocate.store(false, Ordering::Relaxed);
         }
         Err(_) => {}
     }
 }
 
-/// Flushes before the acknowledgement when `flush.messages` asks for it; whether it did.
+/// Flushes before the acknowledgement if `flush.messages` requires it. Returns true if it flushed.
 fn flush_if_due(
     dir: &DirShared,
     log: &Log,
@@ -330,7 +335,7 @@ fn flush_if_due(
     }
     if log.recovery_point() < target.base {
         match log.flush_to(target.base) {
-            // A log that is being closed or deleted is flushed, or not, by who does that.
+            // The thread that closes or deletes the log decides whether to flush it.
             Ok(()) | Err(LogError::Closed | LogError::Deleted(_)) => {}
             Err(error) => return Err(error),
         }
@@ -351,8 +356,8 @@ fn flush_if_due(
     Ok(true)
 }
 
-/// Publishes what was written, and empties the index buffers when they are full.
-fn written(
+/// Publishes the new written end offset and writes the index buffers if they are full.
+fn publish_write(
     dir: &DirShared,
     log: &Log,
     target: &Target,
@@ -366,7 +371,7 @@ fn written(
     let mut is_full = false;
     if let Some(segment) = state.segments.at_mut(target.base) {
         segment.written_size += size;
-        segment.reserved_to = target.reserved_to;
+        segment.preallocated_to = target.preallocated_to;
         is_full = segment.offset_index.buffered() >= INDEX_BUFFER
             || segment.time_index.buffered() >= INDEX_BUFFER;
     }
@@ -384,16 +389,16 @@ fn written(
         return Ok(());
     }
     match dir.with_handles(|| write_indexes(log, target.base, end)) {
-        // The entries stay in memory. As an error it would have the batches written once more.
+        // The entries stay in memory. Returning the error would write the batches twice.
         Err(error) if error.is_disk_full() => {
-            dir.note_full(&error);
+            dir.release_reserve_if_full(&error);
             Ok(())
         }
         other => other,
     }
 }
 
-/// Writes the buffered index entries of a segment that lie below `end`.
+/// Writes a segment's buffered index entries below `end`.
 pub(crate) fn write_indexes(log: &Log, base: Offset, end: Offset) -> Result<(), LogError> {
     let limit = u32::try_from(end.saturating_sub(base)).unwrap_or(u32::MAX);
     let (offsets, times) = {
@@ -404,8 +409,10 @@ pub(crate) fn write_indexes(log: &Log, base: Offset, end: Offset) -> Result<(), 
         (
             segment
                 .offset_index
-                .take_bytes(|e| e.relative_offset < limit),
-            segment.time_index.take_bytes(|e| e.relative_offset < limit),
+                .encode_buffered(|e| e.relative_offset < limit),
+            segment
+                .time_index
+                .encode_buffered(|e| e.relative_offset < limit),
         )
     };
     write_index(log, base, SegmentFile::OffsetIndex, &offsets, |s| {
@@ -432,9 +439,8 @@ fn write_index<E: IndexEntry>(
     Ok(())
 }
 
-/// Completes the indexes of a segment. The blocks that are reserved behind its end stay until
-/// [`Log::give_back_reserved`]: that waits for the device, and all logs of the directory with it if it
-/// were done here.
+/// Completes the indexes of a segment. [`Log::release_preallocated`] releases its preallocated blocks
+/// later, because waiting for the device here would stall all logs in the directory.
 pub(crate) fn seal_files(log: &Log, base: Offset) -> Result<(), LogError> {
     write_indexes(log, base, Offset::MAX)?;
     let (offset_bytes, time_bytes) = {
@@ -443,8 +449,8 @@ pub(crate) fn seal_files(log: &Log, base: Offset) -> Result<(), LogError> {
             return Ok(());
         };
         (
-            segment.offset_index.take_bytes(|_| false).end(),
-            segment.time_index.take_bytes(|_| false).end(),
+            segment.offset_index.encode_buffered(|_| false).end(),
+            segment.time_index.encode_buffered(|_| false).end(),
         )
     };
     let sizes = [
@@ -468,20 +474,18 @@ fn roll_files(dir: &DirShared, log: &Arc<Log>, roll: &RollItem) -> Result<(), Lo
         if state.status == Status::Deleted {
             return Ok(());
         }
-        state.writing
+        state.writer_base
     };
     seal_files(log, sealed)?;
     let snapshot = SegmentFile::ProducerSnapshot.path(log.folder(), roll.base);
     sys::replace_file(&snapshot, &roll.producer_snapshot, false)?;
     log.open_file(roll.base, SegmentFile::Log, true)?;
-    log.names().made();
+    log.names().file_created();
     let mut state = log.lock_state();
-    state.writing = roll.base;
+    state.writer_base = roll.base;
     log.wake_waiters(&state);
     drop(state);
-    dir.janitor.add(
-        Chore::FlushRolled(Arc::downgrade(log), sealed, roll.base),
-        0,
-    );
+    dir.janitor
+        .add(Task::FlushRolled(Arc::downgrade(log), sealed, roll.base), 0);
     Ok(())
 }

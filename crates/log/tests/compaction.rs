@@ -1,4 +1,4 @@
-//! Compaction through the public interface: named rules, and random histories against a map.
+//! Shared helpers for the compaction tests, which use the public interface.
 
 mod history;
 mod rules;
@@ -12,7 +12,8 @@ use strandline_types::TimestampType;
 
 use crate::support::{Fixture, small};
 
-/// Settings of a compacted log with tiny segments, which is cleaned whenever something is dirty.
+/// Returns the settings of a compacted log with tiny segments, which is cleaned whenever something
+/// is dirty.
 fn compacted() -> LogConfig {
     LogConfig {
         compact: true,
@@ -23,7 +24,7 @@ fn compacted() -> LogConfig {
     }
 }
 
-/// A batch with these keys and values; `None` is a tombstone.
+/// Returns a batch with these keys and values; `None` is a tombstone.
 fn keyed(records: &[(&str, Option<&str>)]) -> Batch {
     batch_of(records, Compression::None, None, false)
 }
@@ -55,7 +56,7 @@ fn batch_of(
     builder.build().unwrap()
 }
 
-/// A batch of an open transaction.
+/// Returns a batch of an open transaction.
 fn in_transaction(pid: i64, sequence: i32, records: &[(&str, Option<&str>)]) -> Batch {
     batch_of(records, Compression::None, Some((pid, 0, sequence)), true)
 }
@@ -72,13 +73,13 @@ fn cleaner() -> LogCleaner {
     LogCleaner::new(CleanerOptions::default())
 }
 
-/// One round at `now_ms`, if the log is due.
+/// Runs one cleaning round at `now_ms` if the log is due.
 fn clean(log: &Arc<Log>, now_ms: i64) -> Option<CleanReport> {
     let cleaning = cleaner().clean_dirtiest(std::slice::from_ref(log), now_ms);
     cleaning.report()
 }
 
-/// Seals what is there, and cleans it.
+/// Rolls the active segment and cleans the log.
 fn roll_and_clean(fixture: &Fixture, now_ms: i64) -> CleanReport {
     fixture.log().roll(0).unwrap();
     fixture.sealed();

@@ -1,4 +1,5 @@
-//! Files full of anything: loading ends with a log or an error, never with a panic (L-20, L-21).
+//! Tests that loading randomly corrupted files returns a log or an error, and never panics (L-20,
+//! L-21).
 
 use std::fs;
 use std::path::PathBuf;
@@ -31,7 +32,7 @@ fn filled() -> Fixture {
     fixture
 }
 
-/// A transaction that is aborted, and another that stays open.
+/// Writes one aborted transaction and one that stays open.
 fn in_transaction(fixture: &Fixture, sequence: i32) {
     let of = |pid| Spec {
         producer: Some((pid, 0, sequence)),
@@ -62,7 +63,7 @@ fn all_files(fixture: &Fixture) -> Vec<PathBuf> {
     files
 }
 
-/// Loads and reads all; what comes back is consistent or an error.
+/// Loads and reads the whole log. Each result must be consistent or an error.
 fn load_and_read(fixture: &mut Fixture) {
     if fixture.try_load().is_err() {
         return fixture.crash();
@@ -100,7 +101,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 150, max_shrink_iters: 500, ..Default::default() })]
 
     #[test]
-    fn flipped_and_foreign_bytes_never_stop_the_start(
+    fn corrupt_files_never_cause_a_panic(
         damage in vec((any::<usize>(), any::<u16>(), any::<u8>(), 0..6_u8), 1..6),
         clean in any::<bool>(),
     ) {

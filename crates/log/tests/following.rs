@@ -1,5 +1,5 @@
-//! Two replicas of a partition that take turns as its leader: whatever happens, the follower has what the leader has
-//! (L-23, R-9, F-30, F-31, P-53).
+//! Tests that a follower matches its leader while two replicas take turns as leader (L-23, R-9,
+//! F-30, F-31, P-53).
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -28,12 +28,12 @@ enum Step {
         producer: usize,
         committed: bool,
     },
-    /// The follower fetches at most so many bytes.
+    /// The follower fetches up to `max_bytes`.
     Fetch {
         max_bytes: usize,
     },
     /// The follower becomes the leader, and the leader a follower.
-    Change,
+    SwitchLeader,
     Roll {
         leader: bool,
     },
@@ -51,19 +51,19 @@ fn step() -> impl Strategy<Value = Step> {
         4 => (0..PRODUCERS, any::<bool>())
             .prop_map(|(producer, committed)| Step::End { producer, committed }),
         12 => (0..3000_usize).prop_map(|max_bytes| Step::Fetch { max_bytes }),
-        3 => Just(Step::Change),
+        3 => Just(Step::SwitchLeader),
         1 => any::<bool>().prop_map(|leader| Step::Roll { leader }),
         2 => any::<(bool, bool)>().prop_map(|(leader, clean)| Step::Restart { leader, clean }),
     ]
 }
 
-/// The leader first.
+/// Two replicas. The first is the leader.
 struct Replicas {
     all: [Fixture; 2],
     epoch: i32,
 }
 
-/// Batches from an offset on, as a follower gets them.
+/// Reads batches starting at `from`, as a follower receives them.
 fn fetch(log: &Log, from: Offset, max_bytes: usize) -> Vec<Batch> {
     let read = log.read(from, max_bytes, Offset::MAX, true).unwrap();
     let batches = read.batches().unwrap().into_iter();
@@ -86,7 +86,7 @@ impl Replicas {
         Ok(())
     }
 
-    /// The next sequence number of a producer, and whether it has an open transaction.
+    /// Returns the next sequence number of a producer, and whether it has an open transaction.
     fn producer(&self, id: i64) -> (i32, bool) {
         let producers = self.leader().producers();
         producers.get(&id).map_or((0, false), |p| {
@@ -127,7 +127,7 @@ impl Replicas {
                 }
             }
             Step::Fetch { max_bytes } => self.fetch(*max_bytes),
-            Step::Change => self.change(),
+            Step::SwitchLeader => self.switch_leader(),
             Step::Roll { leader } => {
                 let which = usize::from(!leader);
                 self.all[which].log().roll(0).unwrap();
@@ -156,7 +156,7 @@ impl Replicas {
         self.all[1].written();
     }
 
-    fn change(&mut self) {
+    fn switch_leader(&mut self) {
         self.leader().end_leadership(self.epoch);
         let stale = Spec::default().build();
         let refused = self.leader().append_as_leader(stale, self.epoch, 0);
@@ -244,7 +244,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 60, ..ProptestConfig::default() })]
 
     #[test]
-    fn a_follower_has_what_the_leader_has(
+    fn follower_matches_the_leader(
         steps in vec(step(), 1..80),
         tail in prop_oneof![Just(0_usize), Just(1 << 20)],
     ) {
@@ -253,7 +253,7 @@ proptest! {
 }
 
 #[test]
-fn a_follower_refuses_what_does_not_follow() {
+fn follower_rejects_overlapping_and_corrupt_batches() {
     let fixture = Fixture::new(small(), 0);
     let log = fixture.log();
     let mut batch = Spec::count(3).build();
@@ -273,7 +273,7 @@ fn a_follower_refuses_what_does_not_follow() {
         log.truncate_to(-1),
         Err(LogError::OffsetOutOfRange { .. })
     ));
-    // The whole batch goes that holds the offset.
+    // The whole batch that holds the offset is removed.
     assert_eq!(log.truncate_to(1).unwrap(), 0);
     log.append_as_follower(batch, 0).unwrap();
     assert_eq!(log.log_end_offset(), 3);
@@ -281,7 +281,7 @@ fn a_follower_refuses_what_does_not_follow() {
 
 // L-20, L-42
 #[test]
-fn what_a_leader_has_cleaned_away_is_no_loss_of_its_follower() {
+fn follower_does_not_treat_compaction_gaps_as_data_loss() {
     let config = LogConfig {
         compact: true,
         ..small()
@@ -319,7 +319,7 @@ fn a_damaged_log_is_not_truncated() {
     for _ in 0..3 {
         fixture.put(Spec::count(3).build());
     }
-    // The length of the first batch.
+    // Corrupt the length of the first batch.
     let file = std::fs::File::options()
         .write(true)
         .open(fixture.file(0, "log"))
@@ -357,10 +357,10 @@ impl Drop for Repeated {
 }
 
 #[test]
-fn a_truncation_holds_against_flushes_and_readers() {
+fn truncation_is_safe_with_concurrent_flushes_and_reads() {
     let mut fixture = Fixture::new(small(), 0);
     let log = Arc::clone(fixture.log());
-    // Errors of both: the log is being truncated.
+    // Flushes and reads may fail during a truncation.
     let flushes = Repeated::begin(&log, |log| drop(log.flush()));
     let read = |log: &Log| {
         for offset in 0..30 {

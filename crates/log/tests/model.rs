@@ -1,5 +1,5 @@
-//! Random histories against a simple model: whatever happens, a read gives exactly the batches
-//! that belong there (L-20…L-26, P-50…P-55, F-5, PEERS 2.14).
+//! Compares reads with a simple model over random operations and faults (L-20…L-26, P-50…P-55, F-5,
+//! PEERS 2.14).
 
 use std::collections::HashMap;
 use std::fs::{self, OpenOptions};
@@ -32,7 +32,7 @@ enum Step {
     Flush,
     CloseAndOpen,
     CrashAndOpen,
-    /// Crash, then cut the newest file at this part of its length.
+    /// Crash, then truncate the newest file to this fraction of its length.
     Cut {
         part: u16,
     },
@@ -59,7 +59,7 @@ enum Step {
     },
 }
 
-/// What an idempotent producer sends.
+/// The kind of batch that an idempotent producer sends.
 #[derive(Debug, Clone, Copy)]
 enum Send {
     Next,
@@ -107,7 +107,7 @@ struct ModelBatch {
     bytes: Bytes,
     producer: Option<(i64, i16, i32)>,
     spec: Spec,
-    /// Appended in this life of the log.
+    /// The batch was appended since the last restart.
     is_fresh: bool,
 }
 
@@ -116,7 +116,7 @@ struct World {
     fixture: Fixture,
     history: Vec<ModelBatch>,
     start: Offset,
-    /// A crash may bring the log start back to this one.
+    /// A crash may roll the log start back to this offset.
     checkpointed_start: Offset,
 }
 
@@ -139,7 +139,7 @@ impl World {
         self.history.last().map_or(0, |b| b.end)
     }
 
-    /// Epoch, next sequence and batches (newest first) of a producer.
+    /// Returns a producer's epoch, next sequence and batches, newest first.
     fn producer(&self, id: i64) -> Option<(i16, i32, Vec<&ModelBatch>)> {
         let of_id = |b: &&ModelBatch| b.producer.is_some_and(|(i, _, _)| i == id);
         let all: Vec<_> = self.history.iter().rev().filter(of_id).collect();
@@ -235,14 +235,14 @@ impl World {
         self.fixture.crash();
     }
 
-    /// After a start: what is left, and from where.
+    /// Updates the model after a restart that kept `left` batches, and checks the offsets.
     fn loaded(&mut self, left: usize, was_clean: bool) {
         self.history.truncate(left);
         for batch in &mut self.history {
             batch.is_fresh = false;
         }
         let log = self.fixture.log();
-        // A log that ends before its start begins anew there (L-22).
+        // A log that ends below its start offset restarts empty at that offset (L-22).
         if self.end() < log.log_start_offset() {
             assert_eq!(log.log_end_offset(), log.log_start_offset());
             self.history.clear();
@@ -275,7 +275,8 @@ impl World {
         log.set_high_watermark(log.log_end_offset());
     }
 
-    /// Number of batches that survive when the newest file is good only up to `position`.
+    /// Returns the number of batches that survive when the newest file is good only up to
+    /// `position`.
     fn left_after(&self, base: Offset, position: u64) -> usize {
         let (mut at, mut left) = (0, 0);
         for (i, batch) in self.history.iter().enumerate() {
@@ -290,7 +291,7 @@ impl World {
     }
 
     fn damage(&mut self, step: &Step) {
-        // Something unflushed, so that the whole segment is checked.
+        // Append an unflushed batch so that recovery checks the whole segment.
         self.append(1, 10, None);
         self.crash();
         let base = *self.fixture.segment_files().last().unwrap();
@@ -311,7 +312,8 @@ impl World {
             Step::Flip { part, bit } if len > 0 => {
                 let at = part_of(*part, len - 1);
                 left = self.left_after(base, at);
-                // The leader epoch lies outside the checksum: such a flip cannot be seen.
+                // The checksum covers neither the base offset nor the leader epoch, so flips there
+                // go undetected.
                 let begins: u64 = self.history[..left]
                     .iter()
                     .filter(|b| b.base >= base)
@@ -377,7 +379,7 @@ impl World {
         assert_eq!(bytes_of(&read), want);
     }
 
-    #[expect(clippy::too_many_lines, reason = "one case after the other")]
+    #[expect(clippy::too_many_lines, reason = "a flat sequence of cases")]
     fn run(&mut self, step: &Step) {
         match step {
             Step::Append {
@@ -409,7 +411,7 @@ impl World {
                 assert!(stayed || at_border || is_end);
                 self.start = outcome.log_start_offset;
                 if outcome.deleted_segments > 0 {
-                    // A crash finds the first segment that is left.
+                    // After a crash, the log starts no earlier than the first remaining segment.
                     let first = self.fixture.segment_files()[0];
                     self.checkpointed_start = self.checkpointed_start.max(first);
                 }
@@ -454,7 +456,7 @@ impl World {
         assert!(offsets.high_watermark <= offsets.log_end);
     }
 
-    /// Reads everything in steps of `max_bytes`: each record comes once.
+    /// Reads the whole log in steps of `max_bytes` and checks that each record appears once.
     fn count_all(&self, max_bytes: usize) {
         let (mut at, mut all) = (self.start, Vec::new());
         while at < self.end() {
@@ -476,7 +478,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 96, max_shrink_iters: 2000, ..Default::default() })]
 
     #[test]
-    fn every_history_reads_back_exactly(
+    fn reads_match_the_model(
         steps in vec(step(), 1..120),
         tail in prop_oneof![Just(0_usize), Just(3000), Just(1 << 20)],
         interval in prop_oneof![Just(0_u32), Just(100), Just(1000)],

@@ -1,4 +1,4 @@
-//! Named rules of the start after a clean end and after a crash (L-20…L-27).
+//! Tests of startup after a clean shutdown and after a crash (L-20…L-27).
 
 use std::fs::{self, OpenOptions};
 use std::path::Path;
@@ -39,7 +39,7 @@ fn all_bytes(fixture: &Fixture) -> Vec<u8> {
 
 // L-20
 #[test]
-fn a_torn_tail_is_cut_at_the_last_valid_batch() {
+fn torn_write_is_truncated_at_the_last_valid_batch() {
     let mut fixture = filled(30);
     let end = fixture.log().log_end_offset();
     let last = *fixture.segment_files().last().unwrap();
@@ -57,13 +57,13 @@ fn a_torn_tail_is_cut_at_the_last_valid_batch() {
     assert_eq!(fixture.put(Spec::default().build()).base_offset, end - 2);
 }
 
-// L-20: the first bad batch ends the log, later segments go
+// L-20: the log ends at the first corrupt batch.
 #[test]
-fn segments_behind_a_bad_batch_are_deleted() {
+fn segments_after_a_corrupt_batch_are_deleted() {
     let mut fixture = filled(30);
     let bases = fixture.segment_files();
     fixture.crash();
-    // Nothing was flushed as far as the checkpoint knows, so all segments are checked.
+    // There is no checkpointed recovery point, so all segments are checked.
     assert!(
         !fixture
             .temp
@@ -82,9 +82,9 @@ fn segments_behind_a_bad_batch_are_deleted() {
     assert_eq!(fixture.put(Spec::default().build()).base_offset, bases[1]);
 }
 
-// L-20: below the recovery point nothing is cut; the partition is offline instead
+// L-20: the partition goes offline instead of being truncated below the recovery point.
 #[test]
-fn damage_below_the_recovery_point_is_an_error_not_a_cut() {
+fn corruption_below_the_recovery_point_fails_the_load() {
     let mut fixture = filled(30);
     let bases = fixture.segment_files();
     fixture.log().flush().unwrap();
@@ -95,7 +95,7 @@ fn damage_below_the_recovery_point_is_an_error_not_a_cut() {
     fs::write(&path, &whole[..whole.len() - 5]).unwrap();
     let error = fixture.try_load().unwrap_err();
     assert!(matches!(error, LogError::Corrupt { .. }), "{error}");
-    // The others are not concerned, and this one can be given up.
+    // The log directory stays usable, and the failed partition can be deleted.
     let tp = crate::support::partition();
     let other = fixture
         .dir()
@@ -152,9 +152,9 @@ fn missing_short_and_corrupt_indexes_are_rebuilt() {
     }
 }
 
-// L-20: trust after a clean end, which writes everything
+// L-20: a clean shutdown writes all files, so startup can trust them.
 #[test]
-fn a_clean_end_leaves_complete_files() {
+fn clean_shutdown_leaves_complete_files() {
     let mut fixture = filled(30);
     let last = Spec {
         producer: Some((9, 1, 0)),
@@ -173,7 +173,7 @@ fn a_clean_end_leaves_complete_files() {
     assert_eq!(fixture.files_with(".index"), bases);
     assert_eq!(fixture.files_with(".timeindex"), bases);
     assert_eq!(fixture.files_with(".txnindex"), []);
-    // The time index ends with the greatest timestamp and its batch's last offset.
+    // The time index ends with the maximum timestamp and its batch's last offset.
     let active = *bases.last().unwrap();
     let times = fs::read(fixture.file(active, "timeindex")).unwrap();
     let mut entry = 5000_i64.to_be_bytes().to_vec();
@@ -205,9 +205,9 @@ fn a_clean_end_leaves_complete_files() {
     assert!(!fixture.dir().was_closed_cleanly());
 }
 
-// L-20: a clean stop vouches for no partition that could not be loaded
+// L-20: a clean shutdown does not cover a partition that failed to load.
 #[test]
-fn what_could_not_be_loaded_is_recovered_when_it_was_repaired() {
+fn failed_partition_is_recovered_after_repair() {
     let mut fixture = filled(30);
     let last = fixture.segment_files().pop().unwrap();
     fixture.crash();
@@ -222,7 +222,7 @@ fn what_could_not_be_loaded_is_recovered_when_it_was_repaired() {
     fixture.set_log(log.unwrap());
     fixture.put(Spec::default().build());
     fixture.close();
-    // It was not stopped cleanly: its last batch did not reach the device as a whole.
+    // This partition was not closed cleanly. Simulate a torn write of its last batch.
     fs::write(&metadata, whole).unwrap();
     let path = fixture.file(last, "log");
     let mut bytes = fs::read(&path).unwrap();
@@ -234,7 +234,7 @@ fn what_could_not_be_loaded_is_recovered_when_it_was_repaired() {
         fixture.dir().log(&partition()).unwrap().log_end_offset(),
         58
     );
-    // The others are not gone through.
+    // The other partition needs no recovery.
     assert_eq!(fixture.dir().log(&other).unwrap().recovery_point(), 1);
     fixture.crash();
     fs::write(&metadata, "nonsense").unwrap();
@@ -245,10 +245,10 @@ fn what_could_not_be_loaded_is_recovered_when_it_was_repaired() {
     assert!(fixture.dir().was_closed_cleanly());
 }
 
-// L-20: batches in the middle of a segment are not read: not after a clean end, and not below the recovery
-// point after a crash
+// L-20: startup does not read the middle of a segment after a clean shutdown, or below the recovery
+// point after a crash.
 #[test]
-fn what_was_flushed_is_not_gone_through_again() {
+fn flushed_batches_are_not_scanned_at_startup() {
     let wide = LogConfig {
         segment_bytes: 20_000,
         ..small()
@@ -275,13 +275,14 @@ fn what_was_flushed_is_not_gone_through_again() {
         assert_eq!(fixture.log().log_end_offset(), end);
         fixture.crash();
     }
-    // It would be noticed where it has to be looked at.
+    // Without the recovery point, the scan detects the corruption.
     fs::remove_file(fixture.temp.path().join("recovery-point-offset-checkpoint")).unwrap();
     fixture.load();
     assert!(fixture.log().log_end_offset() < bases[1]);
 }
 
-/// Puts other bytes into a file of the same size; with `unnoticed` it says that it was never changed.
+/// Overwrites a file with garbage of the same size. With `unnoticed`, restores its modification
+/// time.
 fn scribble(path: &Path, unnoticed: bool) {
     let before = fs::metadata(path).unwrap();
     fs::write(path, vec![0xee; before.len() as usize]).unwrap();
@@ -291,9 +292,9 @@ fn scribble(path: &Path, unnoticed: bool) {
     }
 }
 
-// L-20: after a clean end no segment is read, neither its first batch nor its last
+// L-20: not even the first or last batch of a segment is read.
 #[test]
-fn after_a_clean_end_no_segment_is_read() {
+fn no_segment_is_read_after_a_clean_shutdown() {
     let mut fixture = filled(30);
     let in_order = Spec {
         producer: Some((9, 1, 0)),
@@ -311,16 +312,16 @@ fn after_a_clean_end_no_segment_is_read() {
     let again = fixture.put(in_order.build());
     assert!(again.duplicate && again.last_offset == last, "{again:?}");
     fixture.close();
-    // What somebody has changed since is read, and found wanting.
+    // Files modified since the shutdown are read, which detects the corruption.
     for base in fixture.segment_files() {
         scribble(&fixture.file(base, "log"), false);
     }
     assert!(fixture.try_load().is_err());
 }
 
-// L-2, L-3, L-20: what a start takes from the last stop is what the batches would tell it
+// L-2, L-3, L-20: the shutdown summary yields the same state as reading the batches.
 #[test]
-fn a_start_knows_the_same_with_and_without_reading() {
+fn startup_state_is_the_same_with_and_without_the_summary() {
     let config = LogConfig {
         segment_bytes: 2000,
         segment_ms: 700,
@@ -355,7 +356,7 @@ fn a_start_knows_the_same_with_and_without_reading() {
     }
 }
 
-// L-20: several partitions at a time, and no more than there may be
+// L-20: partitions are recovered in parallel, up to the thread limit.
 #[test]
 fn partitions_are_recovered_by_as_many_threads_as_are_allowed() {
     const THREADS: usize = 3;
@@ -372,7 +373,7 @@ fn partitions_are_recovered_by_as_many_threads_as_are_allowed() {
     }
     drop(dir);
     let (state, changed) = (Mutex::new((0, 0)), Condvar::new());
-    // Asked by each thread for each of its partitions: nobody goes on before all the others are there.
+    // Each thread calls this per partition. It blocks until all threads have arrived.
     let meet = || {
         let mut state_now = state.lock();
         state_now.0 += 1;
@@ -395,7 +396,7 @@ fn partitions_are_recovered_by_as_many_threads_as_are_allowed() {
 
 // L-22
 #[test]
-fn a_log_that_ends_before_its_start_begins_anew_there() {
+fn log_that_ends_below_its_start_offset_restarts_there() {
     let mut fixture = filled(30);
     fixture.log().delete_records_to(60).unwrap();
     fixture.dir().checkpoint().unwrap();
@@ -416,7 +417,7 @@ fn a_log_that_ends_before_its_start_begins_anew_there() {
 
 // L-24
 #[test]
-fn producers_come_from_the_snapshot_and_the_log_behind_it() {
+fn producer_state_is_rebuilt_from_the_snapshot_and_later_batches() {
     let mut fixture = Fixture::new(small(), 0);
     let send = |fixture: &Fixture, pid, sequence| {
         let producer = Some((pid, 0, sequence));
@@ -444,7 +445,7 @@ fn producers_come_from_the_snapshot_and_the_log_behind_it() {
                 _ => {}
             }
         }
-        // A stray one above the end is of a log that was longer.
+        // A snapshot above the log end is a leftover from before a truncation.
         fs::write(fixture.file(5000, "snapshot"), b"stray").unwrap();
         fixture.load();
         assert!(send(&fixture, 0, 12).duplicate, "{damage}");
@@ -456,15 +457,15 @@ fn producers_come_from_the_snapshot_and_the_log_behind_it() {
 
 // L-25
 #[test]
-fn leftovers_of_deletion_and_cleaning_are_finished() {
+fn startup_cleans_up_interrupted_deletions_and_swaps() {
     let mut fixture = filled(30);
     let (bases, all) = (fixture.segment_files(), all_bytes(&fixture));
     fixture.close();
     let name = |base: Offset, suffix: &str| fixture.folder().join(format!("{base:020}.{suffix}"));
-    // A finished cleaning of segment 1: the swap takes its place.
+    // Segment 1 was fully cleaned, so its `.swap` file replaces it.
     fs::copy(name(bases[1], "log"), name(bases[1], "log.swap")).unwrap();
     fs::write(name(bases[1], "log"), b"old").unwrap();
-    // An unfinished one of segment 2.
+    // The cleaning of segment 2 is incomplete.
     fs::write(name(bases[2], "log.cleaned"), b"half").unwrap();
     fs::write(name(bases[2], "log.swap"), b"void").unwrap();
     fs::write(name(bases[0], "log.deleted"), b"gone").unwrap();
@@ -521,9 +522,9 @@ fn the_start_of_a_tiered_log_comes_from_the_checkpoint() {
     assert_eq!(fixture.log().epoch_for_offset(1), Some(0)); // S-13
 }
 
-// R-9, L-23: a power cut may take back where the log begins, and leave the epochs of a log that begins there
+// R-9, L-23: a power loss may roll back the log start offset but keep the trimmed epoch checkpoint.
 #[test]
-fn epochs_that_begin_behind_the_log_are_found_again() {
+fn epochs_are_rebuilt_if_they_start_after_the_log_start() {
     let mut fixture = filled(30);
     fixture.written();
     let log = fixture.log();
@@ -565,9 +566,9 @@ fn the_recovery_point_follows_the_flush_of_rolled_segments() {
     );
 }
 
-// L-26, S-31: a start that ends before the bucket was asked does not use the knowledge up
+// L-26, S-31: the power loss stays recorded if the broker stops before it has checked the bucket.
 #[test]
-fn a_power_loss_is_remembered_until_it_does_not_matter() {
+fn power_loss_stays_recorded_until_cleared() {
     let mut fixture = filled(30);
     assert!(!fixture.dir().power_was_lost());
     fixture.crash();
@@ -589,13 +590,13 @@ fn a_power_loss_is_remembered_until_it_does_not_matter() {
     fixture.load();
     assert!(
         fixture.dir().power_was_lost(),
-        "a clean end answers no question"
+        "a clean shutdown must not clear the power loss"
     );
     fixture.dir().begin_run(1, true).unwrap();
     fixture.crash();
     fixture.load();
     assert!(!fixture.dir().power_was_lost());
-    // After a clean end nothing is lost with the power.
+    // A power loss after a clean shutdown loses no data.
     fixture.close();
     fs::write(&boot_id, "a third start of the machine").unwrap();
     fixture.load();

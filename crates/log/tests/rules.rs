@@ -1,4 +1,4 @@
-//! Named rules of appending, reading, looking up by time, and failing.
+//! Tests of appends, reads, timestamp lookups and storage failures.
 
 use std::os::unix::fs::MetadataExt;
 use std::sync::Arc;
@@ -14,15 +14,15 @@ use strandline_types::{BrokerId, Offset, TimestampType, TopicId};
 
 use crate::support::{Fixture, Progress, Spec, bytes_of, partition, small, stored};
 
-// P-50: also while the original is not written
+// P-50: duplicates are detected even before the original is written.
 #[test]
-fn a_duplicate_of_an_unwritten_batch_has_its_offsets_and_must_be_waited_for() {
+fn duplicate_of_an_unwritten_batch_returns_the_original_offsets() {
     let fixture = Fixture::new(small(), 1 << 20);
     let (go, gate) = mpsc::channel::<()>();
     let gate = Mutex::new(gate);
-    let (told, reached) = mpsc::channel();
+    let (sender, reached) = mpsc::channel();
     fixture.log().set_on_written(Box::new(move |end| {
-        told.send(end.unwrap()).unwrap();
+        sender.send(end.unwrap()).unwrap();
         let _ = gate.lock().recv();
     }));
     fixture.append(Spec::count(2).build()).unwrap();
@@ -36,7 +36,7 @@ fn a_duplicate_of_an_unwritten_batch_has_its_offsets_and_must_be_waited_for() {
     assert!(again.duplicate && !first.duplicate);
     assert_eq!((again.base_offset, again.last_offset), (2, 4));
     assert_eq!(fixture.log().written_end_offset(), 2);
-    // It can be read from memory all the same.
+    // The unwritten batch is already readable from memory.
     let read = fixture
         .log()
         .read_from_memory(2, 10_000, Offset::MAX, true)
@@ -50,7 +50,7 @@ fn a_duplicate_of_an_unwritten_batch_has_its_offsets_and_must_be_waited_for() {
 
 // P-23, P-83
 #[test]
-fn what_an_append_answers() {
+fn append_rejects_oversized_batches_and_returns_log_append_time() {
     let fixture = Fixture::new(small(), 1 << 20);
     let large = fixture.append(
         Spec {
@@ -81,7 +81,7 @@ fn what_an_append_answers() {
 
 // F-20, F-10
 #[test]
-fn out_of_range_is_below_the_start_or_above_the_end_and_nothing_else() {
+fn only_offsets_outside_the_log_are_out_of_range() {
     let fixture = Fixture::new(small(), 0);
     fixture.put(Spec::count(5).build());
     fixture.log().delete_records_to(2).unwrap();
@@ -108,7 +108,7 @@ fn out_of_range_is_below_the_start_or_above_the_end_and_nothing_else() {
 
 // F-4
 #[test]
-fn a_batch_larger_than_the_budget_comes_whole_or_not_at_all() {
+fn batch_larger_than_max_bytes_is_returned_only_with_min_one() {
     for tail in [0, 1 << 20] {
         let fixture = Fixture::new(small(), tail);
         fixture.put(
@@ -127,7 +127,7 @@ fn a_batch_larger_than_the_budget_comes_whole_or_not_at_all() {
 }
 
 #[test]
-fn the_tail_serves_from_memory_and_files_the_rest() {
+fn recent_batches_are_read_from_memory_and_older_ones_from_files() {
     let fixture = Fixture::new(LogConfig::default(), 40_000);
     for _ in 0..100 {
         fixture.put(
@@ -156,7 +156,7 @@ fn the_tail_serves_from_memory_and_files_the_rest() {
 
 // O-5
 #[test]
-fn a_time_finds_the_first_record_not_the_first_batch() {
+fn timestamp_lookup_returns_the_exact_record() {
     let mut fixture = Fixture::new(small(), 0);
     let lz4 = |times: &[i64]| Spec {
         compression: Compression::Lz4,
@@ -211,7 +211,7 @@ fn a_time_finds_the_first_record_not_the_first_batch() {
 
 // O-9
 #[test]
-fn the_greatest_time_of_an_empty_log_is_none() {
+fn max_timestamp_of_an_empty_log_is_none() {
     let fixture = Fixture::new(small(), 0);
     assert_eq!(fixture.log().max_timestamp_record().unwrap(), None);
     fixture.put(Spec::at(&[-1]).build());
@@ -269,7 +269,7 @@ fn aborted_transactions_are_found_where_they_overlap() {
             0 => fixture.reopen_cleanly(),
             1 => fixture.reopen_after_crash(),
             _ => {
-                // The indexes of all segments are made anew.
+                // Force a rebuild of all indexes.
                 fixture.close();
                 for base in fixture.files_with(".index") {
                     std::fs::remove_file(fixture.file(base, "index")).unwrap();
@@ -282,9 +282,9 @@ fn aborted_transactions_are_found_where_they_overlap() {
     }
 }
 
-// L-1…L-4: sizes exact, blocks given back
+// L-1…L-4
 #[test]
-fn reserved_blocks_do_not_show_in_the_size_and_go_back_at_a_roll() {
+fn preallocation_keeps_the_file_size_and_is_released_after_a_roll() {
     let fixture = Fixture::new(LogConfig::default(), 0);
     for _ in 0..20 {
         fixture.put(
@@ -301,7 +301,7 @@ fn reserved_blocks_do_not_show_in_the_size_and_go_back_at_a_roll() {
     assert_eq!(before.len(), size);
     fixture.log().roll(0).unwrap();
     fixture.put(Spec::default().build());
-    // By the thread that flushes the segment.
+    // The background thread releases the blocks when it flushes the segment.
     let deadline = Instant::now() + Duration::from_secs(30);
     loop {
         let after = std::fs::metadata(&file).unwrap();
@@ -318,10 +318,10 @@ fn reserved_blocks_do_not_show_in_the_size_and_go_back_at_a_roll() {
 #[test]
 fn failing_device_takes_the_directory_offline() {
     let fixture = Fixture::new(small(), 1 << 20);
-    let (told, offline) = mpsc::channel();
-    let told = Mutex::new(told);
+    let (sender, offline) = mpsc::channel();
+    let sender = Mutex::new(sender);
     fixture.dir().on_offline(Box::new(move |fault| {
-        told.lock().send(fault.to_string()).unwrap();
+        sender.lock().send(fault.to_string()).unwrap();
     }));
     let file = fixture.file(0, "log");
     std::fs::remove_file(&file).unwrap();
@@ -344,12 +344,12 @@ fn failing_device_takes_the_directory_offline() {
         fixture.log().read(0, 1, 10, true),
         Err(LogError::Storage(_))
     ));
-    let (told, offline) = mpsc::channel();
-    let told = Mutex::new(told);
+    let (sender, offline) = mpsc::channel();
+    let sender = Mutex::new(sender);
     fixture
         .dir()
-        .on_offline(Box::new(move |_| told.lock().send(()).unwrap()));
-    offline.recv().unwrap(); // at once, now that it is
+        .on_offline(Box::new(move |_| sender.lock().send(()).unwrap()));
+    offline.recv().unwrap(); // called immediately, as the directory is already offline
     assert!(fixture.dir().close().is_err());
     assert!(
         !fixture
@@ -362,7 +362,7 @@ fn failing_device_takes_the_directory_offline() {
 }
 
 #[test]
-fn a_directory_in_use_or_of_someone_else_is_refused() {
+fn locked_or_foreign_directory_is_rejected() {
     let mut fixture = Fixture::new(small(), 0);
     let open = |cluster: &str, node| {
         let options = LogDirOptions::new(cluster, BrokerId(node), TailBudget::new(0));
@@ -420,7 +420,7 @@ fn epochs_are_kept_over_restarts() {
 
 // flush.messages
 #[test]
-fn a_flush_comes_before_the_acknowledgement_when_asked_for() {
+fn flush_messages_flushes_before_the_acknowledgement() {
     let fixture = Fixture::new(
         LogConfig {
             flush_messages: 1,
@@ -429,10 +429,10 @@ fn a_flush_comes_before_the_acknowledgement_when_asked_for() {
         0,
     );
     let log = Arc::downgrade(fixture.log());
-    let (told, seen) = mpsc::channel();
+    let (sender, seen) = mpsc::channel();
     fixture.log().set_on_written(Box::new(move |end| {
         let log = log.upgrade().unwrap();
-        told.send((end.unwrap(), log.recovery_point())).unwrap();
+        sender.send((end.unwrap(), log.recovery_point())).unwrap();
     }));
     for _ in 0..30 {
         fixture
@@ -452,7 +452,7 @@ fn a_flush_comes_before_the_acknowledgement_when_asked_for() {
 
 // flush.ms
 #[test]
-fn a_flush_comes_in_time_without_further_appends() {
+fn flush_ms_flushes_without_further_appends() {
     let fixture = Fixture::new(
         LogConfig {
             flush_ms: 1,
@@ -470,9 +470,9 @@ fn a_flush_comes_in_time_without_further_appends() {
     }
 }
 
-// L-27: a setting is in force when it is set, not when the flush of the old one is due
+// L-27: a new `flush.ms` applies immediately, not after the previously scheduled flush.
 #[test]
-fn a_flush_comes_in_time_after_the_time_was_lowered() {
+fn lowering_flush_ms_takes_effect_immediately() {
     let with = |flush_ms| LogConfig {
         flush_ms,
         ..small()
@@ -494,7 +494,7 @@ fn a_flush_comes_in_time_after_the_time_was_lowered() {
 
 //
 #[test]
-fn a_partition_that_nobody_knows_is_set_aside() {
+fn unknown_partition_is_set_aside() {
     let mut fixture = Fixture::new(small(), 0);
     fixture.put(Spec::default().build());
     fixture.close();
@@ -521,14 +521,14 @@ fn a_partition_that_nobody_knows_is_set_aside() {
 
 //
 #[test]
-fn a_partition_whose_creation_a_crash_interrupted_is_no_stray() {
+fn partially_created_partition_is_not_a_stray() {
     for is_begun in [false, true] {
         let mut fixture = Fixture::new(small(), 0);
         fixture.put(Spec::default().build());
         fixture.close();
         let unfinished = fixture.temp.path().join("flights-7");
         std::fs::create_dir(&unfinished).unwrap();
-        // This one has records, and has lost its id.
+        // This partition has records but has lost its topic id.
         std::fs::remove_file(fixture.folder().join("partition.metadata")).unwrap();
         if is_begun {
             std::fs::write(unfinished.join("partition.metadata.tmp"), "vers").unwrap();
@@ -577,24 +577,24 @@ fn partitions_without_meta_properties_are_refused_and_stay_as_they_are() {
     assert!(fixture.folder().try_exists().unwrap());
 }
 
-/// Tells each step of the writer of a log, and keeps the writer there until it may go on.
+/// Reports each write to `steps`, then blocks the writer until the returned sender is signalled.
 fn step_by_step(
     log: &Log,
     name: &'static str,
     steps: &mpsc::Sender<(&'static str, Offset)>,
 ) -> mpsc::Sender<()> {
-    let (go_on, wait) = mpsc::channel();
+    let (resume, wait) = mpsc::channel();
     let (steps, wait) = (Mutex::new(steps.clone()), Mutex::new(wait));
     log.set_on_written(Box::new(move |end| {
-        // Errors: the test is over.
+        // The channels only fail once the test has dropped them.
         let _ = steps.lock().send((name, end.unwrap_or(-1)));
         let _ = wait.lock().recv();
     }));
-    go_on
+    resume
 }
 
 #[test]
-fn a_small_log_is_written_between_the_megabytes_of_a_large_one() {
+fn large_backlog_does_not_delay_a_small_log() {
     let fixture = Fixture::new(LogConfig::default(), 100_000);
     let dir = fixture.dir();
     let create = |index| {
@@ -605,8 +605,8 @@ fn a_small_log_is_written_between_the_megabytes_of_a_large_one() {
     };
     let (large, small) = (create(100), create(101));
     let (steps, written) = mpsc::channel();
-    let large_may = step_by_step(&large, "large", &steps);
-    let small_may = step_by_step(&small, "small", &steps);
+    let resume_large = step_by_step(&large, "large", &steps);
+    let resume_small = step_by_step(&small, "small", &steps);
     let megabyte = || {
         Spec {
             value_size: 1 << 20,
@@ -619,14 +619,14 @@ fn a_small_log_is_written_between_the_megabytes_of_a_large_one() {
     for _ in 0..8 {
         large.append_as_leader(megabyte(), 0, 0).unwrap();
     }
-    large_may.send(()).unwrap();
+    resume_large.send(()).unwrap();
     assert_eq!(written.recv().unwrap(), ("large", 2));
     small
         .append_as_leader(Spec::default().build(), 0, 0)
         .unwrap();
-    large_may.send(()).unwrap();
+    resume_large.send(()).unwrap();
     assert_eq!(written.recv().unwrap(), ("small", 1));
-    drop((large_may, small_may));
+    drop((resume_large, resume_small));
     let rest: Vec<_> = (3..=9).map(|_| written.recv().unwrap()).collect();
     assert_eq!(rest, (3..=9).map(|end| ("large", end)).collect::<Vec<_>>());
 }
@@ -675,9 +675,9 @@ fn many_logs_and_threads_share_the_writer() {
     assert_eq!(dir.backlog_bytes(), 0);
 }
 
-// F-5, F-20: whatever happens meanwhile, a reader sees every record in order or is told its range
+// F-5, F-20: a concurrent reader gets every record in order, or an out-of-range error.
 #[test]
-fn readers_meet_no_gap_while_the_log_grows_rolls_and_shrinks() {
+fn readers_see_no_gap_during_appends_rolls_and_retention() {
     for tail in [0, 5_000] {
         let config = LogConfig {
             retention_bytes: 20_000,
@@ -746,7 +746,7 @@ fn read_to_the_end(log: &strandline_log::Log, end: Offset, max_bytes: usize) {
 
 // T-5
 #[test]
-fn ids_that_clients_invent_do_not_use_up_the_producer_ids() {
+fn next_producer_id_ignores_ids_far_above_the_allocated_range() {
     let fixture = Fixture::new(small(), 0);
     for id in [5000, i64::MAX - 3000] {
         let spec = Spec {

@@ -1,4 +1,4 @@
-//! A log directory in a temporary folder, and batches with real records.
+//! Test fixtures: a temporary log directory and batches with real records.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use strandline_records::{Batch, BatchBuilder, Compression};
 use strandline_types::{BrokerId, Offset, TimestampType, TopicId, TopicName, TopicPartition};
 use tempfile::TempDir;
 
-/// Settings for tests: tiny segments, an index entry for every few batches.
+/// Returns the settings for tests: tiny segments, an index entry for every few batches.
 pub(crate) fn small() -> LogConfig {
     LogConfig {
         segment_bytes: 1000,
@@ -28,7 +28,7 @@ pub(crate) fn partition() -> TopicPartition {
     TopicPartition::new(TopicName::new("flights").unwrap(), 3)
 }
 
-/// How far the writer is, told by its callback.
+/// The writer's progress, as reported by its callback.
 #[derive(Debug, Default)]
 pub(crate) struct Progress {
     state: Mutex<(Offset, Option<LogError>)>,
@@ -38,19 +38,20 @@ pub(crate) struct Progress {
 impl Progress {
     pub(crate) fn watch(log: &Log) -> Arc<Self> {
         let progress = Arc::new(Self::default());
-        let told = Arc::clone(&progress);
+        let shared = Arc::clone(&progress);
         log.set_on_written(Box::new(move |result| {
-            let mut state = told.state.lock();
+            let mut state = shared.state.lock();
             match result {
                 Ok(end) => state.0 = state.0.max(end),
                 Err(error) => state.1 = Some(error),
             }
-            told.changed.notify_all();
+            shared.changed.notify_all();
         }));
         progress
     }
 
-    /// Waits until `offset` (exclusive) is written; the error if it never will be.
+    /// Waits until the log is written up to `offset` (exclusive). Returns the error if writing
+    /// fails.
     pub(crate) fn wait(&self, log: &Log, offset: Offset) -> Option<LogError> {
         let mut state = self.state.lock();
         loop {
@@ -125,7 +126,7 @@ impl Fixture {
         self.folder().join(format!("{base:020}.{extension}"))
     }
 
-    /// Forgets the open directory as a crash would.
+    /// Simulates a crash by dropping the directory without closing it.
     pub(crate) fn crash(&mut self) {
         self.progress = None;
         self.log = None;
@@ -137,7 +138,7 @@ impl Fixture {
         self.crash();
     }
 
-    /// Opens the directory again and loads the log; its error if it cannot be loaded.
+    /// Reopens the directory and loads the log.
     pub(crate) fn try_load(&mut self) -> Result<(), LogError> {
         self.open_dir();
         let config = self.config.clone();
@@ -190,7 +191,7 @@ impl Fixture {
         }
     }
 
-    /// The local log as ranges of one segment each.
+    /// Returns the local log as ranges of one segment each.
     pub(crate) fn ranges(&self) -> Vec<LogRange> {
         let (mut from, mut ranges) = (0, Vec::new());
         while let Some(range) = self.log().range_from(from, Offset::MAX).unwrap() {
@@ -206,7 +207,7 @@ impl Fixture {
             .unwrap()
     }
 
-    /// Base offsets of the segment files.
+    /// Returns the base offsets of the segment files.
     pub(crate) fn segment_files(&self) -> Vec<Offset> {
         self.files_with(".log")
     }
@@ -222,7 +223,7 @@ impl Fixture {
     }
 }
 
-/// What a test batch looks like.
+/// Parameters of a test batch.
 #[derive(Debug, Clone)]
 pub(crate) struct Spec {
     pub(crate) timestamps: Vec<i64>,
@@ -279,13 +280,13 @@ impl Spec {
     }
 }
 
-/// The bytes of a batch as the log stores it.
+/// Returns the bytes of a batch as the log stores it.
 pub(crate) fn stored(mut batch: Batch, base: Offset) -> Bytes {
     batch.set_offset_and_epoch(base, 0);
     batch.to_bytes()
 }
 
-/// All bytes of a read.
+/// Returns all bytes of a read.
 pub(crate) fn bytes_of(read: &LogRead) -> Vec<u8> {
     let bytes: Vec<u8> = read
         .parts

@@ -1,4 +1,4 @@
-//! Lookups by time against a plain search over all records (O-2, O-5, O-9).
+//! Compares timestamp lookups with a linear search over all records (O-2, O-5, O-9).
 
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -11,7 +11,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 48, max_shrink_iters: 500, ..Default::default() })]
 
     #[test]
-    fn a_lookup_finds_what_a_plain_search_finds(
+    fn timestamp_lookup_matches_a_linear_search(
         batches in vec(vec(-20..60_i64, 1..4), 1..60),
         slope in 0..5_i64,
         interval in prop_oneof![Just(0_u32), Just(200)],

@@ -1,4 +1,4 @@
-//! Transactions on a partition: who may begin one, markers, and what committed readers are told.
+//! Tests of transaction verification, markers and the aborted transaction index.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -38,7 +38,7 @@ fn verify(fixture: &Fixture, pid: i64, epoch: i16, sequence: i32) -> Option<Veri
     fixture.log().begin_verification(&request, 0)
 }
 
-/// Appends a transactional batch as a client's, with what it has to show.
+/// Appends a client's transactional batch with the given verification guard.
 fn append(
     fixture: &Fixture,
     batch: Batch,
@@ -64,20 +64,20 @@ fn a_transaction_begins_only_with_a_guard() {
     let guard = verify(&fixture, 1, 0, 0);
     assert!(guard.is_some());
     append(&fixture, data(1, 0, 0), guard).unwrap();
-    // Once it is open nothing has to be shown.
+    // An open transaction needs no guard.
     assert_eq!(verify(&fixture, 1, 0, 2), None);
     append(&fixture, data(1, 0, 2), None).unwrap();
-    // But not by another epoch, nor by somebody else.
+    // Another epoch or producer still needs its own guard.
     assert!(verify(&fixture, 1, 1, 0).is_some() && verify(&fixture, 2, 0, 0).is_some());
     assert!(is_unverified(append(&fixture, data(1, 1, 0), None)));
     assert!(is_unverified(append(&fixture, data(2, 0, 0), guard)));
-    // P-50: a batch that is there already is acknowledged, whatever is shown.
+    // P-50: a duplicate is acknowledged regardless of the guard.
     append(&fixture, data(1, 0, 2), None).unwrap();
 }
 
 // P-74
 #[test]
-fn a_guard_from_before_a_marker_opens_nothing() {
+fn marker_invalidates_an_earlier_guard() {
     let fixture = Fixture::new(small(), 0);
     let early = verify(&fixture, 1, 0, 0);
     let is_held = |guard: Option<_>| fixture.log().holds_guard(1, 0, guard.unwrap());
@@ -90,14 +90,14 @@ fn a_guard_from_before_a_marker_opens_nothing() {
     assert!(early != late && is_held(late) && !is_held(early));
     append(&fixture, data(1, 0, 0), late).unwrap();
     assert_eq!(fixture.log().open_transactions().count, 1);
-    // It was good for one transaction.
+    // The guard was valid for one transaction only.
     fixture.put(marker(1, 0, true, 0));
     assert!(is_unverified(append(&fixture, data(1, 0, 2), late)));
 }
 
 // P-56
 #[test]
-fn what_overtakes_a_batch_that_is_being_verified_must_wait() {
+fn batch_cannot_overtake_one_that_is_being_verified() {
     let fixture = Fixture::new(small(), 0);
     let guard = verify(&fixture, 1, 0, 4);
     assert_eq!(verify(&fixture, 1, 0, 0), guard);
@@ -109,9 +109,9 @@ fn what_overtakes_a_batch_that_is_being_verified_must_wait() {
     append(&fixture, data(1, 0, 0), guard).unwrap();
 }
 
-// P-55: with an epoch of its own each transaction begins at 0.
+// P-55: if each transaction has its own epoch, it starts at sequence 0.
 #[test]
-fn the_second_generation_begins_at_sequence_0() {
+fn kip_890_transaction_must_start_at_sequence_0() {
     let fixture = Fixture::new(small(), 0);
     for (epoch_rises, is_taken) in [(true, false), (false, true)] {
         let pid = i64::from(epoch_rises);
@@ -127,7 +127,7 @@ fn the_second_generation_begins_at_sequence_0() {
     }
 }
 
-// T-22: a coordinator's own batches have no sequence, and are fenced by epoch all the same (T-23).
+// T-22: coordinator batches have no sequence, but are still fenced by epoch (T-23).
 #[test]
 fn batches_without_a_sequence_are_fenced_by_their_epoch() {
     let fixture = Fixture::new(small(), 0);
@@ -145,7 +145,7 @@ fn batches_without_a_sequence_are_fenced_by_their_epoch() {
 
 // T-42
 #[test]
-fn a_marker_of_the_second_generation_needs_a_higher_epoch() {
+fn kip_890_marker_needs_a_higher_epoch() {
     let fixture = Fixture::new(small(), 0);
     let mark = |epoch, must_rise| {
         let checks = AppendChecks {
@@ -158,15 +158,15 @@ fn a_marker_of_the_second_generation_needs_a_higher_epoch() {
     fixture.put(data(1, 5, 0));
     assert!(!mark(5, true) && !mark(4, false));
     assert!(mark(6, true));
-    assert!(mark(6, true), "once more: nothing is open");
-    assert!(!mark(5, true), "from the past");
+    assert!(mark(6, true), "a retried marker is accepted");
+    assert!(!mark(5, true), "an old epoch is rejected");
     fixture.put(data(1, 6, 0));
     assert!(mark(6, false), "the first generation keeps its epoch");
 }
 
 // T-40
 #[test]
-fn a_deposed_coordinator_is_told_so() {
+fn old_coordinator_is_fenced() {
     let mut fixture = Fixture::new(small(), 0);
     fixture.put(data(1, 0, 0));
     fixture.put(marker(1, 0, true, 7));
@@ -182,7 +182,7 @@ fn a_deposed_coordinator_is_told_so() {
 
 // 6.1: log start <= last stable offset
 #[test]
-fn deleting_the_beginning_of_an_open_transaction_leaves_the_order_of_offsets() {
+fn last_stable_offset_never_falls_below_the_log_start() {
     let mut fixture = Fixture::new(small(), 0);
     fixture.put(data(1, 0, 0));
     fixture.put(Spec::count(3).build());
@@ -196,9 +196,9 @@ fn deleting_the_beginning_of_an_open_transaction_leaves_the_order_of_offsets() {
     assert_eq!(fixture.log().last_stable_offset(), 6);
 }
 
-// F-31: without I/O where nothing can be found.
+// F-31: ranges without aborted transactions need no I/O.
 #[test]
-fn it_is_known_where_nothing_was_aborted() {
+fn ranges_without_aborts_are_known_without_io() {
     let mut fixture = Fixture::new(small(), 0);
     fixture.put(data(1, 0, 0));
     fixture.put(marker(1, 0, true, 0));
@@ -214,9 +214,10 @@ fn it_is_known_where_nothing_was_aborted() {
     assert!(!fixture.log().may_have_aborted_from(end));
 }
 
-// 5.8: the entry is written before its marker, so the power may leave it alone; the next marker has its offset
+// 5.8: the index entry is written before its marker, so a power loss may keep only the entry. The
+// next marker then reuses its offset.
 #[test]
-fn an_entry_whose_marker_is_lost_does_not_stay() {
+fn index_entry_without_its_marker_is_removed() {
     let mut fixture = Fixture::new(small(), 0);
     fixture.put(data(1, 0, 0));
     fixture.put(marker(1, 0, false, 0));
@@ -225,7 +226,8 @@ fn an_entry_whose_marker_is_lost_does_not_stay() {
     assert_eq!(before.len(), 1);
     fixture.put(data(1, 0, 2));
     fixture.close();
-    // The same entry with the offsets of the marker that is to come (version, producer, first, last, stable).
+    // Add an entry with the offsets of the next marker. Layout: version, producer, first, last,
+    // stable.
     let path = fixture.file(base, "txnindex");
     let mut entries = std::fs::read(&path).unwrap();
     let mut lost = entries.clone();
@@ -242,9 +244,9 @@ fn an_entry_whose_marker_is_lost_does_not_stay() {
     assert_eq!(aborted[1].last_offset, end + 2);
 }
 
-// L-21, F-31: of the active segment and of sealed ones, after a clean end and after a crash
+// L-21, F-31: covers active and sealed segments, after a clean shutdown and after a crash.
 #[test]
-fn a_corrupt_transaction_index_is_made_anew() {
+fn corrupt_transaction_index_is_rebuilt() {
     let mut fixture = Fixture::new(small(), 0);
     for round in 0..2 {
         for sequence in [0, 2] {
@@ -317,7 +319,7 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// What a partition's readers must be told, kept as simply as can be.
+/// A simple model of a partition's open and aborted transactions.
 #[derive(Debug, Default)]
 struct Model {
     end: Offset,
@@ -406,7 +408,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 24, ..ProptestConfig::default() })]
     // F-30, F-31, F-34, T-42, T-44, 5.8
     #[test]
-    fn readers_are_told_exactly_what_was_aborted(steps in prop::collection::vec(step(), 1..50)) {
+    fn aborted_transactions_match_the_model(steps in prop::collection::vec(step(), 1..50)) {
         let config = LogConfig { segment_bytes: 500, ..small() };
         let mut world = World { fixture: Fixture::new(config, 0), model: Model::default() };
         let mut stable = 0;

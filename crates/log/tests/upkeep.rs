@@ -1,4 +1,4 @@
-//! Named rules of retention, deletion and what the uploader sees (L-5, L-30…L-33, S-1…S-4, S-20).
+//! Tests of retention, log deletion and upload ranges (L-5, L-30…L-33, S-1…S-4, S-20).
 
 use std::fs;
 
@@ -23,7 +23,7 @@ fn filled(config: LogConfig) -> Fixture {
     fixture
 }
 
-/// Waits for the background thread without sleeping blindly.
+/// Polls until `done` returns true, with a timeout.
 fn until(what: &str, done: impl Fn() -> bool) {
     let begun = std::time::Instant::now();
     while !done() {
@@ -34,7 +34,7 @@ fn until(what: &str, done: impl Fn() -> bool) {
 
 // L-5, L-32
 #[test]
-fn when_everything_goes_the_end_stays() {
+fn deleting_all_segments_keeps_the_log_end_offset() {
     let mut fixture = filled(LogConfig {
         retention_bytes: 0,
         ..small()
@@ -74,7 +74,7 @@ fn when_everything_goes_the_end_stays() {
 
 // L-31
 #[test]
-fn nothing_at_or_above_the_high_watermark_goes() {
+fn retention_stops_at_the_high_watermark() {
     let fixture = Fixture::new(
         LogConfig {
             retention_bytes: 0,
@@ -109,7 +109,6 @@ fn nothing_at_or_above_the_high_watermark_goes() {
     );
 }
 
-// A reader that has its slice keeps it.
 #[test]
 fn a_slice_stays_readable_after_its_segment_is_deleted() {
     let fixture = filled(LogConfig {
@@ -134,7 +133,7 @@ fn a_slice_stays_readable_after_its_segment_is_deleted() {
 
 // 6.6, L-30 (c)
 #[test]
-fn deleted_records_go_with_their_segments() {
+fn retention_removes_segments_below_the_log_start() {
     let fixture = filled(small());
     let bases = fixture.segment_files();
     let above = fixture.log().delete_records_to(61);
@@ -153,7 +152,7 @@ fn deleted_records_go_with_their_segments() {
 
 // S-20, L-5
 #[test]
-fn a_tiered_log_keeps_what_is_not_uploaded_and_its_start() {
+fn tiered_log_keeps_its_start_offset_and_untiered_segments() {
     let config = LogConfig {
         remote: true,
         local_retention_bytes: 0,
@@ -187,7 +186,7 @@ fn a_tiered_log_keeps_what_is_not_uploaded_and_its_start() {
 
 // S-1, S-3, S-4
 #[test]
-fn ranges_carry_all_that_the_tier_needs() {
+fn ranges_include_epochs_aborts_and_producer_snapshots() {
     let mut fixture = Fixture::new(small(), 0);
     let spec = |i: i64| Spec {
         value_size: 80,
@@ -215,7 +214,7 @@ fn ranges_carry_all_that_the_tier_needs() {
             let path = fixture.file(range.next_offset, "snapshot");
             if range.ends_segment {
                 assert_eq!(snapshot, fs::read(&path).unwrap());
-                // made anew when the file is gone
+                // A missing snapshot is rebuilt.
                 fs::remove_file(&path).unwrap();
                 assert_eq!(range.producer_snapshot().unwrap(), snapshot);
                 fs::write(&path, snapshot).unwrap();
@@ -253,9 +252,9 @@ fn a_range_may_begin_and_end_inside_a_segment() {
     }
 }
 
-// A damaged batch must not keep the batches after it from the tier, nor from readers.
+// Batches after a corrupt batch must still be uploaded and readable.
 #[test]
-fn damage_is_found_and_what_follows_it_can_be_read() {
+fn corruption_is_located_and_later_batches_are_readable() {
     for flipped in [5, 11, 30, 70] {
         let fixture = filled(LogConfig {
             segment_bytes: 1 << 20,
@@ -282,7 +281,7 @@ fn damage_is_found_and_what_follows_it_can_be_read() {
 
 // S-24
 #[test]
-fn a_deleted_log_is_gone_at_once_and_its_folder_later() {
+fn deleted_log_fails_immediately_and_its_directory_is_removed_later() {
     let mut fixture = filled(LogConfig {
         file_delete_delay_ms: i64::MAX,
         ..small()
@@ -331,7 +330,7 @@ fn a_deleted_log_is_gone_at_once_and_its_folder_later() {
 
 // L-32: file.delete.delay.ms
 #[test]
-fn deleted_files_stay_for_their_delay_under_another_name() {
+fn deleted_files_are_renamed_and_kept_for_the_delete_delay() {
     for (delay_ms, stays) in [(i64::MAX, true), (0, false)] {
         let config = LogConfig {
             file_delete_delay_ms: delay_ms,
@@ -341,23 +340,23 @@ fn deleted_files_stay_for_their_delay_under_another_name() {
         let fixture = filled(config);
         let before = fixture.segment_files();
         let outcome = fixture.log().apply_retention(0, None).unwrap();
-        // The offsets say so at once (L-32), whatever becomes of the files.
+        // The offsets move immediately, even if the files remain (L-32).
         assert_eq!(outcome.deleted_segments, before.len());
         assert_eq!(outcome.log_start_offset, fixture.log().log_end_offset());
         if stays {
             assert_eq!(fixture.files_with(".log.deleted"), before);
             assert_eq!(fixture.files_with(".index.deleted"), before);
         } else {
-            until("the files to go", || {
+            until("file removal", || {
                 fixture.files_with(".log.deleted").is_empty()
             });
         }
     }
 }
 
-// L-2: each segment has its own part of segment.jitter.ms
+// L-2: each segment draws its own jitter from segment.jitter.ms.
 #[test]
-fn the_jitter_differs_and_never_reaches_its_bound() {
+fn jitter_varies_per_segment_and_stays_below_its_bound() {
     let config = LogConfig {
         segment_ms: 1000,
         segment_jitter_ms: 900,
@@ -369,7 +368,7 @@ fn the_jitter_differs_and_never_reaches_its_bound() {
         fixture.put(Spec::at(&[second * 50]).build());
     }
     let bases = fixture.segment_files();
-    // A batch each 50 ms: a segment ends when its first batch is between 100 and 1000 ms old.
+    // With a batch every 50 ms, a segment rolls when its first batch is 100 to 1000 ms old.
     let lengths: Vec<_> = bases.windows(2).map(|pair| pair[1] - pair[0]).collect();
     assert!(lengths.iter().all(|n| (3..=21).contains(n)), "{lengths:?}");
     assert!(lengths.iter().any(|n| *n != lengths[0]), "{lengths:?}");

@@ -1,41 +1,43 @@
-//! The newest offset of each key of a dirty range, in a memory that is set beforehand (L-41).
+//! A fixed-size map from each key in a dirty range to its latest offset (L-41).
 //!
-//! A key is known by 128 bits of two keyed hashes, so that nobody can make two keys meet; an offset
-//! takes 32 bits, relative to where the range begins. That is 20 bytes a slot, 22.2 a key when full.
+//! Keys are stored as 128 bits from two keyed hashes, so clients cannot craft collisions. Offsets
+//! take 32 bits and are relative to the start of the range. That makes 20 bytes per slot, or 22.2
+//! per key in a full map.
 
 use std::hash::{BuildHasher, RandomState};
 
 use strandline_types::Offset;
 
-/// 128 bits of hash, then the relative offset plus one; 0 there is an empty slot. As an array of
-/// integers, so that the system's zeroed memory serves and a large map costs what it is filled with.
+/// A 128-bit hash followed by the relative offset plus one, where 0 marks an empty slot. An integer
+/// array can use lazily zeroed pages, so a large map only costs the memory that it touches.
 type Slot = [u32; 5];
 
-/// Bytes of a slot.
+/// Size of a slot in bytes.
 pub(crate) const SLOT_BYTES: usize = size_of::<Slot>();
 
-/// Most offsets that one map can tell apart.
+/// Largest relative offset that a map can store.
 const MAX_SPAN: i64 = u32::MAX as i64 - 1;
 
 #[derive(Debug)]
 pub(crate) struct OffsetMap {
     slots: Vec<Slot>,
-    /// Keys that may be in it.
+    /// Maximum number of keys.
     capacity: usize,
     len: usize,
     base: Offset,
-    /// Up to here (inclusive) the range was looked at.
+    /// Last offset that was scanned (inclusive).
     latest: Offset,
     hashers: [RandomState; 2],
 }
 
 impl OffsetMap {
-    /// A map for a range from `base` on, of at most `max_bytes`, and no larger than `keys` need.
+    /// Creates a map for the range starting at `base`. It is sized for `keys` keys, up to
+    /// `max_bytes`.
     pub(crate) fn new(base: Offset, keys: u64, max_bytes: usize, load_factor: f64) -> Self {
         let load_factor = load_factor.clamp(0.1, 0.99);
         let wanted = (keys as f64 / load_factor).ceil() + 1.0;
         let slots = (wanted as usize).min(max_bytes / SLOT_BYTES).max(2);
-        // At least one slot stays empty: a search ends there.
+        // At least one slot stays empty so that probing terminates.
         let capacity = ((slots as f64 * load_factor) as usize).clamp(1, slots - 1);
         Self {
             slots: vec![[0; 5]; slots],
@@ -47,23 +49,23 @@ impl OffsetMap {
         }
     }
 
-    /// Up to here (inclusive) keys are known; base minus one at first.
+    /// Returns the last scanned offset (inclusive), initially `base - 1`.
     pub(crate) fn latest(&self) -> Offset {
         self.latest
     }
 
-    /// Notes that everything up to `offset` was looked at.
-    pub(crate) fn pass(&mut self, offset: Offset) {
+    /// Marks all offsets up to `offset` as scanned.
+    pub(crate) fn mark_scanned(&mut self, offset: Offset) {
         self.latest = self.latest.max(offset);
     }
 
-    /// Share of its room that is used.
+    /// Returns the used fraction of the capacity.
     pub(crate) fn utilization(&self) -> f64 {
         self.len as f64 / self.capacity as f64
     }
 
-    /// Notes a key at an offset; false if there is no room for it: the range ends before it.
-    /// Offsets must come in ascending order, none below the base.
+    /// Records the offset of a key. Returns false if it does not fit, in which case the range ends
+    /// before `offset`. Offsets must be ascending and not below the base.
     pub(crate) fn put(&mut self, key: &[u8], offset: Offset) -> bool {
         let relative = offset - self.base;
         if !(0..=MAX_SPAN).contains(&relative) {
@@ -86,7 +88,7 @@ impl OffsetMap {
         true
     }
 
-    /// The newest offset of a key in the range.
+    /// Returns the latest offset of `key` in the range.
     pub(crate) fn get(&self, key: &[u8]) -> Option<Offset> {
         let slot = self.slots.get(self.find(&self.hash(key)))?;
         (slot[4] > 0).then(|| self.base + i64::from(slot[4]) - 1)
@@ -97,7 +99,7 @@ impl OffsetMap {
         [a as u32, (a >> 32) as u32, b as u32, (b >> 32) as u32]
     }
 
-    /// The slot of this hash, or the empty one where it belongs.
+    /// Returns the slot that holds `hash`, or the empty slot in which to insert it.
     fn find(&self, hash: &[u32; 4]) -> usize {
         let count = self.slots.len();
         let spread = u64::from(hash[0]) << 32 | u64::from(hash[1]);
@@ -122,7 +124,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn it_is_a_map_up_to_its_room(
+        fn behaves_like_a_hash_map_up_to_its_capacity(
             keys in prop::collection::vec(0..40_u8, 0..200),
             room in 0..1000_usize,
             base in 0..i64::MAX / 2,
@@ -146,7 +148,6 @@ mod tests {
         }
     }
 
-    // The goal: at most 24 bytes a key, when it is as full as it may be.
     #[test]
     fn a_full_map_takes_at_most_24_bytes_a_key() {
         let bytes = 1 << 20;
@@ -160,7 +161,7 @@ mod tests {
         assert!((0..keys).all(|k| map.get(&k.to_be_bytes()) == Some(k)));
         assert!((keys..keys + 1000).all(|k| map.get(&k.to_be_bytes()).is_none()));
         assert!(map.utilization() > 0.999);
-        // A known key still finds its place, an offset beyond the span does not.
+        // A known key can still be updated, but not to an offset beyond the span.
         assert!(map.put(&0_i64.to_be_bytes(), keys));
         assert!(!map.put(&0_i64.to_be_bytes(), 1 << 33));
     }

@@ -1,6 +1,6 @@
-//! A cleaned segment while it is written, under the suffix `.cleaned` (L-44, L-45).
+//! Writes a cleaned segment to files with the suffix `.cleaned` (L-44, L-45).
 //!
-//! **Crash safety**: the next start removes what has that suffix.
+//! **Crash safety**: the next startup removes files with that suffix.
 
 use std::fs::{File, FileTimes};
 use std::path::{Path, PathBuf};
@@ -11,18 +11,17 @@ use strandline_types::Offset;
 
 use crate::cleaner::plan::GroupFacts;
 use crate::error::LogError;
-use crate::log::{CLEANED, CLEANED_KINDS, FolderUse};
+use crate::log::{CLEANED, CLEANED_KINDS, FolderGuard};
 use crate::segment::{Segment, SegmentFile};
 use crate::sys;
 use crate::transaction_index::AbortedTransaction;
 
-/// A flush of this much at a time, so that the one at the end does not hold up the other files of the
-/// device.
+/// Flush interval in bytes. One large flush at the end would stall other files on the device.
 const FLUSH_BYTES: u64 = 16 * 1024 * 1024;
 /// Positions in Kafka's indexes are signed.
 const MAX_SEGMENT_BYTES: u64 = i32::MAX as u64;
 
-/// A segment that is being made.
+/// A cleaned segment that is being written.
 pub(crate) struct CleanedSegment<'l> {
     folder: &'l Path,
     file: File,
@@ -35,18 +34,18 @@ pub(crate) struct CleanedSegment<'l> {
 }
 
 impl<'l> CleanedSegment<'l> {
-    /// Begins one at `base`. Writes go out in pieces of about `buffer_bytes`.
+    /// Creates a segment at `base`. Writes are buffered up to about `buffer_bytes`.
     pub(crate) fn create(
         folder: &'l Path,
         base: Offset,
         index_interval_bytes: u32,
         buffer_bytes: usize,
     ) -> Result<Self, LogError> {
-        // What an attempt before left behind is none of this one.
+        // Remove leftovers of an earlier attempt.
         for kind in CLEANED_KINDS {
-            sys::remove_if_there(&kind.marked_path(folder, base, CLEANED))?;
+            sys::remove_if_exists(&kind.path_with_suffix(folder, base, CLEANED))?;
         }
-        let path = SegmentFile::Log.marked_path(folder, base, CLEANED);
+        let path = SegmentFile::Log.path_with_suffix(folder, base, CLEANED);
         let file = sys::open(&path, true).map_err(|e| LogError::io("create", path, e))?;
         Ok(Self {
             folder,
@@ -69,7 +68,7 @@ impl<'l> CleanedSegment<'l> {
         }
     }
 
-    /// Adds a batch. Errors: it cannot be written, or the segment would be larger than any may be.
+    /// Appends a batch. Fails on a write error or if the segment would exceed the maximum size.
     pub(crate) fn append(&mut self, batch: &Batch, modified_ms: i64) -> Result<(), LogError> {
         if self.segment.size + batch.size_in_bytes() as u64 > MAX_SEGMENT_BYTES {
             let reason = "the cleaned segment would exceed 2 GiB";
@@ -85,13 +84,13 @@ impl<'l> CleanedSegment<'l> {
         Ok(())
     }
 
-    /// Keeps the entry of an aborted transaction whose marker was added.
+    /// Keeps the index entry of an aborted transaction whose marker was appended.
     pub(crate) fn note_aborted(&mut self, aborted: AbortedTransaction) {
         self.aborted.push(aborted);
     }
 
     fn path(&self, kind: SegmentFile) -> PathBuf {
-        kind.marked_path(self.folder, self.segment.base_offset, CLEANED)
+        kind.path_with_suffix(self.folder, self.segment.base_offset, CLEANED)
     }
 
     fn write(&mut self) -> Result<(), LogError> {
@@ -111,18 +110,18 @@ impl<'l> CleanedSegment<'l> {
             .map_err(|e| LogError::io("flush", self.path(SegmentFile::Log), e))
     }
 
-    /// Completes the files and flushes them, names included. The time of the last change is that of
-    /// the newest segment that went into it (L-45).
+    /// Completes and flushes the files and their directory entries. The segment gets the
+    /// modification time of its newest source segment (L-45).
     pub(crate) fn finish(mut self, modified_ms: i64) -> Result<Segment, LogError> {
-        self.segment.index_time();
+        self.segment.index_max_timestamp();
         self.write()?;
         let time = UNIX_EPOCH + Duration::from_millis(u64::try_from(modified_ms).unwrap_or(0));
         self.file
             .set_times(FileTimes::new().set_modified(time))
             .and_then(|()| sys::sync_data(&self.file))
             .map_err(|e| LogError::io("flush", self.path(SegmentFile::Log), e))?;
-        let offsets = self.segment.offset_index.take_bytes(|_| true);
-        let times = self.segment.time_index.take_bytes(|_| true);
+        let offsets = self.segment.offset_index.encode_buffered(|_| true);
+        let times = self.segment.time_index.encode_buffered(|_| true);
         self.put(SegmentFile::OffsetIndex, &offsets.bytes)?;
         self.put(SegmentFile::TimeIndex, &times.bytes)?;
         if !self.aborted.is_empty() {
@@ -151,16 +150,16 @@ impl<'l> CleanedSegment<'l> {
         write().map_err(|e| LogError::io("write", path.clone(), e))
     }
 
-    /// Removes what earlier rounds left behind: beside a later swap it would void that (L-25). Only while
-    /// no other round works on the log.
-    pub(crate) fn discard_all(folder: &FolderUse<'_>) -> Result<(), LogError> {
+    /// Removes leftovers of earlier rounds, which would make recovery discard a later swap (L-25).
+    /// No other round may be working on the log.
+    pub(crate) fn discard_all(folder: &FolderGuard<'_>) -> Result<(), LogError> {
         let folder = folder.path();
         let entries = std::fs::read_dir(folder).map_err(|e| LogError::io("list", folder, e))?;
         let mut is_changed = false;
         for entry in entries {
             let path = entry.map_err(|e| LogError::io("list", folder, e))?.path();
             if path.to_string_lossy().ends_with(CLEANED) {
-                sys::remove_if_there(&path)?;
+                sys::remove_if_exists(&path)?;
                 is_changed = true;
             }
         }
@@ -170,11 +169,11 @@ impl<'l> CleanedSegment<'l> {
         Ok(())
     }
 
-    /// Removes the files of one that is not needed.
-    pub(crate) fn discard(folder: &FolderUse<'_>, base: Offset) -> Result<(), LogError> {
-        // The log file last: as long as it is there, the others are void.
+    /// Removes the `.cleaned` files of the segment at `base`.
+    pub(crate) fn discard(folder: &FolderGuard<'_>, base: Offset) -> Result<(), LogError> {
+        // Remove the log file last: while it exists, recovery discards the other files.
         for kind in CLEANED_KINDS {
-            sys::remove_if_there(&kind.marked_path(folder.path(), base, CLEANED))?;
+            sys::remove_if_exists(&kind.path_with_suffix(folder.path(), base, CLEANED))?;
         }
         Ok(())
     }

@@ -1,24 +1,25 @@
-//! What of a log may be cleaned, how dirty it is, which segments become one (L-40, L-45, L-49); pure.
+//! Pure functions that compute a log's cleanable range, dirty ratio and segment groups (L-40, L-45,
+//! L-49).
 
 use strandline_types::Offset;
 
 use crate::config::LogConfig;
 
-/// What the cleaner needs to know of a segment.
+/// The cleaner's view of a segment.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct SegmentFacts {
     pub(crate) base_offset: Offset,
     pub(crate) size: u64,
-    /// Greatest timestamp, or the time of the last change, in ms.
+    /// Maximum timestamp in ms, or the modification time if there is none.
     pub(crate) largest_timestamp: i64,
-    /// Greatest timestamp of its first batch in ms, -1 for none.
+    /// Maximum timestamp of its first batch in ms, -1 for none.
     pub(crate) first_timestamp: i64,
 }
 
-/// What the cleaner needs to know of a log.
+/// The cleaner's view of a log.
 #[derive(Debug, Clone)]
 pub(crate) struct LogFacts {
-    /// All but the active one, oldest first.
+    /// All segments except the active one, oldest first.
     pub(crate) sealed: Vec<SegmentFacts>,
     pub(crate) active_base: Offset,
     /// End of the last cleaning, `None` before the first.
@@ -28,23 +29,22 @@ pub(crate) struct LogFacts {
     pub(crate) last_stable: Offset,
 }
 
-/// What a round of cleaning would do.
+/// The plan for one cleaning round.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(crate) struct CleanPlan {
-    /// Here the part begins that was never cleaned.
+    /// First offset that was never cleaned.
     pub(crate) first_dirty: Offset,
-    /// From here on nothing may be cleaned; the base of a segment.
+    /// First uncleanable offset. Always the base offset of a segment.
     pub(crate) end: Offset,
-    /// Bytes before the dirty part, and of the dirty part.
+    /// Bytes before the dirty part.
     pub(crate) clean_bytes: u64,
     pub(crate) dirty_bytes: u64,
-    /// For how long, in ms, the oldest dirty record has been longer in the log than
-    /// `max.compaction.lag.ms`; 0 if it has not.
+    /// Time in ms by which the oldest dirty record exceeds `max.compaction.lag.ms`, or 0.
     pub(crate) overdue_ms: i64,
 }
 
 impl CleanPlan {
-    /// Share of the cleanable part that is dirty, 0 to 1.
+    /// Returns the dirty fraction of the cleanable part, 0 to 1.
     pub(crate) fn dirty_ratio(&self) -> f64 {
         match self.clean_bytes + self.dirty_bytes {
             0 => 0.0,
@@ -52,16 +52,16 @@ impl CleanPlan {
         }
     }
 
-    /// L-40
+    /// Returns true if the log needs cleaning (L-40).
     pub(crate) fn is_due(&self, min_cleanable_dirty_ratio: f64) -> bool {
         self.dirty_bytes > 0
             && (self.overdue_ms > 0 || self.dirty_ratio() > min_cleanable_dirty_ratio)
     }
 }
 
-/// What may be cleaned of a log.
+/// Computes the cleanable range of a log.
 pub(crate) fn plan(log: &LogFacts, config: &LogConfig, now_ms: i64) -> CleanPlan {
-    // L-49: a checkpoint outside the log says nothing.
+    // L-49: ignore a checkpoint outside the log.
     let in_log = |offset: &Offset| (log.log_start..=log.log_end).contains(offset);
     let first_dirty = log.cleaned_to.filter(in_log).unwrap_or(log.log_start);
     let end = uncleanable_from(log, config, first_dirty, now_ms);
@@ -92,8 +92,10 @@ pub(crate) fn plan(log: &LogFacts, config: &LogConfig, now_ms: i64) -> CleanPlan
     plan
 }
 
-/// The base of the first segment that may not be cleaned: the active one, one that holds something
-/// undecided, one that is too young. Those before the dirty part were cleaned and may be again.
+/// Returns the base offset of the first uncleanable segment.
+///
+/// A segment is uncleanable if it is active, extends past the last stable offset, or is too young.
+/// The age limit does not apply to segments that were already cleaned.
 fn uncleanable_from(
     log: &LogFacts,
     config: &LogConfig,
@@ -114,7 +116,8 @@ fn uncleanable_from(
     log.active_base
 }
 
-/// The dirtiest of those that are due: its place, and the least ratios of all.
+/// Returns the index of the dirtiest plan that is due. Each plan is paired with its minimum dirty
+/// ratio.
 pub(crate) fn dirtiest(plans: &[(CleanPlan, f64)]) -> Option<usize> {
     let due = plans
         .iter()
@@ -124,29 +127,31 @@ pub(crate) fn dirtiest(plans: &[(CleanPlan, f64)]) -> Option<usize> {
         .map(|(at, _)| at)
 }
 
-/// A cleaned segment that grows.
+/// The current size of the cleaned segment being written.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct GroupFacts {
     pub(crate) base_offset: Offset,
     pub(crate) size: u64,
-    /// Entries of its offset index and its time index.
+    /// Number of offset index entries.
     pub(crate) offset_entries: u32,
     pub(crate) time_entries: u32,
 }
 
-/// A segment that might become part of it, before its cleaning.
+/// An uncleaned segment that might be merged into the group.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct NextFacts {
-    /// Offset after it.
+    /// End offset (exclusive).
     pub(crate) next_offset: Offset,
     pub(crate) size: u64,
     pub(crate) offset_entries: u32,
     pub(crate) time_entries: u32,
 }
 
-/// L-45: together they are a legal segment, even if nothing of the next one goes. One that is empty makes no
-/// other one larger, and alone it would be a segment without a batch, which the tier cannot take.
-pub(crate) fn may_join(group: &GroupFacts, next: &NextFacts, config: &LogConfig) -> bool {
+/// Returns true if `next` fits into the group even if all its records are kept (L-45).
+///
+/// The size limits do not apply to an empty group. It adds no bytes, and alone it would become an
+/// empty segment, which cannot be uploaded.
+pub(crate) fn can_merge(group: &GroupFacts, next: &NextFacts, config: &LogConfig) -> bool {
     let index_bytes = u64::from(config.segment_index_bytes);
     let fits =
         |a: u32, b: u32, entry: u64| (u64::from(a) + u64::from(b) + 1) * entry <= index_bytes;
@@ -168,7 +173,7 @@ mod tests {
         }
     }
 
-    /// Segments of 10 offsets with a size each; their times are 100, 200, …
+    /// Builds segments of 10 offsets with the given sizes. Their first timestamps are 100, 200, …
     fn log(sizes: &[u64]) -> LogFacts {
         let sealed = sizes.iter().zip(0_i64..).map(|(size, i)| SegmentFacts {
             base_offset: i * 10,
@@ -194,12 +199,12 @@ mod tests {
 
     // L-40
     #[test]
-    fn never_the_active_segment_nor_what_is_not_decided_yet() {
+    fn active_segment_and_unstable_offsets_are_uncleanable() {
         let mut facts = log(&[1, 2, 4]);
         assert_eq!(range(&facts, &config(), 0), (0, 30, 0, 7));
         facts.last_stable = 30;
         assert_eq!(range(&facts, &config(), 0), (0, 30, 0, 7));
-        facts.last_stable = 29; // in the middle of the third
+        facts.last_stable = 29; // inside the third segment
         assert_eq!(range(&facts, &config(), 0), (0, 20, 0, 3));
         facts.last_stable = 3;
         assert_eq!(range(&facts, &config(), 0), (0, 0, 0, 0));
@@ -211,7 +216,7 @@ mod tests {
 
     // L-40: min.compaction.lag.ms
     #[test]
-    fn what_is_young_waits_and_all_behind_it() {
+    fn young_segment_and_all_later_ones_are_uncleanable() {
         let young = LogConfig {
             min_compaction_lag_ms: 100,
             ..config()
@@ -220,13 +225,13 @@ mod tests {
         assert_eq!(range(&facts, &young, 450), (0, 30, 0, 7));
         assert_eq!(range(&facts, &young, 449), (0, 20, 0, 3));
         assert_eq!(range(&facts, &young, 349), (0, 10, 0, 1));
-        facts.cleaned_to = Some(20); // the setting came later
+        facts.cleaned_to = Some(20); // cleaned before the lag was configured
         assert_eq!(range(&facts, &young, 0), (20, 20, 3, 0));
     }
 
     // L-40
     #[test]
-    fn dirty_enough_or_too_long_dirty() {
+    fn log_is_due_by_dirty_ratio_or_max_lag() {
         let mut facts = log(&[6, 4]);
         facts.cleaned_to = Some(10);
         let p = plan(&facts, &config(), 1 << 40);
@@ -236,7 +241,7 @@ mod tests {
             max_compaction_lag_ms: 50,
             ..config()
         };
-        assert!(!plan(&facts, &strict, 250).is_due(1.0)); // the oldest dirty batch is of 200
+        assert!(!plan(&facts, &strict, 250).is_due(1.0)); // oldest dirty timestamp: 200
         let late = plan(&facts, &strict, 253);
         assert!(late.overdue_ms == 3 && late.is_due(1.0));
         facts.cleaned_to = Some(20);
@@ -256,7 +261,7 @@ mod tests {
 
     // L-40
     #[test]
-    fn the_dirtiest_goes_first() {
+    fn dirtiest_log_is_cleaned_first() {
         let with = |clean_bytes, dirty_bytes, overdue_ms| CleanPlan {
             first_dirty: 0,
             end: 1,
@@ -270,7 +275,7 @@ mod tests {
             (with(1, 9, 0), 0.5),
             (with(9, 1, 0), 0.5),
         ];
-        assert_eq!(dirtiest(&all), Some(2)); // the second one has a minimum that it does not pass
+        assert_eq!(dirtiest(&all), Some(2)); // plan 1 does not exceed its minimum ratio
         assert_eq!(dirtiest(&all[3..]), None);
         assert_eq!(dirtiest(&[(with(9, 1, 7), 0.5)]), Some(0));
         assert_eq!(dirtiest(&[(with(9, 0, 7), 0.5)]), None);
@@ -278,7 +283,7 @@ mod tests {
 
     // L-45
     #[test]
-    fn segments_join_while_they_are_a_legal_segment() {
+    fn segments_merge_only_within_segment_limits() {
         let config = LogConfig {
             segment_bytes: 100,
             segment_index_bytes: 240,
@@ -296,9 +301,9 @@ mod tests {
             offset_entries: 10,
             time_entries: 10,
         };
-        assert!(may_join(&group, &next, &config));
-        assert!(!may_join(&group, &NextFacts { size: 41, ..next }, &config));
-        assert!(!may_join(
+        assert!(can_merge(&group, &next, &config));
+        assert!(!can_merge(&group, &NextFacts { size: 41, ..next }, &config));
+        assert!(!can_merge(
             &group,
             &NextFacts {
                 offset_entries: 11,
@@ -306,7 +311,7 @@ mod tests {
             },
             &config
         ));
-        assert!(!may_join(
+        assert!(!can_merge(
             &group,
             &NextFacts {
                 time_entries: 11,
@@ -318,7 +323,7 @@ mod tests {
             next_offset,
             ..next
         };
-        assert!(may_join(&group, &at(11 + i64::from(i32::MAX)), &config));
-        assert!(!may_join(&group, &at(12 + i64::from(i32::MAX)), &config));
+        assert!(can_merge(&group, &at(11 + i64::from(i32::MAX)), &config));
+        assert!(!can_merge(&group, &at(12 + i64::from(i32::MAX)), &config));
     }
 }

@@ -1,49 +1,50 @@
-//! Decides which records, tombstones and markers compaction keeps (L-41…L-44); pure.
+//! Pure functions that decide which records, tombstones and markers compaction keeps (L-41…L-44).
 
 use strandline_records::{BatchHeader, KeyedRecord};
 use strandline_types::Offset;
 
-/// What is to be known of a batch besides its header.
+/// Properties of a batch that its header does not show.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct BatchFacts {
-    /// Aborted data, or a marker whose transaction is gone.
+    /// The batch holds aborted data, or a marker whose transaction has no batches left.
     pub(crate) is_discardable: bool,
-    /// It holds the last sequence (or only the epoch) of a producer that is still remembered.
+    /// The batch holds the last sequence (or only the epoch) of an unexpired producer.
     pub(crate) is_last_of_producer: bool,
-    /// It ends where the round ends.
+    /// The batch is the last one in the round.
     pub(crate) is_last_of_round: bool,
-    /// A batch before it could not be looked into: it may hold any key.
-    pub(crate) is_behind_unread: bool,
+    /// An earlier batch was too large to decompress, so it may hold any key.
+    pub(crate) follows_oversized: bool,
 }
 
-/// What becomes of a batch.
+/// The cleaner's decision about a batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct BatchFate {
-    /// None of its records stays.
+pub(crate) struct BatchDecision {
+    /// All records are removed.
     pub(crate) drops_all: bool,
-    /// Without records it stays all the same (L-42).
-    pub(crate) stays_empty: bool,
-    /// It is a marker that nothing needs: it gets its delete horizon now, if it has none (L-43).
+    /// The batch is kept even if it becomes empty (L-42).
+    pub(crate) keeps_if_empty: bool,
+    /// The batch is an obsolete marker. It gets a delete horizon if it has none (L-43).
     pub(crate) is_orphan_marker: bool,
-    /// The horizon of its tombstones is not reached, or something that they hide may be left before them.
+    /// Tombstones are kept: the delete horizon has not passed, or records that they delete may
+    /// remain.
     pub(crate) keeps_tombstones: bool,
 }
 
-pub(crate) fn batch_fate(header: &BatchHeader, facts: BatchFacts, now_ms: i64) -> BatchFate {
+pub(crate) fn decide_batch(header: &BatchHeader, facts: BatchFacts, now_ms: i64) -> BatchDecision {
     let is_control = header.attributes.is_control();
     let is_past_horizon = header.delete_horizon_ms().is_some_and(|h| h <= now_ms);
-    BatchFate {
+    BatchDecision {
         drops_all: facts.is_discardable && (!is_control || is_past_horizon),
-        stays_empty: facts.is_last_of_producer || facts.is_last_of_round,
+        keeps_if_empty: facts.is_last_of_producer || facts.is_last_of_round,
         is_orphan_marker: facts.is_discardable && is_control,
-        keeps_tombstones: !is_past_horizon || facts.is_behind_unread,
+        keeps_tombstones: !is_past_horizon || facts.follows_oversized,
     }
 }
 
-/// Whether a record with data stays. `newest` is the newest offset of its key in the range that
-/// was looked at, which ends at `latest` (inclusive).
-pub(crate) fn record_stays(
-    fate: BatchFate,
+/// Returns true if a data record is kept. `newest` looks up a key's latest offset in the scanned
+/// range, which ends at `latest` (inclusive).
+pub(crate) fn keeps_record(
+    decision: BatchDecision,
     record: &KeyedRecord<'_>,
     newest: impl FnOnce(&[u8]) -> Option<Offset>,
     latest: Offset,
@@ -51,9 +52,10 @@ pub(crate) fn record_stays(
     if record.offset > latest {
         return true;
     }
-    // Without a key it can never be replaced, so it never belongs here.
+    // A record without a key can never be superseded, so it is invalid in a compacted log.
     let Some(key) = record.key else { return false };
-    (record.has_value || fate.keeps_tombstones) && newest(key).is_none_or(|n| record.offset >= n)
+    (record.has_value || decision.keeps_tombstones)
+        && newest(key).is_none_or(|n| record.offset >= n)
 }
 
 #[cfg(test)]
@@ -66,7 +68,7 @@ mod tests {
         BatchSpec::default().build().header()
     }
 
-    /// A marker that got its horizon before.
+    /// Builds a marker that already has a delete horizon.
     fn old_marker(at_ms: i64) -> BatchHeader {
         let open = OpenBatch::new(marker_batch(1, 0, true, 1), 1000).unwrap();
         let horizon = DeleteHorizon {
@@ -88,22 +90,22 @@ mod tests {
 
     // L-43, L-44
     #[test]
-    fn aborted_data_goes_at_once_and_markers_behind_their_horizon() {
-        assert!(batch_fate(&data(), facts(true), 0).drops_all);
-        assert!(!batch_fate(&data(), facts(false), 0).drops_all);
+    fn aborted_data_is_removed_at_once_and_markers_after_their_horizon() {
+        assert!(decide_batch(&data(), facts(true), 0).drops_all);
+        assert!(!decide_batch(&data(), facts(false), 0).drops_all);
         let fresh = marker_batch(1, 0, true, 1).header();
-        let fate = batch_fate(&fresh, facts(true), i64::MAX);
-        assert!(!fate.drops_all && fate.is_orphan_marker);
-        let fate = batch_fate(&fresh, facts(false), i64::MAX);
-        assert!(!fate.drops_all && !fate.is_orphan_marker);
-        assert!(!batch_fate(&old_marker(100), facts(true), 99).drops_all);
-        assert!(batch_fate(&old_marker(100), facts(true), 100).drops_all);
-        assert!(!batch_fate(&old_marker(100), facts(false), 100).drops_all);
+        let decision = decide_batch(&fresh, facts(true), i64::MAX);
+        assert!(!decision.drops_all && decision.is_orphan_marker);
+        let decision = decide_batch(&fresh, facts(false), i64::MAX);
+        assert!(!decision.drops_all && !decision.is_orphan_marker);
+        assert!(!decide_batch(&old_marker(100), facts(true), 99).drops_all);
+        assert!(decide_batch(&old_marker(100), facts(true), 100).drops_all);
+        assert!(!decide_batch(&old_marker(100), facts(false), 100).drops_all);
     }
 
     // L-42
     #[test]
-    fn the_last_of_a_producer_and_of_the_round_stay_empty() {
+    fn last_batch_of_producer_or_round_is_kept_when_empty() {
         for (is_last_of_producer, is_last_of_round) in
             [(true, false), (false, true), (false, false)]
         {
@@ -113,27 +115,27 @@ mod tests {
                 ..facts(true)
             };
             let expected = is_last_of_producer || is_last_of_round;
-            assert_eq!(batch_fate(&data(), facts, 0).stays_empty, expected);
+            assert_eq!(decide_batch(&data(), facts, 0).keeps_if_empty, expected);
         }
     }
 
     // L-41, L-43
     #[test]
-    fn the_newest_of_a_key_stays_and_its_tombstone_until_the_horizon() {
+    fn latest_record_is_kept_and_tombstone_expires_at_horizon() {
         let record = |offset, key, has_value| KeyedRecord {
             offset,
             key,
             has_value,
         };
         let stays = |header: &BatchHeader, record, newest, now| {
-            let fate = batch_fate(header, BatchFacts::default(), now);
-            record_stays(fate, &record, |_| newest, 50)
+            let decision = decide_batch(header, BatchFacts::default(), now);
+            keeps_record(decision, &record, |_| newest, 50)
         };
         let key = Some(&b"k"[..]);
         assert!(stays(&data(), record(7, key, true), None, 0)); // not in the dirty part
         assert!(stays(&data(), record(7, key, true), Some(7), 0));
         assert!(!stays(&data(), record(7, key, true), Some(8), 0));
-        assert!(stays(&data(), record(51, key, true), Some(52), 0)); // beyond what was looked at
+        assert!(stays(&data(), record(51, key, true), Some(52), 0)); // not scanned
         assert!(!stays(&data(), record(7, None, true), None, 0));
         assert!(stays(&data(), record(7, key, false), Some(7), i64::MAX)); // first time
         assert!(!stays(&data(), record(7, key, false), Some(8), 0));

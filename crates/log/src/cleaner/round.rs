@@ -1,4 +1,5 @@
-//! One round of cleaning: the map of the dirty part, then every segment up to its end (L-41…L-45).
+//! One cleaning round: builds the offset map of the dirty part, then rewrites the segments
+//! (L-41…L-45).
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -10,71 +11,71 @@ use strandline_types::{Offset, ProducerId};
 
 use super::offset_map::OffsetMap;
 use super::output::CleanedSegment;
-use super::plan::{CleanPlan, NextFacts, may_join};
-use super::retention::{BatchFacts, batch_fate, record_stays};
+use super::plan::{CleanPlan, NextFacts, can_merge};
+use super::retention::{BatchFacts, decide_batch, keeps_record};
 use super::source::SegmentSource;
 use super::throttle::Throttle;
 use super::transactions::CleanedTransactions;
 use super::{CleanReport, CleanerOptions};
 use crate::config::LogConfig;
 use crate::error::LogError;
-use crate::log::{FolderUse, LastOfProducer, Log, SealedView};
+use crate::log::{FolderGuard, Log, ProducerPosition, SealedView};
 use crate::segment::SegmentId;
 use crate::transaction_index::AbortedTransaction;
 
-/// Why a round did not come to its end. What it did until then stays done.
+/// The reason why a round did not complete. Segments that it already replaced stay replaced.
 #[derive(Debug)]
 pub(crate) enum RoundError {
-    /// The cleaner, or the log, was told to stop.
+    /// The cleaner or the log was stopped.
     Stopped,
-    /// Something else changed the log: the next round will see.
+    /// The log changed concurrently. The next round uses the new state.
     Changed,
-    /// It cannot be read or written.
+    /// The log could not be read or written.
     Failed(LogError),
 }
 
 pub(crate) struct Round<'r> {
     log: &'r Arc<Log>,
-    /// None before it begins, and where it is left because the log was deleted.
-    folder: Option<FolderUse<'r>>,
+    /// `None` before the round starts, while it is throttled, and if the log was deleted.
+    folder: Option<FolderGuard<'r>>,
     plan: CleanPlan,
     config: LogConfig,
     now_ms: i64,
     throttle: &'r Throttle,
     max_map_bytes: usize,
     load_factor: f64,
-    /// Of when the round began.
-    files_number: u64,
-    /// Of each of the two buffers.
+    /// The log's file generation at the start of the round.
+    file_generation: u64,
+    /// Size of the read buffer and of the write buffer.
     buffer_bytes: usize,
     max_decompressed_bytes: usize,
     report: CleanReport,
 }
 
-/// What decides about the batches of a pass.
+/// The state that decides which batches are kept during the rewrite.
 struct Pass<'r> {
     map: &'r OffsetMap,
     transactions: CleanedTransactions,
-    producers: HashMap<ProducerId, LastOfProducer>,
-    /// It met a batch that is too large to be looked into, and stays.
-    has_unread: bool,
+    producers: HashMap<ProducerId, ProducerPosition>,
+    /// A batch was too large to decompress and was kept unchanged.
+    has_oversized: bool,
 }
 
-/// Segments that become one.
+/// Segments that are merged into one.
 struct Group<'r> {
     output: CleanedSegment<'r>,
     old: Vec<SegmentId>,
     old_bytes: u64,
     modified_ms: i64,
-    /// Something in it is not as it was.
+    /// At least one batch was rewritten or removed.
     is_changed: bool,
 }
 
-/// What is written of a batch.
+/// The result of cleaning one batch.
 enum Output {
-    Same,
-    Other(Batch),
-    Gone,
+    Unchanged,
+    Rewritten(Batch),
+    Removed,
 }
 
 impl<'r> Round<'r> {
@@ -95,7 +96,7 @@ impl<'r> Round<'r> {
             throttle,
             max_map_bytes: options.dedupe_buffer_bytes / threads,
             load_factor: options.load_factor,
-            files_number: log.files_number(),
+            file_generation: log.file_generation(),
             buffer_bytes: options.io_buffer_bytes / threads / 2,
             max_decompressed_bytes: options.max_decompressed_bytes,
             report: CleanReport {
@@ -109,23 +110,26 @@ impl<'r> Round<'r> {
     }
 
     pub(crate) fn run(mut self) -> Result<CleanReport, RoundError> {
-        // What it writes is as large as what it replaces, and comes first.
+        // The new segments can be as large as the old ones, and are written before those are
+        // deleted.
         self.log.check_space()?;
-        let producers = self.log.lasts_of_producers();
-        // What replaces a record must not be lost by a power cut that the record would survive, nor may
-        // the marker that decides about it, or what a producer is known by: both may lie behind the end.
+        let producers = self.log.producer_positions();
+        // A record may only be removed once the record that supersedes it is durable. The deciding
+        // transaction markers and each producer's last batch must be durable too, and they may be
+        // past the plan's end.
         if let Err(error) = self.log.flush_appended() {
-            if error.is_passing() {
-                return Err(RoundError::Failed(error)); // no flush was tried that failed
+            if error.is_transient() {
+                return Err(RoundError::Failed(error)); // the fsync itself did not fail
             }
-            // The kernel tells of a failed flush once: the next one would succeed without the bytes (L-27).
-            self.log.swap_failed(error);
+            // The kernel reports a failed flush only once. A retry would succeed although data was
+            // lost (L-27).
+            self.log.fail_dir(error);
             return Err(RoundError::Stopped);
         }
-        // A gap above it is no cleaning's to a start after a power cut (L-20).
+        // Recovery treats a gap above the recovery point as data loss, not as compaction (L-20).
         self.log.persist_recovery_point()?;
         CleanedSegment::discard_all(self.folder.insert(self.log.use_folder()?))?;
-        self.files_number = self.log.files_number();
+        self.file_generation = self.log.file_generation();
         let segments = self.log.sealed_below(self.plan.end)?;
         let Some(first) = segments.first().map(|s| s.id.base_offset) else {
             return Err(RoundError::Changed);
@@ -137,7 +141,7 @@ impl<'r> Round<'r> {
             map: &map,
             transactions: CleanedTransactions::new(aborted),
             producers,
-            has_unread: false,
+            has_oversized: false,
         };
         self.clean(&segments, end, pass)?;
         self.folder = None;
@@ -145,8 +149,8 @@ impl<'r> Round<'r> {
         Ok(self.report)
     }
 
-    /// The newest offset of each key of the dirty part, and where it ends: before the end of the plan
-    /// when the map is full.
+    /// Builds the offset map of the dirty part. Also returns the end of the mapped range, which is
+    /// before the end of the plan if the map fills up.
     fn build_map(
         &mut self,
         segments: &[SealedView],
@@ -157,7 +161,7 @@ impl<'r> Round<'r> {
         let keys: i64 = dirty().map(|s| s.next_offset - s.id.base_offset).sum();
         let keys = u64::try_from(keys).unwrap_or(0);
         let mut map = OffsetMap::new(first_dirty, keys, self.max_map_bytes, self.load_factor);
-        // Those that ended before are not met here, nor are their markers.
+        // Skip transactions that ended before the dirty part. This scan never sees their markers.
         let open = aborted.iter().filter(|a| a.last_offset >= first_dirty);
         let mut transactions = CleanedTransactions::new(open.copied().collect());
         for segment in dirty() {
@@ -177,13 +181,13 @@ impl<'r> Round<'r> {
                     let end = map.latest() + 1;
                     return Ok((map, end));
                 }
-                map.pass(header.last_offset());
+                map.mark_scanned(header.last_offset());
             }
         }
         Ok((map, self.plan.end))
     }
 
-    /// False when the map is full.
+    /// Adds the keys of `batch` to the map. Returns false if the map is full.
     fn put_keys(&self, map: &mut OffsetMap, batch: Batch) -> Result<bool, RoundError> {
         let first_dirty = self.plan.first_dirty;
         let mut has_room = true;
@@ -216,7 +220,8 @@ impl<'r> Round<'r> {
                 offset_entries: segment.offset_entries,
                 time_entries: segment.time_entries,
             };
-            if let Some(full) = group.take_if(|g| !may_join(&g.output.facts(), &next, &self.config))
+            if let Some(full) =
+                group.take_if(|g| !can_merge(&g.output.facts(), &next, &self.config))
             {
                 self.close(full)?;
             }
@@ -225,7 +230,7 @@ impl<'r> Round<'r> {
                 None => self.begin(segment)?,
             };
             if let Err(error) = self.clean_segment(segment, &mut open, &mut pass) {
-                // What stays behind is removed by the next round, or the next start.
+                // If this fails, the next round or startup removes the files.
                 let _ = self.discard(open.base());
                 return Err(error);
             }
@@ -253,14 +258,14 @@ impl<'r> Round<'r> {
         })
     }
 
-    /// Puts the cleaned segment of a group in the place of the old ones.
+    /// Replaces the group's old segments with its cleaned segment.
     fn close(&mut self, group: Group<'r>) -> Result<(), RoundError> {
         let base = group.base();
         if group.old.len() == 1 && !group.is_changed {
             return Ok(self.discard(base)?);
         }
         let segment = group.output.finish(group.modified_ms).inspect_err(|_| {
-            // As above.
+            // If this fails, the next round or startup removes the files.
             let _ = self.discard(base);
         })?;
         let size = segment.size;
@@ -275,7 +280,7 @@ impl<'r> Round<'r> {
                 Err(RoundError::Changed)
             }
             Err(error) => {
-                self.log.swap_failed(error);
+                self.log.fail_dir(error);
                 Err(RoundError::Stopped)
             }
         }
@@ -289,24 +294,24 @@ impl<'r> Round<'r> {
     ) -> Result<(), RoundError> {
         let mut source = self.source(segment)?;
         while let Some(batch) = self.read(&mut source)? {
-            let (output, aborted) = self.judge(&batch, pass)?;
+            let (output, aborted) = self.clean_batch(&batch, pass)?;
             let written = match output {
-                Output::Same => batch,
-                Output::Other(batch) => {
+                Output::Unchanged => batch,
+                Output::Rewritten(batch) => {
                     group.is_changed = true;
                     batch
                 }
-                Output::Gone => {
+                Output::Removed => {
                     group.is_changed = true;
                     continue;
                 }
             };
             group.output.append(&written, segment.modified_ms)?;
-            // The entry lives as long as the marker (L-44).
+            // Keep the index entry as long as the marker (L-44).
             if let Some(aborted) = aborted.filter(|_| written.header().record_count > 0) {
                 group.output.note_aborted(aborted);
             }
-            self.pay(written.size_in_bytes())?;
+            self.throttle_io(written.size_in_bytes())?;
         }
         Ok(())
     }
@@ -316,8 +321,8 @@ impl<'r> Round<'r> {
         folder.map_or(Ok(()), |folder| CleanedSegment::discard(folder, base))
     }
 
-    /// What becomes of a batch, and the index entry of the marker that it is.
-    fn judge(
+    /// Cleans one batch. For an abort marker, also returns its transaction index entry.
+    fn clean_batch(
         &self,
         batch: &Batch,
         pass: &mut Pass<'_>,
@@ -325,8 +330,8 @@ impl<'r> Round<'r> {
         let header = batch.header();
         let is_control = header.attributes.is_control();
         let (is_discardable, aborted) = if is_control {
-            let fate = pass.transactions.on_control(&header, self.marker(batch)?);
-            (fate.is_orphan, fate.aborted)
+            let decision = pass.transactions.on_control(&header, self.marker(batch)?);
+            (decision.is_orphan, decision.aborted)
         } else {
             (pass.transactions.on_data(&header), None)
         };
@@ -334,34 +339,34 @@ impl<'r> Round<'r> {
             is_discardable,
             is_last_of_producer: pass.is_last_of_producer(&header),
             is_last_of_round: header.last_offset() == pass.map.latest(),
-            is_behind_unread: pass.has_unread,
+            follows_oversized: pass.has_oversized,
         };
-        let fate = batch_fate(&header, facts, self.now_ms);
-        let compacted = if fate.drops_all {
+        let decision = decide_batch(&header, facts, self.now_ms);
+        let compacted = if decision.drops_all {
             Compacted::Nothing
         } else {
             let horizon = DeleteHorizon {
                 at_ms: self.now_ms.saturating_add(self.config.delete_retention_ms),
-                is_for_marker: fate.is_orphan_marker,
+                is_for_marker: decision.is_orphan_marker,
             };
             let horizon = header.delete_horizon_ms().is_none().then_some(horizon);
             let Some(open) = self.open(batch.clone())? else {
-                pass.has_unread = true;
-                return Ok((Output::Same, aborted));
+                pass.has_oversized = true;
+                return Ok((Output::Unchanged, aborted));
             };
             let (map, latest) = (pass.map, pass.map.latest());
             let compacted = open.compact(
-                |record| is_control || record_stays(fate, record, |key| map.get(key), latest),
+                |record| is_control || keeps_record(decision, record, |key| map.get(key), latest),
                 horizon,
             );
             compacted.map_err(|e| self.damaged(&header, &e))?
         };
         let output = match compacted {
-            Compacted::Unchanged => Output::Same,
-            Compacted::Rewritten(batch) => Output::Other(batch),
-            Compacted::Nothing if !fate.stays_empty => Output::Gone,
-            Compacted::Nothing if header.record_count == 0 => Output::Same,
-            Compacted::Nothing => Output::Other(batch.emptied()),
+            Compacted::Unchanged => Output::Unchanged,
+            Compacted::Rewritten(batch) => Output::Rewritten(batch),
+            Compacted::Nothing if !decision.keeps_if_empty => Output::Removed,
+            Compacted::Nothing if header.record_count == 0 => Output::Unchanged,
+            Compacted::Nothing => Output::Rewritten(batch.emptied()),
         };
         Ok((output, aborted))
     }
@@ -369,7 +374,7 @@ impl<'r> Round<'r> {
     fn source(&self, segment: &SealedView) -> Result<SegmentSource, RoundError> {
         let is_gone = || !self.log.lock_state().segments.has(&[segment.id]);
         match SegmentSource::open(self.log, segment, self.buffer_bytes) {
-            // Retention was faster.
+            // Retention already deleted the segment.
             Err(e) if e.is_not_found() && is_gone() => Err(RoundError::Changed),
             other => Ok(other?),
         }
@@ -381,23 +386,25 @@ impl<'r> Round<'r> {
         };
         self.report.read_bytes += read as u64;
         if read > 0 {
-            if self.log.wants_its_folder() {
+            if self.log.must_release_folder() {
                 return Err(RoundError::Changed);
             }
-            self.pay(read)?;
+            self.throttle_io(read)?;
         }
         Ok(Some(batch))
     }
 
-    /// Waits as the throttle wants. The wait may be long, so the folder is let go of meanwhile: nothing
-    /// is done in it, and a segment that was begun goes with a log that is deleted.
-    fn pay(&mut self, bytes: usize) -> Result<(), RoundError> {
+    /// Charges `bytes` to the throttle and waits if required.
+    ///
+    /// The wait may be long, so the partition directory is released during it. If the log is
+    /// deleted, the partial segment is deleted with it.
+    fn throttle_io(&mut self, bytes: usize) -> Result<(), RoundError> {
         if let Some(until) = self.throttle.charge(bytes) {
             self.folder = None;
             self.throttle.wait_until(until);
             self.folder = Some(self.log.use_folder()?);
-            // A truncation made other files under the same names.
-            if self.log.files_number() != self.files_number {
+            // A truncation replaced the files.
+            if self.log.file_generation() != self.file_generation {
                 return Err(RoundError::Changed);
             }
         }
@@ -407,7 +414,7 @@ impl<'r> Round<'r> {
         Ok(())
     }
 
-    /// `None` when it is too large to be looked into.
+    /// Decompresses a batch. Returns `None` if it is too large.
     fn open(&self, batch: Batch) -> Result<Option<OpenBatch>, RoundError> {
         let header = batch.header();
         match OpenBatch::new(batch, self.max_decompressed_bytes) {
@@ -434,7 +441,7 @@ impl Group<'_> {
 }
 
 impl Pass<'_> {
-    /// L-42: the batch that a restart learns the producer's place from.
+    /// Returns true for the batch from which recovery rebuilds the producer's state (L-42).
     fn is_last_of_producer(&self, header: &BatchHeader) -> bool {
         let last = self.producers.get(&header.producer_id);
         last.is_some_and(|last| match last.last_offset {
@@ -472,33 +479,32 @@ mod tests {
             .unwrap()
     }
 
-    /// Two sealed segments, each with a record of the same key.
+    /// Writes two sealed segments, each with a record of the same key.
     fn write_a_key_twice(log: &Log) {
         for end in 1..=2 {
             let mut batch = BatchBuilder::new(Compression::None, TimestampType::CreateTime, 0);
             batch.append(1, Some(b"k"), Some(b"v"), &[]).unwrap();
             log.append_as_leader(batch.build().unwrap(), 0, 0).unwrap();
             log.roll(0).unwrap();
-            while log.lock_state().writing < end {
+            while log.lock_state().writer_base < end {
                 std::thread::yield_now();
             }
         }
     }
 
-    // X-58, L-45: a topic of the same name owns the same paths; and who deletes a topic does not wait
-    // until a throttled round is through
+    // X-58, L-45: a recreated topic reuses the paths. Deletion does not wait for a throttled round.
     #[test]
-    fn a_round_touches_nothing_of_a_log_that_takes_the_place_of_its_own() {
+    fn round_does_not_touch_files_of_a_recreated_log() {
         let folder = tempfile::tempdir().unwrap();
         let dir = open(&folder);
         let log = compacted(&dir);
         log.append_as_leader(BatchSpec::default().build(), 0, 0)
             .unwrap();
         log.roll(0).unwrap();
-        while log.lock_state().writing == 0 {
+        while log.lock_state().writer_base == 0 {
             std::thread::yield_now();
         }
-        // Nothing is dirty: what it reads and waits for first is what it rewrites.
+        // Nothing is dirty, so the round is first throttled while it rewrites a segment.
         let plan = CleanPlan {
             first_dirty: 1,
             end: 1,
@@ -508,7 +514,7 @@ mod tests {
         };
         let throttle = Throttle::new(1.0, Clock::system());
         let options = CleanerOptions::default();
-        let cleaned = SegmentFile::Log.marked_path(log.folder(), 0, crate::log::CLEANED);
+        let cleaned = SegmentFile::Log.path_with_suffix(log.folder(), 0, crate::log::CLEANED);
         std::thread::scope(|scope| {
             let round = Round::new(&log, plan, 0, &options, &throttle);
             let round = scope.spawn(|| round.run());
@@ -526,9 +532,9 @@ mod tests {
         assert!(cleaned.try_exists().unwrap());
     }
 
-    // A follower cuts off what its new leader does not have.
+    // A follower truncates records that its new leader does not have.
     #[test]
-    fn a_round_ends_when_the_log_is_truncated_meanwhile() {
+    fn truncation_aborts_a_running_round() {
         let folder = tempfile::tempdir().unwrap();
         let dir = open(&folder);
         let log = compacted(&dir);
@@ -555,9 +561,9 @@ mod tests {
         assert!(matches!(again, Cleaning::Done(_)), "{again:?}");
     }
 
-    // L-40: what a round meets because its log went away is nothing that anybody has to look after
+    // L-40: errors caused by the deletion need no operator attention.
     #[test]
-    fn a_log_that_is_deleted_while_it_is_cleaned_is_no_failure() {
+    fn deletion_during_cleaning_is_not_a_failure() {
         let folder = tempfile::tempdir().unwrap();
         let dir = open(&folder);
         let log = compacted(&dir);
@@ -570,7 +576,7 @@ mod tests {
         let logs = [Arc::clone(&log)];
         std::thread::scope(|scope| {
             let cleaning = scope.spawn(|| cleaner.clean_dirtiest(&logs, 0));
-            // It has read the first segment.
+            // Wait until the cleaner has read the first segment.
             while cleaner.throttle.charge(0).is_none() {
                 std::thread::yield_now();
             }

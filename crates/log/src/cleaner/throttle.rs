@@ -1,14 +1,14 @@
-//! How fast all cleaners together read and write, and how they wait (`log.cleaner.io.max.bytes.per.second`).
+//! The I/O rate limit shared by all cleaner threads (`log.cleaner.io.max.bytes.per.second`).
 
 use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex};
 use strandline_env::Clock;
 
-/// Waits shorter than this are saved up: a piece is a few hundred KiB.
-const LEAST_WAIT: Duration = Duration::from_millis(20);
+/// Shorter waits are accumulated, because a single read is only a few hundred KiB.
+const MIN_WAIT: Duration = Duration::from_millis(20);
 
-/// A rate for several threads, and the signal that ends their waits.
+/// A shared rate limit with interruptible waits.
 #[derive(Debug)]
 pub(crate) struct Throttle {
     clock: Clock,
@@ -19,10 +19,10 @@ pub(crate) struct Throttle {
 #[derive(Debug)]
 struct Inner {
     bytes_per_second: f64,
-    /// How often the settings were changed: it ends the waits that follow from the old ones.
+    /// Counts setting changes. A change ends the waits computed from the old settings.
     changes: u64,
-    /// When what was taken so far will have been paid for.
-    paid_at: Instant,
+    /// The time until which threads must wait to keep the bytes charged so far within the rate.
+    busy_until: Instant,
     is_stopped: bool,
 }
 
@@ -32,7 +32,7 @@ impl Throttle {
             inner: Mutex::new(Inner {
                 bytes_per_second: bytes_per_second.max(1.0),
                 changes: 0,
-                paid_at: clock.instant(),
+                busy_until: clock.instant(),
                 is_stopped: false,
             }),
             stopped: Condvar::new(),
@@ -40,11 +40,11 @@ impl Throttle {
         }
     }
 
-    /// Changes the rate, and ends every wait.
+    /// Changes the rate and wakes all waiting threads.
     pub(crate) fn change(&self, bytes_per_second: f64) {
         let mut inner = self.inner.lock();
         inner.bytes_per_second = bytes_per_second.max(1.0);
-        inner.paid_at = self.clock.instant();
+        inner.busy_until = self.clock.instant();
         inner.changes += 1;
         self.stopped.notify_all();
     }
@@ -58,26 +58,27 @@ impl Throttle {
         self.inner.lock().is_stopped
     }
 
-    /// Accounts for bytes that were read or written; until when to wait for them, if for long enough.
+    /// Accounts for bytes read or written. Returns the time to wait until, unless the wait is very
+    /// short.
     pub(crate) fn charge(&self, bytes: usize) -> Option<Instant> {
         let mut inner = self.inner.lock();
         let now = self.clock.instant();
         let cost = Duration::try_from_secs_f64(bytes as f64 / inner.bytes_per_second);
-        // What was not used is lost: a burst after a pause would be no limit.
-        let from = inner.paid_at.max(now);
-        let paid_at = from
+        // Idle time earns no credit, so a burst after a pause is also limited.
+        let from = inner.busy_until.max(now);
+        let busy_until = from
             .checked_add(cost.unwrap_or(Duration::ZERO))
             .unwrap_or(from);
-        inner.paid_at = paid_at;
-        (paid_at.duration_since(now) >= LEAST_WAIT).then_some(paid_at)
+        inner.busy_until = busy_until;
+        (busy_until.duration_since(now) >= MIN_WAIT).then_some(busy_until)
     }
 
-    /// Waits, unless stopped or changed.
+    /// Waits for `time`. Returns early if the throttle is stopped or changed.
     pub(crate) fn wait(&self, time: Duration) {
         self.wait_until(self.clock.after(time));
     }
 
-    /// Waits, unless stopped or changed.
+    /// Waits for the deadline. Returns early if the throttle is stopped or changed.
     pub(crate) fn wait_until(&self, until: Instant) {
         let mut inner = self.inner.lock();
         let changes = inner.changes;
@@ -93,7 +94,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_rate_is_kept_over_all_pieces() {
+    fn rate_is_enforced_across_small_charges() {
         let throttle = Throttle::new(1_000_000.0, Clock::system());
         let began = Instant::now();
         for _ in 0..30 {
@@ -102,12 +103,12 @@ mod tests {
             }
         }
         let took = began.elapsed();
-        // 300 ms are due; the last wait may be saved up.
+        // The total is 300 ms, but the last wait may be deferred.
         assert!(took >= Duration::from_millis(270), "{took:?}");
     }
 
     #[test]
-    fn a_change_ends_the_waits_that_follow_from_the_old_rate() {
+    fn rate_change_ends_current_waits() {
         let throttle = &Throttle::new(1.0, Clock::system());
         std::thread::scope(|scope| {
             let until = throttle.charge(1_000_000).unwrap();

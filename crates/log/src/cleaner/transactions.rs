@@ -1,5 +1,5 @@
-//! Which transactions a pass over the log is in, which are aborted, which have nothing left but their
-//! marker (L-43, L-44); pure.
+//! Tracks transactions during a cleaner scan, to find aborted data and obsolete markers (L-43,
+//! L-44). Does no I/O.
 
 use std::collections::{HashMap, HashSet, VecDeque};
 
@@ -8,28 +8,28 @@ use strandline_types::{Offset, ProducerId};
 
 use crate::transaction_index::AbortedTransaction;
 
-/// What is known about a marker when the pass comes to it.
+/// The status of a marker when the scan reaches it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct MarkerFate {
-    /// No batch of its transaction was met: nothing needs it any more.
+pub(crate) struct MarkerStatus {
+    /// The scan saw no batch of the transaction, so the marker is obsolete.
     pub(crate) is_orphan: bool,
-    /// Its entry of the transaction index, which lives as long as the marker.
+    /// The transaction index entry, which is kept as long as the marker.
     pub(crate) aborted: Option<AbortedTransaction>,
 }
 
-/// Follows the transactions through a log that is read from its beginning.
+/// Tracks the transactions of a log that is scanned from its start.
 #[derive(Debug)]
 pub(crate) struct CleanedTransactions {
-    /// Those that the pass has not come to, by first offset.
+    /// Aborted transactions that the scan has not reached, ordered by first offset.
     ahead: VecDeque<AbortedTransaction>,
-    /// Those that it is in, and whether a batch of theirs was met.
+    /// Aborted transactions that span the scan position, and whether any of their batches was seen.
     aborted: HashMap<ProducerId, (AbortedTransaction, bool)>,
-    /// Producers of committed ones of which a batch was met.
+    /// Producers with a batch seen in their current committed transaction.
     committed: HashSet<ProducerId>,
 }
 
 impl CleanedTransactions {
-    /// `aborted`: all aborted transactions of the range.
+    /// Creates a tracker from all aborted transactions in the range.
     pub(crate) fn new(mut aborted: Vec<AbortedTransaction>) -> Self {
         aborted.sort_unstable_by_key(|a| a.first_offset);
         Self {
@@ -47,41 +47,42 @@ impl CleanedTransactions {
         }
     }
 
-    /// A batch with data; true if it was aborted.
+    /// Processes a data batch. Returns true if it was aborted.
     pub(crate) fn on_data(&mut self, header: &BatchHeader) -> bool {
         self.advance(header.last_offset());
         if !header.attributes.is_transactional() {
             return false;
         }
-        if let Some((_, is_met)) = self.aborted.get_mut(&header.producer_id) {
-            *is_met = true;
+        if let Some((_, is_seen)) = self.aborted.get_mut(&header.producer_id) {
+            *is_seen = true;
             return true;
         }
         self.committed.insert(header.producer_id);
         false
     }
 
-    /// A control batch; `marker` is `None` for one that was emptied before, or says something else.
+    /// Processes a control batch. `marker` is `None` if the batch is empty or of another control
+    /// type.
     pub(crate) fn on_control(
         &mut self,
         header: &BatchHeader,
         marker: Option<EndTransactionMarker>,
-    ) -> MarkerFate {
+    ) -> MarkerStatus {
         self.advance(header.last_offset());
         let id = header.producer_id;
         match marker {
-            Some(marker) if marker.committed => MarkerFate {
+            Some(marker) if marker.committed => MarkerStatus {
                 is_orphan: !self.committed.remove(&id),
                 aborted: None,
             },
             Some(_) => {
                 let known = self.aborted.remove(&id);
-                MarkerFate {
-                    is_orphan: known.is_none_or(|(_, is_met)| !is_met),
+                MarkerStatus {
+                    is_orphan: known.is_none_or(|(_, is_seen)| !is_seen),
                     aborted: known.map(|(aborted, _)| aborted),
                 }
             }
-            None => MarkerFate {
+            None => MarkerStatus {
                 is_orphan: header.record_count == 0,
                 aborted: None,
             },
@@ -105,7 +106,7 @@ mod tests {
         batch.header()
     }
 
-    fn end(txns: &mut CleanedTransactions, pid: i64, base: Offset, is_abort: bool) -> MarkerFate {
+    fn end(txns: &mut CleanedTransactions, pid: i64, base: Offset, is_abort: bool) -> MarkerStatus {
         let mut batch = marker_batch(pid, 0, is_abort, 1);
         batch.set_offset_and_epoch(base, 0);
         let marker = EndTransactionMarker::of_batch(&batch).unwrap();
@@ -129,10 +130,10 @@ mod tests {
         assert!(!txns.on_data(&data(1, 9)));
         assert!(txns.on_data(&data(1, 10)));
         assert!(!txns.on_data(&data(2, 11)));
-        let fate = end(&mut txns, 1, 20, true);
+        let status = end(&mut txns, 1, 20, true);
         assert_eq!(
-            fate,
-            MarkerFate {
+            status,
+            MarkerStatus {
                 is_orphan: false,
                 aborted: Some(one)
             }
@@ -144,15 +145,15 @@ mod tests {
         assert!(!end(&mut txns, 2, 41, false).is_orphan);
     }
 
-    // L-43: markers only when all data of their transaction is gone as well
+    // L-43: a marker is removed only after all data of its transaction.
     #[test]
     fn a_marker_is_an_orphan_when_no_batch_of_its_transaction_is_left() {
         let gone = aborted(1, 10, 20);
         let mut txns = CleanedTransactions::new(vec![gone]);
-        let fate = end(&mut txns, 1, 20, true);
+        let status = end(&mut txns, 1, 20, true);
         assert_eq!(
-            fate,
-            MarkerFate {
+            status,
+            MarkerStatus {
                 is_orphan: true,
                 aborted: Some(gone)
             }

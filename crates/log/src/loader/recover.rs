@@ -1,4 +1,5 @@
-//! Checks the indexes of one segment at start, or recovers it batch by batch and cuts a torn end (L-20, L-21).
+//! Checks a segment's indexes at startup, or recovers it batch by batch and truncates a torn write
+//! (L-20, L-21).
 
 use std::fs::{self, File, Metadata};
 use std::io;
@@ -27,9 +28,9 @@ const RECOVER_WINDOW: usize = 1024 * 1024;
 
 /// Outcome of the cheap check.
 pub(super) enum Checked {
-    /// The segment, and the offset after it.
+    /// The segment and its end offset.
     Good(Segment, Offset),
-    /// Why it must be recovered.
+    /// The reason why the segment needs recovery.
     Damaged(String),
 }
 
@@ -37,7 +38,7 @@ fn open(folder: &Path, base: Offset) -> Result<(File, Metadata), LogError> {
     let path = SegmentFile::Log.path(folder, base);
     let file = sys::open(&path, false).map_err(|e| LogError::io("open", path.clone(), e))?;
     let metadata = file.metadata();
-    let metadata = metadata.map_err(|e| LogError::io("look at", path, e))?;
+    let metadata = metadata.map_err(|e| LogError::io("stat", path, e))?;
     Ok((file, metadata))
 }
 
@@ -54,8 +55,8 @@ fn read_entries<E: IndexEntry>(
     }
 }
 
-/// A new in-memory segment with the times that only the file system knows.
-fn blank(folder: &Path, base: Offset, config: &LogConfig) -> Segment {
+/// Creates an empty segment with the creation and modification times of its file.
+fn empty_segment(folder: &Path, base: Offset, config: &LogConfig) -> Segment {
     let path = SegmentFile::Log.path(folder, base);
     let modified_ms = tidy::modified_ms(&path);
     let created_ms = tidy::created_ms(&path).unwrap_or(modified_ms);
@@ -65,26 +66,28 @@ fn blank(folder: &Path, base: Offset, config: &LogConfig) -> Segment {
     segment
 }
 
-/// When the first batch came: its own time if that lies between the first and the last write of the file. Records may
-/// tell of times long ago.
-fn set_first(segment: &mut Segment, first: &FileBatch) {
+/// Records the first batch's timestamp and estimates its arrival time. Records can carry very old
+/// timestamps, so the estimate is clamped between the file's first and last write.
+fn set_first_batch_times(segment: &mut Segment, first: &FileBatch) {
     segment.first_timestamp = first.header.max_timestamp;
     if first.header.max_timestamp >= 0 {
-        let told_ms = first.header.max_timestamp;
-        segment.first_append_ms = told_ms
+        let batch_ms = first.header.max_timestamp;
+        segment.first_append_ms = batch_ms
             .max(segment.first_append_ms)
             .min(segment.modified_ms);
     }
 }
 
-/// Checks that the indexes are whole and agree with the log: entries in order and in range, the
-/// last one close enough to the end, batches consistent from there on (L-21). Batches are not read where
-/// the segment is as it was at a clean end.
+/// Checks that the indexes are complete and match the log (L-21).
+///
+/// Entries must be ordered and in range. The last entry must be close to the end, and the batches
+/// after it must be consistent. No batches are read if the segment is unchanged since a clean
+/// shutdown.
 pub(super) fn check_segment(
     folder: &Path,
     base: Offset,
     next_base: Option<Offset>,
-    at_stop: Option<&SegmentSummary>,
+    stop_summary: Option<&SegmentSummary>,
     config: &LogConfig,
 ) -> Result<Checked, LogError> {
     let (file, metadata) = open(folder, base)?;
@@ -97,7 +100,7 @@ pub(super) fn check_segment(
         (None, None) if size == 0 => (Vec::new(), Vec::new()),
         _ => {
             return Ok(Checked::Damaged(
-                "an index is missing or has an odd size".into(),
+                "an index is missing or has an invalid size".into(),
             ));
         }
     };
@@ -110,7 +113,7 @@ pub(super) fn check_segment(
     else {
         return Ok(Checked::Damaged("the transaction index is corrupt".into()));
     };
-    let mut segment = blank(folder, base, config);
+    let mut segment = empty_segment(folder, base, config);
     segment.size = size;
     segment.written_size = size;
     segment.has_aborts = !aborted.is_empty();
@@ -121,23 +124,23 @@ pub(super) fn check_segment(
     segment.offset_of_max_timestamp = times
         .last()
         .map_or(-1, |e| base.saturating_add(i64::from(e.relative_offset)));
-    let known = at_stop.and_then(|summary| summary.complete(&mut segment, &metadata));
+    let known = stop_summary.and_then(|summary| summary.complete(&mut segment, &metadata));
     let end = known.map_or_else(|| walk_end(&file, &mut segment, config), Ok);
     match end {
-        // Its marker was lost with the power; another one will take its offset (5.8).
+        // A power loss dropped the last entry's marker, and its offset will be reused (5.8).
         Ok(end) if aborted.last().is_some_and(|last| last.last_offset >= end) => Ok(
             Checked::Damaged("the transaction index goes beyond the log".into()),
         ),
         Ok(end) if next_base.is_none_or(|next| end <= next) => Ok(Checked::Good(segment, end)),
         Ok(_) => Ok(Checked::Damaged(
-            "its offsets reach into the next segment".into(),
+            "the offsets overlap the next segment".into(),
         )),
         Err(WalkError::Io(e)) => Err(LogError::io("read", SegmentFile::Log.path(folder, base), e)),
         Err(damaged) => Ok(Checked::Damaged(damaged.to_string())),
     }
 }
 
-/// Walks from the last index entry to the end: the offset after the segment.
+/// Scans from the last index entry to the end of the file. Returns the segment's end offset.
 fn walk_end(file: &File, segment: &mut Segment, config: &LogConfig) -> Result<Offset, WalkError> {
     let wrong = |position, reason: &str| WalkError::Damaged {
         position,
@@ -149,13 +152,13 @@ fn walk_end(file: &File, segment: &mut Segment, config: &LogConfig) -> Result<Of
     }
     let mut first = BatchWalk::new(file, 0, segment.size, 0);
     if let Some(first) = first.next()? {
-        set_first(segment, &first);
+        set_first_batch_times(segment, &first);
     }
     let from = segment.offset_index.last();
     let start = from.map_or(0, |e| u64::from(e.position));
     let mut walk = BatchWalk::new(file, start, segment.size, CHECK_WINDOW);
     let mut next_offset = base;
-    segment.since_index_entry = 0;
+    segment.bytes_since_index_entry = 0;
     while let Some(batch) = walk.next()? {
         let is_entry = from.is_some() && batch.position == start;
         let expected = from.map_or(0, |e| base.saturating_add(i64::from(e.relative_offset)));
@@ -163,16 +166,16 @@ fn walk_end(file: &File, segment: &mut Segment, config: &LogConfig) -> Result<Of
             return Err(wrong(start, "the offset index points to another batch"));
         }
         if batch.header.base_offset < next_offset {
-            return Err(wrong(batch.position, "offsets go back"));
+            return Err(wrong(batch.position, "offsets are out of order"));
         }
-        if segment.since_index_entry > u64::from(config.index_interval_bytes) && !is_entry {
+        if segment.bytes_since_index_entry > u64::from(config.index_interval_bytes) && !is_entry {
             return Err(wrong(batch.position, "the offset index is too short"));
         }
         if timestamp_of_records(&batch.header) > segment.max_timestamp {
             return Err(wrong(batch.position, "the time index is too short"));
         }
         next_offset = batch.header.next_offset();
-        segment.since_index_entry += batch.header.size_in_bytes() as u64;
+        segment.bytes_since_index_entry += batch.header.size_in_bytes() as u64;
     }
     Ok(next_offset)
 }
@@ -181,35 +184,36 @@ fn walk_end(file: &File, segment: &mut Segment, config: &LogConfig) -> Result<Of
 pub(super) struct Recovered {
     pub(super) segment: Segment,
     pub(super) next_offset: Offset,
-    /// The producers at its end.
+    /// The producer state at the end of the segment.
     pub(super) producers: ProducerState,
-    /// Why the file was cut, if it was.
-    pub(super) cut: Option<String>,
+    /// The reason for truncating the file, if it was truncated.
+    pub(super) truncation_reason: Option<String>,
 }
 
 /// The recovery of one segment.
 pub(super) struct Recovery<'r> {
     pub(super) folder: &'r Path,
-    /// The segments before it.
+    /// The earlier segments.
     pub(super) before: &'r [Extent],
     pub(super) base: Offset,
     pub(super) next_base: Option<Offset>,
-    /// The segments behind it, which go when this one is cut.
+    /// The later segments, which are deleted if this one is truncated.
     pub(super) later: &'r [Offset],
     pub(super) config: &'r LogConfig,
-    /// Nobody flushes what lies below it once more.
+    /// Later flushes skip data below this offset, so a transaction index rebuilt below it must be
+    /// flushed now.
     pub(super) recovery_point: Offset,
-    /// The file ends at the last valid batch afterwards; without it damage is an error, and checksums
-    /// are left to the readers.
-    pub(super) may_cut: bool,
+    /// Truncate the file after the last valid batch. If false, corruption is an error and checksums
+    /// are left to readers.
+    pub(super) may_truncate: bool,
 }
 
 impl Recovery<'_> {
-    /// Goes through every batch once, and writes the indexes anew.
+    /// Scans every batch once and rebuilds the indexes.
     pub(super) fn run(&self) -> Result<Recovered, LogError> {
         let path = SegmentFile::Log.path(self.folder, self.base);
         let (file, metadata) = open(self.folder, self.base)?;
-        let mut segment = blank(self.folder, self.base, self.config);
+        let mut segment = empty_segment(self.folder, self.base, self.config);
         let mut producers = replay::producers_before(self.folder, self.before, self.base)?;
         let (mut aborted, mut next_offset) = (Vec::new(), self.base);
         let modified_ms = segment.modified_ms;
@@ -223,30 +227,32 @@ impl Recovery<'_> {
             };
             segment.append(&batch.header, self.config.index_interval_bytes, modified_ms);
             if batch.position == 0 {
-                set_first(&mut segment, &batch);
+                set_first_batch_times(&mut segment, &batch);
             }
             let entry = replay::replay_batch(&mut producers, &walk, &batch);
             aborted.extend(entry.map_err(|e| LogError::io("read", path.clone(), e))?);
             next_offset = batch.header.next_offset();
         };
         if let Some(reason) = &stop {
-            if !self.may_cut {
+            if !self.may_truncate {
                 return Err(LogError::corrupt(path, reason.clone()));
             }
             if let Some(dir) = self.folder.parent()
                 && !self.is_torn_write(&file, segment.size, metadata.len())
             {
-                // Acknowledged records may go with the cut. Other replicas or the bucket may still have them.
-                vouching::doubt(dir)?;
+                // The truncation may drop acknowledged records. Other replicas or the bucket may
+                // still have them.
+                vouching::revoke(dir)?;
             }
-            // Before the cut: a start that ends in between would leave them behind a hole.
+            // Remove later segments first. Otherwise a crash between the two steps would leave a
+            // gap.
             tidy::remove_segments(self.folder, self.later)?;
         }
-        // Also without a cut: blocks reserved behind the end go back.
+        // Always set the length, because this also releases preallocated blocks.
         sys::set_len(&file, segment.size).map_err(|e| LogError::io("trim", path, e))?;
         segment.written_size = segment.size;
         if self.next_base.is_some() || stop.is_some() {
-            segment.index_time();
+            segment.index_max_timestamp();
         }
         write_indexes(self.folder, &mut segment)?;
         segment.has_aborts = !aborted.is_empty();
@@ -257,11 +263,12 @@ impl Recovery<'_> {
             segment,
             next_offset,
             producers,
-            cut: stop,
+            truncation_reason: stop,
         })
     }
 
-    /// True if the bytes from `position` to `end` are the beginning of the log's last batch, as a kill during a write leaves it.
+    /// Returns true if `position..end` is an incomplete final batch, as left by a kill during a
+    /// write.
     fn is_torn_write(&self, file: &fs::File, position: u64, end: u64) -> bool {
         let mut walk = BatchWalk::new(file, position, end, RECOVER_WINDOW);
         self.later.is_empty()
@@ -286,24 +293,24 @@ fn next_valid(
         })
     };
     if batch.header.base_offset < next_offset {
-        return wrong("offsets go back");
+        return wrong("offsets are out of order");
     }
     let last_offset = batch.header.last_offset();
     if last_offset < next_offset || last_offset - base > i64::from(i32::MAX) {
         return wrong("the offset is out of the segment's range");
     }
     if next_base.is_some_and(|next| last_offset >= next) {
-        return wrong("its offsets reach into the next segment");
+        return wrong("the offsets overlap the next segment");
     }
-    if recovery.may_cut {
+    if recovery.may_truncate {
         walk.verify(&batch)?;
     }
     Ok(Some(batch))
 }
 
 fn write_indexes(folder: &Path, segment: &mut Segment) -> Result<(), LogError> {
-    let offsets = segment.offset_index.take_bytes(|_| true);
-    let times = segment.time_index.take_bytes(|_| true);
+    let offsets = segment.offset_index.encode_buffered(|_| true);
+    let times = segment.time_index.encode_buffered(|_| true);
     let base = segment.base_offset;
     for (kind, bytes) in [
         (SegmentFile::OffsetIndex, &offsets),
@@ -326,12 +333,12 @@ fn write_transaction_index(
     let encoded = aborted.iter().map(AbortedTransaction::encode);
     let bytes: Vec<u8> = encoded.flatten().collect();
     if fs::read(&path).unwrap_or_default() == bytes && !bytes.is_empty() {
-        return Ok(()); // after most crashes; what was flushed stays so
+        return Ok(()); // the usual case; a flushed file stays flushed
     }
     if !bytes.is_empty() {
         return sys::replace_file(&path, &bytes, sync);
     }
-    sys::remove_if_there(&path)?;
+    sys::remove_if_exists(&path)?;
     if sync {
         sys::sync_parent(&path)
     } else {

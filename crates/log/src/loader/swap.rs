@@ -1,7 +1,7 @@
-//! What an interrupted deletion or cleaning left behind (L-25).
+//! Cleans up after an interrupted segment deletion or compaction (L-25).
 //!
-//! **Crash safety**: each step may be cut off and is then done again by the next start. What a swap
-//! replaces is gone from the device before the log file gets its name, which ends the swap.
+//! **Crash safety**: the next startup repeats any interrupted step. The replaced segments are
+//! durably removed before the log file gets its final name, which completes the swap.
 
 use std::path::Path;
 
@@ -14,8 +14,8 @@ use crate::scan::BatchWalk;
 use crate::segment::SegmentFile;
 use crate::sys;
 
-/// Removes `.deleted` and `.cleaned` files, and completes `.swap` files unless the cleaning that
-/// made them had not ended.
+/// Removes `.deleted` and `.cleaned` files. Completes the swap of `.swap` files, or removes them if
+/// their cleaning was unfinished.
 pub(super) fn finish_swaps(folder: &Path) -> Result<(), LogError> {
     let names = tidy::names(folder)?;
     let base_of = |name: &str| {
@@ -27,25 +27,25 @@ pub(super) fn finish_swaps(folder: &Path) -> Result<(), LogError> {
         .filter(|n| n.ends_with(CLEANED))
         .filter_map(|n| base_of(n));
     let first_unfinished = unfinished.min().unwrap_or(Offset::MAX);
-    let is_void =
+    let is_invalid =
         |name: &str| name.ends_with(SWAP) && base_of(name).is_none_or(|b| b >= first_unfinished);
-    // Those that are void go before what makes them so.
-    let voids = names.iter().filter(|n| is_void(n));
+    // Remove invalid `.swap` files before the `.cleaned` files that mark them as invalid.
+    let invalid = names.iter().filter(|n| is_invalid(n));
     let others = names
         .iter()
         .filter(|n| n.ends_with(DELETED) || n.ends_with(CLEANED));
     let mut is_changed = false;
-    for name in voids {
-        sys::remove_if_there(&folder.join(name))?;
+    for name in invalid {
+        sys::remove_if_exists(&folder.join(name))?;
         is_changed = true;
     }
     if is_changed {
         sys::sync_folder(folder)?;
     }
     for name in others {
-        sys::remove_if_there(&folder.join(name))?;
+        sys::remove_if_exists(&folder.join(name))?;
     }
-    let swaps = names.iter().filter(|n| n.ends_with(SWAP) && !is_void(n));
+    let swaps = names.iter().filter(|n| n.ends_with(SWAP) && !is_invalid(n));
     let mut bases: Vec<Offset> = swaps.filter_map(|n| base_of(n)).collect();
     bases.dedup();
     bases.into_iter().try_for_each(|base| finish(folder, base))
@@ -53,10 +53,10 @@ pub(super) fn finish_swaps(folder: &Path) -> Result<(), LogError> {
 
 /// Completes the swap of the segment at `base`.
 fn finish(folder: &Path, base: Offset) -> Result<(), LogError> {
-    let swapped = |kind: SegmentFile| kind.marked_path(folder, base, SWAP);
+    let swapped = |kind: SegmentFile| kind.path_with_suffix(folder, base, SWAP);
     match sys::open(&swapped(SegmentFile::Log), false) {
         Ok(file) => remove_covered(folder, base, &file)?,
-        // It has its name already, and nothing that it replaces is left.
+        // The log file already has its final name, so the replaced segments are gone.
         Err(e) if e.kind() == std::io::ErrorKind::NotFound => {}
         Err(e) => return Err(LogError::io("open", swapped(SegmentFile::Log), e)),
     }
@@ -66,12 +66,12 @@ fn finish(folder: &Path, base: Offset) -> Result<(), LogError> {
     sys::sync_folder(folder)
 }
 
-/// Removes the segments that the swapped one at `base` replaces: those that begin inside it.
+/// Removes the segments that start inside the `.swap` segment at `base`.
 fn remove_covered(folder: &Path, base: Offset, file: &std::fs::File) -> Result<(), LogError> {
-    let path = SegmentFile::Log.marked_path(folder, base, SWAP);
+    let path = SegmentFile::Log.path_with_suffix(folder, base, SWAP);
     let size = file
         .metadata()
-        .map_err(|e| LogError::io("look at", path, e))?
+        .map_err(|e| LogError::io("stat", path, e))?
         .len();
     let mut walk = BatchWalk::new(file, 0, size, 64 * 1024);
     let mut end = base.saturating_add(1);
@@ -81,10 +81,10 @@ fn remove_covered(folder: &Path, base: Offset, file: &std::fs::File) -> Result<(
     for name in tidy::names(folder)? {
         if let Some((other, kind)) = SegmentFile::parse(&name)
             && (base..end).contains(&other)
-            // The producers at its beginning are as they were.
+            // The producer snapshot at `base` is still valid.
             && (kind != SegmentFile::ProducerSnapshot || other != base)
         {
-            sys::remove_if_there(&folder.join(name))?;
+            sys::remove_if_exists(&folder.join(name))?;
         }
     }
     sys::sync_folder(folder)

@@ -1,4 +1,4 @@
-//! The files of a partition folder at start: segments, orphans, snapshots (L-24, L-25).
+//! Lists a partition's segments and snapshots at startup and removes orphaned files (L-24, L-25).
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -13,7 +13,7 @@ use crate::replay;
 use crate::segment::SegmentFile;
 use crate::sys;
 
-/// Names in a folder that are text.
+/// Returns the sorted file names in a directory, skipping names that are not UTF-8.
 pub(crate) fn names(folder: &Path) -> Result<Vec<String>, LogError> {
     let fail = |e| LogError::io("list", folder, e);
     let mut names = Vec::new();
@@ -26,7 +26,7 @@ pub(crate) fn names(folder: &Path) -> Result<Vec<String>, LogError> {
     Ok(names)
 }
 
-/// Base offsets of the segments, ascending. Index files without a log file are removed.
+/// Returns the base offsets of the segments, ascending. Index files without a log file are removed.
 pub(super) fn segment_bases(folder: &Path) -> Result<Vec<Offset>, LogError> {
     let names = names(folder)?;
     let files: Vec<_> = names
@@ -40,23 +40,23 @@ pub(super) fn segment_bases(folder: &Path) -> Result<Vec<Offset>, LogError> {
         .collect();
     for (base, kind) in files {
         if kind != SegmentFile::ProducerSnapshot && !bases.contains(&base) {
-            // A kill between the deletion of a segment's files leaves it; nothing is lost.
-            tracing::debug!(folder = %folder.display(), base, "an index without its log is removed");
-            sys::remove_if_there(&kind.path(folder, base))?;
+            // A kill during a segment deletion can leave this file. No data is lost.
+            tracing::debug!(folder = %folder.display(), base, "removing an orphaned index");
+            sys::remove_if_exists(&kind.path(folder, base))?;
         }
     }
     for name in names.iter().filter(|name| name.ends_with(".tmp")) {
-        sys::remove_if_there(&folder.join(name))?;
+        sys::remove_if_exists(&folder.join(name))?;
     }
     Ok(bases.into_iter().collect())
 }
 
-/// Removes all files of these segments, which are ascending, from the device too; the newest first, so
-/// that half of it leaves no hole.
+/// Durably removes all files of the segments in `bases`, which must be ascending. Starts with the
+/// newest segment, so that a crash leaves no gap.
 pub(crate) fn remove_segments(folder: &Path, bases: &[Offset]) -> Result<(), LogError> {
     for base in bases.iter().rev() {
         for kind in SegmentFile::ALL {
-            sys::remove_if_there(&kind.path(folder, *base))?;
+            sys::remove_if_exists(&kind.path(folder, *base))?;
         }
     }
     if bases.is_empty() {
@@ -65,8 +65,8 @@ pub(crate) fn remove_segments(folder: &Path, bases: &[Offset]) -> Result<(), Log
     sys::sync_folder(folder)
 }
 
-/// The newest readable snapshot at or below `log_end` with its offset. Snapshots above it, damaged
-/// ones, and those that belong to no segment (but the newest) are removed.
+/// Returns the latest valid snapshot at or below `log_end`, with its offset. Removes snapshots
+/// above `log_end`, corrupt snapshots, and older snapshots that belong to no segment.
 pub(super) fn newest_snapshot(
     folder: &Path,
     log_end: Offset,
@@ -76,7 +76,7 @@ pub(super) fn newest_snapshot(
     for offset in replay::snapshot_offsets(folder)?.into_iter().rev() {
         let is_needed = newest.is_none() || bases.binary_search(&offset).is_ok();
         if offset > log_end || !is_needed {
-            sys::remove_if_there(&SegmentFile::ProducerSnapshot.path(folder, offset))?;
+            sys::remove_if_exists(&SegmentFile::ProducerSnapshot.path(folder, offset))?;
             continue;
         }
         if newest.is_some() {
@@ -85,21 +85,24 @@ pub(super) fn newest_snapshot(
         match replay::read_snapshot(folder, offset)? {
             (_, Some(state)) => newest = Some((state, offset)),
             (path, None) => {
-                tracing::warn!(path = %path.display(), "a damaged producer snapshot is removed");
-                sys::remove_if_there(&path)?;
+                tracing::warn!(
+                    path = %path.display(),
+                    "removing a corrupt producer snapshot; rebuilding the state from the log"
+                );
+                sys::remove_if_exists(&path)?;
             }
         }
     }
     Ok(newest)
 }
 
-/// When a file was last changed, in ms since the Unix epoch; 0 when the system does not know.
+/// Returns a file's modification time in ms since the Unix epoch, or 0 if unavailable.
 pub(crate) fn modified_ms(path: &Path) -> i64 {
     let modified = fs::metadata(path).and_then(|m| m.modified()).ok();
     modified.and_then(unix_ms).unwrap_or(0)
 }
 
-/// When a file was made, in ms since the Unix epoch, on file systems that know it.
+/// Returns a file's creation time in ms since the Unix epoch, if the file system records it.
 pub(crate) fn created_ms(path: &Path) -> Option<i64> {
     let created = fs::metadata(path).and_then(|m| m.created()).ok();
     created.and_then(unix_ms)

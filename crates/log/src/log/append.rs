@@ -1,4 +1,5 @@
-//! Appending as leader: sequence check, offset, roll, tail, writer (2.3, P-40, P-50…P-57, L-1…L-4).
+//! The leader's append path: checks sequences, assigns offsets, rolls segments and queues the write
+//! (2.3, P-40, P-50…P-57, L-1…L-4).
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -9,7 +10,7 @@ use strandline_types::{LeaderEpoch, NO_TIMESTAMP, Offset, TimestampType};
 use super::{Log, LogState, RollItem, WriteItem};
 use crate::error::AppendError;
 use crate::producer_snapshot;
-use crate::producer_state::{BatchMemory, Verdict};
+use crate::producer_state::{BatchMetadata, Verdict};
 use crate::roll::should_roll;
 use crate::segment::Segment;
 use crate::verification::AppendChecks;
@@ -17,7 +18,7 @@ use crate::verification::AppendChecks;
 /// A body below this size is copied, so that it does not keep a large receive buffer alive.
 pub(super) const DETACH_BELOW_BYTES: usize = 8 * 1024;
 
-/// What became of an append.
+/// The result of a successful append.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Appended {
     /// Offset of the first record (inclusive).
@@ -27,18 +28,19 @@ pub struct Appended {
     pub last_offset: Offset,
     /// The batch's time in ms when the broker set it, -1 for CreateTime (P-83).
     pub log_append_time_ms: i64,
-    /// First offset over both tiers.
+    /// First offset across both tiers.
     pub log_start_offset: Offset,
-    /// The batch was there already; the offsets are those of the original (P-50).
+    /// The batch is a duplicate. The offsets are those of the original (P-50).
     pub duplicate: bool,
-    /// The leadership with which it was appended, or found.
+    /// The leader epoch in which the batch was appended or detected as a duplicate.
     pub leader_epoch: LeaderEpoch,
 }
 
 impl Log {
-    /// Takes a validated batch: gives it its offsets and `epoch`, and queues it for the writer.
-    /// Returns before it is written: see [`Appended::last_offset`] and [`Log::set_on_written`].
-    /// On an error nothing was appended.
+    /// Assigns offsets and `epoch` to a validated batch and queues it for the writer.
+    ///
+    /// Returns before the batch is written: see [`Appended::last_offset`] and
+    /// [`Log::set_on_written`]. On error, nothing is appended.
     pub fn append_as_leader(
         &self,
         batch: Batch,
@@ -48,7 +50,7 @@ impl Log {
         self.append_checked(batch, epoch, AppendChecks::default(), now_ms)
     }
 
-    /// As [`Log::append_as_leader`], with what transactions demand beside it.
+    /// Like [`Log::append_as_leader`], with additional transaction checks.
     pub fn append_checked(
         &self,
         mut batch: Batch,
@@ -68,7 +70,7 @@ impl Log {
         let appended = {
             let mut state = self.state.lock();
             self.check_open(&state)?;
-            if epoch < state.oldest_leadership {
+            if epoch < state.min_leader_epoch {
                 return Err(AppendError::LeadershipOver { epoch });
             }
             let segment_bytes = state.config.segment_bytes;
@@ -83,7 +85,9 @@ impl Log {
                 .log_end_offset()
                 .checked_add(i64::from(header.last_offset_delta) + 1);
             if end.is_none() {
-                return Err(AppendError::InvalidBatch("the offsets are used up".into()));
+                return Err(AppendError::InvalidBatch(
+                    "the offset would overflow".into(),
+                ));
             }
             let marker = match state.producers.check(&batch, &header, checks) {
                 Ok(Verdict::Append(marker)) => marker,
@@ -91,7 +95,8 @@ impl Log {
                     return Ok(self.duplicate(&header, original, epoch));
                 }
                 Err(error) => {
-                    // After a batch that was refused for want of space, the sequence of the next one is wrong.
+                    // If a full disk rejected the previous batch, this one is out of sequence.
+                    // Report the full disk instead.
                     self.dir.check_space()?;
                     return Err(error);
                 }
@@ -100,7 +105,7 @@ impl Log {
             header.base_offset = self.log_end_offset();
             header.partition_leader_epoch = epoch;
             batch.set_offset_and_epoch(header.base_offset, epoch);
-            self.take(&mut state, batch, &header, marker, now_ms)
+            self.append_locked(&mut state, batch, &header, marker, now_ms)
         };
         self.dir.tail.enforce();
         Ok(appended)
@@ -109,7 +114,7 @@ impl Log {
     fn duplicate(
         &self,
         header: &BatchHeader,
-        original: BatchMemory,
+        original: BatchMetadata,
         leader_epoch: LeaderEpoch,
     ) -> Appended {
         let by_broker = header.attributes.timestamp_type() == TimestampType::LogAppendTime;
@@ -127,8 +132,9 @@ impl Log {
         }
     }
 
-    /// Takes a batch that has its offsets and epoch: into the segments, the tail, and the writer's queue.
-    pub(super) fn take(
+    /// Adds a batch with assigned offsets and epoch to the active segment, the tail and the write
+    /// queue.
+    pub(super) fn append_locked(
         &self,
         state: &mut LogState,
         batch: Batch,
@@ -145,7 +151,7 @@ impl Log {
         let interval = state.config.index_interval_bytes;
         state.segments.active_mut().append(header, interval, now_ms);
         match marker {
-            // Cleaning has left nothing of this marker but its place: the transaction that it ended is over.
+            // Compaction emptied this marker, so its transaction is already complete.
             None if header.attributes.is_control() => {}
             None => state.producers.apply_data(header),
             Some(marker) => {
@@ -178,8 +184,10 @@ impl Log {
         }
     }
 
-    /// Where a segment begins that has this batch first. A leader may have cleaned away what came before it: the segment covers that,
-    /// too, since a gap between two segments looks like a loss after a crash (L-20).
+    /// Returns the base offset for a new segment whose first batch is `first`.
+    ///
+    /// The leader may have compacted away the offsets before that batch. The segment covers them
+    /// too, because recovery treats a gap between segments as data loss (L-20).
     fn next_base(&self, first: &BatchHeader) -> Offset {
         let end = self.log_end_offset();
         // The indexes have 32 bits for an offset.
@@ -187,10 +195,10 @@ impl Log {
         if fits { end } else { first.base_offset }
     }
 
-    /// Seals the active segment and begins one at `base`.
+    /// Seals the active segment and starts a new one at `base`.
     pub(super) fn roll_locked(&self, state: &mut LogState, base: Offset, now_ms: i64) {
         state.is_changed = true;
-        state.segments.active_mut().index_time();
+        state.segments.active_mut().index_max_timestamp();
         let jitter_ms = jitter(state.config.segment_jitter_ms);
         state.segments.roll(Segment::new(base, now_ms, jitter_ms));
         let producer_snapshot = producer_snapshot::encode(&state.producers);
@@ -204,7 +212,7 @@ impl Log {
     }
 }
 
-/// A random number in `[0, bound)`.
+/// Returns a random number in `[0, bound)`.
 pub(crate) fn jitter(bound_ms: i64) -> i64 {
     if bound_ms <= 0 {
         return 0;

@@ -1,4 +1,4 @@
-//! What the cleaner asks a log and tells it (L-40, L-42, L-49).
+//! The `Log` methods used by the cleaner (L-40, L-42, L-49).
 
 use std::collections::HashMap;
 
@@ -20,25 +20,25 @@ pub(crate) struct SealedView {
     pub(crate) modified_ms: i64,
 }
 
-/// The place of a producer that is remembered (L-42).
+/// The last position of an unexpired producer (L-42).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct LastOfProducer {
+pub(crate) struct ProducerPosition {
     /// Offset of its last record; `None` when only markers are known.
     pub(crate) last_offset: Option<Offset>,
     pub(crate) epoch: ProducerEpoch,
 }
 
 impl Log {
-    /// What decides whether, and how far, the log may be cleaned. `None` when it is not to be: not
-    /// compacted, closed, or a segment is being put in.
-    pub(crate) fn clean_facts(&self) -> Option<LogFacts> {
+    /// Returns the inputs for planning a round. Returns `None` if the log is not compacted, is
+    /// closed, or has a swap in progress.
+    pub(crate) fn cleaner_view(&self) -> Option<LogFacts> {
         let state = self.state.lock();
         if self.check_open(&state).is_err() || !state.config.compact || state.cleaning.is_swapping {
             return None;
         }
         let offsets = self.offsets.view();
-        // What the writer is still at is not sealed yet.
-        let active_base = state.segments.active().base_offset.min(state.writing);
+        // The writer's current segment is not sealed yet.
+        let active_base = state.segments.active().base_offset.min(state.writer_base);
         let sealed = state.segments.iter().map_while(|s| {
             (s.base_offset < active_base).then_some(SegmentFacts {
                 base_offset: s.base_offset,
@@ -57,7 +57,7 @@ impl Log {
         })
     }
 
-    /// The sealed segments that begin below `end`, oldest first.
+    /// Returns the sealed segments that begin below `end`, oldest first.
     pub(crate) fn sealed_below(&self, end: Offset) -> Result<Vec<SealedView>, LogError> {
         let state = self.state.lock();
         self.check_open(&state)?;
@@ -76,14 +76,14 @@ impl Log {
         Ok(views.collect())
     }
 
-    /// Where each remembered producer is.
-    pub(crate) fn lasts_of_producers(&self) -> HashMap<ProducerId, LastOfProducer> {
+    /// Returns the last position of each unexpired producer.
+    pub(crate) fn producer_positions(&self) -> HashMap<ProducerId, ProducerPosition> {
         let state = self.state.lock();
         let entries = state.producers.entries().iter();
         entries
             .map(|(id, entry)| {
                 let last_offset = entry.last_data_offset();
-                let last = LastOfProducer {
+                let last = ProducerPosition {
                     last_offset: (last_offset >= 0).then_some(last_offset),
                     epoch: entry.epoch,
                 };
@@ -92,7 +92,7 @@ impl Log {
             .collect()
     }
 
-    /// Notes that everything below `end` is cleaned, and writes that down (L-49). Blocks.
+    /// Records and checkpoints that the log is clean below `end` (L-49). Blocks.
     pub(crate) fn set_cleaned_to(&self, end: Offset) -> Result<(), LogError> {
         {
             let mut state = self.state.lock();
@@ -103,8 +103,8 @@ impl Log {
         self.dir.write_cleaner_checkpoint()
     }
 
-    /// Seals an active segment whose first batch is older than `max.compaction.lag.ms` allows, which
-    /// otherwise would wait for the next batch (L-40); whether it did.
+    /// Rolls the active segment if its first batch is older than `max.compaction.lag.ms`. An idle
+    /// log would otherwise not roll until the next append (L-40). Returns true if it rolled.
     pub(crate) fn roll_for_compaction(&self, now_ms: i64) -> Result<bool, LogError> {
         let mut state = self.state.lock();
         self.check_open(&state)?;
@@ -114,14 +114,14 @@ impl Log {
         Ok(state.config.compact && age > lag_ms && self.roll_if_not_empty(&mut state, now_ms))
     }
 
-    /// True if the log is being truncated, or was closed or deleted. The cleaner must then let go of the folder.
-    pub(crate) fn wants_its_folder(&self) -> bool {
+    /// Returns true if the log is being truncated, or is closed or deleted. The cleaner must then
+    /// release the partition directory.
+    pub(crate) fn must_release_folder(&self) -> bool {
         self.state.lock().status != Status::Open
     }
 
-    /// An error that no part of the log survives: its directory goes offline, unless it was the log
-    /// that went away.
-    pub(crate) fn swap_failed(&self, error: LogError) {
+    /// Takes the log directory offline after a fatal error, unless the log was closed or deleted.
+    pub(crate) fn fail_dir(&self, error: LogError) {
         let is_gone = matches!(error, LogError::Closed | LogError::Deleted(_)) || self.is_deleted();
         if !is_gone {
             self.dir.fail(error);

@@ -1,4 +1,5 @@
-//! Whether the device knows the files of a log by name: without that, what is in them is lost all the same.
+//! Tracks whether a log's directory entries are durable. A flushed file is still lost if its entry
+//! is not.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -8,74 +9,75 @@ use crate::error::LogError;
 use crate::files::FileCache;
 use crate::{leader_epochs, partition_metadata, sys};
 
-/// The names of a log's files.
+/// The durability of a log's directory entries.
 #[derive(Debug)]
-pub(crate) struct FileNames {
+pub(crate) struct DirEntries {
     folder: Arc<Path>,
-    /// How often files were made here that the device may not know by name; once at the beginning.
-    made: AtomicU64,
-    /// How many of these times are on the device. 0 also when `partition.metadata` may not be: it need not
-    /// be before the first flush.
+    /// Counts file creations. Starts at 1.
+    created: AtomicU64,
+    /// The value of `created` at the last flush. While it is 0, `partition.metadata` also needs a
+    /// flush.
     durable: AtomicU64,
-    /// The one of these times at which the leader epochs were written last.
-    epochs_made: AtomicU64,
+    /// The value of `created` when the leader epochs were last written.
+    epochs_created: AtomicU64,
 }
 
-impl FileNames {
+impl DirEntries {
     pub(crate) fn new(folder: Arc<Path>) -> Self {
         Self {
             folder,
-            made: AtomicU64::new(1),
+            created: AtomicU64::new(1),
             durable: AtomicU64::new(0),
-            epochs_made: AtomicU64::new(1), // by the start, perhaps
+            epochs_created: AtomicU64::new(1), // loading may have rewritten the file
         }
     }
 
-    /// Notes that a file was made whose name a flush must cover.
-    pub(crate) fn made(&self) {
-        self.made.fetch_add(1, Ordering::Release);
+    /// Records a new file whose directory entry must be flushed.
+    pub(crate) fn file_created(&self) {
+        self.created.fetch_add(1, Ordering::Release);
     }
 
-    /// Notes that the file of the leader epochs was replaced, which a flush must cover. For the writer
-    /// alone, as [`FileNames::made`].
+    /// Records that the leader epoch checkpoint was replaced and must be flushed. Only the writer
+    /// may call this or [`DirEntries::file_created`].
     pub(crate) fn epochs_written(&self) {
-        let next = self.made.load(Ordering::Relaxed) + 1;
-        self.epochs_made.store(next, Ordering::Release); // before: a flush in between must see it
-        self.made();
+        let next = self.created.load(Ordering::Relaxed) + 1;
+        self.epochs_created.store(next, Ordering::Release); // first, so a concurrent flush sees it
+        self.file_created();
     }
 
-    /// True when there is nothing for [`FileNames::flush`] to do.
+    /// Returns true if there is nothing for [`DirEntries::flush`] to do.
     pub(crate) fn are_durable(&self) -> bool {
-        self.durable.load(Ordering::Acquire) == self.made.load(Ordering::Acquire)
+        self.durable.load(Ordering::Acquire) == self.created.load(Ordering::Acquire)
     }
 
-    /// Makes durable what a flushed record is found by: the names of the files, the folder's own, whose
-    /// folder it is, and in which leader epochs its records were written. A start asks the batches for
-    /// those only from the recovery point on.
+    /// Flushes the metadata needed to find flushed records after a power loss.
+    ///
+    /// This covers the directory entries of the files and of the partition directory, the topic id,
+    /// and the leader epochs. Recovery rebuilds epochs from batches only above the recovery point.
     pub(crate) fn flush(&self, files: &FileCache) -> Result<(), LogError> {
-        let made = self.made.load(Ordering::Acquire);
+        let created = self.created.load(Ordering::Acquire);
         let durable = self.durable.load(Ordering::Acquire);
         if durable == 0 {
             let path = self.folder.join(partition_metadata::FILE_NAME);
-            files.spare(|| sys::sync_path(&path))?;
+            files.with_eviction(|| sys::sync_path(&path))?;
         }
-        if self.epochs_made.load(Ordering::Acquire) > durable {
-            self.flush_if_there(files, &self.folder.join(leader_epochs::FILE_NAME))?;
+        if self.epochs_created.load(Ordering::Acquire) > durable {
+            self.flush_if_exists(files, &self.folder.join(leader_epochs::FILE_NAME))?;
         }
         self.flush_folder(files)?;
-        files.spare(|| sys::sync_parent(&self.folder))?;
-        self.durable.fetch_max(made, Ordering::Release);
+        files.with_eviction(|| sys::sync_parent(&self.folder))?;
+        self.durable.fetch_max(created, Ordering::Release);
         Ok(())
     }
 
-    /// Makes the names in the folder durable.
+    /// Flushes the entries of the partition directory.
     pub(crate) fn flush_folder(&self, files: &FileCache) -> Result<(), LogError> {
-        files.spare(|| sys::sync_folder(&self.folder))
+        files.with_eviction(|| sys::sync_folder(&self.folder))
     }
 
-    /// Flushes a file that need not be there.
-    pub(crate) fn flush_if_there(&self, files: &FileCache, path: &Path) -> Result<(), LogError> {
-        match files.spare(|| sys::sync_path(path)) {
+    /// Flushes a file if it exists.
+    pub(crate) fn flush_if_exists(&self, files: &FileCache, path: &Path) -> Result<(), LogError> {
+        match files.with_eviction(|| sys::sync_path(path)) {
             Err(e) if e.is_not_found() => Ok(()),
             other => other,
         }

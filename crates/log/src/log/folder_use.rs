@@ -1,26 +1,26 @@
-//! Who works on a log's folder by the names in it: as long as someone does, [`Log::delete`] waits.
+//! A guard that makes [`Log::delete`] wait while a thread accesses the log's files by path.
 //!
-//! A topic that is created anew gets the same path, and with the same offsets the same names. Whoever
-//! went on by name would rename, or remove, what is not this log's any more.
+//! A recreated topic reuses the same paths. Without the guard, a thread could rename or remove
+//! files of the new log.
 
 use std::path::Path;
 
 use super::{Log, LogState};
 use crate::error::LogError;
 
-/// The folder is this log's until this is dropped, which takes the log's lock.
+/// Keeps the partition directory owned by this log. Dropping the guard takes the log's lock.
 #[must_use]
-pub(crate) struct FolderUse<'l> {
+pub(crate) struct FolderGuard<'l> {
     log: &'l Log,
 }
 
-impl FolderUse<'_> {
+impl FolderGuard<'_> {
     pub(crate) fn path(&self) -> &Path {
         &self.log.folder
     }
 }
 
-impl Drop for FolderUse<'_> {
+impl Drop for FolderGuard<'_> {
     fn drop(&mut self) {
         let mut state = self.log.state.lock();
         state.folder_users -= 1;
@@ -29,16 +29,16 @@ impl Drop for FolderUse<'_> {
 }
 
 impl Log {
-    /// Errors: it is the folder of no log any more, or of one that is being deleted.
-    pub(crate) fn use_folder(&self) -> Result<FolderUse<'_>, LogError> {
+    /// Acquires the guard. Fails if the log is not open, for example during or after deletion.
+    pub(crate) fn use_folder(&self) -> Result<FolderGuard<'_>, LogError> {
         let mut state = self.state.lock();
         self.check_open(&state)?;
         Ok(self.use_folder_locked(&mut state))
     }
 
-    /// For an open log. To be dropped after the lock.
-    pub(super) fn use_folder_locked(&self, state: &mut LogState) -> FolderUse<'_> {
+    /// Acquires the guard for an open log. Release the lock before dropping the guard.
+    pub(super) fn use_folder_locked(&self, state: &mut LogState) -> FolderGuard<'_> {
         state.folder_users += 1;
-        FolderUse { log: self }
+        FolderGuard { log: self }
     }
 }

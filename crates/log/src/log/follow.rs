@@ -1,8 +1,9 @@
-//! What a follower does with its log: it appends what the leader sent, and removes what the leader does not have.
+//! Follower operations: appending the leader's batches and truncating divergent records.
 //!
-//! **Crash safety**: a truncation first lowers the recovery point on the device, then removes files from the newest
-//! backwards, then cuts one. Whatever is left after a crash is a prefix of the old log, and the next start checks
-//! everything from the recovery point on. An error in the middle takes the log directory offline.
+//! **Crash safety**: a truncation first durably lowers the recovery point. It then removes
+//! segments, newest first, and finally truncates one file. A crash therefore leaves a prefix of the
+//! old log, which the next startup checks from the recovery point. An error during these steps
+//! takes the log directory offline.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
@@ -20,22 +21,22 @@ use crate::segment::SegmentFile;
 use crate::stop_summary::StopSummary;
 use crate::sys;
 
-/// Batch headers are read in pieces of this size.
+/// Buffer size for reading batch headers.
 const WINDOW_BYTES: usize = 4096;
 
-/// Where a truncation cuts.
-struct Cut {
+/// The position at which to truncate.
+struct TruncationPoint {
     /// Base offset of the segment that becomes the last one.
     base: Offset,
-    /// Bytes of it that stay.
+    /// Bytes to keep in that segment.
     position: u64,
     /// Base offsets of the segments after it.
     later: Vec<Offset>,
 }
 
 impl Log {
-    /// Appends a batch as the leader sent it, with the leader's offsets and epoch. Errors: it is damaged, or begins below
-    /// the log end offset; nothing was appended.
+    /// Appends a batch with the leader's offsets and epoch. Fails without appending if the batch is
+    /// corrupt or starts below the log end offset.
     pub fn append_as_follower(
         &self,
         mut batch: Batch,
@@ -62,25 +63,25 @@ impl Log {
                     "the leader's batch begins at offset {base}, but the log ends at {end}"
                 )));
             }
-            self.take(&mut state, batch, &header, marker, now_ms)
+            self.append_locked(&mut state, batch, &header, marker, now_ms)
         };
         self.dir.tail.enforce();
         Ok(appended)
     }
 
-    /// The leadership with this epoch is over: appends that began with it, or with an earlier one, are refused.
+    /// Ends the leadership of `epoch`. Appends with this or an earlier epoch are then rejected.
     pub fn end_leadership(&self, epoch: LeaderEpoch) {
         let mut state = self.state.lock();
-        state.oldest_leadership = state.oldest_leadership.max(epoch.saturating_add(1));
+        state.min_leader_epoch = state.min_leader_epoch.max(epoch.saturating_add(1));
     }
 
-    /// Removes all records at and after `offset`, with the whole batch that holds it. The new log end offset. Nothing can
-    /// be read or appended in the meantime. Blocks on the device.
+    /// Removes the batch that holds `offset` and all later batches. Returns the new log end offset.
+    /// Blocks on disk I/O, and reads and appends fail until it returns.
     ///
-    /// Errors: `offset` is below the local log start offset; the disk is full; a batch there is damaged, and the log stays as it is; or the
-    /// log directory failed with this.
+    /// Fails and leaves the log unchanged if `offset` is below the local log start offset, the disk
+    /// is full, or a batch at that position is corrupt. I/O errors take the log directory offline.
     pub fn truncate_to(&self, offset: Offset) -> Result<Offset, LogError> {
-        let _no_retention = self.retaining.lock();
+        let _no_retention = self.retention_lock.lock();
         let _folder = {
             let mut state = self.state.lock();
             self.check_open(&state)?;
@@ -98,27 +99,27 @@ impl Log {
             }
             self.wait_until(&mut state, |s| {
                 let is_idle = s.queue.is_done();
-                s.status != Status::Open || s.queue.is_held || is_idle
+                s.status != Status::Open || s.queue.is_waiting_for_space || is_idle
             })?;
             self.check_open(&state)?;
-            if state.queue.is_held {
+            if state.queue.is_waiting_for_space {
                 return Err(LogError::DiskFull(Arc::clone(&self.dir.path)));
             }
             state.status = Status::Truncating;
-            // Cleaning and flushes that are under way know the old files. They stop soon now.
+            // Running cleaner rounds and flushes use the old files. The new status stops them soon.
             if let Err(fault) = self.wait_until(&mut state, |s| s.folder_users == 0) {
                 state.status = Status::Open;
                 return Err(fault);
             }
             self.use_folder_locked(&mut state)
         };
-        let cut = self.find_cut(offset);
+        let cut = self.find_truncation_point(offset);
         let is_damaged = matches!(cut, Err(LogError::Corrupt { .. }));
         let parts = cut.and_then(|cut| self.truncate_files(offset, &cut));
         if let Err(error) = &parts
             && !is_damaged
         {
-            // Before the lock is taken: each log of the directory learns of it, also this one.
+            // Call this without the lock, because it notifies every log, including this one.
             self.dir.fail(error.clone());
         }
         let mut state = self.state.lock();
@@ -127,13 +128,13 @@ impl Log {
         self.wake_waiters(&state);
         let flush_ms = state.config.flush_ms;
         drop(state);
-        // One that was due in the meantime was left out.
-        self.plan_flush(flush_ms);
+        // A flush that became due during the truncation was skipped.
+        self.schedule_flush(flush_ms);
         truncated
     }
 
-    fn truncate_files(&self, offset: Offset, cut: &Cut) -> Result<LogParts, LogError> {
-        let Cut {
+    fn truncate_files(&self, offset: Offset, cut: &TruncationPoint) -> Result<LogParts, LogError> {
+        let TruncationPoint {
             base,
             position,
             later,
@@ -145,9 +146,9 @@ impl Log {
         }
         self.tail.clear(&self.dir.tail);
         loader::remove_segments(&self.folder, later)?;
-        // Without its indexes the segment is gone through once more, and they are made anew.
+        // Removing the indexes makes the loader scan the segment and rebuild them.
         for kind in [SegmentFile::OffsetIndex, SegmentFile::TimeIndex] {
-            sys::remove_if_there(&kind.path(&self.folder, *base))?;
+            sys::remove_if_exists(&kind.path(&self.folder, *base))?;
         }
         let path = SegmentFile::Log.path(&self.folder, *base);
         let cut = sys::open(&path, true).and_then(|file| {
@@ -164,11 +165,11 @@ impl Log {
             topic_id: self.topic_id,
             folder: Arc::clone(&self.folder),
             config,
-            // The process is alive, so everything that was written is there.
+            // The process did not crash, so no written data is missing.
             is_clean: true,
             // The replica stays in the ISR, so it must keep all records below the offset.
-            may_cut: false,
-            at_stop: &StopSummary::default(),
+            may_truncate: false,
+            stop_summary: &StopSummary::default(),
             recovery_point: self.recovery_point(),
             is_recovery_point_known: true,
             log_start: Some(self.log_start_offset()),
@@ -180,7 +181,7 @@ impl Log {
         Ok(parts)
     }
 
-    fn find_cut(&self, offset: Offset) -> Result<Cut, LogError> {
+    fn find_truncation_point(&self, offset: Offset) -> Result<TruncationPoint, LogError> {
         let extents: Vec<Extent> = {
             let state = self.state.lock();
             let ends = state.segments.with_ends(self.log_end_offset());
@@ -208,14 +209,14 @@ impl Log {
                 Err(damaged) => return Err(LogError::corrupt(&*path, damaged.to_string())),
             }
         };
-        Ok(Cut {
+        Ok(TruncationPoint {
             base: extent.base,
             position,
             later: later.iter().map(|extent| extent.base).collect(),
         })
     }
 
-    /// Continues with what is on the disk now.
+    /// Replaces the in-memory state with the reloaded state. Returns the log end offset.
     fn install(&self, state: &mut super::LogState, parts: LogParts) -> Offset {
         let LogParts {
             segments,
@@ -227,8 +228,8 @@ impl Log {
             ..
         } = parts;
         offsets.last_stable = producers.last_stable_offset(offsets.high_watermark);
-        state.writing = segments.active().base_offset;
-        self.forget_all_files();
+        state.writer_base = segments.active().base_offset;
+        self.evict_all_files();
         state.segments = segments;
         state.producers = producers;
         state.epochs = epochs;

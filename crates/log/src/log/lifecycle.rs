@@ -1,4 +1,4 @@
-//! Flushing, closing cleanly, deleting, and what happens when the directory fails (L-27, S-24).
+//! Flushing, closing and deleting a log, and handling a failed log directory (L-27, S-24).
 
 use std::fs::{self, File};
 use std::path::PathBuf;
@@ -9,7 +9,7 @@ use strandline_types::{Offset, TopicId, TopicPartition};
 
 use super::{Log, Status};
 use crate::error::LogError;
-use crate::janitor::Chore;
+use crate::janitor::Task;
 use crate::segment::{SegmentFile, SegmentId};
 use crate::{producer_snapshot, sys, writer};
 
@@ -29,7 +29,9 @@ impl Log {
             self.check_open(&state)?;
             let end = self.log_end_offset();
             self.wait_until(&mut state, |s| {
-                s.status != Status::Open || s.queue.is_held || self.written_end_offset() >= end
+                s.status != Status::Open
+                    || s.queue.is_waiting_for_space
+                    || self.written_end_offset() >= end
             })?;
             self.check_open(&state)?;
             if self.written_end_offset() < end {
@@ -44,9 +46,9 @@ impl Log {
         LogError::DiskFull(Arc::clone(&self.dir.path))
     }
 
-    /// Flushes what is written below `offset`.
+    /// Flushes the written batches below `offset`.
     pub(crate) fn flush_to(&self, offset: Offset) -> Result<(), LogError> {
-        // A truncation waits until the recovery point is moved.
+        // Holding this guard makes a truncation wait until this flush has moved the recovery point.
         let _folder;
         let end;
         let segments: Vec<(SegmentId, Option<Offset>)> = {
@@ -62,14 +64,14 @@ impl Log {
             let touched = ends.filter(|(s, next)| *next > from && s.base_offset < end);
             touched
                 .map(|(s, next)| {
-                    let is_sealed = next <= end && s.base_offset < state.writing;
+                    let is_sealed = next <= end && s.base_offset < state.writer_base;
                     (s.id(), is_sealed.then_some(next))
                 })
                 .collect()
         };
         for (segment, sealed_at) in segments {
             match self.flush_segment(segment, sealed_at) {
-                Err(e) if e.is_not_found() => {} // retention was faster
+                Err(e) if e.is_not_found() => {} // deleted by retention
                 other => other?,
             }
         }
@@ -82,8 +84,8 @@ impl Log {
         Ok(())
     }
 
-    /// Plans the flush that `flush.ms` asks for, unless one is planned that comes as soon.
-    pub(crate) fn plan_flush(&self, flush_ms: i64) {
+    /// Schedules a flush after `flush.ms`, unless one is already scheduled by then.
+    pub(crate) fn schedule_flush(&self, flush_ms: i64) {
         if flush_ms == i64::MAX {
             return;
         }
@@ -94,13 +96,14 @@ impl Log {
         if state.flush_due.is_none_or(|planned| at < planned) {
             state.flush_due = Some(at);
             drop(state);
-            let chore = Chore::FlushDue(self.me.clone());
-            self.dir.janitor.add_at(chore, at);
+            let task = Task::FlushDue(self.me.clone());
+            self.dir.janitor.add_at(task, at);
         }
     }
 
-    /// The flush that was planned. One that was planned for later, when `flush.ms` was larger, stays.
-    pub(crate) fn flush_planned(&self) -> Result<(), LogError> {
+    /// Runs the scheduled flush. A flush scheduled for later, under a larger `flush.ms`, stays
+    /// scheduled.
+    pub(crate) fn run_scheduled_flush(&self) -> Result<(), LogError> {
         {
             let mut state = self.state.lock();
             let now = self.dir.clock.instant();
@@ -109,7 +112,7 @@ impl Log {
         self.flush()
     }
 
-    /// Flushes the segment at `base`, which ends at `next`, with its indexes, and all before it.
+    /// Flushes the segment `base..next` with its indexes, and all earlier segments.
     pub(crate) fn flush_rolled(&self, base: Offset, next: Offset) -> Result<(), LogError> {
         if self.recovery_point() < next {
             return self.flush_to(next);
@@ -122,12 +125,12 @@ impl Log {
         match segment.map(|segment| self.flush_segment(segment, Some(next))) {
             Some(Err(e)) if e.is_not_found() => Ok(()),
             Some(result) => result,
-            None => Ok(()), // retention, or cleaning, was faster
+            None => Ok(()), // removed by retention or compaction
         }
     }
 
-    /// Flushes a segment; one that is sealed at an offset with its indexes, and the producers there, from
-    /// which a recovery of what follows begins (P-60).
+    /// Flushes a segment. If it is sealed, also flushes its indexes and the producer snapshot at
+    /// `sealed_at`, from which recovery of later segments starts (P-60).
     fn flush_segment(&self, segment: SegmentId, sealed_at: Option<Offset>) -> Result<(), LogError> {
         let base = segment.base_offset;
         let sync = |kind: SegmentFile, file: &File| {
@@ -137,12 +140,13 @@ impl Log {
         let file = self.open_segment_file(segment, SegmentFile::Log)?;
         sync(SegmentFile::Log, &file)?;
         if let Some(end) = sealed_at {
-            // Before the recovery point moves behind it, as no start looks at it again then.
-            self.give_back_reserved(segment, &file)?;
+            // Do this before the recovery point passes the segment, because startup will not trim
+            // it afterwards.
+            self.release_preallocated(segment, &file)?;
             for kind in [SegmentFile::OffsetIndex, SegmentFile::TimeIndex] {
                 sync(kind, &*self.open_segment_file(segment, kind)?)?;
             }
-            self.names.flush_if_there(
+            self.names.flush_if_exists(
                 &self.dir.files,
                 &SegmentFile::ProducerSnapshot.path(&self.folder, end),
             )?;
@@ -151,14 +155,14 @@ impl Log {
         self.names.flush(&self.dir.files)
     }
 
-    /// Gives back the blocks that are reserved behind the end of a segment that is not written any more.
-    fn give_back_reserved(&self, segment: SegmentId, file: &File) -> Result<(), LogError> {
+    /// Releases the preallocated blocks after the end of a segment that is no longer written.
+    fn release_preallocated(&self, segment: SegmentId, file: &File) -> Result<(), LogError> {
         let size = {
             let mut state = self.state.lock();
             let sealed = state.segments.at_mut(segment.base_offset);
-            let sealed = sealed.filter(|s| s.id() == segment && s.reserved_to > 0);
+            let sealed = sealed.filter(|s| s.id() == segment && s.preallocated_to > 0);
             sealed.map(|sealed| {
-                sealed.reserved_to = 0;
+                sealed.preallocated_to = 0;
                 sealed.written_size
             })
         };
@@ -167,21 +171,21 @@ impl Log {
             .map_err(|e| LogError::io("trim", path(), e))
     }
 
-    /// Flushes a file that is only there when something was aborted. Of an active segment, too: unlike
-    /// the other indexes it does not show at a start that something is missing in it (5.8).
+    /// Flushes the transaction index if it exists. The active segment needs this too: unlike in the
+    /// other indexes, recovery cannot detect missing entries (5.8).
     pub(crate) fn flush_transaction_index(&self, base: Offset) -> Result<(), LogError> {
-        self.names.flush_if_there(
+        self.names.flush_if_exists(
             &self.dir.files,
             &SegmentFile::TransactionIndex.path(&self.folder, base),
         )
     }
 
-    /// Drops what the writer has not written, because it never will be, and what is in memory. The
-    /// arrivals of the tail are left to [`crate::tail::TailBudget::sweep`].
+    /// Drops the batches that will never be written and empties the tail.
+    /// [`crate::tail::TailBudget::sweep`] removes the tail's eviction queue entries later.
     pub(crate) fn drop_pending(&self, why: &LogError) {
         let mut state = self.state.lock();
         let is_lost = self.log_end_offset() > self.written_end_offset();
-        let bytes = state.queue.forget();
+        let bytes = state.queue.clear();
         self.dir.backlog_bytes.fetch_sub(bytes, Ordering::Relaxed);
         state.queue.is_scheduled = false;
         if matches!(why, LogError::Closed) && state.status == Status::Open {
@@ -189,30 +193,33 @@ impl Log {
         }
         self.wake_waiters(&state);
         drop(state);
-        // Nothing is appended or read any more, and what is not written would stay in memory for ever.
-        self.tail.empty(&self.dir.tail);
+        // The log is now unusable, and unwritten batches would never be evicted.
+        self.tail.drop_batches(&self.dir.tail);
         if is_lost {
             self.notify_written(Err(why.clone()));
         }
     }
 
-    /// Ends cleanly, the device aside: everything written, indexes complete, producers saved.
-    /// Whether anything had changed, so that [`Log::closed_on_device`] must follow.
+    /// Closes the log without flushing it: writes all batches, the indexes and the producer
+    /// snapshot. Returns true if the log had changed, in which case [`Log::mark_fully_flushed`] must
+    /// follow.
     pub(crate) fn close_files(&self) -> Result<bool, LogError> {
         let (segment, end, snapshot) = {
             let mut state = self.state.lock();
             self.wait_until(&mut state, |s| s.status != Status::Truncating)?;
             self.check_open(&state)?;
             state.status = Status::Closed;
-            self.wait_until(&mut state, |s| s.queue.is_held || s.queue.is_done())?;
-            if state.queue.is_held {
+            self.wait_until(&mut state, |s| {
+                s.queue.is_waiting_for_space || s.queue.is_done()
+            })?;
+            if state.queue.is_waiting_for_space {
                 return Err(self.disk_full());
             }
             if !state.is_changed {
                 return Ok(false);
             }
             let active = state.segments.active_mut();
-            active.index_time();
+            active.index_max_timestamp();
             (
                 active.id(),
                 self.log_end_offset(),
@@ -222,13 +229,14 @@ impl Log {
         let base = segment.base_offset;
         writer::seal_files(self, base)?;
         let file = self.open_segment_file(segment, SegmentFile::Log)?;
-        self.give_back_reserved(segment, &file)?;
+        self.release_preallocated(segment, &file)?;
         let path = SegmentFile::ProducerSnapshot.path(&self.folder, end);
-        // Where the active segment is empty it may replace all that is known of producers whose batches
-        // are gone (P-60); elsewhere batches are there, and one flush for all of it follows.
+        // If the active segment is empty, this may overwrite the only copy of the state of
+        // producers whose batches were deleted, so it must be durable (P-60). Otherwise the final
+        // flush is enough.
         let files = &self.dir.files;
         let old = if base == end {
-            files.spare(|| match fs::read(&path) {
+            files.with_eviction(|| match fs::read(&path) {
                 Ok(old) => Ok(Some(old)),
                 Err(e) if e.kind() == std::io::ErrorKind::NotFound => Ok(None),
                 Err(e) => Err(LogError::io("read", &path, e)),
@@ -237,7 +245,7 @@ impl Log {
             None
         };
         if old.as_deref() != Some(&*snapshot) {
-            files.spare(|| sys::replace_file(&path, &snapshot, old.is_some()))?;
+            files.with_eviction(|| sys::replace_file(&path, &snapshot, old.is_some()))?;
         }
         Ok(true)
     }
@@ -257,38 +265,38 @@ impl Log {
         }
         self.names.flush(&self.dir.files)?;
         let path = SegmentFile::ProducerSnapshot.path(&self.folder, end);
-        self.dir.files.spare(|| sys::sync_path(&path))
+        self.dir.files.with_eviction(|| sys::sync_path(&path))
     }
 
-    /// Notes that a closed log is on the device as a whole.
-    pub(crate) fn closed_on_device(&self) {
+    /// Records that a closed log is fully flushed.
+    pub(crate) fn mark_fully_flushed(&self) {
         let _state = self.state.lock();
         self.offsets.flushed(self.log_end_offset());
         self.dir.note_change();
     }
 
-    /// Deletes the log: its folder is renamed at once and removed after `file.delete.delay.ms`.
-    /// Waits for the writer to let go of it, and for retention and the cleaner to let go of the folder.
+    /// Deletes the log. Its directory is renamed immediately and removed after
+    /// `file.delete.delay.ms`. Waits for the writer, retention and the cleaner to release the log.
     pub fn delete(&self) -> Result<(), LogError> {
-        let (target, delay_ms) = self.retire("delete")?;
-        self.dir.janitor.add(Chore::RemoveFolder(target), delay_ms);
+        let (target, delay_ms) = self.stop_and_rename("delete")?;
+        self.dir.janitor.add(Task::RemoveFolder(target), delay_ms);
         Ok(())
     }
 
-    /// Ends the log like [`Log::delete`], but keeps its folder under another name, which is returned.
+    /// Like [`Log::delete`], but keeps the renamed directory and returns its path.
     pub fn set_aside(&self) -> Result<PathBuf, LogError> {
-        Ok(self.retire("stray")?.0)
+        Ok(self.stop_and_rename("stray")?.0)
     }
 
-    /// Ends the log and renames its folder; the new name, and the delay of deletions in ms.
-    fn retire(&self, mark: &str) -> Result<(PathBuf, i64), LogError> {
+    /// Stops the log and renames its directory. Returns the new path and the deletion delay in ms.
+    fn stop_and_rename(&self, mark: &str) -> Result<(PathBuf, i64), LogError> {
         let (delay_ms, target) = {
             let mut state = self.state.lock();
             self.wait_until(&mut state, |s| s.status != Status::Truncating)?;
             self.check_open(&state)?;
             state.status = Status::Deleted;
-            self.wake_waiters(&state); // what they wait for may be in the list that is dropped here
-            let bytes = state.queue.forget();
+            self.wake_waiters(&state); // they may be waiting for an item that is dropped here
+            let bytes = state.queue.clear();
             self.dir.backlog_bytes.fetch_sub(bytes, Ordering::Relaxed);
             self.wait_until(&mut state, |s| !s.queue.is_scheduled && s.folder_users == 0)?;
             (state.config.file_delete_delay_ms, self.marked_folder(mark))
@@ -298,11 +306,11 @@ impl Log {
         {
             let mut logs = self.dir.logs.write();
             logs.remove(&self.partition);
-            self.dir.owe_checkpoints();
+            self.dir.mark_checkpoints_stale();
         }
         sys::rename(&self.folder, &target)
             .map_err(|e| LogError::io("rename", self.folder.to_path_buf(), e))?;
-        self.forget_files(|_| true);
+        self.evict_files(|_| true);
         Ok((target, delay_ms))
     }
 
@@ -310,7 +318,7 @@ impl Log {
         self.dir.path.join(marked_name(&self.partition, mark))
     }
 
-    /// True once nothing can be appended or read any more.
+    /// Returns true if the log was deleted or set aside.
     pub fn is_deleted(&self) -> bool {
         self.state.lock().status == Status::Deleted
     }
@@ -318,9 +326,10 @@ impl Log {
     pub(crate) fn checkpoint_offsets(&self) -> (Offset, Offset, Option<Offset>) {
         let state = self.state.lock();
         let offsets = self.offsets.view();
-        // Elsewhere it is where the first segment on the device begins.
+        // Checkpoint the log start offset only if it may differ from the base offset of the first
+        // segment on disk.
         let is_needed = state.config.remote
-            || state.removed.unsettled > 0
+            || state.removed.not_durable > 0
             || offsets.log_start > state.segments.first_base();
         let log_start = is_needed.then_some(offsets.log_start);
         (
@@ -331,7 +340,8 @@ impl Log {
     }
 }
 
-/// Kafka's name of a folder on its way out: `<topic>-<n>.<uuid>-<mark>`, at most 255 bytes.
+/// Returns Kafka's name for a deleted or stray directory: `<topic>-<n>.<uuid>-<mark>`, at most 255
+/// bytes.
 pub(crate) fn marked_name(partition: &TopicPartition, mark: &str) -> String {
     let suffix = format!(
         "-{}.{}-{mark}",

@@ -12,17 +12,17 @@ use crate::offset_index::OffsetEntry;
 use crate::scan::{BatchWalk, FileBatch, WalkError};
 use crate::segment::{SegmentFile, SegmentId};
 
-/// Header walks read this much at once: an index interval.
+/// Buffer size for scanning batch headers: one index interval.
 const WINDOW_BYTES: usize = 4096;
-/// A read ends after this many pieces, so that tiny segments do not make it long.
+/// Maximum parts per read, so that tiny segments do not make a read slow.
 const MAX_PARTS: usize = 256;
 
-/// Position, end and next offset of a batch.
-fn place(batch: &FileBatch) -> (u64, u64, Offset) {
+/// Returns the start position, end position and next offset of a batch.
+fn batch_bounds(batch: &FileBatch) -> (u64, u64, Offset) {
     (batch.position, batch.end(), batch.header.next_offset())
 }
 
-/// What limits one read.
+/// The limits of one read.
 #[derive(Debug, Clone, Copy)]
 struct Limits {
     max_bytes: usize,
@@ -30,15 +30,15 @@ struct Limits {
     min_one: bool,
 }
 
-/// A segment as it was under the lock.
+/// A snapshot of a segment, taken under the log's lock.
 struct SegmentView {
     id: SegmentId,
     base: Offset,
-    /// Bytes that are written.
+    /// Number of written bytes.
     size: u64,
-    /// Offset after them.
+    /// Offset after the last written batch.
     end_offset: Offset,
-    /// The segment is followed by another one.
+    /// Base offset of the next segment, if any.
     next_base: Option<Offset>,
     at_start: Found<OffsetEntry>,
     at_upper: Found<OffsetEntry>,
@@ -52,22 +52,24 @@ enum SegmentRead {
     Slice(FileSlice, Offset, bool),
     /// Nothing fits, or nothing is below the upper bound.
     Nothing,
-    /// The segment has nothing at or above the offset; go on at this one.
-    GoOn(Offset),
-    /// Cleaning put another one in its place meanwhile; look again (L-47).
+    /// The segment has no batch at or above the requested offset. Continue at this offset.
+    ContinueAt(Offset),
+    /// The cleaner replaced the segment during the read. Retry (L-47).
     Replaced,
 }
 
 impl Log {
-    /// Reads whole batches from the one that holds `start`, ending at or below `upper`
-    /// (exclusive), at most `max_bytes` in all; with `min_one` the first batch comes whatever its
-    /// size. Touches the index files and batch headers, so it may block on the page cache or the
-    /// device; [`Log::read_from_memory`] does not.
+    /// Reads up to `max_bytes` of whole batches, from the batch that holds `start` up to `upper`
+    /// (exclusive). With `min_one`, the first batch is returned regardless of its size.
     ///
-    /// Errors: [`LogError::OffsetOutOfRange`] below the local log start offset or above the log
-    /// end offset. At the end, or at `upper`, the read is empty. So it is below an `upper` that was
-    /// taken before a cleaning, when all that was left below it was replaced by what came behind it:
-    /// an empty read is no error and no end, look at the offsets again (L-47).
+    /// Reads index files and batch headers, so it may block. [`Log::read_from_memory`] does not.
+    ///
+    /// The result is empty at the log end or at `upper`. It is also empty if compaction removed all
+    /// remaining records below `upper` after the caller chose it. The caller should then check the
+    /// offsets again (L-47).
+    ///
+    /// Fails with [`LogError::OffsetOutOfRange`] if `start` is below the local log start offset or
+    /// above the log end offset.
     pub fn read(
         &self,
         start: Offset,
@@ -83,8 +85,8 @@ impl Log {
         self.read_range(start, limits, true)
     }
 
-    /// As [`Log::read`], from the files only: the parts keep no batch in memory. There is nothing at and above
-    /// the written end.
+    /// Like [`Log::read`], but reads only files, so the result keeps no batch in memory. Stops at
+    /// the written end offset.
     pub fn read_from_files(
         &self,
         start: Offset,
@@ -130,10 +132,10 @@ impl Log {
                         break;
                     }
                 }
-                Ok(SegmentRead::GoOn(next)) if next > at => read.end_offset = next,
+                Ok(SegmentRead::ContinueAt(next)) if next > at => read.end_offset = next,
                 Ok(SegmentRead::Replaced) => {}
                 Ok(_) => break,
-                // Retention took the segment away meanwhile: what was read stays good.
+                // Retention deleted the segment during the read. The earlier parts are still valid.
                 Err(e) if e.is_not_found() && !read.parts.is_empty() => break,
                 Err(e) if e.is_not_found() => {
                     self.check_range(start)?;
@@ -148,8 +150,8 @@ impl Log {
         Ok(read)
     }
 
-    /// Written batches as a range of one segment's file: from the one that holds `start`, ending at or below `upper`
-    /// (exclusive), and the offset after them.
+    /// Returns a file range of written batches within one segment, and the offset after it. The
+    /// range runs from the batch that holds `start` up to `upper` (exclusive).
     pub(crate) fn written_slice(
         &self,
         mut start: Offset,
@@ -163,14 +165,15 @@ impl Log {
         loop {
             match self.read_segment(start, limits)? {
                 SegmentRead::Slice(slice, end_offset, _) => return Ok(Some((slice, end_offset))),
-                SegmentRead::GoOn(next) if next > start && next < upper => start = next,
+                SegmentRead::ContinueAt(next) if next > start && next < upper => start = next,
                 SegmentRead::Replaced => {}
-                SegmentRead::GoOn(_) | SegmentRead::Nothing => return Ok(None),
+                SegmentRead::ContinueAt(_) | SegmentRead::Nothing => return Ok(None),
             }
         }
     }
 
-    /// As [`Log::read`], from memory only: `None` when the range does not begin in the tail.
+    /// Like [`Log::read`], but reads only from memory. Returns `None` if `start` is not in the
+    /// tail.
     pub fn read_from_memory(
         &self,
         start: Offset,
@@ -189,7 +192,7 @@ impl Log {
         Some(Ok(read))
     }
 
-    /// The log end offset, if `start` can be read.
+    /// Checks that `start` is in range and returns the log end offset.
     fn check_range(&self, start: Offset) -> Result<Offset, LogError> {
         self.check_open(&self.state.lock())?;
         let offsets = self.offsets.view();
@@ -251,15 +254,16 @@ impl Log {
         at: Offset,
         limits: Limits,
     ) -> Result<SegmentRead, LogError> {
-        // Only past what is wholly written: the rest of a segment is in the tail.
-        let go_on = view.next_base.filter(|next| *next == view.end_offset);
-        let go_on = go_on.map_or(SegmentRead::Nothing, SegmentRead::GoOn);
+        // Skip to the next segment only if this one is fully written. Otherwise its rest is in the
+        // tail.
+        let skip = view.next_base.filter(|next| *next == view.end_offset);
+        let skip = skip.map_or(SegmentRead::Nothing, SegmentRead::ContinueAt);
         if view.size == 0 || at >= view.end_offset {
-            return Ok(go_on);
+            return Ok(skip);
         }
         let file = self.open_segment_file(view.id, SegmentFile::Log)?;
         let Some((start, first_end, first_next)) = self.find_batch(view, &file, at)? else {
-            return Ok(go_on);
+            return Ok(skip);
         };
         let first_fits = first_end - start <= limits.max_bytes as u64 || limits.min_one;
         if first_next > limits.upper || !first_fits {
@@ -284,7 +288,8 @@ impl Log {
         ))
     }
 
-    /// Position, end and next offset of the first batch whose last offset is at or above `at`.
+    /// Returns the start position, end position and next offset of the first batch whose last
+    /// offset is at least `at`.
     fn find_batch(
         &self,
         view: &SegmentView,
@@ -298,20 +303,20 @@ impl Log {
         loop {
             match self.step(view, &mut walk) {
                 Ok(Some(batch)) if batch.header.last_offset() >= at => {
-                    return Ok(Some(place(&batch)));
+                    return Ok(Some(batch_bounds(&batch)));
                 }
                 Ok(Some(_)) => {}
                 Ok(None) => return Ok(None),
                 Err(error) => {
-                    let behind = self.find_after_damage(view, file, from, at);
-                    return behind.map(|batch| Some(place(&batch))).ok_or(error);
+                    let found = self.find_after_damage(view, file, from, at);
+                    return found.map(|batch| Some(batch_bounds(&batch))).ok_or(error);
                 }
             }
         }
     }
 
-    /// A damaged batch does not hide the batches after it: finds the one that holds `at` by checksums, since the length
-    /// of a damaged batch may be wrong.
+    /// Finds the batch that holds `at` after a corrupt batch. Searches by checksum, because the
+    /// corrupt batch's length may be wrong.
     fn find_after_damage(
         &self,
         view: &SegmentView,
@@ -342,8 +347,8 @@ impl Log {
         }
     }
 
-    /// The last batch border at or below position `limit` and offset `upper`, at or behind `from`
-    /// (itself a border), with its offset.
+    /// Returns the position and offset of the last batch boundary at or below both position `limit`
+    /// and offset `upper`. The search starts at the boundary `from`.
     fn find_end(
         &self,
         view: &SegmentView,
@@ -362,10 +367,10 @@ impl Log {
         }
         let (mut end, mut end_offset) = from;
         let mut walk = BatchWalk::new(file, close.max(end), view.size, WINDOW_BYTES);
-        // Damage ends the read here: what is before it is good, the next read meets it.
+        // Stop at corruption. The earlier batches are valid, and the next read reports the error.
         while let Ok(Some(batch)) = self.step(view, &mut walk) {
             if batch.end() > limit || batch.header.next_offset() > upper {
-                // A border even when nothing before it was walked.
+                // This is a valid boundary even if the index skipped the batches before it.
                 if batch.position > end {
                     (end, end_offset) = (batch.position, batch.header.base_offset);
                 }
@@ -388,15 +393,18 @@ impl Log {
         })?;
         match batch {
             Some(batch) if batch.header.next_offset() > view.end_offset => {
-                let reason = format!("position {}: offsets pass the end", batch.position);
+                let reason = format!(
+                    "position {}: offsets exceed the segment's end",
+                    batch.position
+                );
                 Err(LogError::corrupt(path(), reason))
             }
             batch => Ok(batch),
         }
     }
 
-    /// Where the entry that the index gives says, if a batch with its offset begins there; 0
-    /// without an entry or when the index is wrong, which costs time but no exactness.
+    /// Returns the position from the offset index, after checking that the expected batch starts
+    /// there. Returns 0 if the entry is missing or wrong, which is slower but still correct.
     fn look_up(
         &self,
         view: &SegmentView,
@@ -429,7 +437,10 @@ impl Log {
             _ if position >= view.size => Ok(view.size), // indexed, not written yet
             _ => {
                 let base = view.base;
-                tracing::error!(partition = %self.partition, base, "the offset index is wrong");
+                tracing::error!(
+                    partition = %self.partition, base,
+                    "the offset index does not match the log; scanning the segment instead"
+                );
                 Ok(0)
             }
         }

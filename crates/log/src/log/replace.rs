@@ -1,8 +1,9 @@
-//! Putting a cleaned segment in the place of those it was made of, while the log is used (L-45, L-47).
+//! Swaps a cleaned segment for its source segments while the log is in use (L-45, L-47).
 //!
-//! **Consistency**: a reader sees the old segments or the new one. What it learned of a segment under
-//! the log's lock holds for one incarnation only; a file that was opened by name is kept only if the
-//! segment is still of that incarnation afterwards.
+//! **Consistency**: a reader sees either the old segments or the new one. Segment metadata read
+//! under the log's lock is valid for one incarnation only. After opening a file by name, the reader
+//! checks that the incarnation is unchanged.
+//!
 //! **Crash safety**: see [`swap_steps`].
 
 use std::fs;
@@ -12,7 +13,7 @@ use strandline_types::Offset;
 
 use super::{Log, Status};
 use crate::error::LogError;
-use crate::janitor::Chore;
+use crate::janitor::Task;
 use crate::segment::{Segment, SegmentFile, SegmentId};
 use crate::sys;
 
@@ -20,7 +21,7 @@ pub(crate) const CLEANED: &str = ".cleaned";
 pub(crate) const SWAP: &str = ".swap";
 pub(crate) const DELETED: &str = ".deleted";
 
-/// The files that a cleaned segment brings, the log file last: with it the swap is complete.
+/// The files of a cleaned segment. The log file is last, because renaming it completes the swap.
 pub(crate) const CLEANED_KINDS: [SegmentFile; 4] = [
     SegmentFile::OffsetIndex,
     SegmentFile::TimeIndex,
@@ -34,27 +35,28 @@ pub(crate) enum SwapStep {
     Rename {
         from: PathBuf,
         to: PathBuf,
-        /// It must be there; the others may have been no file, or are renamed already.
+        /// The file must exist. Optional files may be absent or already renamed.
         is_needed: bool,
     },
-    /// All names so far are on the device.
+    /// Makes all earlier renames durable.
     SyncFolder,
-    /// From here on readers get the new segment. Before it the swap can be called off.
+    /// Makes the new segment visible to readers. The swap can only be cancelled before this step.
     Publish,
 }
 
-/// The steps that put the cleaned segment at `old[0]` in the place of all of `old`.
+/// Returns the steps that replace all `old` segments with the cleaned segment at `old[0]`.
 ///
-/// After a crash the next start (L-25) undoes a swap of which a `.cleaned` file is left, and completes
-/// one of which a `.swap` file is left: it removes what the swap replaces, then renames. Each stage is
-/// on the device before the next one begins, so that a power cut, which may keep some of the names of
-/// a stage and not others, leaves either all old segments or a complete new one.
+/// After a crash, startup undoes the swap if a `.cleaned` file remains (L-25). If only `.swap`
+/// files remain, it removes the replaced segments and completes the renames.
+///
+/// A power loss may keep only some renames of a stage. Each stage is therefore flushed before the
+/// next starts, which leaves either all old segments or a complete new one.
 pub(crate) fn swap_steps(folder: &Path, old: &[Offset]) -> Vec<SwapStep> {
     let Some(base) = old.first().copied() else {
         return Vec::new();
     };
     let rename = |kind: SegmentFile, base, from: &str, to: &str| {
-        let path = |mark| kind.marked_path(folder, base, mark);
+        let path = |mark| kind.path_with_suffix(folder, base, mark);
         SwapStep::Rename {
             from: path(from),
             to: path(to),
@@ -65,7 +67,7 @@ pub(crate) fn swap_steps(folder: &Path, old: &[Offset]) -> Vec<SwapStep> {
     steps.extend(CLEANED_KINDS.map(|kind| rename(kind, base, CLEANED, SWAP)));
     steps.extend([SwapStep::SyncFolder, SwapStep::Publish]);
     for replaced in old.iter().copied() {
-        // The producers at the beginning of what stays are still of use.
+        // The producer snapshot at `base` is still valid.
         let kinds = SegmentFile::ALL.into_iter();
         let gone = kinds.filter(|k| *k != SegmentFile::ProducerSnapshot || replaced != base);
         steps.extend(gone.map(|kind| rename(kind, replaced, "", DELETED)));
@@ -76,7 +78,7 @@ pub(crate) fn swap_steps(folder: &Path, old: &[Offset]) -> Vec<SwapStep> {
     steps
 }
 
-/// Whether there was something to rename.
+/// Renames a file. Returns false if it is optional and missing.
 pub(crate) fn rename(from: &Path, to: &Path, is_needed: bool) -> Result<bool, LogError> {
     match sys::rename(from, to) {
         Ok(()) => Ok(true),
@@ -86,9 +88,10 @@ pub(crate) fn rename(from: &Path, to: &Path, is_needed: bool) -> Result<bool, Lo
 }
 
 impl Log {
-    /// Puts `new`, whose files are named `.cleaned` and on the device, in the place of `old`. False,
-    /// with nothing done, when the log has changed so that it must not be: retention took one of them,
-    /// the topic is no longer compacted. Errors: what lies on the disk is not known any more.
+    /// Replaces `old` with `new`, whose `.cleaned` files must be flushed.
+    ///
+    /// Returns false and does nothing if retention deleted an old segment or the topic is no longer
+    /// compacted. After an error, the state on disk is unknown.
     pub(crate) fn replace_segments(
         &self,
         old: &[SegmentId],
@@ -145,16 +148,16 @@ impl Log {
         let delay_ms = {
             let mut state = self.state.lock();
             if let Some(segment) = state.segments.at_mut(new.base_offset) {
-                segment.is_at_swap = false;
+                segment.has_swap_suffix = false;
             }
             state.config.file_delete_delay_ms
         };
-        self.forget_files(|base| bases.contains(&base));
-        self.dir.janitor.add(Chore::RemoveFiles(deleted), delay_ms);
+        self.evict_files(|base| bases.contains(&base));
+        self.dir.janitor.add(Task::RemoveFiles(deleted), delay_ms);
         Ok(())
     }
 
-    /// In the middle of a swap there is no way back, so it waits for a handle.
+    /// Flushes the directory. Waits for a file handle, because a partial swap cannot be undone.
     fn sync_names(&self) -> Result<(), LogError> {
         self.dir
             .with_handles(|| self.names.flush_folder(&self.dir.files))
@@ -166,23 +169,23 @@ impl Log {
             self.check_open(&state)?;
             state.cleaning.swaps += 1;
             new.incarnation = state.cleaning.swaps;
-            new.is_at_swap = true;
+            new.has_swap_suffix = true;
             let base = new.base_offset;
             if !state.segments.replace(old, new) {
-                let reason = "segments left while they were replaced";
+                let reason = "segments were removed during a swap";
                 return Err(LogError::corrupt(&*self.folder, reason));
             }
             self.dir.note_change();
             let next = state.segments.floor(base).and_then(|(_, next)| next);
             next.unwrap_or(base)
         };
-        // Memory still has what was removed; its transactions' index entries may be gone (F-31).
+        // The tail still holds removed records, whose transaction index entries may be gone (F-31).
         self.tail.drop_below(end, &self.dir.tail);
         Ok(())
     }
 
-    /// Opens a file of a sealed segment. Errors: [`LogError::is_not_found`] also when the segment was
-    /// replaced, see [`Log::is_replaced`].
+    /// Opens a file of a sealed segment. Also fails with [`LogError::is_not_found`] if the segment
+    /// was replaced: see [`Log::is_replaced`].
     pub(crate) fn open_segment_file(
         &self,
         segment: SegmentId,
@@ -190,31 +193,31 @@ impl Log {
     ) -> Result<std::sync::Arc<fs::File>, LogError> {
         let key = self.file_key(segment, kind);
         let files = &self.dir.files;
-        files.spare(|| {
+        files.with_eviction(|| {
             if let Some(file) = files.get(key) {
                 return Ok(file);
             }
-            let file = self.open_by_name(segment, kind, self.is_at_swap(segment))?;
+            let file = self.open_by_name(segment, kind, self.has_swap_suffix(segment))?;
             Ok(files.put(key, file))
         })
     }
 
-    /// Opens it by the name that it has if `is_at_swap`, which a moment ago was so, or not.
+    /// Opens a segment file, trying its `.swap` name first if `has_swap_suffix`. That flag may be stale.
     fn open_by_name(
         &self,
         segment: SegmentId,
         kind: SegmentFile,
-        is_at_swap: bool,
+        has_swap_suffix: bool,
     ) -> Result<fs::File, LogError> {
         let path = kind.path(&self.folder, segment.base_offset);
         let fail = |e| LogError::io("open", path.clone(), e);
-        if is_at_swap {
-            let swap = kind.marked_path(&self.folder, segment.base_offset, SWAP);
+        if has_swap_suffix {
+            let swap = kind.path_with_suffix(&self.folder, segment.base_offset, SWAP);
             match sys::open(&swap, false) {
-                // Else it may be of the next swap, which is not published yet.
-                Ok(file) if self.is_at_swap(segment) => return Ok(file),
+                // Check again: the file could belong to the next swap, which is not published yet.
+                Ok(file) if self.has_swap_suffix(segment) => return Ok(file),
                 Err(e) if e.kind() != std::io::ErrorKind::NotFound => return Err(fail(e)),
-                _ => {} // renamed since: it has its own name
+                _ => {} // already renamed to its final name
             }
         }
         let file = sys::open(&path, false).map_err(fail)?;
@@ -224,13 +227,13 @@ impl Log {
         Ok(file)
     }
 
-    fn is_at_swap(&self, segment: SegmentId) -> bool {
+    fn has_swap_suffix(&self, segment: SegmentId) -> bool {
         let mut state = self.state.lock();
         let found = state.segments.at_mut(segment.base_offset);
-        found.is_some_and(|s| s.id() == segment && s.is_at_swap)
+        found.is_some_and(|s| s.id() == segment && s.has_swap_suffix)
     }
 
-    /// True when another segment has taken this one's place.
+    /// Returns true if the cleaner has replaced this segment.
     pub(crate) fn is_replaced(&self, segment: SegmentId) -> bool {
         let state = self.state.lock();
         let found = state.segments.floor(segment.base_offset);

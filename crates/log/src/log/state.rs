@@ -1,4 +1,4 @@
-//! What a log's lock guards, and what its writer is given to do.
+//! The mutable state of a log and its queue of pending writes.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -15,76 +15,76 @@ use crate::segment::Segment;
 use crate::segments::Segments;
 use crate::transaction_index::AbortedTransaction;
 
-/// What the log's lock guards.
+/// The state guarded by the log's lock.
 pub(crate) struct LogState {
     pub(crate) config: LogConfig,
     pub(crate) segments: Segments,
-    /// Base offset of the segment that the writer is at.
-    pub(crate) writing: Offset,
+    /// Base offset of the writer's current segment.
+    pub(crate) writer_base: Offset,
     pub(crate) queue: WriterQueue,
     pub(crate) status: Status,
     pub(crate) producers: ProducerState,
     pub(crate) epochs: LeaderEpochs,
-    /// Appends of earlier leaderships are refused.
-    pub(crate) oldest_leadership: LeaderEpoch,
+    /// Appends with an earlier leader epoch are rejected.
+    pub(crate) min_leader_epoch: LeaderEpoch,
     /// Aborted transactions that are not in their segment's file yet.
     pub(crate) unwritten_aborts: Vec<AbortedTransaction>,
     /// Threads that wait on `progress`.
     pub(crate) waiters: usize,
-    /// Those that work on the folder by name: it must not be given up meanwhile.
+    /// Number of threads that access the log's files by path. Deletion waits for them.
     pub(crate) folder_users: usize,
     pub(crate) removed: RemovedSegments,
-    /// Something was appended, or recovered, since the last clean end.
+    /// The log was appended to or recovered since the last clean shutdown.
     pub(crate) is_changed: bool,
-    /// When the next flush is due that is planned for `flush.ms`.
+    /// Time of the next flush scheduled for `flush.ms`.
     pub(crate) flush_due: Option<Instant>,
     pub(crate) cleaning: Cleaning,
 }
 
-/// Segments that left the log.
+/// Segments that were removed from the log.
 #[derive(Debug, Default)]
 pub(crate) struct RemovedSegments {
-    /// How many have files that a power cut could bring back.
-    pub(crate) unsettled: usize,
-    /// Those of them whose files a pass of retention could not rename: the next one does.
-    pub(crate) left_behind: Vec<Segment>,
+    /// Number of segments whose deletion is not durable yet.
+    pub(crate) not_durable: usize,
+    /// Segments whose files retention failed to rename. The next pass retries them.
+    pub(crate) failed_deletions: Vec<Segment>,
 }
 
-/// How far a compacted log is cleaned.
+/// The compaction state of a log.
 #[derive(Debug, Default)]
 pub(crate) struct Cleaning {
     /// Where the last cleaning ended, `None` before the first (L-49).
     pub(crate) cleaned_to: Option<Offset>,
-    /// Cleaned segments that were put in so far.
+    /// Number of segment swaps so far.
     pub(crate) swaps: u32,
-    /// One is being put in: no other segment may leave until it is done.
+    /// A swap is in progress. No other segment may be removed until it completes.
     pub(crate) is_swapping: bool,
 }
 
-/// What a log's writer has to do, and whether it knows.
+/// The pending writes of a log.
 #[derive(Debug, Default)]
 pub(crate) struct WriterQueue {
-    /// In order.
+    /// Pending items, in write order.
     pub(crate) items: Vec<WriteItem>,
-    /// Bytes of the batches among them.
+    /// Total size of the batches in `items`.
     pub(crate) bytes: usize,
-    /// The writer has this log in its queue or in its hands.
+    /// The log is in the directory's write queue or is being written.
     pub(crate) is_scheduled: bool,
     /// The writer found the disk full, and will try again.
-    pub(crate) is_held: bool,
+    pub(crate) is_waiting_for_space: bool,
 }
 
 impl WriterQueue {
-    /// Moves what the writer does in one turn into `items`, which is empty. Returns the bytes of its batches:
-    /// about `most`, so that the other logs need not wait for all that one has.
-    pub(crate) fn take_turn(&mut self, items: &mut Vec<WriteItem>, most: usize) -> usize {
-        if self.bytes <= most {
+    /// Moves the items for one writer turn into the empty `items` and returns the size of their
+    /// batches. A turn is limited to about `max_bytes` bytes, so that one log cannot delay the others.
+    pub(crate) fn take_turn(&mut self, items: &mut Vec<WriteItem>, max_bytes: usize) -> usize {
+        if self.bytes <= max_bytes {
             std::mem::swap(&mut self.items, items);
             return std::mem::take(&mut self.bytes);
         }
         let mut bytes = 0;
         let in_turn = |item: &&WriteItem| {
-            let has_room = bytes < most;
+            let has_room = bytes < max_bytes;
             if has_room && let WriteItem::Batch(batch) = item {
                 bytes += batch.size_in_bytes();
             }
@@ -96,13 +96,13 @@ impl WriterQueue {
         bytes
     }
 
-    /// True when nothing waits, and the writer is not at this log.
+    /// Returns true if no write is pending or in progress.
     pub(crate) fn is_done(&self) -> bool {
         self.items.is_empty() && !self.is_scheduled
     }
 
-    /// Forgets what the writer has not begun. Returns the bytes of its batches.
-    pub(crate) fn forget(&mut self) -> usize {
+    /// Drops the pending items and returns the size of their batches.
+    pub(crate) fn clear(&mut self) -> usize {
         self.items = Vec::new();
         std::mem::take(&mut self.bytes)
     }
@@ -111,7 +111,7 @@ impl WriterQueue {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Status {
     Open,
-    /// Its files are being changed: nothing can be read or appended for a moment.
+    /// A truncation is in progress. Reads and appends fail until it completes.
     Truncating,
     Closed,
     Deleted,
@@ -121,7 +121,7 @@ pub(crate) enum Status {
 #[derive(Debug)]
 pub(crate) enum WriteItem {
     Batch(Arc<Batch>),
-    /// Finish the segment being written, begin this one.
+    /// Finish the current segment and start a new one.
     Roll(Box<RollItem>),
     /// Replace `leader-epoch-checkpoint`.
     Epochs(Box<str>),
@@ -135,7 +135,7 @@ pub(crate) struct RollItem {
     pub(crate) producer_snapshot: bytes::Bytes,
 }
 
-/// What a log consists of when it is created or loaded.
+/// The initial state of a created or loaded log.
 pub(crate) struct LogParts {
     pub(crate) partition: TopicPartition,
     pub(crate) topic_id: TopicId,
@@ -147,8 +147,8 @@ pub(crate) struct LogParts {
     pub(crate) offsets: LogOffsets,
     pub(crate) recovery_point: Offset,
     pub(crate) cleaned_to: Option<Offset>,
-    /// A clean end would find something to do.
+    /// A clean shutdown must write and flush this log.
     pub(crate) is_changed: bool,
-    /// False when a tiered log's start is only where the disk begins (L-26).
+    /// False if a tiered log's start offset is unknown and defaults to the local log start (L-26).
     pub(crate) is_log_start_known: bool,
 }

@@ -1,4 +1,4 @@
-//! What others ask a log about itself: is it well, what is not tiered yet.
+//! Status queries on a log: health, write backlog and data not yet tiered.
 
 use std::sync::atomic::Ordering;
 
@@ -7,24 +7,25 @@ use strandline_types::{Offset, ProducerId};
 use crate::error::LogError;
 use crate::log::{Log, Status};
 
-/// The part of a log from an offset on.
+/// Size and age of the part of a log that starts at a given offset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Behind {
+pub struct LogSuffix {
     /// Bytes of the segments that reach beyond the offset.
     pub bytes: u64,
-    /// First offset of the first of them; the end of the log without any.
+    /// Base offset of the first such segment, or the log end offset if there is none.
     pub first_base: Offset,
-    /// When the first of them got its first batch, in ms since the epoch; `None` without any.
+    /// Time of the first append to that segment, in ms since the Unix epoch. `None` if there is no
+    /// such segment.
     pub first_append_ms: Option<i64>,
 }
 
 impl Log {
-    /// True when the log takes and gives nothing any more: its directory failed, or it is closed.
+    /// Returns true if the log is not open or its directory has failed.
     pub fn is_offline(&self) -> bool {
         self.dir.fault().is_some() || self.state.lock().status != Status::Open
     }
 
-    /// True while the log's disk is full: appends fail, what was appended waits.
+    /// Returns true while the disk is full. New appends fail, and queued batches wait for space.
     pub fn is_disk_full(&self) -> bool {
         self.dir.reserve.is_full()
     }
@@ -34,8 +35,8 @@ impl Log {
         self.dir.check_space()
     }
 
-    /// Bytes that wait to be written in the log's directory, those of all its logs. 0 while the disk is full:
-    /// an append fails then, and must not wait for room.
+    /// Returns the unwritten bytes of all logs in the directory. Returns 0 while the disk is full,
+    /// so that appends fail instead of waiting.
     pub fn dir_backlog_bytes(&self) -> usize {
         if self.is_disk_full() {
             return 0;
@@ -43,24 +44,24 @@ impl Log {
         self.dir.backlog_bytes.load(Ordering::Relaxed)
     }
 
-    /// Bytes of this log that wait for the writer, without those in its hands.
+    /// Returns this log's queued bytes, excluding the write in progress.
     pub fn pending_bytes(&self) -> usize {
         self.state.lock().queue.bytes
     }
 
-    /// Logs of the directory that wait for the writer.
+    /// Returns the number of logs in the directory that are waiting for the writer.
     pub fn dir_pending_logs(&self) -> usize {
         self.dir.queue.len()
     }
 
-    /// False after the checkpoint of a tiered log's start was lost: the log start offset is then
-    /// where the disk begins, until [`Log::restore_log_start_offset`] corrects it (L-26).
+    /// Returns false if a tiered log lost its log start checkpoint. The log start offset then
+    /// equals the local one until [`Log::restore_log_start_offset`] corrects it (L-26).
     pub fn is_log_start_known(&self) -> bool {
         self.is_log_start_known.load(Ordering::Acquire)
     }
 
-    /// Writes the log start offset to the directory's checkpoint now; otherwise it is there after
-    /// the next periodic one, and a kill before that brings an older start back. Blocks.
+    /// Checkpoints the log start offset now. Otherwise a kill before the next periodic checkpoint
+    /// restores the older offset. Blocks.
     pub fn persist_log_start(&self) -> Result<(), LogError> {
         self.dir.write_log_start_checkpoint()
     }
@@ -70,40 +71,40 @@ impl Log {
         self.dir.write_recovery_checkpoint()
     }
 
-    /// The greatest id below `limit` of the producers that the log remembers.
+    /// Returns the highest producer id below `limit` in the producer state.
     pub fn highest_producer_id(&self, limit: ProducerId) -> Option<ProducerId> {
         let state = self.state.lock();
         let ids = state.producers.entries().keys().copied();
         ids.filter(|id| *id < limit).max()
     }
 
-    /// True when the files of all segments but the active one are complete.
+    /// Returns true if the files of all segments but the active one are complete.
     pub fn is_sealed_to_active(&self) -> bool {
         let state = self.state.lock();
-        state.writing == state.segments.active().base_offset
+        state.writer_base == state.segments.active().base_offset
     }
 
-    /// First offset of the segment that is appended to; everything below is sealed.
+    /// Returns the base offset of the active segment. All earlier segments are sealed.
     pub fn active_base_offset(&self) -> Offset {
         self.state.lock().segments.active().base_offset
     }
 
-    /// What lies at and behind `offset`, by whole segments.
-    pub fn behind(&self, offset: Offset) -> Behind {
+    /// Returns the size and age of the segments with data at or after `offset`.
+    pub fn behind(&self, offset: Offset) -> LogSuffix {
         let state = self.state.lock();
-        let mut behind = Behind {
+        let mut suffix = LogSuffix {
             first_base: self.log_end_offset(),
-            ..Behind::default()
+            ..LogSuffix::default()
         };
         for (segment, end) in state.segments.with_ends(self.log_end_offset()) {
             if end > offset && segment.size > 0 {
-                behind.bytes += segment.size;
-                if behind.first_append_ms.is_none() {
-                    behind.first_append_ms = Some(segment.first_append_ms);
-                    behind.first_base = segment.base_offset;
+                suffix.bytes += segment.size;
+                if suffix.first_append_ms.is_none() {
+                    suffix.first_append_ms = Some(segment.first_append_ms);
+                    suffix.first_base = segment.base_offset;
                 }
             }
         }
-        behind
+        suffix
     }
 }

@@ -1,4 +1,4 @@
-//! Finding records by time, to the record (O-5, O-9).
+//! Exact lookup of records by timestamp (O-5, O-9).
 
 use strandline_records::{
     Batch, BatchHeader, MAX_LOOKUP_BYTES, RecordPosition, first_record_at_or_after,
@@ -12,7 +12,7 @@ use crate::index::{Found, search_file};
 use crate::segment::{SegmentFile, SegmentId, timestamp_of_records};
 use crate::time_index::TimeEntry;
 
-/// Bytes that one step of the scan reads: an index interval and what it may overshoot.
+/// Bytes read per scan step. Covers an index interval plus overshoot.
 const STEP_BYTES: usize = 64 * 1024;
 
 /// A record found by its time.
@@ -35,8 +35,8 @@ struct Candidate {
 }
 
 impl Log {
-    /// The first local record at or after `timestamp` (ms), below `upper` (exclusive); `None` when
-    /// there is none (O-2, O-5). Reads and decompresses one batch or a few, so it may block.
+    /// Returns the first local record at or after `timestamp` (ms) and below offset `upper` (O-2,
+    /// O-5). May block, because it reads and decompresses batches.
     pub fn offset_for_timestamp(
         &self,
         timestamp: i64,
@@ -47,7 +47,7 @@ impl Log {
             match self.scan(&candidate, timestamp, from, upper) {
                 Ok(Some(found)) => return Ok((found.offset < upper).then_some(found)),
                 Ok(None) => from = candidate.end,
-                // Retention moved the start meanwhile (O-7).
+                // Retention advanced the local log start during the scan (O-7).
                 Err(LogError::OffsetOutOfRange {
                     local_log_start_offset,
                     ..
@@ -76,7 +76,7 @@ impl Log {
         }))
     }
 
-    /// The first record at or after `timestamp` in one segment.
+    /// Returns the first record at or after `timestamp` in one segment.
     fn scan(
         &self,
         candidate: &Candidate,
@@ -84,7 +84,7 @@ impl Log {
         from: Offset,
         upper: Offset,
     ) -> Result<Option<TimestampedOffset>, LogError> {
-        let mut at = self.hinted(candidate, timestamp)?.max(from);
+        let mut at = self.scan_start(candidate, timestamp)?.max(from);
         while at < candidate.end {
             let read = self.read(at, STEP_BYTES, candidate.end, true)?;
             for batch in read.batches()? {
@@ -94,7 +94,8 @@ impl Log {
                     return Ok(Some(found));
                 }
             }
-            // The hint is the last offset of a batch, which may begin below an `upper` inside it.
+            // Check `upper` only after reading: the hint is a batch's last offset, and that batch
+            // may start below `upper`.
             if read.end_offset <= at || read.end_offset >= upper {
                 break;
             }
@@ -103,14 +104,14 @@ impl Log {
         Ok(None)
     }
 
-    /// Before this offset of the candidate all records are older.
-    fn hinted(&self, candidate: &Candidate, timestamp: i64) -> Result<Offset, LogError> {
+    /// Returns the offset at which to start scanning. All earlier batches in the segment are older.
+    fn scan_start(&self, candidate: &Candidate, timestamp: i64) -> Result<Offset, LogError> {
         let entry = match candidate.hint {
             Found::Entry(entry) => Some(entry),
             Found::Nowhere => None,
             Found::InFile(count) => {
                 let file = match self.open_segment_file(candidate.id, SegmentFile::TimeIndex) {
-                    // Deleted or replaced meanwhile: the reading finds that out.
+                    // The segment was deleted or replaced. The following read handles that.
                     Err(e) if e.is_not_found() => return Ok(candidate.base),
                     other => other?,
                 };
@@ -126,12 +127,13 @@ impl Log {
         Ok(candidate.base.saturating_add(relative))
     }
 
-    /// The first local record with the greatest timestamp (O-9); `None` when no record has one.
+    /// Returns the first local record with the maximum timestamp (O-9); `None` when no record has
+    /// one.
     pub fn max_timestamp_record(&self) -> Result<Option<TimestampedOffset>, LogError> {
         loop {
             let swaps = self.state.lock().cleaning.swaps;
             let found = self.find_max_timestamp_record();
-            // A cleaning in between may have moved what the segments said.
+            // Retry if the cleaner replaced segments during the search.
             if self.state.lock().cleaning.swaps == swaps {
                 return found;
             }
@@ -140,13 +142,13 @@ impl Log {
 
     fn find_max_timestamp_record(&self) -> Result<Option<TimestampedOffset>, LogError> {
         let start = self.local_log_start_offset();
-        let mut best: Option<Greatest> = None;
+        let mut best: Option<MaxTimestamp> = None;
         let mut first = None;
         {
             let state = self.state.lock();
             self.check_open(&state)?;
             for (segment, end) in state.segments.with_ends(self.log_end_offset()) {
-                let greatest = Greatest {
+                let greatest = MaxTimestamp {
                     timestamp: segment.max_timestamp,
                     offset: segment.offset_of_max_timestamp,
                 };
@@ -161,14 +163,14 @@ impl Log {
             }
         }
         if let Some((greatest, end)) = first {
-            let left = self.greatest_left(greatest, start, end)?;
+            let left = self.max_of_remaining(greatest, start, end)?;
             best = best.filter(|b| b.timestamp > left.timestamp).or(Some(left));
         }
         let Some(best) = best.filter(|b| b.timestamp >= 0) else {
             return Ok(None);
         };
         let batch = self.batch_at(best.offset)?;
-        Ok(batch.map(|batch| greatest_of(&batch, start)))
+        Ok(batch.map(|batch| max_in_batch(&batch, start)))
     }
 
     fn batch_at(&self, offset: Offset) -> Result<Option<Batch>, LogError> {
@@ -176,25 +178,25 @@ impl Log {
         Ok(read.batches()?.into_iter().next())
     }
 
-    /// What is left of a segment's greatest timestamp, when the log begins inside the segment.
-    fn greatest_left(
+    /// Returns the maximum timestamp of the remaining records when the log starts inside a segment.
+    fn max_of_remaining(
         &self,
-        greatest: Greatest,
+        greatest: MaxTimestamp,
         start: Offset,
         end: Offset,
-    ) -> Result<Greatest, LogError> {
+    ) -> Result<MaxTimestamp, LogError> {
         if greatest.offset >= start
             && let Some(batch) = self.batch_at(greatest.offset)?
             && batch.header().base_offset >= start
         {
             return Ok(greatest);
         }
-        self.greatest_in(start, end)
+        self.max_in_range(start, end)
     }
 
-    /// The greatest timestamp in `[start, end)`.
-    fn greatest_in(&self, start: Offset, end: Offset) -> Result<Greatest, LogError> {
-        let mut best = Greatest {
+    /// Returns the maximum timestamp in `[start, end)`.
+    fn max_in_range(&self, start: Offset, end: Offset) -> Result<MaxTimestamp, LogError> {
+        let mut best = MaxTimestamp {
             timestamp: NO_TIMESTAMP,
             offset: start,
         };
@@ -204,13 +206,13 @@ impl Log {
             for batch in read.batches()? {
                 let header = batch.header();
                 let timestamp = if header.base_offset < start {
-                    greatest_of(&batch, start).timestamp
+                    max_in_batch(&batch, start).timestamp
                 } else {
                     timestamp_of_records(&header)
                 };
                 if timestamp > best.timestamp {
                     let offset = header.last_offset();
-                    best = Greatest { timestamp, offset };
+                    best = MaxTimestamp { timestamp, offset };
                 }
             }
             if read.end_offset <= at {
@@ -222,27 +224,30 @@ impl Log {
     }
 }
 
-/// A greatest timestamp in ms, and the last offset of the first batch that has it.
+/// A maximum timestamp in ms, and the last offset of the first batch that has it.
 #[derive(Debug, Clone, Copy)]
-struct Greatest {
+struct MaxTimestamp {
     timestamp: i64,
     offset: Offset,
 }
 
-/// The first record at or after both a time and an offset. Records that cannot be read (a batch
-/// stored unchecked) give the batch itself.
+/// Returns the first record at or after both `timestamp` and `from`. Falls back to the batch header
+/// if the records cannot be parsed, which is possible for a batch stored without validation.
 fn first_at_or_after(batch: &Batch, timestamp: i64, from: Offset) -> Option<TimestampedOffset> {
     let header = batch.header();
     let found = first_record_at_or_after(batch, timestamp, from, MAX_LOOKUP_BYTES);
     let found = found.unwrap_or_else(|error| {
-        tracing::warn!(base_offset = header.base_offset, %error, "records cannot be read");
+        tracing::warn!(
+            base_offset = header.base_offset, %error,
+            "cannot parse the records of a batch; the timestamp lookup uses its header instead"
+        );
         Some(RecordPosition::first_unread(&header, from))
     });
     found.map(|record| position_in(&header, record))
 }
 
-/// The first record at or after an offset with the greatest timestamp.
-fn greatest_of(batch: &Batch, from: Offset) -> TimestampedOffset {
+/// Returns the first record with the maximum timestamp among the records at or after `from`.
+fn max_in_batch(batch: &Batch, from: Offset) -> TimestampedOffset {
     let header = batch.header();
     let found = max_timestamp_record(batch, from, MAX_LOOKUP_BYTES);
     let found = found.ok().flatten();

@@ -1,5 +1,4 @@
-//! Which aborted transactions a read meets (F-31), and which transactions are about
-//! to begin (P-70…P-74).
+//! The `Log` methods for finding aborted transactions (F-31) and verifying new ones (P-70…P-74).
 
 use std::path::PathBuf;
 
@@ -13,8 +12,8 @@ use crate::transaction_index::{self, AbortedTransaction};
 use crate::verification::{VerificationGuard, VerificationRequest};
 
 impl Log {
-    /// A transactional batch has come: `None` if its transaction is open here already; else the
-    /// guard to show at the append once the coordinator has agreed (P-70, P-74).
+    /// Starts verifying a transactional batch. Returns the guard to pass to the append once the
+    /// coordinator agrees, or `None` if the transaction is already open (P-70, P-74).
     pub fn begin_verification(
         &self,
         request: &VerificationRequest,
@@ -26,8 +25,8 @@ impl Log {
             .begin_verification(request, now_ms)
     }
 
-    /// True while the guard that [`Log::begin_verification`] gave this producer is good: no marker
-    /// has dropped it (P-74).
+    /// Returns true if no marker has invalidated this guard from [`Log::begin_verification`]
+    /// (P-74).
     pub fn holds_guard(
         &self,
         producer_id: ProducerId,
@@ -38,26 +37,26 @@ impl Log {
         state.producers.holds_guard(producer_id, epoch, guard)
     }
 
-    /// The coordinator has refused for good what [`Log::begin_verification`] asked for.
+    /// Cancels [`Log::begin_verification`] after a permanent rejection by the coordinator.
     pub fn end_verification(&self, producer_id: ProducerId, epoch: ProducerEpoch) {
         let mut state = self.state.lock();
         state.producers.end_verification(producer_id, epoch);
     }
 
-    /// Transactions that are open here.
+    /// Returns a summary of the open transactions.
     pub fn open_transactions(&self) -> OpenTransactions {
         self.state.lock().producers.open_transactions()
     }
 
-    /// True when a read from `from` on may meet aborted transactions: only then it must ask
-    /// [`Log::aborted_transactions`]. Touches no file.
+    /// Returns true if a read starting at `from` may include aborted transactions. Otherwise the
+    /// caller can skip [`Log::aborted_transactions`]. Does no I/O.
     pub fn may_have_aborted_from(&self, from: Offset) -> bool {
         let state = self.state.lock();
         !state.unwritten_aborts.is_empty() || state.segments.from(from).any(|s| s.has_aborts)
     }
 
-    /// Aborted transactions that overlap `[from, to)` on the local disk, by first offset. Reads
-    /// `.txnindex` files where there are some, so it may block.
+    /// Returns the local aborted transactions that overlap `[from, to)`, ordered by first offset.
+    /// May block on reading `.txnindex` files.
     pub fn aborted_transactions(
         &self,
         from: Offset,
@@ -65,14 +64,15 @@ impl Log {
     ) -> Result<Vec<AbortedTransaction>, LogError> {
         let mut found = Vec::new();
         while !self.collect_aborted(from, to, &mut found)? {
-            found.clear(); // cleaning moved entries from file to file meanwhile
+            found.clear(); // the cleaner moved entries between files
         }
         found.sort_by_key(|a| (a.first_offset, a.last_offset));
-        found.dedup(); // one may be in the file and not yet off the list
+        found.dedup(); // an entry may be both in the file and in `unwritten_aborts`
         Ok(found)
     }
 
-    /// False when segments were replaced meanwhile: what was found may lack some.
+    /// Collects aborted transactions. Returns false if a concurrent swap may have made the result
+    /// incomplete.
     fn collect_aborted(
         &self,
         from: Offset,

@@ -1,4 +1,4 @@
-//! What time does to a log: rolling by age, DeleteRecords, local retention (L-5, L-30…L-33, S-20).
+//! Segment rolling, DeleteRecords and local retention (L-5, L-30…L-33, S-20).
 
 use std::path::PathBuf;
 
@@ -6,26 +6,26 @@ use strandline_types::Offset;
 
 use super::{Log, LogState, Status};
 use crate::error::LogError;
-use crate::janitor::Chore;
+use crate::janitor::Task;
 use crate::leader_epochs::LeaderEpochs;
 use crate::retention::{self, LogFacts, SegmentFacts};
 use crate::segment::{Segment, SegmentFile};
 use crate::sys;
 
-/// By so much the clock of one thread may be ahead of another one's, which looked before.
+/// Tolerated skew between the clock readings of two threads.
 const CLOCK_SLACK_MS: i64 = 1000;
 
-/// True for what arrived more than `max_delay_ms` ago, and for what arrived later than now: that came before the clock
-/// was set back, and nobody knows when.
+/// Returns true if `arrived_ms` is more than `max_delay_ms` ago. Also returns true if it is in the
+/// future: the clock was then set back, and the real age is unknown.
 pub fn waits_too_long(arrived_ms: i64, now_ms: i64, max_delay_ms: i64) -> bool {
     let age = now_ms.saturating_sub(arrived_ms);
     age > max_delay_ms || age < -CLOCK_SLACK_MS
 }
 
-/// What a pass of local retention did.
+/// The result of a local retention pass.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct RetentionOutcome {
-    /// Segments that left the log.
+    /// Number of deleted segments.
     pub deleted_segments: usize,
     /// Their size in bytes.
     pub deleted_bytes: u64,
@@ -38,7 +38,7 @@ pub struct RetentionOutcome {
 }
 
 impl Log {
-    /// Seals the active segment unless it is empty; whether it did.
+    /// Rolls the active segment unless it is empty. Returns true if it rolled.
     pub fn roll(&self, now_ms: i64) -> Result<bool, LogError> {
         let mut state = self.state.lock();
         self.check_open(&state)?;
@@ -53,9 +53,10 @@ impl Log {
         due
     }
 
-    /// DeleteRecords: moves the log start offset up to `offset`, at most to the high watermark.
-    /// The new log start offset; one that is already higher stays. Retention removes the files.
-    /// Errors: `offset` is above the high watermark or negative.
+    /// Raises the log start offset to `offset` for DeleteRecords and returns the new value. Never
+    /// lowers it. Retention removes the files later.
+    ///
+    /// Fails if `offset` is negative or above the high watermark.
     pub fn delete_records_to(&self, offset: Offset) -> Result<Offset, LogError> {
         let offsets = self.offsets.view();
         if offset > offsets.high_watermark || offset < 0 {
@@ -69,8 +70,8 @@ impl Log {
         self.set_log_start_offset(offset)
     }
 
-    /// Raises the log start offset (the tier's retention did, or the leader said so), and the
-    /// local one if it was below. It never goes down. The new value.
+    /// Raises the log start offset to follow remote retention or the leader, and returns the new
+    /// value. Also raises the local log start offset if necessary. Never lowers either.
     pub fn set_log_start_offset(&self, offset: Offset) -> Result<Offset, LogError> {
         let mut state = self.state.lock();
         self.check_open(&state)?;
@@ -78,13 +79,13 @@ impl Log {
         Ok(self.log_start_offset())
     }
 
-    /// Lowers the log start offset after a restart to where the remote tier begins, when the
-    /// checkpoint was lost (L-26). Only for tiered logs; the local log start offset stays.
+    /// Lowers a tiered log's start offset to the start of the remote tier if the checkpoint was
+    /// lost (L-26). Does not change the local log start offset.
     pub fn restore_log_start_offset(&self, offset: Offset) -> Result<(), LogError> {
         let state = self.state.lock();
         self.check_open(&state)?;
         if state.config.remote && offset >= 0 && offset < self.log_start_offset() {
-            self.offsets.found_log_start(offset);
+            self.offsets.lower_log_start(offset);
             self.dir.note_change();
         }
         self.is_log_start_known
@@ -92,8 +93,8 @@ impl Log {
         Ok(())
     }
 
-    /// Takes what the remote tier knows of epochs that begin before all that are known here: after a power
-    /// loss the checkpoint may have been made anew from local batches (S-13).
+    /// Restores earlier leader epochs from the remote tier. After a power loss, the checkpoint may
+    /// have been rebuilt from local batches only (S-13).
     pub fn restore_leader_epochs(&self, older: &LeaderEpochs) -> Result<(), LogError> {
         let mut state = self.state.lock();
         self.check_open(&state)?;
@@ -106,7 +107,7 @@ impl Log {
     fn raise_log_start(&self, state: &mut LogState, offset: Offset) {
         self.raise_local_log_start(offset);
         if offset > self.log_start_offset() {
-            self.offsets.log_starts_at(offset);
+            self.offsets.advance_log_start(offset);
             self.dir.note_change();
             if state.epochs.truncate_from_start(offset) {
                 self.push_epochs(state);
@@ -116,13 +117,14 @@ impl Log {
 
     fn raise_local_log_start(&self, offset: Offset) {
         if offset > self.offsets.local_log_start() {
-            self.offsets.local_log_starts_at(offset);
+            self.offsets.advance_local_log_start(offset);
         }
     }
 
-    /// One pass of local retention. `highest_offset_in_remote_storage` (inclusive) is what the
-    /// tier has for certain; only with it tiered segments may go (S-20). Waits for the writer,
-    /// and writes checkpoints, so call it from a thread that may block.
+    /// Runs one pass of local retention. A tiered log only deletes segments up to
+    /// `highest_offset_in_remote_storage` (inclusive), which must be committed (S-20).
+    ///
+    /// Blocks, because it waits for the writer and writes checkpoints.
     pub fn apply_retention(
         &self,
         now_ms: i64,
@@ -131,8 +133,8 @@ impl Log {
         self.retain(now_ms, highest_offset_in_remote_storage, true)
     }
 
-    /// The same, but never rolls the active segment of a tiered log (L-5): for passes that come more often than
-    /// segments should end.
+    /// Like [`Log::apply_retention`], but never rolls the active segment of a tiered log (L-5). Use
+    /// it for frequent passes, which would otherwise create small segments.
     pub fn apply_retention_to_sealed(
         &self,
         now_ms: i64,
@@ -148,45 +150,48 @@ impl Log {
         may_roll: bool,
     ) -> Result<RetentionOutcome, LogError> {
         let mut outcome = RetentionOutcome::default();
-        let _only_pass = self.retaining.lock();
-        let (left_behind, folder) = {
+        let _only_pass = self.retention_lock.lock();
+        let (failed_deletions, folder) = {
             let mut state = self.state.lock();
             self.check_open(&state)?;
-            let mut left_behind = std::mem::take(&mut state.removed.left_behind);
-            left_behind.sort_unstable_by_key(|s| s.base_offset);
-            (left_behind, self.use_folder_locked(&mut state))
+            let mut failed_deletions = std::mem::take(&mut state.removed.failed_deletions);
+            failed_deletions.sort_unstable_by_key(|s| s.base_offset);
+            (failed_deletions, self.use_folder_locked(&mut state))
         };
-        self.remove(left_behind, &mut outcome)?;
+        self.remove(failed_deletions, &mut outcome)?;
         drop(folder);
-        // The files are renamed without the lock, and may have to wait for the device before.
+        // Rename the files outside the lock, because a flush may be needed first.
         let (removed, _folder) = {
             let mut state = self.state.lock();
             self.check_open(&state)?;
             let mut plan = self.plan(&state, now_ms, highest_offset_in_remote_storage);
             if state.cleaning.is_swapping {
-                plan.delete = 0; // the next pass will find what is due now
+                plan.delete = 0; // leave these segments to the next pass
             }
             outcome.rolled =
                 may_roll && plan.roll_active && self.roll_if_not_empty(&mut state, now_ms);
             let removed = if plan.delete == state.segments.len() {
-                // L-5: all of them, so an empty one at the end comes first.
+                // L-5: all segments are due, so first roll a new, empty one.
                 self.roll_if_not_empty(&mut state, now_ms);
                 let base = state.segments.active().base_offset;
                 self.wait_until(&mut state, |s| {
-                    s.status != Status::Open || s.queue.is_held || s.writing >= base
+                    s.status != Status::Open
+                        || s.queue.is_waiting_for_space
+                        || s.writer_base >= base
                 })?;
                 self.check_open(&state)?;
-                // The lock was away: some may have gone or become one, and new ones are not due.
+                // Count again: segments may have been removed, merged or added while the lock was
+                // released.
                 let ends = state.segments.iter().skip(1).map(|s| s.base_offset);
-                // On a full disk the writer may not have got that far.
+                // On a full disk, the writer may not have completed the roll.
                 let due = ends
-                    .take_while(|end| *end <= base.min(state.writing))
+                    .take_while(|end| *end <= base.min(state.writer_base))
                     .count();
-                // What is being swapped now is left to the next pass.
+                // If a swap has started, leave the segments to the next pass.
                 let due = if state.cleaning.is_swapping { 0 } else { due };
-                self.take_out(&mut state, due)
+                self.detach_segments(&mut state, due)
             } else {
-                self.take_out(&mut state, plan.delete)
+                self.detach_segments(&mut state, plan.delete)
             };
             (removed, self.use_folder_locked(&mut state))
         };
@@ -196,8 +201,7 @@ impl Log {
         Ok(outcome)
     }
 
-    /// Has the files of segments that were taken out removed. Errors: some are there still, and are left to
-    /// the next pass.
+    /// Schedules the files of removed segments for deletion. On error, the next pass retries.
     fn remove(
         &self,
         segments: Vec<Segment>,
@@ -207,7 +211,7 @@ impl Log {
             return Ok(());
         }
         if let Err(error) = self.mark_deleted(&segments) {
-            self.state.lock().removed.left_behind.extend(segments);
+            self.state.lock().removed.failed_deletions.extend(segments);
             return Err(error);
         }
         outcome.deleted_segments += segments.len();
@@ -240,15 +244,15 @@ impl Log {
         };
         let mut config = state.config.clone();
         if self.is_disk_full() {
-            // What is in the bucket is the first to go.
+            // Free space by deleting the segments that are already in the bucket.
             (config.local_retention_ms, config.local_retention_bytes) = (0, 0);
         }
         let mut plan = retention::plan(facts.into_iter(), &log, &config, now_ms);
-        // The writer may still be at a sealed segment.
+        // The writer may still be writing a rolled segment.
         let at_writer = state
             .segments
             .iter()
-            .take_while(|s| s.base_offset < state.writing)
+            .take_while(|s| s.base_offset < state.writer_base)
             .count();
         if plan.delete > at_writer && at_writer + 1 < state.segments.len() {
             plan.delete = at_writer;
@@ -256,8 +260,8 @@ impl Log {
         plan
     }
 
-    /// Moves the start offsets first (L-32), then takes the segments out.
-    fn take_out(&self, state: &mut LogState, count: usize) -> Vec<Segment> {
+    /// Advances the start offsets (L-32), then removes the first `count` segments from the log.
+    fn detach_segments(&self, state: &mut LogState, count: usize) -> Vec<Segment> {
         if count == 0 {
             return Vec::new();
         }
@@ -271,12 +275,12 @@ impl Log {
             self.raise_log_start(state, first_kept);
         }
         let removed = state.segments.remove_first(count);
-        state.removed.unsettled += removed.len();
+        state.removed.not_durable += removed.len();
         self.dir.note_change();
         removed
     }
 
-    /// Renames the files of `segments` and has them removed later (L-32).
+    /// Renames the files of `segments` and schedules their removal (L-32).
     fn mark_deleted(&self, segments: &[Segment]) -> Result<(), LogError> {
         let (is_remote, delay_ms, first_kept) = {
             let state = self.state.lock();
@@ -284,11 +288,11 @@ impl Log {
             (config.remote, config.file_delete_delay_ms, first_kept)
         };
         if is_remote {
-            // L-26: after a crash the first local segment would pass for the log's start.
+            // L-26: otherwise recovery would mistake the first local segment for the log start.
             self.dir.write_log_start_checkpoint()?;
         }
-        // P-60: from here on it is all that is known of producers whose batches go.
-        self.names.flush_if_there(
+        // P-60: this snapshot becomes the only state of producers whose batches are deleted.
+        self.names.flush_if_exists(
             &self.dir.files,
             &SegmentFile::ProducerSnapshot.path(&self.folder, first_kept),
         )?;
@@ -300,7 +304,7 @@ impl Log {
                 match sys::rename(&path, &target) {
                     Ok(()) => paths.push(target),
                     Err(e) if e.kind() == std::io::ErrorKind::NotFound => {
-                        // By a pass that failed behind it, perhaps.
+                        // An earlier pass may have renamed the file and then failed.
                         paths.extend(target.try_exists().unwrap_or(false).then_some(target));
                     }
                     Err(e) => return Err(LogError::io("rename", path, e)),
@@ -309,14 +313,14 @@ impl Log {
         }
         self.names.flush_folder(&self.dir.files)?;
         {
-            // After a failure the checkpoint says for ever where the log starts.
+            // Until this point is reached, the checkpoint keeps listing the log start offset.
             let mut state = self.state.lock();
-            state.removed.unsettled -= segments.len();
+            state.removed.not_durable -= segments.len();
             self.dir.note_change();
         }
         let bases: Vec<Offset> = segments.iter().map(|s| s.base_offset).collect();
-        self.forget_files(|base| bases.binary_search(&base).is_ok());
-        self.dir.janitor.add(Chore::RemoveFiles(paths), delay_ms);
+        self.evict_files(|base| bases.binary_search(&base).is_ok());
+        self.dir.janitor.add(Task::RemoveFiles(paths), delay_ms);
         Ok(())
     }
 }
@@ -352,7 +356,7 @@ mod tests {
 
     // L-5, L-30, L-32
     #[test]
-    fn retention_does_not_wait_for_a_segment_that_a_deleted_log_never_begins() {
+    fn retention_stops_waiting_for_a_roll_when_the_log_is_deleted() {
         let folder = tempfile::tempdir().unwrap();
         let options = LogDirOptions::new("c", BrokerId(1), TailBudget::new(1 << 20));
         let dir = LogDir::open(folder.path(), options).unwrap();
@@ -364,7 +368,7 @@ mod tests {
         let log = dir
             .create_log(partition, TopicId::random(), config)
             .unwrap();
-        // The writer is kept busy until this ends.
+        // Block the writer until `busy` is dropped.
         let (busy, writer) = mpsc::channel::<()>();
         let writer = Mutex::new(writer);
         log.set_on_written(Box::new(move |written| {
@@ -397,7 +401,7 @@ mod tests {
 
     // L-32, L-46
     #[test]
-    fn retention_takes_nothing_that_came_while_it_waited_for_the_writer() {
+    fn retention_keeps_segments_added_while_it_waited_for_the_writer() {
         let folder = tempfile::tempdir().unwrap();
         let options = LogDirOptions::new("c", BrokerId(1), TailBudget::new(1 << 20));
         let dir = LogDir::open(folder.path(), options).unwrap();
@@ -419,9 +423,9 @@ mod tests {
         for next in 1..3 {
             append().unwrap();
             log.roll(0).unwrap();
-            until(|| log.lock_state().writing == next);
+            until(|| log.lock_state().writer_base == next);
         }
-        // The writer is kept busy behind the third batch until this ends.
+        // Block the writer after the third batch until `busy` is dropped.
         let (busy, writer) = mpsc::channel::<()>();
         let writer = Mutex::new(writer);
         log.set_on_written(Box::new(move |_| {
@@ -444,9 +448,9 @@ mod tests {
         });
     }
 
-    // L-26, L-32, 6.6: after a power cut the files may be back
+    // L-26, L-32, 6.6: a power loss may restore the files.
     #[test]
-    fn the_checkpoint_says_where_a_log_starts_until_the_files_before_are_gone_for_good() {
+    fn log_start_is_checkpointed_until_segment_deletion_is_durable() {
         let folder = tempfile::tempdir().unwrap();
         let options = LogDirOptions::new("c", BrokerId(1), TailBudget::new(1 << 20));
         let dir = LogDir::open(folder.path(), options).unwrap();
@@ -456,12 +460,12 @@ mod tests {
         log.append_as_leader(BatchSpec::default().build(), 0, 0)
             .unwrap();
         log.roll(0).unwrap();
-        until(|| log.lock_state().writing == 1);
+        until(|| log.lock_state().writer_base == 1);
         log.set_high_watermark(1);
         log.delete_records_to(1).unwrap();
         let line = || log.checkpoint_offsets().2;
         assert_eq!(line(), Some(1));
-        let removed = log.take_out(&mut log.lock_state(), 1);
+        let removed = log.detach_segments(&mut log.lock_state(), 1);
         assert_eq!(line(), Some(1));
         log.mark_deleted(&removed).unwrap();
         assert_eq!(line(), None);
@@ -469,7 +473,7 @@ mod tests {
 
     // L-32
     #[test]
-    fn what_retention_could_not_remove_goes_with_the_next_pass() {
+    fn next_retention_pass_retries_failed_deletions() {
         let folder = tempfile::tempdir().unwrap();
         let options = LogDirOptions::new("c", BrokerId(1), TailBudget::new(1 << 20));
         let dir = LogDir::open(folder.path(), options).unwrap();
@@ -484,7 +488,7 @@ mod tests {
             log.append_as_leader(BatchSpec::default().build(), 0, 0)
                 .unwrap();
             log.roll(0).unwrap();
-            until(|| log.lock_state().writing == next);
+            until(|| log.lock_state().writer_base == next);
         }
         log.set_high_watermark(3);
         let files = || {
@@ -493,24 +497,24 @@ mod tests {
             names.iter().filter(is_old).count()
         };
         log.delete_records_to(1).unwrap();
-        // In the way of the time index, so that others are renamed and that one is not.
+        // A directory at the target path makes only the time index's rename fail.
         let path = SegmentFile::TimeIndex.path(log.folder(), 0);
         std::fs::create_dir(deleted_path(path.clone())).unwrap();
         assert!(log.apply_retention(0, None).is_err());
         assert_eq!(log.local_log_start_offset(), 1);
         log.delete_records_to(2).unwrap();
         assert!(log.apply_retention_to_sealed(0, None).is_err());
-        assert!(files() > 0 && log.lock_state().removed.unsettled > 0);
+        assert!(files() > 0 && log.lock_state().removed.not_durable > 0);
         std::fs::remove_dir(deleted_path(path)).unwrap();
         let outcome = log.apply_retention_to_sealed(0, None).unwrap();
         assert_eq!(outcome.deleted_segments, 2);
-        assert_eq!(log.lock_state().removed.unsettled, 0);
+        assert_eq!(log.lock_state().removed.not_durable, 0);
         until(|| files() == 0);
     }
 
-    // X-58, L-32: a topic of the same name owns the same paths
+    // X-58, L-32: a recreated topic reuses the paths.
     #[test]
-    fn retention_touches_nothing_of_a_log_that_takes_the_place_of_its_own() {
+    fn retention_does_not_touch_files_of_a_recreated_log() {
         let folder = tempfile::tempdir().unwrap();
         let options = || LogDirOptions::new("c", BrokerId(1), TailBudget::new(1 << 20));
         let dir = LogDir::open(folder.path(), options()).unwrap();
@@ -532,19 +536,19 @@ mod tests {
         };
         let log = create();
         log.roll(0).unwrap();
-        until(|| log.lock_state().writing == 1);
+        until(|| log.lock_state().writer_base == 1);
         std::thread::scope(|scope| {
             let held = log.dir.hold_checkpoints();
             let retention = scope.spawn(|| log.apply_retention(0, Some(0)));
             until(|| log.segment_count() == 1);
-            let anew = scope.spawn(|| {
+            let recreate = scope.spawn(|| {
                 log.delete().unwrap();
                 create();
             });
-            until(|| anew.is_finished() || log.lock_state().waiters > 0);
+            until(|| recreate.is_finished() || log.lock_state().waiters > 0);
             drop(held);
             assert_eq!(retention.join().unwrap().unwrap().deleted_segments, 1);
-            anew.join().unwrap();
+            recreate.join().unwrap();
         });
         drop((log, dir));
         let dir = LogDir::open(folder.path(), options()).unwrap();

@@ -1,4 +1,4 @@
-//! Loading all logs of a directory at start, several at once (L-20…L-26, R-20, S-24).
+//! Loads all logs of a directory in parallel at startup (L-20…L-26, R-20, S-24).
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -13,44 +13,47 @@ use super::LogDir;
 use crate::checkpoint::{self, OffsetMap};
 use crate::config::LogConfig;
 use crate::error::LogError;
-use crate::janitor::Chore;
+use crate::janitor::Task;
 use crate::loader::{self, LoadRequest};
 use crate::log::{Log, marked_name};
 use crate::stop_summary::StopSummary;
 use crate::sys;
 use crate::{meta_properties, partition_metadata};
 
-/// A partition that could not be loaded; its folder is as it was.
+/// A partition that failed to load. Its directory is left in place.
 #[derive(Debug)]
 pub struct FailedLog {
     /// The partition.
     pub partition: TopicPartition,
-    /// The log directory that it lies in.
+    /// The log directory that contains the partition.
     pub dir: Arc<Path>,
-    /// Why.
+    /// The cause of the failure.
     pub error: LogError,
 }
 
-/// What [`LogDir::load_logs`] found.
+/// The result of [`LogDir::load_logs`].
 #[derive(Debug, Default)]
 pub struct LoadedLogs {
     /// Partitions that are ready.
     pub logs: Vec<Arc<Log>>,
     /// Partitions that are offline.
     pub failed: Vec<FailedLog>,
-    /// Folders whose topic is not known any more; renamed to `…-stray`, or removed if their creation was not finished.
+    /// Directories of unknown topics. They were renamed to `…-stray`, or removed if their creation
+    /// was incomplete.
     pub strays: Vec<PathBuf>,
 }
 
-/// How long a start waits for space to recover its logs in, and the time between two attempts.
+/// How long startup waits for disk space to recover its logs.
 const SPACE_WAIT: Duration = Duration::from_secs(10);
 const SPACE_RETRY: Duration = Duration::from_millis(100);
 
 impl LogDir {
-    /// Loads every partition folder, several at once, and recovers what a crash left (L-20…L-26).
-    /// `config_of` gives the settings, or `None` for a partition that this broker no longer has.
-    /// Leftovers of deletions are removed. Errors: the directory itself cannot be read; a
-    /// partition that cannot be loaded is in [`LoadedLogs::failed`].
+    /// Loads and recovers all partitions in parallel, and removes leftovers of deletions
+    /// (L-20…L-26).
+    ///
+    /// `config_of` returns a partition's settings, or `None` if this broker no longer hosts it.
+    /// Fails if the log directory itself is unusable. Partitions that fail to load are returned in
+    /// [`LoadedLogs::failed`].
     pub fn load_logs(
         &self,
         config_of: &(dyn Fn(&TopicPartition, TopicId) -> Option<LogConfig> + Sync),
@@ -73,7 +76,10 @@ impl LogDir {
                             Ok(Some(log)) => loaded.logs.push(log),
                             Ok(None) => loaded.strays.push(folder),
                             Err(error) => {
-                                tracing::error!(%partition, %error, "partition cannot be loaded");
+                                tracing::error!(
+                                    %partition, %error,
+                                    "partition cannot be loaded; this replica is offline"
+                                );
                                 loaded.failed.push(FailedLog {
                                     partition,
                                     dir: Arc::clone(&self.shared.path),
@@ -92,22 +98,23 @@ impl LogDir {
             logs.insert(log.partition().clone(), Arc::clone(log));
         }
         drop(logs);
-        let mut kept = self.shared.kept.lock();
+        let mut unloaded = self.shared.unloaded.lock();
         for FailedLog { partition, .. } in &loaded.failed {
-            kept.partitions.insert(partition.clone());
+            unloaded.partitions.insert(partition.clone());
             let keep = |from: &OffsetMap, to: &mut OffsetMap| {
                 if let Some(offset) = from.get(partition) {
                     to.insert(partition.clone(), *offset);
                 }
             };
-            keep(&checkpoints.recovery, &mut kept.recovery);
-            keep(&checkpoints.log_start, &mut kept.log_start);
-            keep(&checkpoints.high_watermark, &mut kept.high_watermark);
-            keep(&checkpoints.cleaned_to, &mut kept.cleaned_to);
+            keep(&checkpoints.recovery, &mut unloaded.recovery);
+            keep(&checkpoints.log_start, &mut unloaded.log_start);
+            keep(&checkpoints.high_watermark, &mut unloaded.high_watermark);
+            keep(&checkpoints.cleaned_to, &mut unloaded.cleaned_to);
         }
-        drop(kept);
+        drop(unloaded);
         self.shared.note_change();
-        // Entries of partitions that are gone must not meet a new one of their name (X-58).
+        // Drop the entries of removed partitions, so that a recreated partition cannot inherit them
+        // (X-58).
         self.shared.write_checkpoints()?;
         tracing::info!(
             dir = %self.path().display(),
@@ -121,7 +128,8 @@ impl LogDir {
         Ok(loaded)
     }
 
-    /// Repeats `load` for a while if the disk is full. A log that fails to load stays offline until the next start.
+    /// Retries `load` while the disk is full, for up to [`SPACE_WAIT`] after `began`. A log that
+    /// fails to load stays offline until the next startup.
     fn with_space<T>(
         &self,
         began: Instant,
@@ -138,7 +146,7 @@ impl LogDir {
         }
     }
 
-    /// Partition folders; those on their way out are removed in the background.
+    /// Lists the partition directories and schedules the removal of those marked as deleted.
     fn partition_folders(&self) -> Result<Vec<(TopicPartition, PathBuf)>, LogError> {
         let fail = |e| LogError::io("list", self.path(), e);
         let mut folders = Vec::new();
@@ -151,11 +159,14 @@ impl LogDir {
                 continue;
             }
             if name.ends_with("-delete") && name.contains('.') {
-                self.shared.janitor.add(Chore::RemoveFolder(path), 0);
+                self.shared.janitor.add(Task::RemoveFolder(path), 0);
             } else if let Some(partition) = parse_folder_name(name) {
                 folders.push((partition, path));
             } else {
-                tracing::warn!(folder = %path.display(), "not a partition, left alone");
+                tracing::warn!(
+                    folder = %path.display(),
+                    "skipping a directory that is not a partition"
+                );
             }
         }
         Ok(folders)
@@ -172,12 +183,16 @@ impl LogDir {
         let recovery_point = known_recovery_point.unwrap_or(0);
         let topic_id = match partition_metadata::read(folder) {
             Ok(None) if partition_metadata::is_unfinished(folder) => {
-                tracing::info!(%partition, "a crash interrupted its creation: the empty folder is removed");
+                tracing::info!(
+                    %partition,
+                    "removing an empty partition directory whose creation was interrupted by a \
+                     crash"
+                );
                 sys::remove_dir_all(folder).map_err(|e| LogError::io("remove", folder, e))?;
                 return Ok(None);
             }
             Ok(id) => id.unwrap_or(TopicId::ZERO),
-            // It is on the device before anything in the folder is: the cut took all of it.
+            // This file is flushed before any record, so the partition had no durable data.
             Err(LogError::Corrupt { .. }) if self.power_was_lost && recovery_point == 0 => {
                 TopicId::ZERO
             }
@@ -195,8 +210,8 @@ impl LogDir {
             folder: folder.into(),
             config,
             is_clean: self.was_clean,
-            may_cut: true,
-            at_stop: &checkpoints.at_stop,
+            may_truncate: true,
+            stop_summary: &checkpoints.stop_summary,
             recovery_point,
             is_recovery_point_known: known_recovery_point.is_some(),
             log_start: checkpoints.log_start.get(partition).copied(),
@@ -208,16 +223,16 @@ impl LogDir {
     }
 }
 
-/// The checkpoint files of a directory at start. One that cannot be read counts as empty: more is
-/// recovered than needed, nothing is lost.
+/// The checkpoints read at startup. An unreadable file counts as empty, which causes extra recovery
+/// work but no data loss.
 struct Checkpoints {
     recovery: OffsetMap,
     log_start: OffsetMap,
     high_watermark: OffsetMap,
     cleaned_to: OffsetMap,
-    /// Empty unless the end was clean.
-    at_stop: StopSummary,
-    /// Segments that had to be recovered with them.
+    /// Empty unless the last shutdown was clean.
+    stop_summary: StopSummary,
+    /// Number of segments that needed recovery.
     recovered: AtomicUsize,
 }
 
@@ -225,7 +240,10 @@ impl Checkpoints {
     fn read(dir: &Path, was_clean: bool) -> Self {
         let read = |name: &str| -> OffsetMap {
             checkpoint::read(&dir.join(name)).unwrap_or_else(|error| {
-                tracing::warn!(%error, "a checkpoint is ignored");
+                tracing::warn!(
+                    %error,
+                    "an unreadable checkpoint is ignored; recovery may take longer"
+                );
                 OffsetMap::new()
             })
         };
@@ -234,7 +252,7 @@ impl Checkpoints {
             log_start: read(checkpoint::LOG_START),
             high_watermark: read(checkpoint::HIGH_WATERMARK),
             cleaned_to: read(checkpoint::CLEANED_TO),
-            at_stop: Some(StopSummary::take(dir))
+            stop_summary: Some(StopSummary::take(dir))
                 .filter(|_| was_clean)
                 .unwrap_or_default(),
             recovered: AtomicUsize::new(0),
@@ -242,10 +260,10 @@ impl Checkpoints {
     }
 }
 
-/// A directory with partitions says whose they are. One that does not is another broker's, or was copied in part:
-/// its partitions would be set aside, as this cluster does not know them.
-pub(super) fn refuse_foreign_partitions(dir: &Path) -> Result<(), LogError> {
-    if meta_properties::is_there(dir)? {
+/// Rejects a directory that has partitions but no `meta.properties`. It belongs to another broker
+/// or is a partial copy, and loading it would set its partitions aside as strays.
+pub(super) fn reject_foreign_partitions(dir: &Path) -> Result<(), LogError> {
+    if meta_properties::exists(dir)? {
         return Ok(());
     }
     let fail = |e| LogError::io("list", dir, e);

@@ -1,8 +1,9 @@
-//! A log whose local copy is lost, or behind the remote tier, begins anew at the tiered end
-//! (S-31 for the only replica).
+//! Recreates a lost or outdated local log at the end of the remote tier (S-31 for the only
+//! replica).
 //!
-//! **Crash safety**: the folder is made under a name that the next start removes, and gets its own when
-//! all of it is on the device. Half of one would begin again at offsets that are tiered.
+//! **Crash safety**: the directory is built under a temporary name, which the next startup removes.
+//! It is renamed only after it is fully flushed. A partial directory would make the log reuse
+//! tiered offsets.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -23,22 +24,22 @@ use crate::segment::SegmentFile;
 use crate::stop_summary::StopSummary;
 use crate::sys;
 
-/// What the remote tier knows of a log's past.
+/// The state of a log at the end of the remote tier.
 #[derive(Debug, Clone)]
 pub struct RemoteStart {
     /// Offset after the last tiered record; the local log begins here.
     pub next_offset: Offset,
-    /// First offset over both tiers.
+    /// First offset across both tiers.
     pub log_start_offset: Offset,
     /// Leader epochs of the tiered range.
     pub leader_epochs: LeaderEpochs,
-    /// Producers as they were at `next_offset`, in Kafka's format; may be empty.
+    /// Producer snapshot at `next_offset` in Kafka's format. May be empty.
     pub producer_snapshot: Bytes,
 }
 
 impl LogDir {
-    /// Creates the log of a partition whose records up to `start.next_offset` are tiered. Errors:
-    /// as [`LogDir::create_log`].
+    /// Creates the log of a partition that is tiered up to `start.next_offset`. Fails like
+    /// [`LogDir::create_log`].
     pub fn create_log_at(
         &self,
         partition: TopicPartition,
@@ -47,11 +48,11 @@ impl LogDir {
         start: &RemoteStart,
     ) -> Result<Arc<Log>, LogError> {
         self.shared.check_running()?;
-        self.shared.write_owed_checkpoints()?;
+        self.shared.write_stale_checkpoints()?;
         let folder: Arc<Path> = self.path().join(partition.to_string()).into();
         let mut logs = self.shared.logs.write();
         let is_there = folder.try_exists();
-        if is_there.map_err(|e| LogError::io("look at", folder.to_path_buf(), e))? {
+        if is_there.map_err(|e| LogError::io("stat", folder.to_path_buf(), e))? {
             return Err(LogError::AlreadyExists(partition));
         }
         let draft = self.path().join(marked_name(&partition, "delete"));
@@ -63,8 +64,8 @@ impl LogDir {
                 folder: Arc::clone(&folder),
                 config,
                 is_clean: true,
-                may_cut: true,
-                at_stop: &StopSummary::default(),
+                may_truncate: true,
+                stop_summary: &StopSummary::default(),
                 recovery_point: start.next_offset,
                 is_recovery_point_known: true,
                 log_start: Some(start.log_start_offset),
@@ -74,7 +75,7 @@ impl LogDir {
             })
         });
         let parts = loaded.inspect_err(|_| {
-            // All in it is in the bucket; in the way of the next try it would be taken for a log.
+            // The bucket has all this data, and a retry would mistake the leftovers for a log.
             let _ = sys::remove_dir_all(&draft);
             let _ = sys::remove_dir_all(&folder);
         })?;
@@ -85,7 +86,7 @@ impl LogDir {
     }
 }
 
-/// Makes the folder as `draft` and, when it is complete and on the device, gives it its name.
+/// Builds and flushes the directory at `draft`, then renames it to `folder`.
 fn make_folder(
     draft: &Path,
     folder: &Path,
@@ -127,7 +128,7 @@ mod tests {
     use crate::tail::TailBudget;
 
     #[test]
-    fn a_log_begins_where_the_bucket_ends_and_stays_so_over_a_restart() {
+    fn restored_log_starts_at_the_tiered_end_and_survives_a_restart() {
         let folder = tempfile::tempdir().unwrap();
         let open = || {
             let options = LogDirOptions::new("c", BrokerId(1), TailBudget::new(1 << 20));
@@ -153,7 +154,7 @@ mod tests {
             assert_eq!(log.end_offset_for_epoch(0).end_offset, 500);
         };
         let dir = open();
-        // What a kill in the middle leaves is no log.
+        // A draft left by a kill does not count as a log.
         let draft = folder.path().join(marked_name(&partition, "delete"));
         sys::create_dir(&draft).unwrap();
         write_files(&draft, id, &start).unwrap();

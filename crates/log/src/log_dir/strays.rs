@@ -1,7 +1,7 @@
-//! Folders of partitions that the metadata does not know.
+//! Handles stray partition directories, which the metadata does not list.
 //!
-//! Nothing is deleted because the metadata lacks it: they may have been restored from an old backup. A folder goes
-//! only when its topic is known to be deleted.
+//! Absence from the metadata is no reason to delete data, because the metadata may come from an old
+//! backup. A stray is removed only if its topic is known to be deleted.
 
 use std::path::Path;
 
@@ -9,25 +9,26 @@ use strandline_types::TopicId;
 
 use super::LogDir;
 use crate::error::LogError;
-use crate::janitor::Chore;
+use crate::janitor::Task;
 use crate::log::MAX_FILE_NAME;
 use crate::{partition_metadata, sys};
 
 const STRAY: &str = "-stray";
 
-/// Folders that are set aside, and the bytes in them.
+/// Number and size of the stray directories.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Strays {
-    /// Number of folders.
+    /// Number of directories.
     pub folders: u64,
     /// Size of their files.
     pub bytes: u64,
 }
 
 impl LogDir {
-    /// Removes the folders that [`LogDir::load_logs`] has set aside, now or earlier, whose topic `was_deleted`; the
-    /// others are counted, see [`LogDir::strays`]. Blocks. Errors: the directory cannot be listed, or a folder
-    /// cannot be renamed.
+    /// Removes the strays whose topic `was_deleted`, and counts the rest for [`LogDir::strays`].
+    ///
+    /// Covers all directories that [`LogDir::load_logs`] set aside, including in earlier runs.
+    /// Blocks. Fails if listing or renaming fails.
     pub fn remove_strays(&self, was_deleted: &dyn Fn(TopicId) -> bool) -> Result<(), LogError> {
         let mut kept = Strays::default();
         let fail = |e| LogError::io("list", self.path(), e);
@@ -37,31 +38,31 @@ impl LogDir {
             let Some(name) = name.and_then(|name| name.strip_suffix(STRAY)) else {
                 continue;
             };
-            // One whose id cannot be read stays.
+            // Keep the directory if its topic id is unreadable.
             let topic_id = partition_metadata::read(&folder).ok().flatten();
             if !topic_id.is_some_and(was_deleted) {
                 kept.folders += 1;
                 kept.bytes += bytes_in(&folder);
                 continue;
             }
-            let doomed = format!("{name}-delete");
-            let too_long = doomed.len().saturating_sub(MAX_FILE_NAME);
-            let doomed = self.path().join(doomed.get(too_long..).unwrap_or(&doomed));
-            sys::rename(&folder, &doomed).map_err(|e| LogError::io("rename", &folder, e))?;
-            tracing::info!(folder = %folder.display(), "the partition of a deleted topic is removed");
-            self.shared.janitor.add(Chore::RemoveFolder(doomed), 0);
+            let target = format!("{name}-delete");
+            let too_long = target.len().saturating_sub(MAX_FILE_NAME);
+            let target = self.path().join(target.get(too_long..).unwrap_or(&target));
+            sys::rename(&folder, &target).map_err(|e| LogError::io("rename", &folder, e))?;
+            tracing::info!(folder = %folder.display(), "removing a partition of a deleted topic");
+            self.shared.janitor.add(Task::RemoveFolder(target), 0);
         }
         *self.strays.lock() = kept;
         Ok(())
     }
 
-    /// What [`LogDir::remove_strays`] left.
+    /// Returns the strays that [`LogDir::remove_strays`] kept.
     pub fn strays(&self) -> Strays {
         *self.strays.lock()
     }
 }
 
-/// Size of the files in a folder; what cannot be read counts as nothing.
+/// Returns the total size of the files in a directory, ignoring errors.
 fn bytes_in(folder: &Path) -> u64 {
     let files = std::fs::read_dir(folder).into_iter().flatten().flatten();
     files

@@ -1,4 +1,4 @@
-//! What tests do to a disk: they note each change, fill it, and take its handles away.
+//! File system test hooks: a change journal, a simulated full disk and file handle exhaustion.
 
 pub(crate) mod full_disk;
 pub(crate) mod handles;
@@ -7,7 +7,7 @@ pub(crate) mod journal;
 use super::*;
 
 #[test]
-fn short_writes_go_on_and_errors_come_out() {
+fn short_writes_continue_and_errors_are_returned() {
     let data: Vec<u8> = (0..=255).collect();
     for step in [1, 7, 100, 1000] {
         let mut pieces: Vec<_> = data.chunks(13).map(IoSlice::new).collect();

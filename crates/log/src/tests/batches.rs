@@ -3,7 +3,7 @@
 use strandline_records::{Attributes, Batch, BatchHeader, Compression, EndTransactionMarker};
 use strandline_types::TimestampType;
 
-/// What a test batch looks like; its records are filler.
+/// Parameters of a test batch. Its records are filler bytes.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct BatchSpec {
     pub(crate) count: i32,
@@ -66,7 +66,7 @@ fn header(
     }
 }
 
-/// A marker that ends a transaction.
+/// Builds a transaction marker.
 pub(crate) fn marker_batch(pid: i64, epoch: i16, is_abort: bool, coordinator_epoch: i32) -> Batch {
     let marker = EndTransactionMarker {
         committed: !is_abort,

@@ -1,5 +1,5 @@
-//! A full disk: the directory refuses new batches, keeps what is queued in order, and continues when there is space
-//! (L-27).
+//! Tests that a full disk rejects new batches and that queued batches are written in order once
+//! there is space (L-27).
 
 use std::path::Path;
 use std::sync::Arc;
@@ -54,12 +54,12 @@ fn written(log: &Log, end: Offset) {
     until(|| log.written_end_offset() == end);
 }
 
-/// Bytes of the first segment's file, without reserved blocks.
+/// Reads the first segment's file, excluding preallocated blocks.
 fn file(log: &Log) -> Vec<u8> {
     std::fs::read(SegmentFile::Log.path(log.folder(), 0)).unwrap()
 }
 
-/// Offsets that a start after a crash finds.
+/// Returns the log end offset after crash recovery.
 fn offsets_after_restart(folder: &Path) -> Offset {
     let dir = open(folder);
     let loaded = dir.load_logs(&|_, _| Some(LogConfig::default())).unwrap();
@@ -70,7 +70,7 @@ fn offsets_after_restart(folder: &Path) -> Offset {
 #[test]
 fn queued_batches_are_written_in_order_once_there_is_space() {
     let one = BatchSpec::default().build().size_in_bytes();
-    // Nothing fits; half a batch; one and a half.
+    // Space for no batch, half a batch, and one and a half batches.
     for room in [0, one / 2, one + one / 2] {
         let (folder, dir, log) = begin(LogConfig::default());
         let full = FullDisk::below(folder.path(), room);
@@ -99,7 +99,7 @@ fn queued_batches_are_written_in_order_once_there_is_space() {
 }
 
 #[test]
-fn batches_are_written_once_when_their_index_finds_no_space() {
+fn batches_are_written_once_if_the_index_write_hits_a_full_disk() {
     let (folder, dir, log) = begin(LogConfig {
         index_interval_bytes: 0,
         ..LogConfig::default()
@@ -136,11 +136,11 @@ fn aborted_transaction_is_indexed_once_after_a_partial_write() {
     log.append_as_leader(batch.build(), 0, 0).unwrap();
     written(&log, 1);
     let full = FullDisk::below(folder.path(), 10);
-    // Its file must be there: none can be made on a full disk.
+    // Create the index file directly, because the simulated full disk rejects new files.
     std::fs::File::create(SegmentFile::TransactionIndex.path(log.folder(), 0)).unwrap();
     log.append_as_leader(marker_batch(7, 0, true, 0), 0, 0)
         .unwrap();
-    until(|| log.lock_state().queue.is_held);
+    until(|| log.lock_state().queue.is_waiting_for_space);
     drop(full);
     written(&log, 2);
     let index = SegmentFile::TransactionIndex.path(log.folder(), 0);
@@ -154,11 +154,11 @@ fn roll_waits_for_space() {
     written(&log, 1);
     let full = FullDisk::below(folder.path(), 0);
     log.roll(0).unwrap();
-    until(|| log.lock_state().queue.is_held);
+    until(|| log.lock_state().queue.is_waiting_for_space);
     assert!(!dir.is_offline());
-    assert_eq!(log.lock_state().writing, 0);
+    assert_eq!(log.lock_state().writer_base, 0);
     drop(full);
-    until(|| log.lock_state().writing == 1 && log.recovery_point() == 1);
+    until(|| log.lock_state().writer_base == 1 && log.recovery_point() == 1);
 }
 
 #[test]
@@ -167,7 +167,7 @@ fn log_that_waits_for_space_can_be_deleted() {
     let other = create(&dir, 1, LogConfig::default());
     let full = FullDisk::below(folder.path(), 0);
     append(&log).unwrap();
-    until(|| log.lock_state().queue.is_held);
+    until(|| log.lock_state().queue.is_waiting_for_space);
     log.delete().unwrap();
     drop(full);
     until(|| !dir.look_at_space());
@@ -186,10 +186,10 @@ fn retention_removes_written_segments_while_batches_wait_for_space() {
     written(&log, 1);
     log.set_high_watermark(1);
     log.roll(0).unwrap();
-    until(|| log.lock_state().writing == 1);
+    until(|| log.lock_state().writer_base == 1);
     let full = FullDisk::below(folder.path(), 0);
     append(&log).unwrap();
-    until(|| log.lock_state().queue.is_held);
+    until(|| log.lock_state().queue.is_waiting_for_space);
     let outcome = log.apply_retention(0, None).unwrap();
     assert_eq!((outcome.deleted_segments, outcome.log_start_offset), (1, 1));
     drop(full);
@@ -198,7 +198,7 @@ fn retention_removes_written_segments_while_batches_wait_for_space() {
 }
 
 #[test]
-fn full_disk_keeps_no_segment_that_is_in_the_bucket_and_no_deleted_file() {
+fn full_disk_removes_tiered_segments_and_deleted_files_at_once() {
     let (folder, dir, log) = begin(LogConfig {
         remote: true,
         ..LogConfig::default()
@@ -208,7 +208,7 @@ fn full_disk_keeps_no_segment_that_is_in_the_bucket_and_no_deleted_file() {
         written(&log, end);
         log.set_high_watermark(end);
         log.roll(0).unwrap();
-        until(|| log.lock_state().writing == end);
+        until(|| log.lock_state().writer_base == end);
     }
     let retain = || {
         let outcome = log.apply_retention_to_sealed(0, Some(0)).unwrap();
@@ -219,14 +219,14 @@ fn full_disk_keeps_no_segment_that_is_in_the_bucket_and_no_deleted_file() {
     log.dir().reserve.release();
     assert_eq!(retain(), 1);
     assert_eq!(log.local_log_start_offset(), 1);
-    let deleted = SegmentFile::Log.marked_path(log.folder(), 0, ".deleted");
+    let deleted = SegmentFile::Log.path_with_suffix(log.folder(), 0, ".deleted");
     assert!(deleted.try_exists().unwrap());
     assert!(dir.look_at_space());
     until(|| !deleted.try_exists().unwrap());
     drop(full);
 }
 
-// Rolls, indexes, snapshots and epochs meet the full disk, too, at any byte.
+// The disk can also fill up at any byte of a roll, index, snapshot or epoch checkpoint.
 #[test]
 fn nothing_is_lost_or_written_twice_wherever_the_disk_gets_full() {
     let one = BatchSpec::default().build().size_in_bytes();
@@ -245,7 +245,7 @@ fn nothing_is_lost_or_written_twice_wherever_the_disk_gets_full() {
             assert_eq!(offset.base_offset, end);
             end += 1;
         }
-        until(|| log.lock_state().queue.is_held || log.written_end_offset() == end);
+        until(|| log.lock_state().queue.is_waiting_for_space || log.written_end_offset() == end);
         drop(full);
         written(&log, end);
         until(|| !dir.look_at_space());
@@ -277,7 +277,7 @@ fn compaction_waits_for_space() {
     }
     log.set_high_watermark(2);
     log.roll(0).unwrap();
-    until(|| log.lock_state().writing == 2);
+    until(|| log.lock_state().writer_base == 2);
     let cleaner = LogCleaner::new(CleanerOptions::default());
     let clean = |now_ms| cleaner.clean_dirtiest(std::slice::from_ref(&log), now_ms);
     let full = FullDisk::below(&folder.path().join("reserved-space"), 0);
@@ -289,13 +289,13 @@ fn compaction_waits_for_space() {
 }
 
 #[test]
-fn stop_on_a_full_disk_ends_and_keeps_what_was_acknowledged() {
+fn shutdown_on_a_full_disk_completes_and_keeps_acknowledged_records() {
     let (folder, dir, log) = begin(LogConfig::default());
     append(&log).unwrap();
     written(&log, 1);
     let full = FullDisk::below(folder.path(), 0);
     append(&log).unwrap();
-    until(|| log.lock_state().queue.is_held);
+    until(|| log.lock_state().queue.is_waiting_for_space);
     assert!(dir.close().unwrap_err().is_disk_full());
     drop((log, dir));
     drop(full);
@@ -317,9 +317,9 @@ fn checkpoint_is_written_once_there_is_space() {
     assert_eq!(written.get(log.partition()), Some(&1));
 }
 
-// What a failed flush has lost is unknown, whatever its reason (L-27).
+// L-27: after any failed flush, it is unknown which data was lost.
 #[test]
-fn a_flush_that_fails_takes_the_directory_offline_also_for_want_of_space() {
+fn flush_failure_on_a_full_disk_takes_the_directory_offline() {
     let (folder, dir, log) = begin(LogConfig {
         flush_messages: 1,
         ..LogConfig::default()

@@ -1,5 +1,5 @@
-//! A process without a free file handle waits for one: nothing goes offline, nothing is promised that is not
-//! on the device (L-27).
+//! Tests that the log waits for a free file handle without going offline or reporting unflushed
+//! data as durable (L-27).
 
 use std::path::Path;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use strandline_types::{BrokerId, TopicId, TopicName, TopicPartition};
 use tempfile::TempDir;
 
 use crate::checkpoint::{self, RECOVERY_POINT};
-use crate::janitor::Chore;
+use crate::janitor::Task;
 use crate::sys::tests::handles::NoHandles;
 use crate::tests::batches::BatchSpec;
 use crate::{Log, LogConfig, LogDir, LogDirOptions, TailBudget};
@@ -50,7 +50,7 @@ fn append(log: &Log) {
 
 // L-27
 #[test]
-fn a_checkpoint_is_written_later() {
+fn failed_checkpoint_is_retried() {
     let (folder, dir, log) = begin(i64::MAX);
     append(&log);
     until(|| log.written_end_offset() == 1);
@@ -66,7 +66,7 @@ fn a_checkpoint_is_written_later() {
 
 //
 #[test]
-fn what_a_checkpoint_says_of_a_log_that_is_gone_does_not_meet_a_new_one() {
+fn recreated_log_does_not_inherit_stale_checkpoint_entries() {
     let (folder, dir, log) = begin(i64::MAX);
     append(&log);
     until(|| log.written_end_offset() == 1);
@@ -85,7 +85,7 @@ fn what_a_checkpoint_says_of_a_log_that_is_gone_does_not_meet_a_new_one() {
 
 // L-27
 #[test]
-fn a_roll_waits_and_its_flush_follows() {
+fn roll_and_its_flush_wait_for_a_handle() {
     let (folder, dir, log) = begin(i64::MAX);
     append(&log);
     until(|| log.written_end_offset() == 1);
@@ -93,20 +93,20 @@ fn a_roll_waits_and_its_flush_follows() {
     log.roll(0).unwrap();
     sleep(LONG_ENOUGH);
     assert!(!dir.is_offline());
-    assert_eq!(log.lock_state().writing, 0);
+    assert_eq!(log.lock_state().writer_base, 0);
     drop(none);
-    until(|| log.lock_state().writing == 1 && log.recovery_point() == 1);
+    until(|| log.lock_state().writer_base == 1 && log.recovery_point() == 1);
 }
 
 // L-27
 #[test]
-fn the_janitor_tries_a_flush_again() {
+fn janitor_retries_a_flush() {
     let (folder, dir, log) = begin(i64::MAX);
     append(&log);
     until(|| log.written_end_offset() == 1);
     let none = NoHandles::below(folder.path());
     assert!(log.flush().unwrap_err().is_out_of_handles());
-    let flush = Chore::FlushDue(Arc::downgrade(&log));
+    let flush = Task::FlushDue(Arc::downgrade(&log));
     log.dir().janitor.add(flush, 0);
     sleep(LONG_ENOUGH);
     assert!(!dir.is_offline());
@@ -117,7 +117,7 @@ fn the_janitor_tries_a_flush_again() {
 
 // L-27
 #[test]
-fn a_record_is_acknowledged_when_its_flush_has_found_a_handle() {
+fn acknowledgement_waits_until_the_flush_gets_a_handle() {
     let (folder, dir, log) = begin(1);
     let none = NoHandles::below(folder.path());
     append(&log);
@@ -130,7 +130,7 @@ fn a_record_is_acknowledged_when_its_flush_has_found_a_handle() {
 
 // L-27
 #[test]
-fn a_stop_does_not_wait_for_handles() {
+fn shutdown_does_not_wait_for_handles() {
     let (folder, dir, log) = begin(1);
     let none = NoHandles::below(folder.path());
     append(&log);

@@ -1,6 +1,8 @@
-//! Power cuts at random points of a life with appends, transactions, flushes, rolls, cleanings,
-//! deletions, checkpoints and restarts: what was promised is there afterwards, nothing that was not appended, and
-//! committed readers are told exactly what was aborted (L-20…L-27, R-9, F-30, F-31, P-60).
+//! Tests power loss at random points in a random workload (L-20…L-27, R-9, F-30, F-31, P-60).
+//!
+//! The workload has appends, transactions, flushes, rolls, compaction, deletions, checkpoints and
+//! restarts. Durable records must survive, no other records than the appended ones may appear, and
+//! the aborted transactions must be exact.
 
 mod following;
 mod history;
@@ -16,7 +18,7 @@ use strandline_records::{Batch, BatchBuilder, Compression, records};
 use strandline_types::{BrokerId, Offset, TimestampType, TopicId, TopicName, TopicPartition};
 use tempfile::TempDir;
 
-use self::history::{Done, History, Transaction};
+use self::history::{History, LogModel, Transaction};
 use self::promises::{check, read};
 use crate::checkpoint::RECOVERY_POINT;
 use crate::error::AppendError;
@@ -24,10 +26,10 @@ use crate::sys::tests::journal::{self, Disk, Op};
 use crate::tests::batches::marker_batch;
 use crate::{CleanerOptions, Log, LogCleaner, LogConfig, LogDir, LogDirOptions, TailBudget};
 
-/// Numbers that depend on the seed only.
-struct Luck(u64);
+/// A deterministic random number generator.
+struct Rng(u64);
 
-impl Luck {
+impl Rng {
     fn below(&mut self, end: usize) -> usize {
         self.0 = self
             .0
@@ -37,17 +39,18 @@ impl Luck {
     }
 }
 
-/// Four ways to be durable: by each record, by flushes and rolls, compacted, and by every third record.
+/// Topics that are flushed in different ways: per record, by explicit flushes and rolls, by
+/// compaction, and every third record.
 const NAMES: [&str; 4] = ["acked", "plain", "table", "counted"];
-/// What is promised of where they begin.
+/// Journal labels for the durable log start offset of each topic.
 const STARTS: [&str; 4] = ["acked from", "plain from", "table from", "counted from"];
-/// Those that write transactions.
+/// Ids of the transactional producers.
 const PRODUCERS: [i64; 2] = [7, 8];
 
 fn config(name: &str) -> LogConfig {
     let base = LogConfig {
         segment_bytes: 1500,
-        // Often nothing is missing in the indexes, and a start has no reason to look further.
+        // With sparse entries the indexes often look complete, so they do not trigger recovery.
         index_interval_bytes: 400,
         retention_ms: -1,
         file_delete_delay_ms: 0,
@@ -111,21 +114,21 @@ fn built(mut builder: BatchBuilder, pairs: &[(String, String)]) -> Batch {
     builder.build().unwrap()
 }
 
-/// A life of a directory, journaled.
-struct Life {
+/// A random workload on a log directory, recorded in the journal.
+struct Workload {
     root: TempDir,
     dir: Option<Arc<LogDir>>,
     logs: Vec<Arc<Log>>,
-    done: [Done; 4],
-    luck: Luck,
+    done: [LogModel; 4],
+    rng: Rng,
     values: usize,
 }
 
-fn dir_of(life: &Life) -> &LogDir {
-    life.dir.as_deref().unwrap()
+fn dir_of(workload: &Workload) -> &LogDir {
+    workload.dir.as_deref().unwrap()
 }
 
-impl Life {
+impl Workload {
     fn new(seed: u64) -> Self {
         let root = TempDir::new().unwrap();
         journal::begin(root.path());
@@ -134,21 +137,21 @@ impl Life {
             let (id, config) = (TopicId::random(), config(name));
             dir.create_log(partition(name), id, config).unwrap()
         });
-        let mut life = Self {
+        let mut workload = Self {
             root,
             dir: Some(dir),
             logs: logs.into(),
             done: Default::default(),
-            luck: Luck(seed),
+            rng: Rng(seed),
             values: 0,
         };
-        // Without its line a compacted log may have gaps for all that a start knows.
-        dir_of(&life).checkpoint().unwrap();
-        life.watch();
-        life
+        // Without a checkpoint entry, recovery attributes any gap in a compacted log to compaction.
+        dir_of(&workload).checkpoint().unwrap();
+        workload.watch();
+        workload
     }
 
-    /// An acknowledgement of the first log is a promise.
+    /// Records each acknowledgement of the first log as a durability guarantee.
     fn watch(&mut self) {
         self.logs.sort_by_key(|log| {
             let name = log.partition().topic.to_string();
@@ -172,11 +175,11 @@ impl Life {
     }
 
     fn pairs(&mut self) -> Vec<(String, String)> {
-        let count = 1 + self.luck.below(4);
+        let count = 1 + self.rng.below(4);
         let pairs = (0..count).map(|_| {
             self.values += 1;
-            let value = format!("v{}-{}", self.values, "x".repeat(self.luck.below(80)));
-            (format!("k{}", self.luck.below(5)), value)
+            let value = format!("v{}-{}", self.values, "x".repeat(self.rng.below(80)));
+            (format!("k{}", self.rng.below(5)), value)
         });
         pairs.collect()
     }
@@ -185,15 +188,15 @@ impl Life {
         let log = Arc::clone(&self.logs[which]);
         let epoch = self.done[which].epoch(Offset::MAX);
         let appended = log.append_as_leader(batch, epoch, 0).unwrap();
-        if self.luck.below(2) == 0 {
+        if self.rng.below(2) == 0 {
             self.written(&log);
         }
         appended.base_offset
     }
 
-    /// A producer begins a transaction, or goes on with it.
+    /// Starts or continues the transaction of a random producer.
     fn append_in_transaction(&mut self, which: usize) {
-        let pid = PRODUCERS[self.luck.below(PRODUCERS.len())];
+        let pid = PRODUCERS[self.rng.below(PRODUCERS.len())];
         let sequence = self.done[which].next_sequence(pid, Offset::MAX);
         let pairs = self.pairs();
         let builder = builder().with_producer(pid, 0, sequence).transactional();
@@ -212,21 +215,21 @@ impl Life {
         done.history.extend((base..).zip(pairs));
     }
 
-    /// The oldest transaction ends, if there is one.
+    /// Ends the oldest open transaction, if any.
     fn end_transaction(&mut self, which: usize) {
         let all = &self.done[which].transactions;
         let Some(at) = all.iter().position(|t| t.marker.is_none()) else {
             return;
         };
-        let (pid, committed) = (all[at].pid, self.luck.below(2) == 0);
+        let (pid, committed) = (all[at].pid, self.rng.below(2) == 0);
         let offset = self.append(which, marker_batch(pid, 0, !committed, 0));
         self.done[which].transactions[at].marker = Some((offset, committed));
     }
 
     fn step(&mut self) {
-        let which = self.luck.below(NAMES.len());
+        let which = self.rng.below(NAMES.len());
         let log = Arc::clone(&self.logs[which]);
-        match self.luck.below(39) {
+        match self.rng.below(39) {
             0..10 => {
                 let pairs = self.pairs();
                 let base = self.append(which, batch(&pairs));
@@ -260,7 +263,7 @@ impl Life {
             35..38 => self.delete_records(which),
             _ => self.reopen(),
         }
-        // Below it everything is on the device (L-27).
+        // All records below the recovery point must be durable (L-27).
         for (name, log) in NAMES.iter().zip(&self.logs) {
             let flushed = log.recovery_point();
             if flushed > 0 {
@@ -269,7 +272,7 @@ impl Life {
         }
     }
 
-    /// DeleteRecords, and then or later the files go.
+    /// Runs DeleteRecords, and sometimes retention to remove the files.
     fn delete_records(&mut self, which: usize) {
         let log = Arc::clone(&self.logs[which]);
         if log.config().delete {
@@ -277,23 +280,24 @@ impl Life {
             log.flush().unwrap();
             let (start, stable) = (log.log_start_offset(), log.last_stable_offset());
             let room = usize::try_from(stable - start).unwrap();
-            let somewhere = start + self.luck.below(room + 1) as Offset;
+            let somewhere = start + self.rng.below(room + 1) as Offset;
             let bases: Vec<Offset> = {
                 let state = log.lock_state();
                 let bases = state.segments.iter().map(|s| s.base_offset);
                 bases.filter(|base| *base <= stable).collect()
             };
-            let target = match self.luck.below(2) {
+            let target = match self.rng.below(2) {
                 0 => somewhere,
-                // There the checkpoint needs no line any more when the files are gone.
-                _ => bases[self.luck.below(bases.len())],
+                // At a segment boundary, the checkpoint entry is dropped once the files are
+                // deleted.
+                _ => bases[self.rng.below(bases.len())],
             };
             let target = self.done[which].between_transactions(target);
             log.delete_records_to(target.max(start)).unwrap();
             log.persist_log_start().unwrap();
             journal::mark(self.root.path(), STARTS[which], log.log_start_offset());
         }
-        if self.luck.below(2) == 0 {
+        if self.rng.below(2) == 0 {
             log.apply_retention(0, None).unwrap();
         }
     }
@@ -306,7 +310,7 @@ impl Life {
         let spans: Vec<_> = self.logs.iter().map(span).collect();
         self.logs.clear();
         let dir = self.dir.take().unwrap();
-        if self.luck.below(2) == 0 {
+        if self.rng.below(2) == 0 {
             dir.close().unwrap();
             for (name, (_, end)) in NAMES.iter().zip(&spans) {
                 journal::mark(self.root.path(), name, *end);
@@ -318,10 +322,10 @@ impl Life {
         self.dir = Some(dir);
         self.watch();
         let found: Vec<_> = self.logs.iter().map(span).collect();
-        assert_eq!(found, spans); // a process that ends loses nothing that it wrote
+        assert_eq!(found, spans); // a process exit loses no written data
     }
 
-    fn end(mut self) -> (Vec<Op>, [Done; 4], TempDir) {
+    fn end(mut self) -> (Vec<Op>, [LogModel; 4], TempDir) {
         self.logs.clear();
         self.dir = None;
         (journal::end(self.root.path()), self.done, self.root)
@@ -330,20 +334,20 @@ impl Life {
 
 // L-20…L-27, L-32, L-45, R-9, F-30, F-31, P-60
 #[test]
-fn what_was_promised_survives_a_power_cut() {
+fn durable_records_survive_a_power_loss() {
     let from: u64 = std::env::var("PROPTEST_RNG_SEED").map_or(0, |seed| seed.parse().unwrap());
     for seed in (0..8).map(|n| from.wrapping_add(n)) {
         eprintln!("PROPTEST_RNG_SEED={seed}"); // shown when it fails
-        let mut life = Life::new(seed);
+        let mut workload = Workload::new(seed);
         for _ in 0..120 {
-            life.step();
+            workload.step();
         }
-        for log in &life.logs {
-            life.written(log);
+        for log in &workload.logs {
+            workload.written(log);
         }
-        let (ops, done, root) = life.end();
-        let mut luck = Luck(seed.wrapping_add(1000));
-        // Before the folders are there, there is nothing to keep.
+        let (ops, done, root) = workload.end();
+        let mut rng = Rng(seed.wrapping_add(1000));
+        // Nothing is guaranteed before the directories exist.
         let first = ops.iter().filter(|op| matches!(op, Op::Folder(_))).count();
         let begun = ops
             .iter()
@@ -357,12 +361,13 @@ fn what_was_promised_survives_a_power_cut() {
         let checkpoints: Vec<usize> = checkpoints.iter().map(|(at, _)| at + 1).collect();
         for number in 0..30 {
             let at = match number % 2 {
-                0 => begun + luck.below(ops.len() - begun + 1),
-                // Where a start trusts the most: a moment after the recovery points were written.
-                _ => checkpoints[luck.below(checkpoints.len())] + luck.below(6),
+                0 => begun + rng.below(ops.len() - begun + 1),
+                // Cut the power just after a recovery point checkpoint, when recovery scans the
+                // least data.
+                _ => checkpoints[rng.below(checkpoints.len())] + rng.below(6),
             };
-            let mut luck = |end| luck.below(end);
-            check(root.path(), &ops, &done, at.min(ops.len()), &mut luck);
+            let mut rng = |end| rng.below(end);
+            check(root.path(), &ops, &done, at.min(ops.len()), &mut rng);
         }
     }
 }

@@ -1,5 +1,8 @@
-//! Random histories: whatever is appended, aborted, cleaned, closed or cut off, a consumer's table of
-//! keys is the model's, from every offset on, and nothing that is read was ever anything else.
+//! Compares compaction with a model over random appends, aborts, cleaning rounds, shutdowns and
+//! crashes.
+//!
+//! From any start offset, a consumer must see the model's latest value for each key. No record may
+//! change.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -157,7 +160,7 @@ impl World {
                 producer,
                 compression,
             } => {
-                // Idempotent ones are 1 and 2, those of transactions 11, 12, 13.
+                // Producers 1 and 2 are idempotent. Producers 11 to 13 are transactional.
                 self.append(keys, i64::from(*producer), *compression, false);
             }
             Step::Transact { keys, producer } => {
@@ -197,7 +200,7 @@ impl World {
             }
             Step::DropIndexes => {
                 self.fixture.written();
-                // Where retention took a producer's records, only a snapshot knows its sequence.
+                // If retention deleted a producer's records, only a snapshot has its sequence.
                 self.fixture.crash();
                 let extensions = ["index", "timeindex", "snapshot"];
                 for extension in &extensions[..2 + usize::from(!self.retains)] {
@@ -215,7 +218,7 @@ impl World {
         let log = self.fixture.log();
         log.set_high_watermark(log.log_end_offset());
         let start = log.log_start_offset();
-        // L-42, P-50: each producer that has something left is where it was.
+        // L-42, P-50: each producer with a remaining batch keeps its sequence.
         for (producer, (batch, base)) in &self.last {
             if *base >= start {
                 let again = self.fixture.append(batch.clone()).unwrap();
@@ -288,7 +291,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 24, ..ProptestConfig::default() })]
 
     #[test]
-    fn every_history_gives_the_models_table(
+    fn compacted_log_matches_the_model(
         steps in vec(step(), 1..60),
         tail in prop_oneof![Just(0_usize), Just(1 << 20)],
         delete_retention_ms in prop_oneof![Just(0_i64), Just(1000)],

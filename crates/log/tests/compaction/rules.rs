@@ -1,4 +1,4 @@
-//! Named rules of compaction.
+//! Tests of the individual compaction rules.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -50,13 +50,13 @@ fn the_newest_record_of_each_key_stays_at_its_offset() {
             ),
             (0, 5)
         );
-        assert!(clean(fixture.log(), 0).is_none()); // nothing is dirty any more
+        assert!(clean(fixture.log(), 0).is_none()); // the log is now clean
     }
 }
 
 // L-40: the active segment is never cleaned
 #[test]
-fn what_is_not_sealed_stays_as_it_is() {
+fn active_segment_is_not_cleaned() {
     let fixture = Fixture::new(compacted(), 0);
     fixture.put(keyed(&[("a", Some("1"))]));
     fixture.put(keyed(&[("a", Some("2"))]));
@@ -65,7 +65,7 @@ fn what_is_not_sealed_stays_as_it_is() {
     fixture.put(keyed(&[("a", Some("3"))]));
     fixture.sealed();
     clean(fixture.log(), 0).unwrap();
-    // What lies in the active segment does not replace anything yet.
+    // Records in the active segment do not supersede older records yet.
     assert_eq!(offsets(&uncommitted(fixture.log(), 0)), [1, 2]);
     let delete = LogConfig {
         compact: false,
@@ -79,14 +79,14 @@ fn what_is_not_sealed_stays_as_it_is() {
 
 // L-40
 #[test]
-fn the_ratio_and_the_lags_decide() {
+fn dirty_ratio_and_lags_decide_when_to_clean() {
     let config = LogConfig {
         min_cleanable_dirty_ratio: 0.5,
         min_compaction_lag_ms: 500,
         ..compacted()
     };
     let fixture = Fixture::new(config.clone(), 0);
-    let put = |value| fixture.put(keyed(&[("a", Some(value)), ("b", Some(value))])); // of 1000, 1001
+    let put = |value| fixture.put(keyed(&[("a", Some(value)), ("b", Some(value))])); // times 1000, 1001
     put("1");
     fixture.log().roll(0).unwrap();
     fixture.sealed();
@@ -111,9 +111,9 @@ fn the_ratio_and_the_lags_decide() {
     assert_eq!(offsets(&uncommitted(fixture.log(), 0)), [2, 3]);
 }
 
-// L-40: an idle partition, too
+// L-40: this also applies to an idle partition.
 #[test]
-fn the_active_segment_is_sealed_when_max_compaction_lag_wants_it() {
+fn max_compaction_lag_rolls_the_active_segment() {
     let config = LogConfig {
         max_compaction_lag_ms: 1000,
         min_cleanable_dirty_ratio: 1.0,
@@ -133,7 +133,7 @@ fn the_active_segment_is_sealed_when_max_compaction_lag_wants_it() {
 
 // L-43
 #[test]
-fn a_tombstone_stays_until_its_horizon_and_hides_its_key_for_ever() {
+fn tombstone_expires_at_its_horizon_and_the_key_stays_deleted() {
     for compression in ALL {
         let fixture = Fixture::new(compacted(), 0);
         fixture.put(batch_of(
@@ -150,7 +150,7 @@ fn a_tombstone_stays_until_its_horizon_and_hides_its_key_for_ever() {
         ));
         let before = uncommitted(fixture.log(), 0);
         let found = || offsets(&uncommitted(fixture.log(), 0));
-        roll_and_clean(&fixture, 5000); // sees it for the first time: until 6000
+        roll_and_clean(&fixture, 5000); // sets the delete horizon to 6000
         assert_eq!(found(), [1, 2, 3]);
         assert!(
             uncommitted(fixture.log(), 0)
@@ -174,7 +174,7 @@ fn a_tombstone_stays_until_its_horizon_and_hides_its_key_for_ever() {
 
 // L-44, F-31
 #[test]
-fn aborted_records_go_at_once_and_their_marker_hides_what_is_left() {
+fn aborted_records_are_removed_before_their_marker() {
     let mut fixture = Fixture::new(compacted(), 1 << 20);
     fixture.put(keyed(&[("a", Some("0"))]));
     fixture.put(in_transaction(
@@ -191,8 +191,8 @@ fn aborted_records_go_at_once_and_their_marker_hides_what_is_left() {
     roll_and_clean(&fixture, 5000);
     assert_eq!(offsets(&uncommitted(&log, 0)), [4, 6]);
     assert_eq!(offsets(&committed(&log, 0)), [4, 6]);
-    // The marker and its entry stay in this round, since it met the data; in the next the marker gets
-    // its horizon, and behind that both are gone.
+    // This round saw the data, so it keeps the marker and its index entry. The next round sets the
+    // delete horizon, after which both are removed.
     let aborted = |log: &strandline_log::Log| log.aborted_transactions(0, 100).unwrap().len();
     assert_eq!(aborted(&log), 1);
     fixture.put(keyed(&[("b", Some("3"))]));
@@ -218,7 +218,7 @@ fn aborted_records_go_at_once_and_their_marker_hides_what_is_left() {
     assert_eq!(offsets(&committed(fixture.log(), 0)), [4, 9]);
 }
 
-// L-43: the data of the transaction is gone as well, and then the horizon
+// L-43: a marker is removed only after its data is gone and its delete horizon has passed.
 #[test]
 fn a_commit_marker_stays_as_long_as_a_record_of_its_transaction() {
     let fixture = Fixture::new(compacted(), 0);
@@ -237,11 +237,10 @@ fn a_commit_marker_stays_as_long_as_a_record_of_its_transaction() {
         (10_999, "x"),
     ] {
         fixture.put(keyed(&[(key, Some("2"))]));
-        // Another producer's batch is the last of producer 7 no longer.
         roll_and_clean(&fixture, now);
         assert!(has_marker(), "{now}");
     }
-    // Its last batch stays, empty, as long as the producer is remembered; and with it the marker.
+    // Producer 7's emptied last batch and its marker are kept until the producer expires.
     let of_seven = |b: &strandline_records::Batch| b.header().last_offset() == 0;
     let kept = batches(fixture.log(), 0)
         .into_iter()
@@ -258,7 +257,7 @@ fn a_commit_marker_stays_as_long_as_a_record_of_its_transaction() {
 
 // L-42
 #[test]
-fn an_active_producer_goes_on_after_its_last_record_was_removed() {
+fn active_producer_continues_after_its_last_record_was_removed() {
     let mut fixture = Fixture::new(compacted(), 0);
     let send = |sequence, value| {
         batch_of(
@@ -274,7 +273,7 @@ fn an_active_producer_goes_on_after_its_last_record_was_removed() {
     fixture.put(keyed(&[("z", Some("3"))]));
     roll_and_clean(&fixture, 0);
     assert_eq!(offsets(&uncommitted(fixture.log(), 0)), [4, 5, 6]);
-    // Without the snapshots the log alone must tell where the producer is.
+    // Without snapshots, the producer state must be rebuilt from the log.
     fixture.written();
     fixture.crash();
     for offset in fixture.files_with(".snapshot") {
@@ -292,10 +291,10 @@ fn an_active_producer_goes_on_after_its_last_record_was_removed() {
     fixture.put(send(4, "4"));
 }
 
-// L-42, L-43, L-48: a group's offsets are committed without sequences (T-22), by a client whose epoch
-// stays for ever; what it did must not pile up
+// L-42, L-43, L-48: transactional offset commits have no sequences (T-22), and the client may never
+// bump its epoch. Its old markers must not accumulate.
 #[test]
-fn of_a_producer_without_sequences_only_the_last_transaction_stays() {
+fn producer_without_sequences_keeps_only_its_last_transaction() {
     let mut fixture = Fixture::new(compacted(), 0);
     let of_seven = |fixture: &Fixture| {
         let all = batches(fixture.log(), 0).into_iter().map(|b| b.header());
@@ -313,7 +312,8 @@ fn of_a_producer_without_sequences_only_the_last_transaction_stays() {
         if is_after_a_restart {
             fixture.reopen_cleanly();
         }
-        // Sees the markers without data, gives them their horizon, removes them behind it.
+        // These rounds remove the data, set the markers' delete horizon, and then remove the
+        // markers.
         for _ in 0..4 {
             fixture.put(keyed(&[("filler", Some("x"))]));
             roll_and_clean(&fixture, now);
@@ -321,7 +321,7 @@ fn of_a_producer_without_sequences_only_the_last_transaction_stays() {
         }
         assert_eq!(of_seven(&fixture), [marker_offset - 1, marker_offset]);
     }
-    // The log alone tells the same.
+    // The result is the same without snapshots.
     fixture.written();
     fixture.crash();
     for offset in fixture.files_with(".snapshot") {
@@ -339,9 +339,9 @@ fn of_a_producer_without_sequences_only_the_last_transaction_stays() {
     assert_eq!(of_seven(&fixture), kept);
 }
 
-// L-42: the offset after the round is there, even if no record before it is
+// L-42: the round's end offset is preserved even if the records before it are removed.
 #[test]
-fn the_last_batch_of_a_round_stays_empty() {
+fn last_batch_of_a_round_is_kept() {
     let fixture = Fixture::new(compacted(), 0);
     fixture.put(keyed(&[("a", Some("1"))]));
     fixture.put(in_transaction(3, 0, &[("a", Some("no"))]));
@@ -366,7 +366,7 @@ fn the_last_batch_of_a_round_stays_empty() {
 
 // L-45
 #[test]
-fn small_segments_become_one_and_large_ones_stay_legal() {
+fn small_segments_merge_within_the_size_limit() {
     let fixture = Fixture::new(compacted(), 0);
     let value = "x".repeat(300);
     for round in 0..10 {
@@ -377,7 +377,7 @@ fn small_segments_become_one_and_large_ones_stay_legal() {
     fixture.sealed();
     assert_eq!(fixture.log().segment_count(), 11);
     clean(fixture.log(), 0).unwrap();
-    // Two of 380 bytes fit into 1000.
+    // Two segments of 380 bytes fit into 1000.
     assert_eq!(fixture.log().segment_count(), 6);
     for base in fixture.segment_files() {
         assert!(std::fs::metadata(fixture.file(base, "log")).unwrap().len() <= 1000);
@@ -391,7 +391,7 @@ fn small_segments_become_one_and_large_ones_stay_legal() {
 
 // L-45, S-1: a segment without a batch cannot be uploaded when the topic is tiered later
 #[test]
-fn what_became_empty_joins_the_next_segment_however_large_that_is() {
+fn emptied_segment_merges_with_the_next_regardless_of_size() {
     let fixture = Fixture::new(compacted(), 0);
     let value = "x".repeat(600);
     fixture.put(keyed(&[("a", Some(&value))]));
@@ -410,9 +410,9 @@ fn what_became_empty_joins_the_next_segment_however_large_that_is() {
     assert!(first.ends_segment && first.slice.len > 500);
 }
 
-// L-45: retention by time without timestamps goes by the age of what was there
+// L-45: without timestamps, retention uses the modification time of the source segments.
 #[test]
-fn a_cleaned_segment_is_as_old_as_the_newest_it_was_made_of() {
+fn cleaned_segment_keeps_the_newest_modification_time() {
     let fixture = Fixture::new(compacted(), 0);
     fixture.put(keyed(&[("a", Some("1"))]));
     fixture.put(keyed(&[("a", Some("2"))]));
@@ -453,7 +453,7 @@ fn a_fetch_at_a_removed_offset_gets_the_next_batch() {
             let bounded = fixture.log().read(at, 10_000, 2, true).unwrap();
             assert!(bounded.parts.is_empty());
         }
-        // What was read before is still what it was.
+        // A slice read before the cleaning is unchanged.
         assert_eq!(slice.batches().unwrap()[0].header().base_offset, 0);
     }
 }
@@ -472,7 +472,8 @@ fn readers_see_a_consistent_log_while_it_is_cleaned() {
                     let found = committed(&log, 0);
                     assert!(found.iter().all(|r| r.value.as_deref() != Some(b"no")));
                     assert!(offsets(&found).is_sorted_by(|a, b| a < b));
-                    // Unless the newest records came meanwhile, behind the reader's end.
+                    // Skip the check if records after the reader's end offset may have superseded
+                    // these.
                     if end >= 40 && log.last_stable_offset() == end {
                         assert_eq!(table(&found).len(), 3, "below {end}");
                     }
@@ -502,7 +503,7 @@ fn readers_see_a_consistent_log_while_it_is_cleaned() {
     assert_eq!(table(&committed(&log, 0))["c"], "39");
 }
 
-// L-41: a map that is too small cleans a prefix, and the next round goes on there
+// L-41: with a small map, a round cleans a prefix and the next round continues from there.
 #[test]
 fn a_small_map_needs_more_rounds_and_loses_nothing() {
     let fixture = Fixture::new(compacted(), 0);
@@ -535,7 +536,7 @@ fn a_small_map_needs_more_rounds_and_loses_nothing() {
 
 // L-46, L-49
 #[test]
-fn with_delete_old_segments_go_and_cleaning_goes_on_from_the_start() {
+fn cleaning_continues_after_retention_deletes_segments() {
     let config = LogConfig {
         delete: true,
         retention_bytes: 600,
@@ -569,7 +570,7 @@ fn with_delete_old_segments_go_and_cleaning_goes_on_from_the_start() {
     assert_eq!(table["same"], "2");
 }
 
-// L-41: damage is no reason to forget keys
+// L-41: corruption must not make the cleaner drop keys.
 #[test]
 fn a_damaged_segment_is_not_cleaned_and_is_tried_again_later() {
     use std::os::unix::fs::FileExt;
@@ -607,7 +608,7 @@ fn a_damaged_segment_is_not_cleaned_and_is_tried_again_later() {
         cleaner.clean_dirtiest(&logs, -3_570_001),
         Cleaning::NothingDue
     );
-    flip(&path); // whole again
+    flip(&path); // repairs the file
     cleaner.clean_dirtiest(&logs, -3_570_000).report().unwrap();
     assert_eq!(cleaner.status(&logs, 15_000).uncleanable_partitions, 0);
     assert!(!fixture.dir().is_offline());
@@ -641,13 +642,13 @@ fn a_log_that_cannot_be_cleaned_does_not_hold_up_the_next_one() {
     let reports = both.into_iter().filter_map(Cleaning::report);
     let cleaned: Vec<_> = reports.map(|report| report.partition).collect();
     assert_eq!(cleaned, [other.partition().clone()]);
-    // The one that failed waits for its next try: nobody spins on it.
+    // The failed log is in backoff, so the cleaner does not spin on it.
     assert_eq!(cleaner.clean_dirtiest(&logs, 0), Cleaning::NothingDue);
 }
 
-// L-48: one batch that is too large to be looked into does not end the compaction of its log
+// L-48: a batch that is too large to decompress does not stop compaction.
 #[test]
-fn a_batch_beyond_the_limit_stays_and_the_others_are_cleaned() {
+fn oversized_batch_is_kept_and_the_others_are_cleaned() {
     let fixture = Fixture::new(compacted(), 0);
     let large = "x".repeat(10_000);
     fixture.put(keyed(&[("a", Some("1")), ("b", Some("1"))]));
@@ -665,15 +666,15 @@ fn a_batch_beyond_the_limit_stays_and_the_others_are_cleaned() {
         .report()
         .unwrap();
     let left = uncommitted(fixture.log(), 0);
-    // What it may hold of `a` and `c` is not known: both stay in it, and `a` before it.
+    // The large batch's keys are unknown, so both its records and the earlier `a` are kept.
     assert_eq!(offsets(&left), [0, 2, 3, 4, 5]);
     assert_eq!(table(&left)["a"], large);
     assert_eq!(table(&left)["c"], "2");
 }
 
-// L-41, L-43: the tombstone is all that says that what may be in the large batch is deleted
+// L-41, L-43: removing the tombstone could resurrect a key in the large batch.
 #[test]
-fn a_tombstone_behind_a_batch_beyond_the_limit_stays() {
+fn tombstone_after_an_oversized_batch_is_kept() {
     let fixture = Fixture::new(compacted(), 0);
     let large = "x".repeat(10_000);
     fixture.put(keyed(&[("b", Some("1"))]));
@@ -698,13 +699,13 @@ fn a_tombstone_behind_a_batch_beyond_the_limit_stays() {
     fixture.log().roll(0).unwrap();
     fixture.sealed();
     clean_at(10_000).unwrap();
-    // Behind the horizon: the one of `b` lies before the batch, and goes.
+    // The horizon has passed. The tombstone for `b` precedes the large batch, so it is removed.
     assert_eq!(offsets(&uncommitted(fixture.log(), 0)), [2, 3, 4, 6]);
 }
 
-// L-25, L-45: what a failed round left would void a later swap that a kill cuts off
+// L-25, L-45: leftovers of a failed round would make recovery discard a later interrupted swap.
 #[test]
-fn a_round_removes_what_earlier_ones_left() {
+fn round_removes_leftovers_of_earlier_rounds() {
     let fixture = Fixture::new(compacted(), 0);
     fixture.put(keyed(&[("a", Some("1")), ("a", Some("2"))]));
     fixture.log().roll(0).unwrap();
@@ -719,7 +720,7 @@ fn a_round_removes_what_earlier_ones_left() {
     assert!(left.iter().all(|path| !path.try_exists().unwrap()));
 }
 
-// L-49: cleaner-offset-checkpoint is Kafka's
+// L-49: cleaner-offset-checkpoint uses Kafka's format.
 #[test]
 fn the_checkpoint_names_the_first_dirty_offset() {
     let mut fixture = Fixture::new(compacted(), 0);
@@ -742,7 +743,7 @@ fn the_checkpoint_names_the_first_dirty_offset() {
 
 // O-5, O-9
 #[test]
-fn lookups_by_time_find_what_is_left() {
+fn timestamp_lookups_find_only_remaining_records() {
     let fixture = Fixture::new(compacted(), 0);
     // Timestamps count from 1000 in each batch.
     fixture.put(keyed(&[
@@ -774,7 +775,7 @@ fn lookups_by_time_find_what_is_left() {
     };
     assert_eq!(at(1000), Some((0, 1000)));
     assert_eq!(at(1002), Some((2, 1002)));
-    assert_eq!(at(1003), None); // the two records of 1003 are gone, one of them with its batch
+    assert_eq!(at(1003), None); // both records with timestamp 1003 were removed
     let max = fixture.log().max_timestamp_record().unwrap().unwrap();
     assert_eq!((max.offset, max.timestamp), (2, 1002));
     let mut fixture = fixture;

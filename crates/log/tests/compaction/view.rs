@@ -1,4 +1,4 @@
-//! What consumers see of a log.
+//! Helpers that read a log as a consumer would.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,7 +6,7 @@ use strandline_log::Log;
 use strandline_records::{Batch, EndTransactionMarker, Record, records};
 use strandline_types::Offset;
 
-/// All batches from `start` to the written end or a later one, read in small steps.
+/// Reads all batches from `start` to at least the current written end, in small steps.
 pub(crate) fn batches(log: &Log, start: Offset) -> Vec<Batch> {
     let mut end = log.written_end_offset();
     let (mut at, mut all) = (start, Vec::new());
@@ -14,8 +14,8 @@ pub(crate) fn batches(log: &Log, start: Offset) -> Vec<Batch> {
         let read = log.read(at, 700, end, true).unwrap();
         let some = read.batches().unwrap();
         if read.end_offset == at {
-            // Only if all that was left below our end was replaced by what came behind it meanwhile:
-            // a consumer looks for the end again, and must find what replaced it.
+            // Newer records have superseded all remaining records below `end`. Like a consumer, get
+            // the end offset again. It must have advanced.
             let before = std::mem::replace(&mut end, log.written_end_offset());
             assert!(end > before, "no progress at {at}");
             continue;
@@ -36,7 +36,7 @@ pub(crate) fn batches(log: &Log, start: Offset) -> Vec<Batch> {
     all
 }
 
-/// Data records from `start` on, as a consumer with `read_uncommitted` gets them.
+/// Returns the records from `start` that a `read_uncommitted` consumer sees.
 pub(crate) fn uncommitted(log: &Log, start: Offset) -> Vec<Record> {
     let data = batches(log, start)
         .into_iter()
@@ -50,8 +50,8 @@ pub(crate) fn uncommitted(log: &Log, start: Offset) -> Vec<Record> {
     all.filter(|r| r.offset >= start).collect()
 }
 
-/// As a consumer with `read_committed` does it: up to the last stable offset, by the list of aborted
-/// transactions and the markers (F-31).
+/// Returns the records from `start` that a `read_committed` consumer sees. Stops at the last stable
+/// offset and filters by aborted transactions and markers (F-31).
 pub(crate) fn committed(log: &Log, start: Offset) -> Vec<Record> {
     let end = log.last_stable_offset();
     let mut ahead = log.aborted_transactions(start, end).unwrap();
@@ -78,7 +78,7 @@ pub(crate) fn committed(log: &Log, start: Offset) -> Vec<Record> {
     found
 }
 
-/// The last value of each key; without those that were deleted.
+/// Returns the latest value of each key, omitting deleted keys.
 pub(crate) fn table(records: &[Record]) -> BTreeMap<String, String> {
     let text = |b: &[u8]| String::from_utf8(b.to_vec()).unwrap();
     let mut table = BTreeMap::new();

@@ -1,4 +1,4 @@
-//! A swap that is cut off after each of its steps, by a kill or by a power cut.
+//! Tests that interrupt a segment swap after each step with a kill or a power loss.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -61,7 +61,7 @@ fn table(log: &Log) -> BTreeMap<Vec<u8>, Vec<u8>> {
     table
 }
 
-/// A directory before its cleaning, with the files that the cleaning makes beside it.
+/// A log directory just before a swap, with the `.cleaned` files in place.
 struct Before {
     dir: TempDir,
     table: BTreeMap<Vec<u8>, Vec<u8>>,
@@ -84,7 +84,7 @@ fn folder(dir: &Path) -> PathBuf {
     dir.join("t-0")
 }
 
-/// Segments of which the last two hold nothing that stays, but for the end of the round.
+/// Builds segments with many superseded records, and the `.cleaned` files that replace them.
 fn before() -> Before {
     let temp = TempDir::new().unwrap();
     let dir = open(temp.path());
@@ -109,13 +109,14 @@ fn before() -> Before {
     {
         let mut state = log.lock_state();
         let active = state.segments.active().base_offset;
-        log.wait_until(&mut state, |s| s.writing == active).unwrap();
+        log.wait_until(&mut state, |s| s.writer_base == active)
+            .unwrap();
     }
     log.set_high_watermark(end);
     let table = table(&log);
     dir.close().unwrap();
     drop((log, dir));
-    // The same directory, cleaned, lends its files.
+    // Clean a copy of the directory to obtain the cleaned files.
     let cleaned = TempDir::new().unwrap();
     copy_folder(temp.path(), cleaned.path());
     let dir = open(cleaned.path());
@@ -128,7 +129,11 @@ fn before() -> Before {
     for kind in CLEANED_KINDS {
         let made = kind.path(&folder(cleaned.path()), 0);
         if made.try_exists().unwrap() {
-            fs::copy(made, kind.marked_path(&folder(temp.path()), 0, CLEANED)).unwrap();
+            fs::copy(
+                made,
+                kind.path_with_suffix(&folder(temp.path()), 0, CLEANED),
+            )
+            .unwrap();
         }
     }
     Before {
@@ -151,7 +156,7 @@ impl Before {
         bases
     }
 
-    /// What the next start makes of it after these renames.
+    /// Applies `renames` to a copy and checks that it recovers without data loss.
     fn check(&self, renames: &[(PathBuf, PathBuf)]) {
         let copy = TempDir::new().unwrap();
         copy_folder(self.dir.path(), copy.path());
@@ -175,7 +180,7 @@ impl Before {
                 "{name}"
             );
         }
-        // And it can be cleaned, from whatever is there now.
+        // The recovered log can be cleaned again.
         let cleaner = LogCleaner::new(CleanerOptions::default());
         let _ = cleaner.clean_dirtiest(&[Arc::clone(&log)], 0);
         assert_eq!(table(&log), self.table);
@@ -183,7 +188,7 @@ impl Before {
     }
 }
 
-/// The renames of each stage; what is before a stage is on the device.
+/// Returns the renames of each stage. A stage starts after all earlier stages are durable.
 fn stages(steps: &[SwapStep]) -> Vec<Vec<(PathBuf, PathBuf)>> {
     let stages = steps.split(|step| *step == SwapStep::SyncFolder);
     stages
@@ -209,9 +214,9 @@ fn a_swap_that_is_killed_at_any_step_loses_nothing() {
     }
 }
 
-// L-25: a power cut may keep any of the names of the stage that was not flushed
+// L-25: a power loss may keep any subset of the unflushed renames.
 #[test]
-fn a_swap_that_a_power_cut_ends_loses_nothing() {
+fn power_loss_during_a_swap_loses_nothing() {
     let before = before();
     let stages = stages(&swap_steps(&folder(before.dir.path()), &before.bases()));
     let mut durable: Vec<(PathBuf, PathBuf)> = Vec::new();
@@ -229,9 +234,9 @@ fn a_swap_that_a_power_cut_ends_loses_nothing() {
     }
 }
 
-// L-47: the name that a file has during a swap is not its own for long
+// L-47: the next swap reuses the `.swap` name.
 #[test]
-fn a_file_of_another_swap_is_never_taken_for_this_segments() {
+fn reader_never_opens_the_file_of_another_swap() {
     let before = before();
     let dir = open(before.dir.path());
     let log = load(&dir);
@@ -243,21 +248,21 @@ fn a_file_of_another_swap_is_never_taken_for_this_segments() {
     let kind = SegmentFile::Log;
     let (path, swap) = (
         kind.path(log.folder(), 0),
-        kind.marked_path(log.folder(), 0, SWAP),
+        kind.path_with_suffix(log.folder(), 0, SWAP),
     );
     let opened = || log.open_by_name(cleaned, kind, true);
     let size = |file: fs::File| file.metadata().unwrap().len();
     let own = fs::metadata(&path).unwrap().len();
-    // It was still called so when the caller looked; now the next one is.
+    // The caller's flag is stale, and the `.swap` file belongs to the next swap.
     fs::write(&swap, b"another").unwrap();
     assert_eq!(size(opened().unwrap()), own);
-    // While it is called so, what has its own name is what it replaces.
+    // During the swap, the final name still belongs to the replaced segment.
     fs::remove_file(&swap).unwrap();
     fs::rename(&path, &swap).unwrap();
     fs::write(&path, b"replaced").unwrap();
-    log.lock_state().segments.at_mut(0).unwrap().is_at_swap = true;
+    log.lock_state().segments.at_mut(0).unwrap().has_swap_suffix = true;
     assert_eq!(size(opened().unwrap()), own);
-    // Not even if that cannot be opened just now.
+    // The replaced file is not used even if the `.swap` file cannot be opened.
     fs::remove_file(&swap).unwrap();
     fs::create_dir(&swap).unwrap();
     assert!(opened().is_err());

@@ -1,4 +1,4 @@
-//! Folders in which tests let the disk be full, after some more bytes.
+//! Simulates a disk that fills up after a given number of bytes.
 
 use std::fs::File;
 use std::io;
@@ -8,14 +8,14 @@ use std::path::{Path, PathBuf};
 
 use parking_lot::Mutex;
 
-/// Folders, each with the bytes that still fit.
+/// Directories, each with the bytes that still fit.
 static FULL: Mutex<Vec<(PathBuf, usize)>> = Mutex::new(Vec::new());
 
-/// Until this is dropped, the disk below a folder is full.
+/// Until this is dropped, the disk below a directory is full.
 pub(crate) struct FullDisk(PathBuf);
 
 impl FullDisk {
-    /// The next `room` bytes still fit, also as a part of a write.
+    /// Allows `room` more bytes. The write that exceeds them is partial.
     pub(crate) fn below(folder: &Path, room: usize) -> Self {
         FULL.lock().push((folder.to_path_buf(), room));
         Self(folder.to_path_buf())
@@ -28,10 +28,10 @@ impl Drop for FullDisk {
     }
 }
 
-/// Folders whose disk cannot take what it should flush.
+/// Directories in which flushes fail.
 static UNFLUSHED: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
 
-/// From now on, no file below the folder can be flushed, for want of space.
+/// Makes all later flushes of files under `folder` fail with `ENOSPC`.
 pub(crate) fn fail_flushes_below(folder: &Path) {
     UNFLUSHED.lock().push(folder.to_path_buf());
 }
@@ -48,7 +48,7 @@ pub(crate) fn check_flush(file: &File) -> io::Result<()> {
     (!is_below).then_some(()).ok_or_else(error)
 }
 
-/// Fails when no new file can be made there.
+/// Fails if `path` is on a simulated full disk.
 pub(crate) fn check(path: &Path) -> io::Result<()> {
     let is_full = FULL.lock().iter().any(|(full, _)| path.starts_with(full));
     let error = || rustix::io::Errno::NOSPC.into();

@@ -1,4 +1,4 @@
-//! Folders in which tests let no file be opened, as if the process had no handle left.
+//! Simulates file handle exhaustion under a directory.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 
 static NONE_LEFT: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
 
-/// Until this is dropped, no file below a folder can be opened.
+/// Until this is dropped, no file below a directory can be opened.
 pub(crate) struct NoHandles(PathBuf);
 
 impl NoHandles {

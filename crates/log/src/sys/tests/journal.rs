@@ -1,5 +1,5 @@
-//! What tests learn of the changes to a folder, so that they can say what a power cut leaves of it:
-//! everything that was flushed, and an arbitrary part of the rest.
+//! A journal of file system changes for simulating a power loss. All flushed changes survive, along
+//! with an arbitrary part of the rest.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 
 use parking_lot::Mutex;
 
-/// One change; files are known by their inode.
+/// One change. Files are identified by inode.
 #[derive(Debug, Clone)]
 pub(crate) enum Op {
     Folder(PathBuf),
@@ -19,12 +19,12 @@ pub(crate) enum Op {
     SetLen(u64, u64),
     Rename(PathBuf, PathBuf),
     Remove(PathBuf),
-    /// What was done to the file before the op of this number is on the device.
+    /// The file's changes before this op index are durable.
     Synced(u64, usize),
-    /// The names in the folder, as above.
+    /// The directory's entry changes before this op index are durable.
     FolderSynced(PathBuf, usize),
     AllSynced(usize),
-    /// Something that the test promised to itself.
+    /// A label set by the test, such as a durability guarantee.
     Mark(&'static str, i64),
 }
 
@@ -35,7 +35,7 @@ struct Journal {
 
 static JOURNALS: Mutex<Vec<Journal>> = Mutex::new(Vec::new());
 
-/// Begins to note what happens below `root`.
+/// Starts recording changes under `root`.
 pub(crate) fn begin(root: &Path) {
     JOURNALS.lock().push(Journal {
         root: root.to_path_buf(),
@@ -43,7 +43,7 @@ pub(crate) fn begin(root: &Path) {
     });
 }
 
-/// Ends it; what happened.
+/// Stops recording and returns the changes.
 pub(crate) fn end(root: &Path) -> Vec<Op> {
     let mut journals = JOURNALS.lock();
     let at = journals.iter().position(|j| j.root == root);
@@ -51,7 +51,7 @@ pub(crate) fn end(root: &Path) -> Vec<Op> {
         .unwrap_or_default()
 }
 
-/// Notes something of the test's own.
+/// Adds a label to the journal.
 pub(crate) fn mark(root: &Path, what: &'static str, value: i64) {
     note(root, |_| Op::Mark(what, value));
 }
@@ -75,7 +75,7 @@ fn inode(file: &File) -> u64 {
     file.metadata().map(|m| m.ino()).unwrap_or(0)
 }
 
-/// How many changes there were until now; what a flush that begins now will cover.
+/// Returns the number of changes so far. A flush that starts now covers these changes.
 pub(crate) fn position(path: &Path) -> usize {
     let journals = JOURNALS.lock();
     let found = journals.iter().find(|j| path.starts_with(&j.root));
@@ -96,7 +96,7 @@ fn on_file(file: &File, op: impl FnOnce(u64) -> Op) {
     }
 }
 
-/// The bytes of a vectored write.
+/// Returns the bytes of a vectored write.
 pub(crate) fn joined(pieces: &[io::IoSlice<'_>]) -> Vec<u8> {
     pieces
         .iter()
@@ -141,11 +141,11 @@ pub(crate) fn removed(path: &Path) {
     note(path, |_| Op::Remove(path.to_path_buf()));
 }
 
-/// A file by its inode and the op that made it: an inode is used again for another file, while the name
-/// of the one before may still be what the device has.
+/// An inode and the index of the op that created the file. An inode can be reused while the old
+/// file's directory entry is still on disk.
 type FileId = (u64, usize);
 
-/// Which file has an inode, while one goes through the ops.
+/// Maps each inode to its current file during a replay.
 #[derive(Default)]
 struct Inodes(BTreeMap<u64, usize>);
 
@@ -160,7 +160,7 @@ impl Inodes {
     }
 }
 
-/// Which of the changes before a cut reached the device, and what the disk looks like then.
+/// The contents of the disk after a simulated power loss.
 pub(crate) struct Disk {
     folders: Vec<PathBuf>,
     names: BTreeMap<PathBuf, FileId>,
@@ -168,11 +168,11 @@ pub(crate) struct Disk {
 }
 
 impl Disk {
-    /// The disk after a cut before the op `at`. What was not flushed got there or not, as `luck` says:
-    /// of each folder the names up to some change, of each file any writes, the last of them torn, and any
-    /// change of its length.
-    #[expect(clippy::too_many_lines, reason = "one case after the other")]
-    pub(crate) fn after_cut(ops: &[Op], at: usize, luck: &mut dyn FnMut(usize) -> usize) -> Self {
+    /// Simulates a power loss before op `at`. `rng` chooses which unflushed changes survive: a
+    /// prefix of each directory's changes, and any subset of each file's writes and length changes.
+    /// Writes may be torn.
+    #[expect(clippy::too_many_lines, reason = "a flat sequence of cases")]
+    pub(crate) fn after_cut(ops: &[Op], at: usize, rng: &mut dyn FnMut(usize) -> usize) -> Self {
         let ops = &ops[..at];
         let mut disk = Self {
             folders: Vec::new(),
@@ -200,10 +200,10 @@ impl Disk {
                 _ => {}
             }
         }
-        // Names go to the device in their order: each folder has a point up to which they did.
+        // Directory changes reach the disk in order, so a prefix of them survives.
         let mut reached: BTreeMap<PathBuf, usize> = BTreeMap::new();
         let mut name_is_there =
-            |path: &Path, number: usize, luck: &mut dyn FnMut(usize) -> usize| {
+            |path: &Path, number: usize, rng: &mut dyn FnMut(usize) -> usize| {
                 let folder = path.parent().unwrap_or(path).to_path_buf();
                 let least = names_until
                     .get(&folder)
@@ -212,7 +212,7 @@ impl Disk {
                     .max(all_until);
                 let point = *reached
                     .entry(folder)
-                    .or_insert_with(|| least + luck(at - least.min(at) + 1));
+                    .or_insert_with(|| least + rng(at - least.min(at) + 1));
                 number < point
             };
         let is_on_device = |id: FileId, number: usize| {
@@ -221,21 +221,21 @@ impl Disk {
         let mut inodes = Inodes::default();
         for (number, op) in ops.iter().enumerate() {
             match op {
-                // A folder's own name counts as durable: what is in it may not be.
+                // Creating a directory counts as durable, but its contents may not be.
                 Op::Folder(path) => disk.folders.push(path.clone()),
                 Op::Create(path, inode) => {
                     let id = inodes.made(*inode, number);
-                    if name_is_there(path, number, luck) {
+                    if name_is_there(path, number, rng) {
                         disk.names.insert(path.clone(), id);
                     }
                 }
                 Op::Rename(from, to) => {
-                    if name_is_there(to, number, luck) {
+                    if name_is_there(to, number, rng) {
                         disk.rename(from, to);
                     }
                 }
                 Op::Remove(path) => {
-                    if name_is_there(path, number, luck) {
+                    if name_is_there(path, number, rng) {
                         disk.names.retain(|name, _| !name.starts_with(path));
                     }
                 }
@@ -245,16 +245,16 @@ impl Disk {
                     let part = if is_durable {
                         bytes.len()
                     } else {
-                        luck(bytes.len() + 1)
+                        rng(bytes.len() + 1)
                     };
-                    if is_durable || luck(2) == 1 {
+                    if is_durable || rng(2) == 1 {
                         disk.write(id, *position as usize, &bytes[..part]);
                     }
                 }
-                // A length is written back as bytes are: later, or not at all.
+                // Like a write, an unflushed length change may be lost.
                 Op::SetLen(inode, len) => {
                     let id = inodes.id(*inode);
-                    if is_on_device(id, number) || luck(2) == 1 {
+                    if is_on_device(id, number) || rng(2) == 1 {
                         let content = disk.contents.entry(id).or_default();
                         content.resize(*len as usize, 0);
                     }
@@ -278,7 +278,7 @@ impl Disk {
         if let Some(id) = self.names.remove(from) {
             self.names.insert(to.to_path_buf(), id);
         }
-        // A folder: with all that is in it.
+        // Renaming a directory also moves its contents.
         let inside: Vec<_> = self
             .names
             .keys()
@@ -294,7 +294,7 @@ impl Disk {
         }
     }
 
-    /// Puts it all into another folder.
+    /// Writes the simulated contents of `root` to `target`.
     pub(crate) fn write_to(&self, root: &Path, target: &Path) -> io::Result<()> {
         let moved = |path: &Path| target.join(path.strip_prefix(root).unwrap_or(path));
         for folder in &self.folders {

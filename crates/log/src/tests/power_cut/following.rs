@@ -1,17 +1,17 @@
-//! Power cuts in the life of a follower, which appends what leaders sent and truncates what they do not have (L-20, L-23, R-9).
+//! Tests power loss on a follower that appends and truncates (L-20, L-23, R-9).
 
 use super::*;
 
-/// Epoch and value of each record; the offset is its place.
+/// Epoch and value of each record, indexed by offset.
 type Records = Vec<(i32, String)>;
 
 struct Follower {
     log: Arc<Log>,
     root: std::path::PathBuf,
-    luck: Luck,
+    rng: Rng,
     epoch: i32,
     flushed: i64,
-    /// What the log held: a truncation begins a new version.
+    /// All versions of the log's contents. Each truncation starts a new version.
     versions: Vec<Records>,
 }
 
@@ -21,7 +21,7 @@ impl Follower {
     }
 
     fn step(&mut self) {
-        match self.luck.below(10) {
+        match self.rng.below(10) {
             0..6 => self.append(),
             6 => {
                 self.log.flush_appended().unwrap();
@@ -32,7 +32,7 @@ impl Follower {
         }
     }
 
-    /// Below this offset nothing may be missing from now on.
+    /// Records that all offsets below `end` must survive.
     fn promise(&mut self, end: i64) {
         self.flushed = end;
         journal::mark(&self.root, "flushed", end);
@@ -40,7 +40,7 @@ impl Follower {
 
     fn append(&mut self) {
         let (epoch, end) = (self.epoch, self.records().len());
-        let value = format!("{epoch}-{}", "x".repeat(self.luck.below(200)));
+        let value = format!("{epoch}-{}", "x".repeat(self.rng.below(200)));
         let mut batch = batch(&[("k".to_owned(), value.clone())]);
         batch.set_offset_and_epoch(end as i64, epoch);
         self.log.append_as_follower(batch, 0).unwrap();
@@ -48,7 +48,7 @@ impl Follower {
     }
 
     fn truncate(&mut self) {
-        let to = self.luck.below(self.versions.last().unwrap().len() + 1);
+        let to = self.rng.below(self.versions.last().unwrap().len() + 1);
         self.promise(self.flushed.min(to as i64));
         assert_eq!(self.log.truncate_to(to as i64).unwrap(), to as i64);
         let mut records = self.versions.last().unwrap().clone();
@@ -68,7 +68,7 @@ fn last_mark(ops: &[Op], name: &str) -> usize {
 }
 
 #[test]
-fn a_follower_keeps_one_version_of_its_log_over_a_power_cut() {
+fn power_loss_never_mixes_truncated_and_new_records() {
     for seed in 0..8 {
         let root = TempDir::new().unwrap();
         journal::begin(root.path());
@@ -77,7 +77,7 @@ fn a_follower_keeps_one_version_of_its_log_over_a_power_cut() {
         let mut follower = Follower {
             log: log.unwrap(),
             root: root.path().to_path_buf(),
-            luck: Luck(seed),
+            rng: Rng(seed),
             epoch: 0,
             flushed: 0,
             versions: vec![Records::new()],
@@ -90,20 +90,20 @@ fn a_follower_keeps_one_version_of_its_log_over_a_power_cut() {
             follower.step();
         }
         let Follower {
-            versions, mut luck, ..
+            versions, mut rng, ..
         } = follower;
         drop(dir);
         let ops = journal::end(root.path());
         let begun = ops.iter().position(|op| matches!(op, Op::Mark(..)));
         let begun = begun.unwrap();
         for _ in 0..40 {
-            let at = begun + 1 + luck.below(ops.len() - begun);
+            let at = begun + 1 + rng.below(ops.len() - begun);
             let (flushed, version) = (
                 last_mark(&ops[..at], "flushed"),
                 last_mark(&ops[..at], "version"),
             );
             let target = TempDir::new().unwrap();
-            let disk = Disk::after_cut(&ops, at, &mut |end| luck.below(end));
+            let disk = Disk::after_cut(&ops, at, &mut |end| rng.below(end));
             disk.write_to(root.path(), target.path()).unwrap();
             std::fs::write(target.path().join("boot-id"), "another").unwrap();
             let dir = open(target.path());

@@ -1,4 +1,4 @@
-//! What a log that ends at some offset must hold: everything that was done to it, as simply as can be.
+//! A simple model of the expected contents of a log that ends at a given offset.
 
 use std::collections::BTreeMap;
 
@@ -17,36 +17,37 @@ pub(super) struct Transaction {
 }
 
 impl Transaction {
-    /// What a log that ends at `end` knows of its outcome.
+    /// Returns whether the transaction committed, or `None` if it is still open at `end`.
     pub(super) fn outcome(&self, end: Offset) -> Option<bool> {
         let marker = self.marker.filter(|(offset, _)| *offset < end);
         marker.map(|(_, committed)| committed)
     }
 
-    /// How many of its records such a log has.
+    /// Returns the number of the transaction's records below `end`.
     pub(super) fn count_below(&self, end: Offset) -> usize {
         self.offsets.iter().filter(|o| **o < end).count()
     }
 }
 
-/// What was done to one log.
+/// The operations applied to one log.
 #[derive(Debug, Default)]
-pub(super) struct Done {
+pub(super) struct LogModel {
     pub(super) history: History,
     pub(super) transactions: Vec<Transaction>,
     /// Leader epochs above 0 by first offset.
     pub(super) epochs: BTreeMap<Offset, LeaderEpoch>,
 }
 
-impl Done {
-    /// The last stable offset of a log that ends at `end`.
+impl LogModel {
+    /// Returns the last stable offset of a log that ends at `end`.
     pub(super) fn stable(&self, end: Offset) -> Offset {
         let all = self.transactions.iter();
         let open = all.filter(|t| t.outcome(end).is_none());
         open.map(|t| t.offsets[0]).min().unwrap_or(end).min(end)
     }
 
-    /// Producer, first offset, and offset of the marker, by first offset.
+    /// Returns the producer, first offset and marker offset of each aborted transaction, ordered by
+    /// first offset.
     pub(super) fn aborted(&self, end: Offset) -> Vec<(i64, Offset, Offset)> {
         let all = self.transactions.iter();
         let aborted = all.filter(|t| t.outcome(end) == Some(false));
@@ -57,7 +58,7 @@ impl Done {
         aborted
     }
 
-    /// What a committed reader of a log that ends at `end` gets.
+    /// Returns the records that a `read_committed` consumer sees if the log ends at `end`.
     pub(super) fn committed(&self, end: Offset) -> History {
         let all = self.transactions.iter();
         let aborted = all.filter(|t| t.outcome(end) == Some(false));
@@ -67,13 +68,13 @@ impl Done {
         visible.map(|(o, r)| (*o, r.clone())).collect()
     }
 
-    /// The leader epoch in which what lies at `offset` was appended.
+    /// Returns the leader epoch of `offset`.
     pub(super) fn epoch(&self, offset: Offset) -> LeaderEpoch {
         let begun = self.epochs.range(..=offset);
         begun.last().map_or(0, |(_, epoch)| *epoch)
     }
 
-    /// The highest offset up to `offset` that lies within no transaction.
+    /// Returns the highest offset up to `offset` that is not inside a transaction.
     pub(super) fn between_transactions(&self, mut offset: Offset) -> Offset {
         let splits = |t: &&Transaction, at| {
             let marker = t.marker.map_or(Offset::MAX, |(offset, _)| offset);
@@ -85,7 +86,7 @@ impl Done {
         offset
     }
 
-    /// The sequence number that follows what a log that ends at `end` has of a producer.
+    /// Returns the producer's next sequence if the log ends at `end`.
     pub(super) fn next_sequence(&self, pid: i64, end: Offset) -> i32 {
         let all = self.transactions.iter().filter(|t| t.pid == pid);
         all.map(|t| t.count_below(end) as i32).sum()

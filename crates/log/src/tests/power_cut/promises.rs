@@ -1,9 +1,8 @@
-//! What must be there after a cut.
+//! Checks the durability guarantees after a simulated power loss.
 
 use super::*;
 
-/// Every record that can be read, by offset: all of them, and those that a committed reader gets,
-/// who leaves out what he is told is aborted.
+/// Returns all readable records, and the subset that a `read_committed` consumer sees.
 pub(super) fn read(log: &Log) -> (History, History) {
     let (mut at, mut found) = (log.log_start_offset(), History::new());
     let (end, mut committed) = (log.log_end_offset(), History::new());
@@ -48,14 +47,15 @@ fn table<'h>(
         .collect()
 }
 
-/// A cut before the op `at`; `luck` decides about what was not flushed.
-#[expect(clippy::too_many_lines, reason = "one case after the other")]
+/// Checks recovery from a power loss before op `at`. `rng` chooses which unflushed changes
+/// survive.
+#[expect(clippy::too_many_lines, reason = "a flat sequence of cases")]
 pub(super) fn check(
     root: &Path,
     ops: &[Op],
-    done: &[Done; 4],
+    done: &[LogModel; 4],
     at: usize,
-    luck: &mut dyn FnMut(usize) -> usize,
+    rng: &mut dyn FnMut(usize) -> usize,
 ) {
     let promised = |name: &str| {
         let marks = ops[..at].iter().filter_map(|op| match op {
@@ -65,7 +65,7 @@ pub(super) fn check(
         marks.max().unwrap_or(0)
     };
     let target = TempDir::new().unwrap();
-    let disk = Disk::after_cut(ops, at, luck);
+    let disk = Disk::after_cut(ops, at, rng);
     disk.write_to(root, target.path()).unwrap();
     std::fs::write(target.path().join("boot-id"), "another").unwrap();
     let dir = open(target.path());
@@ -78,7 +78,7 @@ pub(super) fn check(
         let start = log.log_start_offset();
         assert!(
             start >= promised(STARTS[which]),
-            "{name} begins at {start}, what lies below {} was deleted",
+            "{name} begins at {start}, but offsets below {} were deleted",
             promised(STARTS[which])
         );
         // A batch is read as a whole.
@@ -86,7 +86,7 @@ pub(super) fn check(
         committed.retain(|offset, _| *offset >= start);
         assert!(
             end >= promised(&name),
-            "{name} ends at {end}, {} were promised",
+            "{name} ends at {end}, but was durable up to {}",
             promised(&name)
         );
         let appended = || done.history.range(start..end);
@@ -96,11 +96,12 @@ pub(super) fn check(
                 Some(record),
                 "{name}, offset {offset}"
             );
-            let (epoch, told) = (log.epoch_for_offset(*offset), done.epoch(*offset));
-            assert_eq!(epoch, Some(told), "R-9: {name}, offset {offset}");
+            let (epoch, expected) = (log.epoch_for_offset(*offset), done.epoch(*offset));
+            assert_eq!(epoch, Some(expected), "R-9: {name}, offset {offset}");
         }
         if name == "table" {
-            // Of what is not decided yet both are there.
+            // Compare committed data only. For an open transaction, both the old and the new value
+            // exist.
             let expected = done.committed(end);
             assert_eq!(
                 table(committed.iter()),
@@ -125,14 +126,14 @@ pub(super) fn check(
             "F-30: {name} up to {end}"
         );
         check_producers(&log, done, end);
-        // It goes on.
+        // The log accepts new appends.
         let end = log.log_end_offset();
         let pairs = [("k".to_owned(), "v".to_owned())];
         let next = log.append_as_leader(batch(&pairs), 0, 0).unwrap();
         assert_eq!(next.base_offset, end);
     }
     for name in NAMES {
-        // Of one that was never flushed the cut may take everything.
+        // A log that was never flushed may be lost entirely.
         assert!(
             dir.log(&partition(name)).is_some() || promised(name) == 0,
             "{name} is gone"
@@ -140,8 +141,8 @@ pub(super) fn check(
     }
 }
 
-/// Each producer goes on where the log has it, and nowhere else (P-53, P-60).
-fn check_producers(log: &Log, done: &Done, end: Offset) {
+/// Checks that each producer can only continue with its next sequence (P-53, P-60).
+fn check_producers(log: &Log, done: &LogModel, end: Offset) {
     let pairs = [("k".to_owned(), "v".to_owned())];
     for pid in PRODUCERS {
         let next = done.next_sequence(pid, end);

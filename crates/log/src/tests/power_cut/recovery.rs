@@ -1,11 +1,12 @@
-//! Power cuts at single places: while a start recovers a log (L-20), after a new leader epoch.
+//! Tests power loss at specific points, such as during recovery (L-20) or after a new leader epoch
+//!
 
 use super::*;
 use crate::checkpoint::CLEANED_TO;
 use crate::segment::SegmentFile;
 use crate::{LeaderEpochs, RemoteStart, sys};
 
-/// A log of several segments that are on the device, the second of them damaged; its base offsets.
+/// Writes several flushed segments, corrupts the second, and returns their base offsets.
 fn damaged(root: &Path, history: &mut History) -> Vec<Offset> {
     let dir = open(root);
     let (id, config) = (TopicId::random(), config("plain"));
@@ -31,9 +32,9 @@ fn damaged(root: &Path, history: &mut History) -> Vec<Offset> {
     bases
 }
 
-// L-20: all later segments go with what is cut off
+// L-20: a truncation also removes all later segments.
 #[test]
-fn a_power_cut_while_a_log_is_cut_leaves_no_hole() {
+fn power_loss_during_recovery_truncation_leaves_no_gap() {
     let root = TempDir::new().unwrap();
     let mut history = History::new();
     journal::begin(root.path());
@@ -48,13 +49,13 @@ fn a_power_cut_while_a_log_is_cut_leaves_no_hole() {
     let is_mark = |op: &Op| matches!(op, Op::Mark("damaged", _));
     let begun = ops.iter().position(is_mark).unwrap();
     for at in begun..=ops.len() {
-        let mut some = Luck(at as u64);
+        let mut some = Rng(at as u64);
         let mut some = |end| some.below(end);
-        let lucks: [&mut dyn FnMut(usize) -> usize; 3] =
+        let rngs: [&mut dyn FnMut(usize) -> usize; 3] =
             [&mut |_| 0, &mut |end| end.saturating_sub(1), &mut some];
-        for luck in lucks {
+        for rng in rngs {
             let target = TempDir::new().unwrap();
-            let disk = Disk::after_cut(&ops, at, luck);
+            let disk = Disk::after_cut(&ops, at, rng);
             disk.write_to(root.path(), target.path()).unwrap();
             let dir = open(target.path());
             let log = load(&dir).remove(0);
@@ -64,7 +65,7 @@ fn a_power_cut_while_a_log_is_cut_leaves_no_hole() {
     }
 }
 
-// P-60, L-32: at a stop the snapshot is written once more, in the place of one that was flushed
+// P-60, L-32: shutdown rewrites a snapshot that was already flushed.
 #[test]
 fn a_producer_whose_batches_were_deleted_survives_a_power_cut_during_the_stop() {
     let root = TempDir::new().unwrap();
@@ -94,10 +95,10 @@ fn a_producer_whose_batches_were_deleted_survives_a_power_cut_during_the_stop() 
     let is_mark = |op: &Op| matches!(op, Op::Mark("stop", _));
     let begun = ops.iter().position(is_mark).unwrap();
     for at in begun..=ops.len() {
-        // All names that there were, and no byte that was not flushed.
-        let mut luck = |end: usize| if end == 2 { 0 } else { end.saturating_sub(1) };
+        // Keep all directory entries but no unflushed data.
+        let mut rng = |end: usize| if end == 2 { 0 } else { end.saturating_sub(1) };
         let target = TempDir::new().unwrap();
-        let disk = Disk::after_cut(&ops, at, &mut luck);
+        let disk = Disk::after_cut(&ops, at, &mut rng);
         disk.write_to(root.path(), target.path()).unwrap();
         let log = load(&open(target.path())).remove(0);
         assert_eq!((log.log_start_offset(), log.log_end_offset()), (2, 2));
@@ -105,9 +106,9 @@ fn a_producer_whose_batches_were_deleted_survives_a_power_cut_during_the_stop() 
     }
 }
 
-// L-20: the name of a segment may be on the device before the end of the one before is
+// L-20: a segment's file may become durable before the end of the previous segment.
 #[test]
-fn what_follows_an_end_that_was_not_flushed_goes() {
+fn segments_after_lost_unflushed_records_are_deleted() {
     for (name, left) in [("plain", 0), ("plain", 1), ("table", 0), ("table", 1)] {
         let root = TempDir::new().unwrap();
         let dir = open(root.path());
@@ -128,7 +129,7 @@ fn what_follows_an_end_that_was_not_flushed_goes() {
         log.roll(0).unwrap();
         send(&log, 3).unwrap();
         log.roll(0).unwrap();
-        while log.lock_state().writing < 4 {
+        while log.lock_state().writer_base < 4 {
             std::thread::yield_now();
         }
         let folder = log.folder().to_path_buf();
@@ -145,9 +146,9 @@ fn what_follows_an_end_that_was_not_flushed_goes() {
     }
 }
 
-// L-32: what retention has not removed of what it took out explains a gap behind it
+// L-32: an incomplete deletion by retention can leave a gap.
 #[test]
-fn a_gap_behind_what_retention_left_loses_nothing() {
+fn gap_left_by_retention_loses_nothing() {
     let root = TempDir::new().unwrap();
     let dir = open(root.path());
     let (id, config) = (TopicId::random(), config("plain"));
@@ -158,7 +159,7 @@ fn a_gap_behind_what_retention_left_loses_nothing() {
         let batch = built(builder(), std::slice::from_ref(&pair));
         log.append_as_leader(batch, 0, 0).unwrap();
         log.roll(0).unwrap();
-        while log.lock_state().writing < end {
+        while log.lock_state().writer_base < end {
             std::thread::yield_now();
         }
     }
@@ -173,9 +174,10 @@ fn a_gap_behind_what_retention_left_loses_nothing() {
     assert_eq!((log.log_start_offset(), log.log_end_offset()), (2, 4));
 }
 
-// L-42, L-20: what was cleaned is below the recovery point of the checkpoint, also when the round did not end
+// L-42, L-20: cleaned segments are below the checkpointed recovery point, even after an incomplete
+// round.
 #[test]
-fn a_gap_that_a_cleaning_left_is_none_that_a_power_cut_left() {
+fn compaction_gap_is_not_mistaken_for_data_loss() {
     let root = TempDir::new().unwrap();
     let dir = open(root.path());
     let (id, config) = (TopicId::random(), config("table"));
@@ -205,9 +207,9 @@ fn own((offset, pair): (&Offset, &(String, String))) -> (Offset, (String, String
     (*offset, pair.clone())
 }
 
-// R-9, L-23: those of what is no longer on the disk cannot be told from batches
+// R-9, L-23: the epochs of deleted local segments cannot be rebuilt from batches.
 #[test]
-fn the_leader_epochs_of_what_was_flushed_survive_a_power_cut() {
+fn leader_epochs_of_flushed_records_survive_a_power_loss() {
     let root = TempDir::new().unwrap();
     journal::begin(root.path());
     let dir = open(root.path());
@@ -224,7 +226,7 @@ fn the_leader_epochs_of_what_was_flushed_survive_a_power_cut() {
     };
     append(1);
     log.roll(0).unwrap();
-    while log.lock_state().writing == 0 {
+    while log.lock_state().writer_base == 0 {
         std::thread::yield_now();
     }
     let outcome = log.apply_retention(0, Some(0)).unwrap();
