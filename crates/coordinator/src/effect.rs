@@ -1,24 +1,25 @@
-//! What a call asks its caller to do: answer requests, append records, come back in time.
+//! The effects of a coordinator call: responses to send, records to append and the next deadline.
 //!
 //! Rules: G-31, G-53, G-70, T-6, T-22, T-31, T-43.
 
 use bytes::Bytes;
 use strandline_types::{ProducerEpoch, ProducerId};
 
-/// Names one request; chosen by the caller, unique among unanswered requests of a shard.
+/// Identifies a request. The caller chooses an id that is unique among the shard's pending
+/// requests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct RequestId(pub u64);
 
-/// Names one append; grows with the order in which the appends must reach the log.
+/// Identifies an append. Appends must reach the log in ascending token order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct AppendToken(pub u64);
 
-/// A producer as the log knows it.
+/// A producer id with its epoch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Producer {
-    /// Its id.
+    /// The producer id.
     pub id: ProducerId,
-    /// Its epoch.
+    /// The producer epoch.
     pub epoch: ProducerEpoch,
 }
 
@@ -38,10 +39,10 @@ pub struct TransactionEnd {
     pub producer: Producer,
     /// True for a commit, false for an abort.
     pub committed: bool,
-    /// Epoch of the transaction coordinator that decided.
+    /// Epoch of the transaction coordinator that ended the transaction.
     pub coordinator_epoch: i32,
-    /// The end has raised the epoch, so the marker's must be above that of the transaction's
-    /// records (T-42).
+    /// True if ending the transaction bumped the producer epoch. The marker's epoch must then be
+    /// greater than the epoch of the transaction's records (T-42).
     pub raises_epoch: bool,
 }
 
@@ -57,7 +58,7 @@ pub enum AppendBatch {
 }
 
 impl AppendBatch {
-    /// The records, none for a marker.
+    /// Returns the records. The slice is empty for a marker.
     pub fn records(&self) -> &[CoordinatorRecord] {
         match self {
             Self::Records(records) | Self::Transactional(_, records) => records,
@@ -66,31 +67,32 @@ impl AppendBatch {
     }
 }
 
-/// What to append to the shard's partition as **one** batch, in the order of the tokens.
+/// A batch to append to the shard's partition. The caller must not split it, and must append
+/// batches in token order.
 ///
-/// Exactly one call of `on_append_result` must follow for each, also when it failed.
+/// The caller must call `on_append_result` exactly once for each append, even if it failed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Append {
-    /// Given back with the result.
+    /// The token to pass to `on_append_result`.
     pub token: AppendToken,
-    /// What is written.
+    /// The batch to write.
     pub batch: AppendBatch,
 }
 
-/// Why an append did not commit, as the partition says it.
+/// The reason why an append failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum AppendError {
-    /// The partition is not there.
+    /// The partition does not exist.
     #[error("the partition does not exist")]
     UnknownTopicOrPartition,
     /// Fewer replicas in sync than `min.insync.replicas`.
     #[error("not enough replicas in sync")]
     NotEnoughReplicas,
-    /// The same, noticed after the leader had written.
+    /// Too few replicas were in sync after the leader had written the batch.
     #[error("not enough replicas in sync after the append")]
     NotEnoughReplicasAfterAppend,
-    /// Not committed in time; it may still commit.
-    #[error("not committed in time")]
+    /// The append timed out. It may still commit.
+    #[error("the append was not committed in time")]
     RequestTimedOut,
     /// Leadership has moved.
     #[error("not the leader of the partition")]
@@ -105,28 +107,28 @@ pub enum AppendError {
     #[error("the batch is larger than a segment")]
     RecordListTooLarge,
     /// The producer of a transactional batch was fenced, or a marker comes from an old epoch (T-23).
-    #[error("the producer's epoch is not the newest")]
+    #[error("the producer epoch is stale")]
     InvalidProducerEpoch,
     /// A transactional batch does not belong to an ongoing transaction (P-70, P-74).
     #[error("the transaction is not ongoing")]
     InvalidTransactionState,
-    /// A marker comes from a transaction coordinator that was deposed (T-40).
-    #[error("the transaction coordinator is deposed")]
+    /// A marker comes from a fenced transaction coordinator (T-40).
+    #[error("the transaction coordinator was fenced by a newer one")]
     CoordinatorFenced,
-    /// Anything else.
+    /// Any other error.
     #[error("the append failed")]
     Unknown,
 }
 
-/// The outcome of one call into a shard; the caller must carry out all of it.
+/// The effects of one call into a shard. The caller must carry out all of them.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Effects<R> {
-    /// Answers that may leave now. Each request is answered exactly once.
+    /// Responses that are ready to send. Each request gets exactly one response.
     pub replies: Vec<(RequestId, R)>,
     /// Appends, in token order.
     pub appends: Vec<Append>,
-    /// When `on_tick` must be called at the latest, in monotonic time ([`crate::Now`]); it replaces what
-    /// earlier calls said. `None`: no deadline is pending.
+    /// The deadline for the next `on_tick` call in monotonic time ([`crate::Now`]), or `None` if no
+    /// timer is set. It replaces the deadlines returned by earlier calls.
     pub next_deadline_ms: Option<i64>,
 }
 
@@ -141,7 +143,7 @@ impl<R> Default for Effects<R> {
 }
 
 impl<R> Effects<R> {
-    /// Adds an answer.
+    /// Adds a response.
     pub fn reply(&mut self, id: RequestId, reply: R) {
         self.replies.push((id, reply));
     }

@@ -1,9 +1,13 @@
-//! What every coordinator is made of: it decides without I/O, its state lives in the records of one
-//! partition of an internal topic, and its caller carries out what it says.
+//! Building blocks shared by the group coordinator and the transaction coordinator.
 //!
-//! Groups and transactions differ in what they decide; they agree on how a decision becomes durable
-//! (appends with tokens, results in any order, answers afterwards), on which partition coordinates a
-//! key, and on the two encodings of internal records.
+//! A coordinator is a state machine without I/O that returns effects for its caller to carry out.
+//! Each instance is called a *shard* and stores its state in one partition of an internal topic.
+//! Both coordinators share:
+//!
+//! - The way a change becomes durable. Each append has a token, results may arrive in any order,
+//!   and the response is sent after the result.
+//! - The mapping from a key to its coordinating partition.
+//! - The two encodings of internal records.
 //!
 //! Rules: A-30, G-70, section 4.3.
 

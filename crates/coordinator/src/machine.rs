@@ -1,33 +1,33 @@
-//! What groups and transactions have in common for their runtime.
+//! The trait through which the runtime drives the group and transaction coordinators.
 
 use std::fmt;
 
 use crate::effect::{AppendError, AppendToken, Effects};
 use crate::timers::Now;
 
-/// A coordinator as a state machine. Its caller appends the records that it returns, reports the result of each append, and
-/// calls it again at the time that it names.
+/// A coordinator state machine. The caller appends the returned records, reports the result of each
+/// append, and calls `on_tick` at the returned deadline.
 pub trait Machine: fmt::Debug + Send + 'static {
-    /// What its requests are answered with.
+    /// The response type.
     type Reply: Send + 'static;
-    /// What it wants done besides appends and answers.
+    /// Work for the caller other than appends and responses, such as writing transaction markers.
     type Order: Send + 'static;
 
-    /// True once its partition was read, until it is unloaded.
+    /// Returns true from the end of loading until the coordinator is unloaded.
     fn is_active(&self) -> bool;
-    /// Its partition is led elsewhere now: refuses all who wait.
+    /// Fails all pending requests after this broker lost leadership of the partition.
     fn unload(&mut self) -> Effects<Self::Reply>;
-    /// The time that it named has come.
+    /// Handles all timers that are due.
     fn on_tick(&mut self, now: Now) -> Effects<Self::Reply>;
-    /// An append was committed, or failed.
+    /// Handles the result of an append.
     fn on_append_result(
         &mut self,
         token: AppendToken,
         result: Result<(), AppendError>,
         now: Now,
     ) -> Effects<Self::Reply>;
-    /// An append takes too long; its result may come still.
+    /// Handles an append that timed out. Its result may still arrive.
     fn on_append_late(&mut self, token: AppendToken, now: Now) -> Effects<Self::Reply>;
-    /// Orders of the calls before.
+    /// Takes the work that earlier calls queued for the caller.
     fn take_orders(&mut self) -> Vec<Self::Order>;
 }

@@ -1,9 +1,11 @@
-//! Which partition of its internal topic coordinates a group or a transactional id.
+//! Maps a group id or transactional id to its coordinating partition.
 //!
 //! Rules: A-30.
 
-/// Java's `String.hashCode` over UTF-16 units, made positive (the smallest int becomes 0), modulo
-/// the number of partitions. Answers 0 if `partition_count` is not positive.
+/// Returns the partition that coordinates `key`, or 0 if `partition_count` is not positive.
+///
+/// The result is the absolute value of Java's `String.hashCode` (over UTF-16 units) modulo the
+/// partition count. A hash of `i32::MIN` counts as 0.
 pub fn partition_for_key(key: &str, partition_count: i32) -> i32 {
     let hash = key.encode_utf16().fold(0_i32, |hash, unit| {
         hash.wrapping_mul(31).wrapping_add(i32::from(unit))
@@ -19,9 +21,9 @@ pub fn partition_for_key(key: &str, partition_count: i32) -> i32 {
 mod tests {
     use super::*;
 
-    // values of Java's hashCode, worked out apart from this code.
+    // the expected values of Java's hashCode were computed independently of this code.
     #[test]
-    fn keys_land_where_java_puts_them() {
+    fn keys_map_to_the_same_partitions_as_in_java() {
         assert_eq!(partition_for_key("", 50), 0);
         assert_eq!(partition_for_key("a", 50), 97 % 50);
         assert_eq!(partition_for_key("ab", 50), (97 * 31 + 98) % 50);
@@ -47,7 +49,7 @@ mod tests {
     }
 
     #[test]
-    fn nonsense_partition_counts_do_not_panic() {
+    fn invalid_partition_counts_do_not_panic() {
         assert_eq!(partition_for_key("hello", 0), 0);
         assert_eq!(partition_for_key("hello", -3), 0);
     }

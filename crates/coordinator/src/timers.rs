@@ -1,16 +1,16 @@
-//! Deadlines of a shard: one per key, kept in order of time, and the two times of a call into it.
+//! The timers of a shard, with one deadline per key, and the current time that each call receives.
 //!
 //! Rules: G-3, G-5, G-32, G-41, G-60, T-50, T-51.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What time it is for one call into a shard.
+/// The current time for one call into a shard.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Now {
-    /// Wall time in ms since the Unix epoch: for what is stored, and for what is compared with that. It may
-    /// jump, also backwards.
+    /// Wall-clock time in ms since the Unix epoch. Used for stored timestamps and for comparisons
+    /// with them. It may jump forwards or backwards.
     pub wall_ms: i64,
-    /// Time in ms since some moment: for deadlines. It goes on as time does, whatever is done to the clock.
+    /// Monotonic time in ms, used for deadlines. Changes to the system clock do not affect it.
     pub monotonic_ms: i64,
 }
 
@@ -33,13 +33,14 @@ impl<K> Default for Timers<K> {
 }
 
 impl<K: Ord + Clone> Timers<K> {
-    /// A call into the shard begins. Those that wait for each other may come with times out of order.
+    /// Advances the time at the start of a call. Earlier times are ignored, because concurrent
+    /// callers may reach the shard out of order.
     pub fn advance_to(&mut self, monotonic_ms: i64) {
         self.now_ms = self.now_ms.max(monotonic_ms);
     }
 
-    /// Sets the key's only deadline to `delay_ms` from now, always in the future: so a tick that
-    /// sets timers while it works through the due ones comes to an end.
+    /// Sets or replaces the key's deadline, `delay_ms` from now. The delay is at least 1 ms, so a
+    /// tick terminates even if it sets new timers.
     pub fn set(&mut self, key: K, delay_ms: i64) {
         let deadline = self.now_ms.saturating_add(delay_ms.max(1));
         if let Some(old) = self.by_key.insert(key.clone(), deadline) {
@@ -51,14 +52,14 @@ impl<K: Ord + Clone> Timers<K> {
         self.by_time.insert((deadline, key));
     }
 
-    /// Forgets the key's deadline.
+    /// Cancels the key's deadline.
     pub fn cancel(&mut self, key: &K) {
         if let Some(old) = self.by_key.remove(key) {
             self.by_time.remove(&(old, key.clone()));
         }
     }
 
-    /// Takes the earliest deadline that is due.
+    /// Removes the earliest deadline that is due and returns its key.
     pub fn pop_due(&mut self) -> Option<K> {
         if self.by_time.first()?.0 > self.now_ms {
             return None;
@@ -68,22 +69,22 @@ impl<K: Ord + Clone> Timers<K> {
         Some(key)
     }
 
-    /// The earliest deadline.
+    /// Returns the earliest deadline.
     pub fn next_deadline_ms(&self) -> Option<i64> {
         self.by_time.first().map(|(deadline, _)| *deadline)
     }
 
-    /// True while the key has a deadline.
+    /// Returns true if the key has a deadline.
     pub fn is_set(&self, key: &K) -> bool {
         self.by_key.contains_key(key)
     }
 
-    /// Every key with a deadline.
+    /// Returns all keys that have a deadline.
     pub fn keys(&self) -> impl Iterator<Item = &K> {
         self.by_key.keys()
     }
 
-    /// Forgets all deadlines.
+    /// Cancels all deadlines.
     pub fn clear(&mut self) {
         self.by_time.clear();
         self.by_key.clear();
@@ -126,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn cancelled_deadlines_are_gone() {
+    fn cancel_removes_the_deadline() {
         let mut timers = Timers::default();
         timers.set(join("a"), 100);
         timers.cancel(&join("a"));

@@ -1,11 +1,13 @@
-//! How many tombstones go into one batch.
+//! Splits tombstones into batches of limited size.
 
-/// More do not fit into a batch of the default size, with keys of ordinary length.
+/// Maximum tombstones per batch.
 const MAX_COUNT: usize = 1_000;
-/// Bytes of their keys: half of the smallest default of `max.message.bytes`, and room for the rest of a record.
+/// Maximum key bytes per batch: half of the smallest default of `max.message.bytes`, which leaves
+/// room for record overhead.
 const MAX_BYTES: usize = 512 * 1024;
 
-/// Cuts `keys` so that the tombstones of each part fit into a batch; `size` is the length of a key in bytes.
+/// Splits `keys` so that the tombstones of each part fit into one batch. `size` returns the length
+/// of a key in bytes.
 pub fn tombstone_batches<'k, K>(
     keys: &'k [K],
     size: impl Fn(&K) -> usize + 'k,
@@ -34,7 +36,7 @@ mod tests {
     }
 
     #[test]
-    fn a_batch_has_a_limit_of_keys_and_one_of_bytes() {
+    fn batches_are_limited_by_count_and_by_bytes() {
         assert_eq!(lengths(&[10; 2_500]), [1_000, 1_000, 500]);
         assert_eq!(lengths(&[32_767; 33]), [16, 16, 1]);
         assert_eq!(lengths(&[600_000, 1, 600_000]), [1, 1, 1]);

@@ -1,40 +1,39 @@
-//! The two encodings of Kafka's internal records: the old one, and the flexible one of newer value
-//! versions.
+//! Reader and writer for Kafka's internal records, in the non-flexible and the flexible encoding.
 //!
 //! Rules: section 4.3, section 5.1, W-4.
 
 use bytes::{BufMut, Bytes};
 
-/// Why bytes are not a record of an internal topic, or a value cannot become one.
+/// An error in decoding or encoding a record of an internal topic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum RecordError {
-    /// The bytes end before the fields do.
+    /// The input ends in the middle of a field.
     #[error("record ends inside field {0}")]
     Truncated(&'static str),
     /// A length is negative or does not fit.
     #[error("record has an illegal length in field {0}")]
     Length(&'static str),
-    /// Text that is not UTF-8.
+    /// A string is not valid UTF-8.
     #[error("record has text that is not utf-8 in field {0}")]
     Utf8(&'static str),
-    /// A version of a known record that we cannot read.
+    /// The record type is known, but its value version is not supported.
     #[error("record value has unknown version {0}")]
     ValueVersion(i16),
-    /// A value that the field cannot have.
+    /// A field has an invalid value.
     #[error("record has an illegal value in field {0}")]
     Value(&'static str),
-    /// Text longer than 32767 bytes has no place in these formats.
+    /// A string exceeds the format's limit of 32767 bytes.
     #[error("text of {len} bytes is too long for field {field}")]
     TextTooLong {
-        /// Where it should go.
+        /// The field name.
         field: &'static str,
-        /// How long it is.
+        /// The length of the string in bytes.
         len: usize,
     },
 }
 
-/// Walks bytes; never reads outside them and never reserves what a length merely claims. The name
-/// that each method takes is that of the field, for its error.
+/// Decodes fields from a byte slice. It never reads out of bounds and never allocates based on an
+/// unchecked length. The `field` argument of each method names the field in errors.
 #[derive(Debug)]
 pub struct Reader<'a> {
     rest: &'a [u8],
@@ -43,10 +42,10 @@ pub struct Reader<'a> {
 
 #[expect(
     clippy::missing_errors_doc,
-    reason = "every error is that the bytes are not such a field"
+    reason = "every error means that the field is malformed"
 )]
 impl<'a> Reader<'a> {
-    /// Begins in the old encoding.
+    /// Creates a reader that starts in the non-flexible encoding.
     pub fn new(bytes: &'a [u8]) -> Self {
         Self {
             rest: bytes,
@@ -54,7 +53,8 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// From here on lengths are unsigned varints and structs end with tags.
+    /// Switches the encoding. In the flexible encoding, lengths are unsigned varints and structs
+    /// end with tagged fields.
     pub fn set_flexible(&mut self, is_flexible: bool) {
         self.is_flexible = is_flexible;
     }
@@ -68,7 +68,7 @@ impl<'a> Reader<'a> {
         Ok(head)
     }
 
-    /// A fixed number of bytes.
+    /// Reads `N` bytes.
     pub fn array<const N: usize>(&mut self, field: &'static str) -> Result<[u8; N], RecordError> {
         let (head, rest) = self
             .rest
@@ -78,22 +78,22 @@ impl<'a> Reader<'a> {
         Ok(*head)
     }
 
-    /// One byte.
+    /// Reads an `i8`.
     pub fn i8(&mut self, field: &'static str) -> Result<i8, RecordError> {
         Ok(i8::from_be_bytes(self.array(field)?))
     }
 
-    /// Two bytes.
+    /// Reads a big-endian `i16`.
     pub fn i16(&mut self, field: &'static str) -> Result<i16, RecordError> {
         Ok(i16::from_be_bytes(self.array(field)?))
     }
 
-    /// Four bytes.
+    /// Reads a big-endian `i32`.
     pub fn i32(&mut self, field: &'static str) -> Result<i32, RecordError> {
         Ok(i32::from_be_bytes(self.array(field)?))
     }
 
-    /// Eight bytes.
+    /// Reads a big-endian `i64`.
     pub fn i64(&mut self, field: &'static str) -> Result<i64, RecordError> {
         Ok(i64::from_be_bytes(self.array(field)?))
     }
@@ -113,7 +113,7 @@ impl<'a> Reader<'a> {
         Err(RecordError::Length(field))
     }
 
-    /// Length of text, bytes or an array; `None` for null.
+    /// Reads the length of a string, byte field or array. Returns `None` for null.
     fn len(&mut self, field: &'static str, is_text: bool) -> Result<Option<usize>, RecordError> {
         let len = if self.is_flexible {
             i64::from(self.uvarint(field)?) - 1
@@ -130,7 +130,7 @@ impl<'a> Reader<'a> {
             .map_err(|_| RecordError::Length(field))
     }
 
-    /// Text, or null.
+    /// Reads a nullable string.
     pub fn nullable_string(&mut self, field: &'static str) -> Result<Option<String>, RecordError> {
         let Some(len) = self.len(field, true)? else {
             return Ok(None);
@@ -140,24 +140,24 @@ impl<'a> Reader<'a> {
             .map_err(|_| RecordError::Utf8(field))
     }
 
-    /// Text.
+    /// Reads a string.
     pub fn string(&mut self, field: &'static str) -> Result<String, RecordError> {
         self.nullable_string(field)?
             .ok_or(RecordError::Length(field))
     }
 
-    /// Bytes, copied.
+    /// Reads a length-prefixed byte field and returns a copy.
     pub fn bytes(&mut self, field: &'static str) -> Result<Bytes, RecordError> {
         let len = self.len(field, false)?.ok_or(RecordError::Length(field))?;
         Ok(Bytes::copy_from_slice(self.take(field, len)?))
     }
 
-    /// Number of elements that follow; the caller must not reserve for them.
+    /// Reads an array length. The value is untrusted, so the caller must not preallocate from it.
     pub fn array_len(&mut self, field: &'static str) -> Result<usize, RecordError> {
         self.len(field, false)?.ok_or(RecordError::Length(field))
     }
 
-    /// The same, `None` for a null array.
+    /// Like [`Self::array_len`], but returns `None` for a null array.
     pub fn nullable_array_len(
         &mut self,
         field: &'static str,
@@ -170,8 +170,8 @@ impl<'a> Reader<'a> {
         self.each_tag(|_, _| Ok(()))
     }
 
-    /// Shows each tagged field at the end of a struct, if this encoding has them; those that `read`
-    /// does not know it leaves alone.
+    /// Calls `read` for each tagged field at the end of a struct, if this encoding has them. `read`
+    /// may ignore unknown tags.
     pub fn each_tag(
         &mut self,
         mut read: impl FnMut(u32, &mut Reader<'a>) -> Result<(), RecordError>,
@@ -192,7 +192,7 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// Builds bytes, in the old encoding unless told otherwise.
+/// Encodes fields into a buffer. It starts in the non-flexible encoding.
 #[derive(Debug, Default)]
 pub struct Writer {
     out: Vec<u8>,
@@ -201,30 +201,31 @@ pub struct Writer {
 
 #[expect(
     clippy::missing_errors_doc,
-    reason = "every error is that the value has no place in the encoding"
+    reason = "every error means that the value is too long to encode"
 )]
 impl Writer {
-    /// From here on lengths are unsigned varints and structs end with tags.
+    /// Switches the encoding. In the flexible encoding, lengths are unsigned varints and structs
+    /// end with tagged fields.
     pub fn set_flexible(&mut self, is_flexible: bool) {
         self.is_flexible = is_flexible;
     }
 
-    /// One byte.
+    /// Writes an `i8`.
     pub fn i8(&mut self, value: i8) {
         self.out.put_i8(value);
     }
 
-    /// Two bytes.
+    /// Writes a big-endian `i16`.
     pub fn i16(&mut self, value: i16) {
         self.out.put_i16(value);
     }
 
-    /// Four bytes.
+    /// Writes a big-endian `i32`.
     pub fn i32(&mut self, value: i32) {
         self.out.put_i32(value);
     }
 
-    /// Eight bytes.
+    /// Writes a big-endian `i64`.
     pub fn i64(&mut self, value: i64) {
         self.out.put_i64(value);
     }
@@ -237,7 +238,7 @@ impl Writer {
         self.out.put_u8(value as u8);
     }
 
-    /// Text of at most 32767 bytes.
+    /// Writes a string of at most 32767 bytes.
     pub fn string(&mut self, field: &'static str, text: &str) -> Result<(), RecordError> {
         let len = i16::try_from(text.len()).map_err(|_| RecordError::TextTooLong {
             field,
@@ -252,7 +253,7 @@ impl Writer {
         Ok(())
     }
 
-    /// Text, or null.
+    /// Writes a nullable string.
     pub fn nullable_string(
         &mut self,
         field: &'static str,
@@ -266,7 +267,7 @@ impl Writer {
         Ok(())
     }
 
-    /// The number of elements that follow.
+    /// Writes an array length.
     pub fn array_len(&mut self, field: &'static str, len: usize) -> Result<(), RecordError> {
         let len = i32::try_from(len).map_err(|_| RecordError::Length(field))?;
         if self.is_flexible {
@@ -277,7 +278,7 @@ impl Writer {
         Ok(())
     }
 
-    /// A null array.
+    /// Writes a null array.
     pub fn null_array(&mut self) {
         if self.is_flexible {
             self.uvarint(0);
@@ -286,15 +287,15 @@ impl Writer {
         }
     }
 
-    /// Bytes.
+    /// Writes a length-prefixed byte field.
     pub fn bytes(&mut self, field: &'static str, bytes: &[u8]) -> Result<(), RecordError> {
         self.array_len(field, bytes.len())?;
         self.out.put_slice(bytes);
         Ok(())
     }
 
-    /// The tagged fields at the end of a struct, in ascending order of their tags; nothing in the
-    /// old encoding.
+    /// Writes the tagged fields at the end of a struct. `fields` must be sorted by tag. Does
+    /// nothing in the non-flexible encoding.
     pub fn tags(&mut self, fields: &[(u32, &[u8])]) {
         if !self.is_flexible {
             return;
@@ -307,7 +308,7 @@ impl Writer {
         }
     }
 
-    /// What was written.
+    /// Returns the encoded bytes.
     pub fn finish(self) -> Bytes {
         self.out.into()
     }
