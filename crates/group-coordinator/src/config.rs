@@ -1,8 +1,8 @@
-//! The settings of a shard, already typed.
+//! The settings of the group coordinator.
 //!
 //! Rules: section 12.1 (group.*, offsets.*), G-4, G-5, G-60.
 
-/// Settings; durations in ms.
+/// Settings of the group coordinator. Durations are in ms.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GroupConfig {
     /// `group.min.session.timeout.ms`, inclusive.
@@ -19,7 +19,7 @@ pub struct GroupConfig {
     pub offsets_retention_ms: i64,
     /// `offsets.retention.check.interval.ms`.
     pub offsets_retention_check_interval_ms: i64,
-    /// How long a member may wait in its first join (G-4); no setting in Kafka.
+    /// Timeout of a member's first join (G-4). Kafka has no setting for it.
     pub new_member_join_timeout_ms: i64,
 }
 

@@ -1,4 +1,4 @@
-//! What one call into the shard carries along: the time, the settings, and where its effects go.
+//! The context of one call into the shard: time, settings, timers and collected effects.
 //!
 //! Rules: G-4, G-40.
 
@@ -14,9 +14,9 @@ use crate::staged::{Change, Staged};
 use crate::timers::{TimerKey, Timers};
 use strandline_coordinator::{AppendToken, CoordinatorRecord, RequestId};
 
-/// Borrowed from the shard for one call, beside the groups.
+/// The parts of the shard that a call borrows separately from the groups.
 pub(crate) struct Context<'a> {
-    /// Wall time: what is stored carries it. The timers know their own.
+    /// Wall-clock time for stored timestamps. The timers use monotonic time instead.
     pub(crate) now_ms: i64,
     pub(crate) config: &'a GroupConfig,
     pub(crate) timers: &'a mut Timers,
@@ -34,8 +34,8 @@ impl Context<'_> {
         self.effects.reply(id, Reply::Sync(reply));
     }
 
-    /// Answers whatever the member has parked with an error.
-    pub(crate) fn refuse_parked(&mut self, member: &mut Member, error: GroupError) {
+    /// Fails the member's parked requests.
+    pub(crate) fn fail_parked(&mut self, member: &mut Member, error: GroupError) {
         if let Some(id) = member.parked_join.take() {
             self.reply_join(id, JoinReply::failed(&*member.id, error));
         }
@@ -48,7 +48,7 @@ impl Context<'_> {
         self.timers.set(key, delay_ms);
     }
 
-    /// Starts the member's session anew (G-40).
+    /// Restarts the member's session timer (G-40).
     pub(crate) fn restart_session(&mut self, group_id: &Arc<str>, member: &Member) {
         let delay_ms = member.session_ms(self.config);
         self.set_timer(
@@ -64,7 +64,7 @@ impl Context<'_> {
         ));
     }
 
-    /// Asks for an append; `change` happens when it has committed.
+    /// Stages an append. `change` is applied after the append commits.
     pub(crate) fn stage(&mut self, records: Vec<CoordinatorRecord>, change: Change) -> AppendToken {
         self.staged.push(self.effects, records, change)
     }

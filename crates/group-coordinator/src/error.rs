@@ -1,14 +1,14 @@
-//! Errors in Kafka's names, because they *are* the semantics of a group coordinator.
+//! The errors of the group coordinator, named after Kafka's error codes.
 //!
-//! Rules: G-1, G-9, G-51, G-59, G-70. The numbers are written by the broker's error_codes.rs only.
+//! Rules: G-1, G-9, G-51, G-59, G-70. Only the broker's error_codes.rs maps them to numbers.
 
 use strandline_coordinator::AppendError;
 
-/// Why a group request was refused.
+/// The reason why a group request was rejected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, thiserror::Error)]
 pub enum GroupError {
-    /// An error without a better name, for example a record larger than the partition accepts.
-    #[error("the server met an unexpected error")]
+    /// An error without a specific code, for example a record that is too large for the partition.
+    #[error("the server encountered an unexpected error")]
     UnknownServerError,
     /// The topic or partition does not exist.
     #[error("this server does not host this topic-partition")]
@@ -16,20 +16,20 @@ pub enum GroupError {
     /// The metadata of a committed offset is longer than `offset.metadata.max.bytes`.
     #[error("the metadata of the offset is too large")]
     OffsetMetadataTooLarge,
-    /// The coordinator still reads its partition.
+    /// The coordinator is still loading its partition.
     #[error("the coordinator is loading")]
     CoordinatorLoadInProgress,
-    /// The coordinator cannot serve now; the client retries.
+    /// The coordinator is temporarily unavailable. The client retries.
     #[error("the coordinator is not available")]
     CoordinatorNotAvailable,
     /// Another broker is the coordinator.
     #[error("this is not the coordinator")]
     NotCoordinator,
-    /// The generation of the request is not the group's.
+    /// The request's generation does not match the group's generation.
     #[error("the generation is not the current one")]
     IllegalGeneration,
-    /// No protocol in common with the group, or none at all.
-    #[error("the member's protocols are not those of the group")]
+    /// The member has no protocol in common with the group, or lists no protocol.
+    #[error("the member's protocols are incompatible with the group")]
     InconsistentGroupProtocol,
     /// The group id is empty or too long.
     #[error("the group id is invalid")]
@@ -40,20 +40,20 @@ pub enum GroupError {
     /// The session timeout is outside the allowed range.
     #[error("the session timeout is outside the allowed range")]
     InvalidSessionTimeout,
-    /// The group rebalances; rejoin.
+    /// The group is rebalancing. The member must rejoin.
     #[error("the group is rebalancing")]
     RebalanceInProgress,
     /// The commit is larger than the partition accepts.
     #[error("the committed offsets are too large to be stored")]
     InvalidCommitOffsetSize,
-    /// The request contradicts itself or has a field that no client sends.
+    /// The request is inconsistent or has an invalid field.
     #[error("the request is malformed")]
     InvalidRequest,
-    /// Join again with the member id of this answer.
-    #[error("a member id is required: join again with the given one")]
+    /// The client must join again with the member id from this response.
+    #[error("a member id is required: join again with the id from this response")]
     MemberIdRequired,
     /// The group has `group.max.size` members.
-    #[error("the group has its maximum size")]
+    #[error("the group has reached its maximum size")]
     GroupMaxSizeReached,
     /// Another member has taken this group instance id.
     #[error("another member uses this group instance id")]
@@ -64,14 +64,14 @@ pub enum GroupError {
     /// No such group.
     #[error("the group id does not exist")]
     GroupIdNotFound,
-    /// A member subscribes to the topic, so its offsets stay.
+    /// A member subscribes to the topic, so its offsets cannot be deleted.
     #[error("a member of the group subscribes to the topic")]
     GroupSubscribedToTopic,
-    /// A transactional commit of the partition is undecided.
-    #[error("a transactional offset commit is pending")]
+    /// An offset commit for the partition is still pending.
+    #[error("an offset commit is pending")]
     UnstableOffsetCommit,
     /// The producer of a transactional commit was fenced (T-23).
-    #[error("the producer's epoch is not the newest")]
+    #[error("the producer epoch is stale")]
     InvalidProducerEpoch,
     /// A transactional commit is not part of an ongoing transaction (T-22).
     #[error("the transaction is not ongoing")]
@@ -79,7 +79,7 @@ pub enum GroupError {
 }
 
 impl From<AppendError> for GroupError {
-    /// What the client is told when its records could not be written (G-70, T-23).
+    /// Maps an append error to the error that the client receives (G-70, T-23).
     fn from(error: AppendError) -> Self {
         match error {
             AppendError::UnknownTopicOrPartition

@@ -1,4 +1,4 @@
-//! What one group id stands for: a protocol by which members share partitions, and committed offsets.
+//! A group: the state of its membership protocol and its committed offsets.
 //!
 //! Rules: G-51, G-59.
 
@@ -15,7 +15,6 @@ use strandline_coordinator::RecordError;
 /// All groups of a shard, by id.
 pub(crate) type Groups = BTreeMap<Arc<str>, Group>;
 
-/// A group.
 #[derive(Debug)]
 pub(crate) struct Group {
     pub(crate) id: Arc<str>,
@@ -23,10 +22,10 @@ pub(crate) struct Group {
     pub(crate) offsets: GroupOffsets,
 }
 
-/// How the members of a group share its partitions.
+/// The protocol that distributes partitions among the members.
 #[derive(Debug)]
 pub(crate) enum Protocol {
-    /// One of them assigns the partitions.
+    /// The group leader assigns the partitions.
     Classic(ClassicGroup),
 }
 
@@ -39,7 +38,7 @@ impl Group {
         }
     }
 
-    /// What clients and tools are told that it is doing.
+    /// Returns the state that is reported to clients and tools.
     pub(crate) fn state(&self) -> GroupState {
         match &self.protocol {
             Protocol::Classic(classic) => classic.state(),
@@ -56,12 +55,13 @@ impl Group {
         classic
     }
 
-    /// Nobody would miss it, so it need not stay in memory.
+    /// Returns true if the group holds no state and can be removed from memory.
     pub(crate) fn is_vacant(&self) -> bool {
         self.classic().is_vacant() && self.offsets.is_empty()
     }
 
-    /// Tombstones of all that the log has of it when `keys` are the only offsets left.
+    /// Returns tombstones for the offsets in `keys` and for the group's metadata record, if it has
+    /// one.
     pub(crate) fn tombstones(
         &self,
         keys: &[(Arc<str>, i32)],
@@ -75,7 +75,7 @@ impl Group {
     }
 }
 
-/// Finds a group or makes an empty one.
+/// Returns the group, creating an empty one if needed.
 pub(crate) fn get_or_insert<'a>(groups: &'a mut Groups, group_id: &str) -> &'a mut Group {
     let id = match groups.get_key_value(group_id) {
         Some((id, _)) => Arc::clone(id),
@@ -86,7 +86,7 @@ pub(crate) fn get_or_insert<'a>(groups: &'a mut Groups, group_id: &str) -> &'a m
         .or_insert_with(|| Group::new(id))
 }
 
-/// Forgets a group that is vacant.
+/// Removes the group if it holds no state.
 pub(crate) fn remove_if_vacant(groups: &mut Groups, group_id: &str) {
     if groups.get(group_id).is_some_and(Group::is_vacant) {
         groups.remove(group_id);

@@ -1,12 +1,12 @@
-//! Where the unique part of member ids comes from, so that the shard itself has no randomness.
+//! The source of the UUIDs in member ids, which keeps randomness out of the shard.
 //!
 //! Rules: G-3.
 
 use uuid::Uuid;
 
-/// Gives unique ids; any `FnMut() -> Uuid` is one.
+/// Generates unique ids. Any `FnMut() -> Uuid` implements this trait.
 pub trait IdSource: Send {
-    /// An id that was never given before.
+    /// Returns a new unique id.
     fn next_id(&mut self) -> Uuid;
 }
 

@@ -1,4 +1,4 @@
-//! What holds between any two calls into a shard; for tests and simulators.
+//! The invariants of the group coordinator, which tests and simulators check between calls.
 //!
 //! Invariants: GC-1…GC-8.
 
@@ -13,11 +13,11 @@ use crate::timers::{TimerKey, Timers};
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{id}: {claim} (group {group})")]
 pub struct BrokenInvariant {
-    /// Its id.
+    /// The invariant's id.
     pub id: &'static str,
-    /// What it claims.
+    /// The statement of the invariant.
     pub claim: &'static str,
-    /// Where it does not hold.
+    /// The group that violates it.
     pub group: String,
 }
 
@@ -30,23 +30,27 @@ type Rule = (
 const RULES: [Rule; 7] = [
     (
         "GC-1",
-        "the leader is a member, and only an Empty group has none",
+        "the leader is a member, and every group with members has a leader",
         leader_is_member,
     ),
     (
         "GC-2",
-        "Empty and Dead groups have no members, Completing and Stable have some",
-        is_populated,
+        "Empty and Dead groups have no members; CompletingRebalance and Stable groups have members",
+        members_match_state,
     ),
     (
         "GC-3",
-        "a request is parked only where something will answer it",
-        parked_has_an_end,
+        "a request is parked only in a state that will respond to it",
+        parked_requests_match_state,
     ),
-    ("GC-4", "every wait has a deadline", waits_have_deadlines),
+    (
+        "GC-4",
+        "every member and phase has a timer",
+        required_timers_are_set,
+    ),
     (
         "GC-5",
-        "from Completing on, every member supports the chosen protocol",
+        "in CompletingRebalance and Stable, every member supports the chosen protocol",
         protocol_is_common,
     ),
     (
@@ -57,7 +61,7 @@ const RULES: [Rule; 7] = [
     (
         "GC-7",
         "a pending id is not a member",
-        pending_are_no_members,
+        pending_ids_are_not_members,
     ),
 ];
 
@@ -65,7 +69,7 @@ impl GroupShard {
     /// Checks every invariant of every group.
     ///
     /// # Errors
-    /// The first that does not hold.
+    /// Returns the first violated invariant.
     pub fn check(&self) -> Result<(), BrokenInvariant> {
         let (groups, timers) = self.state();
         for group in groups.values() {
@@ -77,7 +81,7 @@ impl GroupShard {
             }
         }
         for key in timers.keys() {
-            let (group_id, is_due_to_something) = match key {
+            let (group_id, is_needed) = match key {
                 TimerKey::OffsetExpiry => continue,
                 TimerKey::Join(id) | TimerKey::Sync(id) | TimerKey::Member(id, _) => {
                     let group = groups.get(id);
@@ -87,8 +91,8 @@ impl GroupShard {
                     )
                 }
             };
-            if !is_due_to_something {
-                let claim = "every deadline is somebody's wait";
+            if !is_needed {
+                let claim = "every timer belongs to a current member or phase";
                 return Err(BrokenInvariant {
                     id: "GC-8",
                     claim,
@@ -121,10 +125,10 @@ fn leader_is_member(group: &ClassicGroup, _: &Timers) -> bool {
     }
 }
 
-fn is_populated(group: &ClassicGroup, _: &Timers) -> bool {
+fn members_match_state(group: &ClassicGroup, _: &Timers) -> bool {
     match group.state() {
         GroupState::Empty | GroupState::Dead => group.members.is_empty(),
-        // All may have left during the initial delay.
+        // All members may have left during the initial delay.
         GroupState::PreparingRebalance => {
             !group.members.is_empty() || group.initial_delay.is_some() || !group.pending.is_empty()
         }
@@ -132,11 +136,11 @@ fn is_populated(group: &ClassicGroup, _: &Timers) -> bool {
     }
 }
 
-fn parked_has_an_end(group: &ClassicGroup, _: &Timers) -> bool {
+fn parked_requests_match_state(group: &ClassicGroup, _: &Timers) -> bool {
     group.members.values().all(|member| match group.state() {
         GroupState::PreparingRebalance => member.parked_sync.is_none(),
         GroupState::CompletingRebalance => member.parked_join.is_none(),
-        // A static member's return waits for its append.
+        // The JoinGroup of a returning static member waits for its append.
         GroupState::Stable => {
             member.parked_sync.is_none() && (member.parked_join.is_none() || member.is_static())
         }
@@ -144,7 +148,7 @@ fn parked_has_an_end(group: &ClassicGroup, _: &Timers) -> bool {
     })
 }
 
-fn waits_have_deadlines(group: &ClassicGroup, timers: &Timers) -> bool {
+fn required_timers_are_set(group: &ClassicGroup, timers: &Timers) -> bool {
     let ids = group.members.keys().chain(&group.pending);
     let mut sessions = ids.map(|id| TimerKey::Member(Arc::clone(&group.id), Arc::clone(id)));
     if !sessions.all(|key| timers.is_set(&key)) {
@@ -184,7 +188,7 @@ fn instances_are_mapped(group: &ClassicGroup, _: &Timers) -> bool {
     })
 }
 
-fn pending_are_no_members(group: &ClassicGroup, _: &Timers) -> bool {
+fn pending_ids_are_not_members(group: &ClassicGroup, _: &Timers) -> bool {
     group
         .pending
         .iter()

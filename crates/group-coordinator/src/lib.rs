@@ -1,10 +1,10 @@
 //! The coordinator of consumer groups: classic groups and committed offsets of one partition of
 //! `__consumer_offsets`, as a state machine without I/O, clock or randomness.
 //!
-//! A [`GroupShard`] takes requests and the time, and returns [`Effects`]: answers that may leave,
-//! records to append, and when to come back. Its caller appends the records, waits until they are
-//! committed and reports that with [`GroupShard::on_append_result`], which releases the answers
-//! that depended on them. After a failover a [`Loader`] rebuilds the state from the partition.
+//! A [`GroupShard`] takes requests and the current time. It returns [`Effects`]: responses to send,
+//! records to append and the next deadline. The caller appends the records and reports the result
+//! with [`GroupShard::on_append_result`]. That call returns the responses that were waiting for the
+//! append. After a failover, a [`Loader`] rebuilds the state from the partition.
 //!
 //! Rules: G-1…G-82, T-20…T-23, T-43.
 

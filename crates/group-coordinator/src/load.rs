@@ -18,30 +18,30 @@ struct LoadedGroup {
     offsets: GroupOffsets,
 }
 
-/// Takes the records of a partition in the order of the log; the last of each key counts.
+/// Replays the records of a partition in log order. The last record of each key wins.
 #[derive(Debug, Default)]
 pub struct Loader {
     groups: BTreeMap<String, LoadedGroup>,
-    /// Where each producer has commits that may still wait for its marker.
+    /// For each producer, the groups with offset commits that may still be waiting for its marker.
     open: HashMap<ProducerId, HashSet<String>>,
     ignored_count: u64,
-    /// Place of the record that comes, in the order of the log.
-    at: u64,
+    /// Position of the current record in log order.
+    position: u64,
 }
 
 impl Loader {
-    /// Nothing loaded yet.
+    /// Creates an empty loader.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Takes one record; without a value it is a tombstone. After an error the record is as if it
-    /// had not been there, and the caller may go on.
+    /// Replays one record. A record without a value is a tombstone. A record that causes an error
+    /// is skipped, and the caller may continue.
     ///
     /// # Errors
-    /// The record has a known key version and does not have Kafka's format.
+    /// Fails if the record has a known key version but is malformed.
     pub fn feed(&mut self, key: &[u8], value: Option<&[u8]>) -> Result<(), RecordError> {
-        self.at += 1;
+        self.position += 1;
         match RecordKey::decode(key)? {
             RecordKey::Offset {
                 group_id,
@@ -52,7 +52,7 @@ impl Loader {
                 let group = self.groups.entry(group_id).or_default();
                 group
                     .offsets
-                    .load(&topic, partition, AppendToken(self.at), offset);
+                    .load(&topic, partition, AppendToken(self.position), offset);
             }
             RecordKey::Group { group_id } => {
                 let metadata = value.map(GroupMetadata::decode).transpose()?;
@@ -66,19 +66,19 @@ impl Loader {
         Ok(())
     }
 
-    /// Takes one record of a producer's transaction: it waits for the marker (G-62).
+    /// Replays one transactional record. It stays pending until the producer's marker (G-62).
     ///
     /// # Errors
-    /// As [`Loader::feed`].
+    /// Same as [`Loader::feed`].
     pub fn feed_transactional(
         &mut self,
         producer_id: ProducerId,
         key: &[u8],
         value: Option<&[u8]>,
     ) -> Result<(), RecordError> {
-        self.at += 1;
+        self.position += 1;
         let decoded = RecordKey::decode(key)?;
-        // Nothing but offsets is written in transactions.
+        // Transactions contain only offset commits.
         let (
             RecordKey::Offset {
                 group_id,
@@ -97,39 +97,41 @@ impl Loader {
             open.insert(group_id.clone());
         }
         let group = self.groups.entry(group_id).or_default();
-        let at = AppendToken(self.at);
+        let at = AppendToken(self.position);
         group
             .offsets
             .begin_pending(&topic, partition, producer_id, at, offset);
         Ok(())
     }
 
-    /// Takes the marker of a producer's transaction.
+    /// Replays the marker of a producer's transaction.
     pub fn feed_marker(&mut self, producer_id: ProducerId, committed: bool) {
-        self.at += 1;
-        // Not all groups: there are as many markers as there were transactions.
+        self.position += 1;
+        // Visit only this producer's groups. Scanning all groups for every marker would be too
+        // slow.
         for group_id in self.open.remove(&producer_id).unwrap_or_default() {
             if let Some(group) = self.groups.get_mut(&group_id) {
                 group
                     .offsets
-                    .end_transaction(producer_id, AppendToken(self.at), committed);
+                    .end_transaction(producer_id, AppendToken(self.position), committed);
             }
         }
     }
 
-    /// Place of the last record.
+    /// Returns the position of the last record.
     pub(crate) fn position(&self) -> AppendToken {
-        AppendToken(self.at)
+        AppendToken(self.position)
     }
 
-    /// Records with key versions that are not understood.
+    /// Returns the number of records that were ignored, for example for an unknown key version.
     pub fn ignored_count(&self) -> u64 {
         self.ignored_count
     }
 
-    /// Every topic that has an offset in some group: those that did not exist any more when the
-    /// loading began belong into [`GroupShard::on_topics_deleted`](crate::GroupShard::on_topics_deleted)
-    /// before the start.
+    /// Returns all topics that have an offset in any group. If a topic no longer existed when
+    /// loading began, pass it to
+    /// [`GroupShard::on_topics_deleted`](crate::GroupShard::on_topics_deleted) before starting the
+    /// shard.
     pub fn topics_with_offsets(&self) -> BTreeSet<String> {
         let topics = self
             .groups
@@ -138,8 +140,8 @@ impl Loader {
         topics.map(|topic| topic.to_string()).collect()
     }
 
-    /// Drops the offsets of topics that were deleted and created again (G-61). The previous coordinator may have missed the
-    /// deletion. `id_of` returns the id that belongs to a name now.
+    /// Drops the offsets of topics that were deleted and created again (G-61). The previous
+    /// coordinator may have missed the deletion. `id_of` returns the current id for a topic name.
     pub fn drop_replaced_topics(&mut self, id_of: impl Fn(&str) -> Option<TopicId>) {
         for group in self.groups.values_mut() {
             group.offsets.retain(|topic, offset| {

@@ -1,4 +1,4 @@
-//! The coordinator as its runtime sees it.
+//! Implements the runtime's `Machine` trait for the group coordinator.
 
 use std::convert::Infallible;
 

@@ -1,5 +1,4 @@
-//! The committed offsets of one group, how many commits of each are under way, and those that wait
-//! for the end of a transaction.
+//! The offsets of one group: committed, being appended, or pending in a transaction.
 //!
 //! Rules: G-53, G-55, G-56, G-60…G-62.
 
@@ -18,14 +17,14 @@ use crate::records::{CommittedOffset, RecordKey};
 pub(crate) use commit::{CommitPlan, plan, plan_transactional, validate, validate_transactional};
 pub(crate) use expire::expired;
 
-/// One partition.
+/// The offset state of one partition.
 #[derive(Debug, Default)]
 struct Slot {
-    /// With its place in the log.
+    /// The committed offset and its position in the log.
     committed: Option<(AppendToken, CommittedOffset)>,
-    /// Commits whose append has no result yet: they will have a record in the log, or may.
+    /// Number of commits whose append has no result yet. Their records may reach the log.
     in_flight: u32,
-    /// Commits of transactions that have not ended, by producer and place in the log (G-62).
+    /// Commits of open transactions, by producer and log position (G-62).
     pending: BTreeMap<(ProducerId, AppendToken), CommittedOffset>,
 }
 
@@ -34,7 +33,8 @@ impl Slot {
         self.committed.is_none() && self.in_flight == 0 && self.pending.is_empty()
     }
 
-    /// What stands later in the log counts; of one append, what comes later in it.
+    /// Stores the offset unless the current one is later in the log. Within one append, the last
+    /// offset wins.
     fn commit(&mut self, at: AppendToken, offset: CommittedOffset) {
         if self
             .committed
@@ -46,7 +46,8 @@ impl Slot {
     }
 }
 
-/// Offsets by topic and partition. What is read here is committed, never merely written.
+/// Offsets by topic and partition. An offset becomes visible only after its append has committed
+///
 #[derive(Debug, Default)]
 pub(crate) struct GroupOffsets {
     topics: BTreeMap<Arc<str>, BTreeMap<i32, Slot>>,
@@ -70,14 +71,15 @@ impl GroupOffsets {
         (name, slots.entry(partition).or_default())
     }
 
-    /// A commit of the partition is on its way to the log. Gives back the shared name.
+    /// Registers an in-flight commit for the partition. Returns the shared topic name.
     pub(crate) fn begin(&mut self, topic: &str, partition: i32) -> Arc<str> {
         let (name, slot) = self.slot_mut(topic, partition);
         slot.in_flight += 1;
         name
     }
 
-    /// The commit that began has its result, at a place in the log; `None` if it failed.
+    /// Completes the in-flight commit at log position `at`. `offset` is `None` if the append
+    /// failed.
     pub(crate) fn finish(
         &mut self,
         topic: &str,
@@ -93,7 +95,8 @@ impl GroupOffsets {
         });
     }
 
-    /// A transactional commit is on its way to the log, or there. Gives back the shared name.
+    /// Registers a transactional commit that is in flight or already in the log. Returns the shared
+    /// topic name.
     pub(crate) fn begin_pending(
         &mut self,
         topic: &str,
@@ -107,7 +110,7 @@ impl GroupOffsets {
         name
     }
 
-    /// A transactional commit could not be written.
+    /// Drops a transactional commit whose append failed.
     pub(crate) fn drop_pending(
         &mut self,
         topic: &str,
@@ -120,8 +123,8 @@ impl GroupOffsets {
         });
     }
 
-    /// The producer's transaction has ended at `end`: what it wrote before becomes visible in the
-    /// order of the log, or goes (G-62).
+    /// Applies the producer's marker at log position `end` to the offsets written before it. A
+    /// commit applies them in log order, and an abort drops them (G-62).
     pub(crate) fn end_transaction(
         &mut self,
         producer_id: ProducerId,
@@ -143,20 +146,22 @@ impl GroupOffsets {
         });
     }
 
-    /// The producer has commits here that wait for its marker.
+    /// Returns true if any offset commit is waiting for this producer's marker.
     pub(crate) fn has_pending_of(&self, producer_id: ProducerId) -> bool {
         let of_producer = (producer_id, AppendToken(0))..=(producer_id, AppendToken(u64::MAX));
         let mut slots = self.topics.values().flat_map(BTreeMap::values);
         slots.any(|slot| slot.pending.range(of_producer.clone()).next().is_some())
     }
 
-    /// Producers with commits here that wait for their markers; some come more than once.
+    /// Returns the producers that have pending transactional commits. A producer may appear more
+    /// than once.
     pub(crate) fn pending_producers(&self) -> impl Iterator<Item = ProducerId> {
         let slots = self.topics.values().flat_map(BTreeMap::values);
         slots.flat_map(|slot| slot.pending.keys().map(|(producer_id, _)| *producer_id))
     }
 
-    /// A tombstone at `at`: what was committed before, and what waits since before, is gone.
+    /// Applies a tombstone at log position `at`. It removes all earlier offsets of the partition,
+    /// committed or pending.
     pub(crate) fn remove(&mut self, topic: &str, partition: i32, at: AppendToken) {
         self.update(topic, partition, |slot| {
             slot.committed.take_if(|(known, _)| *known < at);
@@ -180,7 +185,7 @@ impl GroupOffsets {
         }
     }
 
-    /// Keeps only the offsets that `is_valid` accepts. It gets the name of the topic, too.
+    /// Keeps only the offsets for which `is_valid(topic, offset)` returns true.
     pub(crate) fn retain(&mut self, is_valid: impl Fn(&str, &CommittedOffset) -> bool) {
         self.topics.retain(|topic, slots| {
             slots.retain(|_, slot| {
@@ -193,7 +198,7 @@ impl GroupOffsets {
         });
     }
 
-    /// Sets what the log says.
+    /// Replays an offset or tombstone from the log.
     pub(crate) fn load(
         &mut self,
         topic: &str,
@@ -207,21 +212,22 @@ impl GroupOffsets {
         }
     }
 
-    /// Every partition that has a record in the log, or may have one soon.
+    /// Returns every partition that has a record in the log or an append in flight.
     pub(crate) fn keys(&self) -> impl Iterator<Item = (&Arc<str>, i32)> {
         self.topics
             .iter()
             .flat_map(|(topic, slots)| slots.keys().map(move |p| (topic, *p)))
     }
 
-    /// The same for one partition.
+    /// Returns the key of one partition if [`Self::keys`] contains it.
     pub(crate) fn key(&self, topic: &str, partition: i32) -> Option<(Arc<str>, i32)> {
         let (topic, slots) = self.topics.get_key_value(topic)?;
         let partition = slots.contains_key(&partition).then_some(partition)?;
         Some((Arc::clone(topic), partition))
     }
 
-    /// Something of what stands in the log before `at` is still there.
+    /// Returns true if the partition still has a committed or pending offset from before log
+    /// position `at`.
     pub(crate) fn has_older(&self, topic: &str, partition: i32, at: AppendToken) -> bool {
         self.slot(topic, partition).is_some_and(|slot| {
             let mut pending = slot.pending.keys();
@@ -232,7 +238,7 @@ impl GroupOffsets {
         })
     }
 
-    /// The same for one topic.
+    /// Like [`Self::keys`], but for one topic.
     pub(crate) fn keys_of(&self, topic: &str) -> Vec<(Arc<str>, i32)> {
         let slots = self.topics.get_key_value(topic);
         let keys = slots.into_iter().flat_map(|(topic, slots)| {
@@ -247,7 +253,8 @@ impl GroupOffsets {
         self.topics.keys()
     }
 
-    /// Committed offsets, without the partitions that only have a commit under way.
+    /// Returns the committed offsets. Partitions that have only in-flight or pending commits are
+    /// skipped.
     pub(crate) fn committed(&self) -> impl Iterator<Item = (&Arc<str>, i32, &CommittedOffset)> {
         self.topics.iter().flat_map(|(topic, slots)| {
             slots.iter().filter_map(move |(partition, slot)| {
@@ -257,10 +264,10 @@ impl GroupOffsets {
         })
     }
 
-    /// A partition's answer to OffsetFetch (G-55, G-56). What is on its way to the log may be there for
-    /// good, also if its client was told that it failed.
+    /// Returns the OffsetFetch result for one partition (G-55, G-56). An in-flight commit counts as
+    /// unstable, because it may become durable even if its client received an error.
     pub(crate) fn fetch(&self, topic: &str, partition: i32, require_stable: bool) -> FetchedOffset {
-        if require_stable && self.is_undecided(topic, partition) {
+        if require_stable && self.has_pending_commit(topic, partition) {
             return FetchedOffset::unstable(partition);
         }
         let slot = self.slot(topic, partition);
@@ -268,14 +275,14 @@ impl GroupOffsets {
         FetchedOffset::new(partition, committed.map(|(_, offset)| offset))
     }
 
-    /// A commit of the partition is under way, or waits for the end of a transaction.
-    fn is_undecided(&self, topic: &str, partition: i32) -> bool {
+    /// Returns true if a commit for the partition is in flight or pending in a transaction.
+    fn has_pending_commit(&self, topic: &str, partition: i32) -> bool {
         let slot = self.slot(topic, partition);
         slot.is_some_and(|slot| slot.in_flight > 0 || !slot.pending.is_empty())
     }
 }
 
-/// Tombstones of offsets.
+/// Returns tombstones for the offsets in `keys`.
 pub(crate) fn tombstones(
     group_id: &str,
     keys: &[(Arc<str>, i32)],

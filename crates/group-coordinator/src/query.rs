@@ -1,4 +1,4 @@
-//! What the read-only requests ask and get.
+//! Request and response types of OffsetFetch, DescribeGroups and ListGroups.
 //!
 //! Rules: G-55, G-80, G-81.
 
@@ -8,14 +8,14 @@ use strandline_types::{LeaderEpoch, NO_PARTITION_LEADER_EPOCH, Offset, UNKNOWN_O
 use crate::error::GroupError;
 use crate::records::CommittedOffset;
 
-/// OffsetFetch of one group.
+/// An OffsetFetch request for one group.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OffsetFetchQuery {
-    /// The group.
+    /// The group id.
     pub group_id: String,
-    /// Topic and partitions; `None` for all that are committed.
+    /// The topics and partitions to fetch, or `None` for all committed offsets.
     pub topics: Option<Vec<(String, Vec<i32>)>>,
-    /// v7+: partitions with an undecided transactional commit are errors (G-56).
+    /// Whether partitions with a pending commit return an error (v7+, G-56).
     pub require_stable: bool,
 }
 
@@ -24,27 +24,28 @@ pub struct OffsetFetchQuery {
 pub struct FetchedTopic {
     /// Topic name.
     pub name: String,
-    /// Its partitions.
+    /// The offsets by partition.
     pub partitions: Vec<FetchedOffset>,
 }
 
-/// A committed offset, or the absence of one: offset -1, epoch -1, metadata "", no error.
+/// A committed offset. A partition without a commit has offset -1, epoch -1, empty metadata and no
+/// error.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FetchedOffset {
     /// Partition index.
     pub partition: i32,
     /// Next offset to read, -1 if there is no commit.
     pub offset: Offset,
-    /// As committed, -1 if unknown (G-53).
+    /// The committed leader epoch, or -1 if unknown (G-53).
     pub leader_epoch: LeaderEpoch,
-    /// As committed.
+    /// The committed metadata.
     pub metadata: String,
     /// `None` for success.
     pub error: Option<GroupError>,
 }
 
 impl FetchedOffset {
-    /// G-55.
+    /// Creates the result for a partition with or without a committed offset (G-55).
     pub(crate) fn new(partition: i32, committed: Option<&CommittedOffset>) -> Self {
         Self {
             partition,
@@ -59,7 +60,7 @@ impl FetchedOffset {
         }
     }
 
-    /// G-56.
+    /// Creates the result for a partition with a pending commit (G-56).
     pub(crate) fn unstable(partition: i32) -> Self {
         Self {
             error: Some(GroupError::UnstableOffsetCommit),
@@ -68,7 +69,7 @@ impl FetchedOffset {
     }
 }
 
-/// State of a group, with Kafka's exact words.
+/// The state of a group, named as in Kafka.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum GroupState {
     /// No members.
@@ -84,7 +85,7 @@ pub enum GroupState {
 }
 
 impl GroupState {
-    /// The word on the wire (G-80).
+    /// Returns the name used in the protocol (G-80).
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Empty => "Empty",
@@ -96,16 +97,16 @@ impl GroupState {
     }
 }
 
-/// One group of DescribeGroups.
+/// One group in a DescribeGroups response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GroupDescription {
-    /// Its state.
+    /// The group state.
     pub state: GroupState,
-    /// "" for a simple group.
+    /// The protocol type, or "" for a simple group.
     pub protocol_type: String,
     /// The chosen protocol, "" unless Stable.
     pub protocol_data: String,
-    /// In the order in which they first joined.
+    /// The members, in the order in which they first joined.
     pub members: Vec<MemberDescription>,
 }
 
@@ -114,37 +115,37 @@ pub struct GroupDescription {
 pub struct MemberDescription {
     /// Member id.
     pub member_id: String,
-    /// v4+.
+    /// The group instance id of a static member (v4+).
     pub group_instance_id: Option<String>,
     /// Client id.
     pub client_id: String,
-    /// As given when it joined.
+    /// The host from which the member joined.
     pub client_host: String,
     /// Metadata for the chosen protocol; empty unless Stable.
     pub metadata: Bytes,
-    /// Empty unless Stable.
+    /// The member's assignment; empty unless Stable.
     pub assignment: Bytes,
 }
 
-/// Filters of ListGroups; an empty list lets everything pass. Names are compared without case and
-/// surrounding space; unknown ones match nothing.
+/// The filters of ListGroups. An empty list matches all groups. Comparisons ignore case and
+/// surrounding whitespace, and unknown names match nothing.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ListGroupsFilter {
-    /// v4+.
+    /// The group states to list (v4+).
     pub states: Vec<String>,
-    /// v5+.
+    /// The group types to list (v5+).
     pub types: Vec<String>,
 }
 
-/// One group of ListGroups.
+/// One group in a ListGroups response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ListedGroup {
     /// Group id.
     pub group_id: String,
-    /// "" for a simple group.
+    /// The protocol type, or "" for a simple group.
     pub protocol_type: String,
-    /// v4+.
+    /// The group state (v4+).
     pub state: GroupState,
-    /// v5+; `classic`.
+    /// The group type, always `classic` (v5+).
     pub group_type: &'static str,
 }

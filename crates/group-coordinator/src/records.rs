@@ -32,9 +32,9 @@ pub enum RecordKey {
         /// Group id.
         group_id: String,
     },
-    /// Anything else (KIP-848, share and streams groups, the future).
+    /// Any other version: KIP-848 groups, share groups, streams groups and future record types.
     Other {
-        /// Its version.
+        /// The key version.
         version: i16,
     },
 }
@@ -56,7 +56,7 @@ impl RecordKey {
         }
     }
 
-    /// Key (version 1) of a committed offset.
+    /// Encodes the key (version 1) of a committed offset.
     pub fn encode_offset(
         group_id: &str,
         topic: &str,
@@ -70,7 +70,7 @@ impl RecordKey {
         Ok(writer.finish())
     }
 
-    /// Key (version 2) of a group's metadata.
+    /// Encodes the key (version 2) of a group's metadata.
     pub fn encode_group(group_id: &str) -> Result<Bytes, RecordError> {
         let mut writer = Writer::default();
         writer.i16(GROUP_KEY_VERSION);
@@ -85,7 +85,7 @@ mod tests {
 
     // 4.3: golden bytes from the table.
     #[test]
-    fn keys_have_kafkas_bytes() {
+    fn keys_match_kafka_encoding() {
         assert_eq!(
             RecordKey::encode_offset("grp", "topic", 7)
                 .unwrap()
@@ -98,7 +98,7 @@ mod tests {
         );
     }
 
-    // 4.3: key 0 and 1 are the same thing.
+    // 4.3: key versions 0 and 1 have the same format.
     #[test]
     fn both_offset_keys_are_read() {
         let expected = RecordKey::Offset {

@@ -1,4 +1,4 @@
-//! The answers of a shard; the broker writes them in the version of the request.
+//! The responses of the group coordinator. The broker encodes them in the version of the request.
 //!
 //! Rules: G-8, G-9, G-31, G-42, G-50, G-59.
 
@@ -7,10 +7,10 @@ use strandline_coordinator::AppendError;
 
 use crate::error::GroupError;
 
-/// The outcome of one call into a shard; the caller must carry out all of it.
+/// The effects of one call into a shard. The caller must carry out all of them.
 pub type Effects = strandline_coordinator::Effects<Reply>;
 
-/// Answer to a [`crate::Request`] of the same name.
+/// The response to the [`crate::Request`] variant of the same name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Reply {
     /// JoinGroup.
@@ -23,9 +23,9 @@ pub enum Reply {
     Leave(LeaveReply),
     /// OffsetCommit.
     OffsetCommit(OffsetCommitReply),
-    /// TxnOffsetCommit, which answers as OffsetCommit does.
+    /// TxnOffsetCommit, which has the same response as OffsetCommit.
     TxnOffsetCommit(OffsetCommitReply),
-    /// What became of a marker, from [`crate::GroupShard::end_transaction`].
+    /// The result of writing a marker with [`crate::GroupShard::end_transaction`].
     TransactionEnd(Result<(), AppendError>),
     /// OffsetDelete.
     OffsetDelete(OffsetDeleteReply),
@@ -33,29 +33,30 @@ pub enum Reply {
     DeleteGroup(Result<(), GroupError>),
 }
 
-/// Answer to JoinGroup.
+/// A JoinGroup response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct JoinReply {
     /// `None` for success.
     pub error: Option<GroupError>,
-    /// -1 on errors, except a static member whose new id could not be written (G-20).
+    /// The generation. It is -1 on errors, unless a static member's new id could not be written
+    /// (G-20).
     pub generation_id: i32,
-    /// v7+.
+    /// The group's protocol type (v7+).
     pub protocol_type: Option<String>,
-    /// `None` is "" below v7 and null from v7 on (G-9).
+    /// The chosen protocol. `None` is encoded as "" before v7 and as null from v7 (G-9).
     pub protocol_name: Option<String>,
-    /// "" on errors.
+    /// The leader's member id. It is "" whenever `generation_id` is -1.
     pub leader: String,
-    /// v9+: the leader must not assign (G-20).
+    /// True if the leader must not compute an assignment (v9+, G-20).
     pub skip_assignment: bool,
-    /// The member's id, new or echoed.
+    /// The newly assigned member id, or the id from the request.
     pub member_id: String,
-    /// For the leader all members, else empty (G-8).
+    /// All members if the recipient is the leader, otherwise empty (G-8).
     pub members: Vec<JoinReplyMember>,
 }
 
 impl JoinReply {
-    /// G-9.
+    /// Creates an error response (G-9).
     pub fn failed(member_id: impl Into<String>, error: GroupError) -> Self {
         Self {
             error: Some(error),
@@ -70,32 +71,32 @@ impl JoinReply {
     }
 }
 
-/// A member as the leader sees it.
+/// One member in the leader's JoinGroup response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct JoinReplyMember {
     /// Member id.
     pub member_id: String,
-    /// v5+.
+    /// The group instance id of a static member (v5+).
     pub group_instance_id: Option<String>,
-    /// Its metadata for the chosen protocol.
+    /// The member's metadata for the chosen protocol.
     pub metadata: Bytes,
 }
 
-/// Answer to SyncGroup.
+/// A SyncGroup response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SyncReply {
     /// `None` for success.
     pub error: Option<GroupError>,
-    /// v5+.
+    /// The group's protocol type (v5+).
     pub protocol_type: Option<String>,
-    /// v5+.
+    /// The chosen protocol (v5+).
     pub protocol_name: Option<String>,
-    /// Empty, never null (G-31, X-21).
+    /// The member's assignment. It may be empty but is never null (G-31, X-21).
     pub assignment: Bytes,
 }
 
 impl SyncReply {
-    /// An error and nothing else.
+    /// Creates an error response.
     pub fn failed(error: GroupError) -> Self {
         Self {
             error: Some(error),
@@ -106,35 +107,35 @@ impl SyncReply {
     }
 }
 
-/// Answer to LeaveGroup. Below v3 the single member's error is the top-level one.
+/// A LeaveGroup response. Before v3, the only member's error becomes the top-level error.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LeaveReply {
-    /// The whole request failed; `members` is empty then.
+    /// The error if the whole request failed. In that case `members` is empty.
     pub error: Option<GroupError>,
-    /// In the order of the request.
+    /// The result for each member, in request order.
     pub members: Vec<LeaveReplyMember>,
 }
 
-/// One member of a LeaveGroup answer.
+/// One member in a LeaveGroup response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LeaveReplyMember {
-    /// As in the request.
+    /// The member id from the request.
     pub member_id: String,
-    /// As in the request.
+    /// The group instance id from the request.
     pub group_instance_id: Option<String>,
     /// `None` for success.
     pub error: Option<GroupError>,
 }
 
-/// Answer to OffsetCommit: every partition of the request, in its order.
+/// An OffsetCommit response. It lists all partitions in request order.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OffsetCommitReply {
-    /// Per topic.
+    /// The results for each topic.
     pub topics: Vec<PartitionErrors>,
 }
 
 impl OffsetCommitReply {
-    /// Puts an error on every partition that has none of its own.
+    /// Sets `error` on every partition that has no error yet.
     pub(crate) fn fail_pending(&mut self, error: GroupError) {
         for (_, outcome) in self
             .topics
@@ -155,11 +156,11 @@ pub struct PartitionErrors {
     pub partitions: Vec<(i32, Option<GroupError>)>,
 }
 
-/// Answer to OffsetDelete.
+/// An OffsetDelete response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OffsetDeleteReply {
-    /// The whole request failed; `topics` is empty then.
+    /// The error if the whole request failed. In that case `topics` is empty.
     pub error: Option<GroupError>,
-    /// Per topic, in the order of the request.
+    /// The results for each topic, in request order.
     pub topics: Vec<PartitionErrors>,
 }

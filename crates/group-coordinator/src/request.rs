@@ -1,4 +1,4 @@
-//! The requests that a shard understands, independent of the wire and its versions.
+//! The requests of the group coordinator, independent of wire format and API version.
 //!
 //! Rules: G-1, G-2, G-3, G-30, G-42, G-51, G-54, G-59.
 
@@ -12,7 +12,7 @@ use crate::reply::{
 };
 
 /// A request that changes a group. Reads (`fetch_offsets`, `describe_group`, `list_groups`) are
-/// methods of the shard and answer at once.
+/// methods of the shard and return immediately.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Request {
     /// JoinGroup.
@@ -34,7 +34,7 @@ pub enum Request {
 }
 
 impl Request {
-    /// The group, which decides the shard.
+    /// Returns the group id, which determines the shard.
     pub fn group_id(&self) -> &str {
         match self {
             Self::Join(r) => &r.group_id,
@@ -48,8 +48,8 @@ impl Request {
         }
     }
 
-    /// The answer that refuses all of the request, wherever this API has the place for it. Also
-    /// for the caller, when it has no shard to ask or the group is not authorised.
+    /// Builds the response that rejects the whole request with `error`. The broker also uses it
+    /// when it has no shard for the group or when authorisation fails.
     pub fn refusal(&self, error: GroupError) -> Reply {
         match self {
             Self::Join(request) => Reply::Join(JoinReply::failed(&*request.member_id, error)),
@@ -72,121 +72,122 @@ impl Request {
     }
 }
 
-/// JoinGroup.
+/// A JoinGroup request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct JoinRequest {
-    /// The group.
+    /// The group id.
     pub group_id: String,
-    /// "" for a member that has no id yet.
+    /// The member id, or "" if the member has none yet.
     pub member_id: String,
     /// Set for a static member (v5+).
     pub group_instance_id: Option<String>,
-    /// From the request header; "" if null.
+    /// The client id from the request header, or "" if it is null.
     pub client_id: String,
-    /// As Kafka writes it: `/127.0.0.1`.
+    /// The client's address in Kafka's format, such as `/127.0.0.1`.
     pub client_host: String,
-    /// Checked against the configured range.
+    /// The session timeout. It must be within the configured range.
     pub session_timeout_ms: i32,
-    /// Negative for v0, which has none: the session timeout is used (G-2).
+    /// The rebalance timeout. It is negative for v0, which uses the session timeout instead (G-2).
     pub rebalance_timeout_ms: i32,
     /// Usually `consumer` or `connect`.
     pub protocol_type: String,
-    /// Name and opaque metadata, in order of preference.
+    /// Name and opaque metadata of each supported protocol, in order of preference.
     pub protocols: Vec<(String, Bytes)>,
-    /// v4+: a dynamic member without id is told one and joins again (G-3).
+    /// True from v4: a dynamic member without an id receives one and must join again (G-3).
     pub require_known_member_id: bool,
-    /// v9+: the answer has `skip_assignment` (G-20).
+    /// True from v9: the response has the `skip_assignment` field (G-20).
     pub supports_skip_assignment: bool,
 }
 
-/// SyncGroup.
+/// A SyncGroup request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SyncRequest {
-    /// The group.
+    /// The group id.
     pub group_id: String,
-    /// Generation of the join answer.
+    /// The generation from the JoinGroup response.
     pub generation_id: i32,
-    /// The member.
+    /// The member id.
     pub member_id: String,
     /// Set for a static member.
     pub group_instance_id: Option<String>,
-    /// v5+, checked if present.
+    /// The protocol type (v5+). If present, it must match the group's.
     pub protocol_type: Option<String>,
-    /// v5+, checked if present.
+    /// The protocol name (v5+). If present, it must match the group's.
     pub protocol_name: Option<String>,
-    /// Member id and opaque assignment; from the leader only.
+    /// The opaque assignment for each member id. Only the leader sends assignments.
     pub assignments: Vec<(String, Bytes)>,
 }
 
-/// Heartbeat.
+/// A Heartbeat request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HeartbeatRequest {
-    /// The group.
+    /// The group id.
     pub group_id: String,
-    /// Generation of the join answer.
+    /// The generation from the JoinGroup response.
     pub generation_id: i32,
-    /// The member.
+    /// The member id.
     pub member_id: String,
     /// Set for a static member.
     pub group_instance_id: Option<String>,
 }
 
-/// LeaveGroup; v0-2 carry exactly one member.
+/// A LeaveGroup request. Versions 0 to 2 have exactly one member.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LeaveRequest {
-    /// The group.
+    /// The group id.
     pub group_id: String,
-    /// Who leaves.
+    /// The members to remove.
     pub members: Vec<LeavingMember>,
 }
 
 /// One member of LeaveGroup.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LeavingMember {
-    /// "" when an administrator removes a static member by its instance id (G-23).
+    /// The member id, or "" if an admin client removes a static member by its instance id (G-23).
     pub member_id: String,
     /// Set for a static member.
     pub group_instance_id: Option<String>,
 }
 
-/// OffsetCommit; topics that do not exist or are not authorised are answered by the caller (G-50)
-/// and do not come here.
+/// An OffsetCommit request. The caller has already rejected and removed unknown and unauthorised
+/// topics (G-50).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OffsetCommitRequest {
-    /// The group; may be "".
+    /// The group id, which may be empty.
     pub group_id: String,
-    /// Negative from admin clients and `assign()` consumers.
+    /// The generation. Admin clients and `assign()` consumers send a negative value.
     pub generation_id: i32,
-    /// "" from admin clients and `assign()` consumers.
+    /// The member id. Admin clients and `assign()` consumers send "".
     pub member_id: String,
     /// Set for a static member.
     pub group_instance_id: Option<String>,
-    /// v2-4: explicit lifetime in ms; `None` for -1 and for versions without it (G-54).
+    /// Explicit retention time in ms (v2-4). `None` for -1 and for other versions (G-54).
     pub retention_time_ms: Option<i64>,
-    /// v9+: an unknown group is GROUP_ID_NOT_FOUND, before it ILLEGAL_GENERATION (G-51).
+    /// True from v9: an unknown group returns GROUP_ID_NOT_FOUND instead of ILLEGAL_GENERATION
+    /// (G-51).
     pub supports_group_id_not_found: bool,
-    /// What to commit.
+    /// The offsets to commit.
     pub topics: Vec<OffsetCommitTopic>,
 }
 
 /// TxnOffsetCommit: offsets that become visible when the producer's transaction commits (T-20).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TxnOffsetCommitRequest {
-    /// The group.
+    /// The group id.
     pub group_id: String,
-    /// Whose transaction it is.
+    /// The producer that owns the transaction.
     pub producer: Producer,
-    /// Negative below v3, which do not know the group's members (T-21).
+    /// The generation. It is negative before v3, where requests have no membership fields (T-21).
     pub generation_id: i32,
-    /// "" below v3.
+    /// The member id, or "" before v3.
     pub member_id: String,
     /// Set for a static member.
     pub group_instance_id: Option<String>,
-    /// What to commit.
+    /// The offsets to commit.
     pub topics: Vec<OffsetCommitTopic>,
 }
 
-/// Every partition with the same error: these APIs have no other place for it.
+/// Sets the same error on every partition, because these APIs have no top-level error.
 fn refusal(topics: &[OffsetCommitTopic], error: GroupError) -> OffsetCommitReply {
     let topics = topics.iter().map(|topic| PartitionErrors {
         name: topic.name.clone(),
@@ -206,9 +207,9 @@ fn refusal(topics: &[OffsetCommitTopic], error: GroupError) -> OffsetCommitReply
 pub struct OffsetCommitTopic {
     /// Topic name.
     pub name: String,
-    /// The id of the topic that has this name now.
+    /// The current id of the topic.
     pub id: Option<TopicId>,
-    /// Its partitions.
+    /// The offsets by partition.
     pub partitions: Vec<OffsetCommitPartition>,
 }
 
@@ -221,22 +222,22 @@ pub struct OffsetCommitPartition {
     pub offset: Offset,
     /// Leader epoch of the last consumed record, -1 if unknown.
     pub leader_epoch: LeaderEpoch,
-    /// Opaque text; "" if null.
+    /// Opaque metadata, or "" if it is null.
     pub metadata: String,
 }
 
-/// OffsetDelete.
+/// An OffsetDelete request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OffsetDeleteRequest {
-    /// The group.
+    /// The group id.
     pub group_id: String,
-    /// Topic and partitions whose offsets go.
+    /// The topics and partitions whose offsets are to be deleted.
     pub topics: Vec<(String, Vec<i32>)>,
 }
 
 /// One group of DeleteGroups.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DeleteGroupRequest {
-    /// The group.
+    /// The group id.
     pub group_id: String,
 }

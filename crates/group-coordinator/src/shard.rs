@@ -1,4 +1,4 @@
-//! All groups and offsets of one partition of `__consumer_offsets`: where every event enters.
+//! The group coordinator for one partition of `__consumer_offsets`, and its entry points.
 //!
 //! Rules: G-1, G-40, G-71.
 
@@ -30,7 +30,7 @@ use crate::staged::Staged;
 use crate::timers::{TimerKey, Timers};
 use strandline_coordinator::{AppendError, AppendToken, Now, RequestId};
 
-/// The longest text that the record formats can hold, in bytes.
+/// Maximum length of a string in the record formats, in bytes.
 const MAX_TEXT_BYTES: usize = i16::MAX as usize;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -42,9 +42,9 @@ enum Phase {
 
 /// The coordinator of the groups of one partition.
 ///
-/// Every `&mut` call returns [`Effects`] that the caller must carry out completely. Time never
-/// comes from anywhere but the parameters: deadlines follow the monotonic one, and what is called
-/// `now_ms` inside is the wall time.
+/// Every `&mut` call returns [`Effects`] that the caller must carry out completely. The shard never
+/// reads a clock, so each call receives the time. Deadlines use monotonic time, and variables named
+/// `now_ms` hold wall-clock time.
 pub struct GroupShard {
     phase: Phase,
     config: GroupConfig,
@@ -52,9 +52,10 @@ pub struct GroupShard {
     timers: Timers,
     staged: Staged,
     ids: Box<dyn IdSource>,
-    /// Groups with offsets that wait for the producer's marker.
+    /// For each producer, the groups with offsets that are waiting for its marker.
     open_transactions: BTreeMap<ProducerId, BTreeSet<Arc<str>>>,
-    /// Topics that were deleted while this loads: what is read may hold their offsets (G-61).
+    /// Topics that were deleted during loading. The loaded state may still contain their offsets
+    /// (G-61).
     deleted_while_loading: BTreeSet<String>,
 }
 
@@ -70,8 +71,8 @@ impl fmt::Debug for GroupShard {
 }
 
 impl GroupShard {
-    /// A shard that loads: it refuses with COORDINATOR_LOAD_IN_PROGRESS (heartbeats succeed, G-40)
-    /// until [`Self::start`].
+    /// Creates a shard in the loading phase. Until [`Self::start`], it rejects requests with
+    /// COORDINATOR_LOAD_IN_PROGRESS. Only heartbeats succeed (G-40).
     pub fn new(config: GroupConfig, ids: Box<dyn IdSource>) -> Self {
         Self {
             phase: Phase::Loading,
@@ -85,15 +86,15 @@ impl GroupShard {
         }
     }
 
-    /// Takes over with what was loaded, but for the offsets of topics that were deleted meanwhile
-    /// (G-61); every member gets a fresh session timeout (G-71).
+    /// Activates the shard with the loaded state. Removes the offsets of topics that were deleted
+    /// during loading (G-61) and restarts every member's session (G-71).
     pub fn start(&mut self, loader: Loader, now: Now) -> Effects {
         let now_ms = self.begin(now);
         let deleted = std::mem::take(&mut self.deleted_while_loading);
         let deleted: Vec<String> = deleted.into_iter().collect();
         let mut effects = self.unload();
         self.phase = Phase::Active;
-        self.staged.go_on_at(loader.position());
+        self.staged.resume_after(loader.position());
         self.groups = loader.finish();
         self.find_open_transactions();
         self.timers.set(
@@ -112,8 +113,8 @@ impl GroupShard {
         self.finish(effects)
     }
 
-    /// Gives up: leadership has moved. Everything parked is answered with NOT_COORDINATOR, and so
-    /// is every later request. Results of appends that are still under way are ignored.
+    /// Drops all state after leadership has moved. Pending and later requests fail with
+    /// NOT_COORDINATOR. The results of appends that are still in progress are ignored.
     pub fn unload(&mut self) -> Effects {
         let mut effects = Effects::default();
         let refused = self
@@ -127,7 +128,7 @@ impl GroupShard {
             .values_mut()
             .flat_map(|group| group.classic_mut().members.values_mut())
         {
-            context.refuse_parked(member, GroupError::NotCoordinator);
+            context.fail_parked(member, GroupError::NotCoordinator);
         }
         self.timers.clear();
         self.open_transactions.clear();
@@ -136,36 +137,37 @@ impl GroupShard {
         self.finish(effects)
     }
 
-    /// Leadership has come back: refuses as in [`Self::new`] until [`Self::start`].
+    /// Returns to the loading phase after regaining leadership. See [`Self::new`].
     pub fn begin_loading(&mut self) -> Effects {
         let effects = self.unload();
         self.phase = Phase::Loading;
         effects
     }
 
-    /// True between [`Self::start`] and [`Self::unload`].
+    /// Returns true between [`Self::start`] and [`Self::unload`].
     pub fn is_active(&self) -> bool {
         self.phase == Phase::Active
     }
 
-    /// Replaces the settings; deadlines that are set stay.
+    /// Replaces the settings. Existing deadlines do not change.
     pub fn set_config(&mut self, config: GroupConfig) {
         self.config = config;
     }
 
-    /// A request has arrived. Its answer is in the effects of this call or of a later one, once.
+    /// Handles a request. Its response appears exactly once, in the effects of this call or a later
+    /// one.
     pub fn handle(&mut self, id: RequestId, request: Request, now: Now) -> Effects {
         let now_ms = self.begin(now);
         let mut effects = Effects::default();
-        match self.gate(&request) {
+        match self.precheck(&request) {
             Some(reply) => effects.reply(id, reply),
             None => self.dispatch(id, request, now_ms, &mut effects),
         }
         self.finish(effects)
     }
 
-    /// An append has committed or failed. The caller reports each token once, in any order; the
-    /// changes happen in the order of the log.
+    /// Handles the result of an append. The caller reports each token once, in any order. Changes
+    /// are applied in log order.
     pub fn on_append_result(
         &mut self,
         token: AppendToken,
@@ -179,13 +181,14 @@ impl GroupShard {
             self.apply(token, change, result, now_ms, &mut effects);
         }
         if let Err(error) = result {
-            // The change waits for those before it, which may take long; its answer is known.
-            self.answer_early(token, error, now_ms, &mut effects);
+            // The change may wait a long time for earlier appends, but the error response can be
+            // sent now.
+            self.fail_early(token, error, now_ms, &mut effects);
         }
         self.finish(effects)
     }
 
-    /// Time has passed: works through every deadline that is due.
+    /// Handles all timers that are due.
     pub fn on_tick(&mut self, now: Now) -> Effects {
         let now_ms = self.begin(now);
         let mut effects = Effects::default();
@@ -212,12 +215,12 @@ impl GroupShard {
         self.finish(effects)
     }
 
-    /// The time of the next deadline, as in [`Effects::next_deadline_ms`].
+    /// Returns the next deadline, as in [`Effects::next_deadline_ms`].
     pub fn next_deadline_ms(&self) -> Option<i64> {
         self.timers.next_deadline_ms()
     }
 
-    /// How many groups are in each state.
+    /// Returns the number of groups in each state.
     pub fn state_counts(&self) -> BTreeMap<GroupState, usize> {
         let mut counts = BTreeMap::new();
         for group in self.groups.values() {
@@ -226,15 +229,15 @@ impl GroupShard {
         counts
     }
 
-    /// For `invariants.rs`.
+    /// Exposes the state to the checks in `invariants.rs`.
     pub(crate) fn state(&self) -> (&Groups, &Timers) {
         (&self.groups, &self.timers)
     }
 
-    /// What can be answered without looking at a group.
-    fn gate(&self, request: &Request) -> Option<Reply> {
+    /// Returns a response if the group id is invalid or the shard is not active.
+    fn precheck(&self, request: &Request) -> Option<Reply> {
         let group_id = request.group_id();
-        // Simple consumers of old commit for the group "", and it may be deleted.
+        // Old simple consumers commit offsets for the group "", and that group can also be deleted.
         let may_be_empty = matches!(request, Request::OffsetCommit(_) | Request::DeleteGroup(_));
         if (group_id.is_empty() && !may_be_empty) || group_id.len() > MAX_TEXT_BYTES {
             return Some(request.refusal(GroupError::InvalidGroupId));
@@ -257,14 +260,14 @@ impl GroupShard {
             Request::Leave(request) => self.leave(id, request, now_ms, effects),
             Request::OffsetCommit(request) => self.commit_offsets(id, request, now_ms, effects),
             Request::TxnOffsetCommit(request) => {
-                self.commit_pending(id, request, now_ms, effects);
+                self.commit_transactional_offsets(id, request, now_ms, effects);
             }
             Request::OffsetDelete(request) => self.delete_offsets(id, request, now_ms, effects),
             Request::DeleteGroup(request) => self.delete_group(id, &request, now_ms, effects),
         }
     }
 
-    /// A call begins: the timers learn the time. Gives the wall time.
+    /// Advances the timers at the start of a call. Returns the wall-clock time.
     fn begin(&mut self, now: Now) -> i64 {
         self.timers.advance_to(now.monotonic_ms);
         now.wall_ms
@@ -286,7 +289,7 @@ impl GroupShard {
         (&mut self.groups, context)
     }
 
-    /// Runs on a group if it is there, and forgets it if that leaves nothing of it.
+    /// Calls `run` on the group if it exists. Removes the group if it holds no state afterwards.
     fn with_group<T>(
         &mut self,
         group_id: &str,
@@ -302,7 +305,7 @@ impl GroupShard {
         outcome
     }
 
-    /// Forgets a group whose tombstones are in the log.
+    /// Removes a group from memory after its tombstones were written.
     fn remove_group(&mut self, group_id: &Arc<str>) {
         let Some(group) = self.groups.remove(group_id) else {
             return;

@@ -1,4 +1,4 @@
-//! Changes that wait for their append: nothing of them is visible before it has committed.
+//! Staged changes, which become visible only after their append has committed.
 //!
 //! Rules: G-20, G-31, G-53, G-59, G-60, G-61, T-43, X-71.
 
@@ -16,7 +16,7 @@ use strandline_coordinator::{
 };
 use strandline_types::ProducerId;
 
-/// What an append stands for.
+/// The change to apply when an append completes.
 #[derive(Debug)]
 pub(crate) enum Change {
     /// The leader's assignment (G-31).
@@ -24,12 +24,12 @@ pub(crate) enum Change {
         group: Arc<str>,
         assignments: BTreeMap<String, Bytes>,
     },
-    /// A static member came back under a new id (G-20).
+    /// A static member rejoined with a new id (G-20).
     StaticRejoin {
         group: Arc<str>,
         rejoin: Box<StaticRejoin>,
     },
-    /// A generation without members (G-6); nobody waits for it.
+    /// A generation without members (G-6). No request waits for it.
     EmptyGeneration { group: Arc<str> },
     /// An offset commit (G-53).
     Commit {
@@ -53,7 +53,7 @@ pub(crate) enum Change {
         keys: Vec<(Arc<str>, i32)>,
         reason: Removal,
     },
-    /// Tombstones of a group and of the last of its offsets, `keys`; `request` is that of DeleteGroups.
+    /// Tombstones for a group and for its last offsets, `keys`. `request` is set for DeleteGroups.
     RemoveGroup {
         group: Arc<str>,
         keys: Vec<(Arc<str>, i32)>,
@@ -64,45 +64,47 @@ pub(crate) enum Change {
 /// Why offsets are removed.
 #[derive(Debug)]
 pub(crate) enum Removal {
-    /// G-60: they may try again at the next scan.
+    /// The offsets expired. If the append fails, the next scan retries (G-60).
     Expired,
-    /// G-61: they must go even if the tombstones could not be written.
+    /// The topic was deleted. The offsets are removed even if the append fails (G-61).
     TopicDeleted,
-    /// G-59: those before the last ones of a request, or of a group that goes. What comes last looks
-    /// whether they are gone.
-    InPart,
-    /// G-59: the last ones of a request, and those before them.
+    /// An OffsetDelete or a group deletion needs several batches, and this is not the last one.
+    /// After the last batch, the shard checks that these offsets are gone (G-59).
+    EarlierBatch,
+    /// The last batch of an OffsetDelete. `earlier_keys` holds the keys of its other batches
+    /// (G-59).
     Requested {
         request: Option<RequestId>,
         reply: OffsetDeleteReply,
-        before: Vec<(Arc<str>, i32)>,
+        earlier_keys: Vec<(Arc<str>, i32)>,
     },
 }
 
-/// What is needed to finish or to revert a static member's return.
+/// The state needed to complete or revert the rejoin of a static member.
 #[derive(Debug)]
 pub(crate) struct StaticRejoin {
-    /// `None`: it was answered already.
+    /// The waiting request, or `None` if its response was already sent.
     pub(crate) request: Option<RequestId>,
     pub(crate) generation: i32,
     pub(crate) member_id: Arc<str>,
-    /// As it was before, with its old id.
+    /// The member before the rejoin, with its old id.
     pub(crate) previous: Member,
     pub(crate) previous_leader: Option<Arc<str>>,
     pub(crate) supports_skip_assignment: bool,
 }
 
-/// An offset commit with the answer that it will get.
+/// An offset commit and its prepared response.
 #[derive(Debug)]
 pub(crate) struct StagedCommit {
-    /// `None`: it was answered already.
+    /// The waiting request, or `None` if its response was already sent.
     pub(crate) request: Option<RequestId>,
     pub(crate) reply: OffsetCommitReply,
     pub(crate) offsets: Vec<(Arc<str>, i32, CommittedOffset)>,
 }
 
 impl Change {
-    /// The request that nobody but this change can answer, once, with a refusal for it.
+    /// Takes the request that this change owns, if any, and returns it with an error response.
+    /// Later calls return `None`.
     pub(crate) fn refuse(&mut self, error: AppendError) -> Option<(RequestId, Reply)> {
         match self {
             Self::Commit { commit, .. } => {
@@ -149,14 +151,14 @@ impl StagedCommit {
     }
 }
 
-/// A change that waits for the result of its append, or for those before it.
+/// A change that is waiting for the result of its own append or of earlier appends.
 #[derive(Debug)]
 pub(crate) struct Pending {
     pub(crate) change: Change,
     result: Option<Result<(), AppendError>>,
 }
 
-/// The appends under way, in log order.
+/// The appends in progress, in log order.
 #[derive(Debug, Default)]
 pub(crate) struct Staged {
     last_token: u64,
@@ -164,13 +166,13 @@ pub(crate) struct Staged {
 }
 
 impl Staged {
-    /// The position in the log that the next append will have, compared with others'.
+    /// Returns the token of the next append. Tokens are ordered like log positions.
     pub(crate) fn next_token(&self) -> AppendToken {
         AppendToken(self.last_token + 1)
     }
 
-    /// What was loaded has positions below `position`.
-    pub(crate) fn go_on_at(&mut self, position: AppendToken) {
+    /// Makes all future tokens greater than `position`, the position of the last loaded record.
+    pub(crate) fn resume_after(&mut self, position: AppendToken) {
         self.last_token = self.last_token.max(position.0);
     }
 
@@ -202,14 +204,15 @@ impl Staged {
         token
     }
 
-    /// Notes a result; unknown tokens (of a shard that was unloaded meanwhile) are ignored.
+    /// Stores the result of an append. Ignores unknown tokens, which date from before the shard was
+    /// unloaded.
     pub(crate) fn resolve(&mut self, token: AppendToken, result: Result<(), AppendError>) {
         if let Some(pending) = self.pending.get_mut(&token) {
             pending.result.get_or_insert(result);
         }
     }
 
-    /// Takes a change out for a moment; see [`Self::put_back`].
+    /// Removes a change temporarily. See [`Self::put_back`].
     pub(crate) fn take(&mut self, token: AppendToken) -> Option<Pending> {
         self.pending.remove(&token)
     }
@@ -218,8 +221,8 @@ impl Staged {
         self.pending.insert(token, pending);
     }
 
-    /// Takes the first change if its result is known: changes happen in the order of the log, in
-    /// whatever order the results came.
+    /// Removes the first change if its result is known. This applies changes in log order even if
+    /// results arrive out of order.
     pub(crate) fn pop_resolved(
         &mut self,
     ) -> Option<(AppendToken, Change, Result<(), AppendError>)> {
@@ -229,7 +232,7 @@ impl Staged {
         Some((token, pending.change, result))
     }
 
-    /// Forgets everything, in order.
+    /// Removes all changes and returns them in log order.
     pub(crate) fn drain(&mut self) -> impl Iterator<Item = Change> + use<> {
         std::mem::take(&mut self.pending)
             .into_values()

@@ -1,5 +1,5 @@
-//! The topics inside the metadata of the `consumer` protocol; for nothing but the question whether
-//! an offset may go.
+//! Parses the subscribed topics from `consumer` protocol metadata. They are used only to decide
+//! whether an offset may be deleted.
 //!
 //! Rules: G-33, G-59, G-60.
 
@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 /// The protocol type of consumers.
 pub(crate) const CONSUMER_PROTOCOL_TYPE: &str = "consumer";
 
-/// Topics that a member's metadata subscribes to; `None` if it is not a consumer subscription.
+/// Returns the subscribed topics, or `None` if `metadata` is not a consumer subscription.
 pub(crate) fn subscribed_topics(metadata: &[u8]) -> Option<BTreeSet<String>> {
     let (version, rest) = metadata.split_first_chunk::<2>()?;
     if i16::from_be_bytes(*version) < 0 {
@@ -41,7 +41,7 @@ mod tests {
 
     // G-33: opaque bytes may be anything.
     #[test]
-    fn anything_else_is_none() {
+    fn malformed_metadata_returns_none() {
         assert_eq!(subscribed_topics(b""), None);
         assert_eq!(subscribed_topics(b"range"), None);
         assert_eq!(subscribed_topics(b"\xff\xff\x00\x00\x00\x00"), None);

@@ -1,4 +1,4 @@
-//! What the deadlines of a shard are for.
+//! The kinds of timers in the group coordinator.
 //!
 //! Rules: G-3, G-5, G-32, G-41, G-60.
 
@@ -7,14 +7,14 @@ use std::sync::Arc;
 /// All deadlines of a shard.
 pub(crate) type Timers = strandline_coordinator::Timers<TimerKey>;
 
-/// What a deadline is for.
+/// Identifies a timer.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum TimerKey {
     /// End of the join phase of a group.
     Join(Arc<str>),
-    /// Members of a group that have not synced.
+    /// Deadline for the members of a group to send SyncGroup.
     Sync(Arc<str>),
-    /// Session of a member, or the wait for a pending one.
+    /// Session timeout of a member, or expiry of a pending member id.
     Member(Arc<str>, Arc<str>),
     /// Next scan for expired offsets.
     OffsetExpiry,

@@ -1,4 +1,4 @@
-//! A classic group: its state, its members, and who of them leads.
+//! The state, members and leader of a classic group.
 //!
 //! Rules: G-1, G-5, G-8, G-20, G-22, G-71.
 
@@ -11,24 +11,25 @@ use crate::query::GroupState;
 use crate::records::GroupMetadata;
 use strandline_coordinator::AppendToken;
 
-/// The first join phase of a group that was Empty (G-5).
+/// The initial rebalance delay of a group that was Empty (G-5).
 #[derive(Debug)]
 pub(crate) struct InitialDelay {
-    /// Length of the running delay.
+    /// Length of the current delay.
     pub(crate) delay_ms: i64,
-    /// What may still be added after it.
+    /// Time left for extending the delay.
     pub(crate) remaining_ms: i64,
-    /// Someone joined during it, so it may be extended.
+    /// True if a member joined during the current delay, which allows an extension.
     pub(crate) has_new_member: bool,
 }
 
-/// A classic group. Also the shape of a simple group (offsets without members): Empty, without a
-/// protocol type.
+/// A classic group. A simple group (offsets without members) is represented as an Empty group
+/// without a protocol type.
 #[derive(Debug)]
 pub(crate) struct ClassicGroup {
     pub(crate) id: Arc<str>,
     state: GroupState,
-    /// Since when, in ms since the Unix epoch; unknown after loading an old record (G-60).
+    /// Time of the last state change in ms since the Unix epoch. Old record versions do not store
+    /// it (G-60).
     pub(crate) state_since_ms: Option<i64>,
     pub(crate) generation: i32,
     pub(crate) protocol_type: Option<String>,
@@ -36,14 +37,15 @@ pub(crate) struct ClassicGroup {
     pub(crate) leader: Option<Arc<str>>,
     pub(crate) members: BTreeMap<Arc<str>, Member>,
     static_members: BTreeMap<String, Arc<str>>,
-    /// Ids that were handed out with MEMBER_ID_REQUIRED and have not joined yet (G-3).
+    /// Member ids that were returned with MEMBER_ID_REQUIRED and have not joined yet (G-3).
     pub(crate) pending: BTreeSet<Arc<str>>,
     pub(crate) initial_delay: Option<InitialDelay>,
-    /// The append of the leader's assignment that is under way.
+    /// The append of the leader's assignment, while it is in progress.
     pub(crate) assignment_append: Option<AppendToken>,
-    /// Topics of the current generation; `None`: not known, so possibly all (G-59).
+    /// Topics that the current generation subscribes to. `None` means unknown, so possibly all
+    /// topics (G-59).
     pub(super) subscribed: Option<BTreeSet<String>>,
-    /// The log has, or may have, a record of this group.
+    /// True if the log may contain a metadata record for this group.
     pub(crate) has_record: bool,
     next_joined_order: u64,
 }
@@ -69,7 +71,7 @@ impl ClassicGroup {
         }
     }
 
-    /// G-71: a group with members was Stable when it was written.
+    /// Restores a group from its record. A stored group with members is Stable (G-71).
     pub(crate) fn from_record(id: Arc<str>, record: GroupMetadata) -> Self {
         let mut group = Self::new(id);
         group.has_record = true;
@@ -104,7 +106,7 @@ impl ClassicGroup {
         self.state_since_ms = Some(now_ms);
     }
 
-    /// Marks an Empty group while its tombstones are written; `false` brings it back.
+    /// Sets the state to Dead while the group's tombstones are written, or back to Empty.
     pub(crate) fn set_dead(&mut self, is_dead: bool) {
         self.state = if is_dead {
             GroupState::Dead
@@ -113,7 +115,7 @@ impl ClassicGroup {
         };
     }
 
-    /// Neither the log nor a client knows anything of this group.
+    /// Returns true if the group has no members, no pending member ids and no record in the log.
     pub(crate) fn is_vacant(&self) -> bool {
         self.state == GroupState::Empty && self.pending.is_empty() && !self.has_record
     }
@@ -131,7 +133,7 @@ impl ClassicGroup {
         self.members.insert(Arc::clone(&member.id), member);
     }
 
-    /// Removes a member. If it led, the oldest of the others leads (G-8).
+    /// Removes a member. If it was the leader, the oldest remaining member becomes leader (G-8).
     pub(crate) fn remove(&mut self, member_id: &str) -> Option<Member> {
         let member = self.members.remove(member_id)?;
         if let Some(instance_id) = &member.instance_id
@@ -145,7 +147,8 @@ impl ClassicGroup {
         Some(member)
     }
 
-    /// Gives a static member another id; its place, its leadership and all else stay (G-20).
+    /// Changes the id of a static member. It keeps its join order, leadership and all other
+    /// attributes (G-20).
     pub(crate) fn rename_static(&mut self, old_id: &str, new_id: &Arc<str>) -> Option<&mut Member> {
         let mut member = self.members.remove(old_id)?;
         member.id = Arc::clone(new_id);
@@ -159,7 +162,7 @@ impl ClassicGroup {
         Some(self.members.entry(Arc::clone(new_id)).or_insert(member))
     }
 
-    /// Id of the member that holds a group instance id.
+    /// Returns the id of the member that has this group instance id.
     pub(crate) fn static_member(&self, instance_id: &str) -> Option<&Arc<str>> {
         self.static_members.get(instance_id)
     }
@@ -168,7 +171,8 @@ impl ClassicGroup {
         self.leader.as_deref() == Some(member_id)
     }
 
-    /// Keeps the leader if it has rejoined, else the oldest that has; false if nobody has (G-8).
+    /// Keeps the leader if it has rejoined, and otherwise elects the oldest rejoined member.
+    /// Returns false if no member has rejoined (G-8).
     pub(crate) fn elect_joined_leader(&mut self) -> bool {
         let current = self
             .leader
@@ -191,7 +195,7 @@ impl ClassicGroup {
             .map(|member| Arc::clone(&member.id))
     }
 
-    /// G-1, G-22: what every request of a member is checked for first.
+    /// Checks the member id and group instance id of a request (G-1, G-22).
     pub(crate) fn validate_member(
         &self,
         member_id: &str,
@@ -212,7 +216,7 @@ impl ClassicGroup {
         }
     }
 
-    /// The longest rebalance timeout, in ms.
+    /// Returns the longest rebalance timeout of all members, in ms.
     pub(crate) fn rebalance_timeout_ms(&self) -> i64 {
         let timeouts = self
             .members
@@ -221,7 +225,7 @@ impl ClassicGroup {
         timeouts.max().unwrap_or(0)
     }
 
-    /// G-5: every known member has rejoined, and nobody has an id that it did not use yet.
+    /// Returns true if every member has rejoined and no member id is pending (G-5).
     pub(crate) fn has_all_joined(&self) -> bool {
         self.pending.is_empty()
             && self
@@ -230,7 +234,8 @@ impl ClassicGroup {
                 .all(|member| member.parked_join.is_some())
     }
 
-    /// Begins the next generation, Completing with members and Empty without.
+    /// Starts the next generation. The group enters CompletingRebalance, or Empty if it has no
+    /// members.
     pub(crate) fn begin_generation(&mut self, now_ms: i64) {
         self.generation = self.generation.checked_add(1).unwrap_or(1);
         self.protocol_name = self.select_protocol();

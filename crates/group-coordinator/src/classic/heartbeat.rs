@@ -1,4 +1,4 @@
-//! Heartbeat.
+//! Handles Heartbeat requests for classic groups.
 //!
 //! Rules: G-40, G-43.
 
@@ -8,8 +8,8 @@ use crate::error::GroupError;
 use crate::query::GroupState;
 use crate::request::HeartbeatRequest;
 
-/// A heartbeat whose group exists. It keeps the session alive in every state with members, also
-/// while it is told to rejoin.
+/// Handles a heartbeat for an existing group. A valid heartbeat renews the session, even if the
+/// response is REBALANCE_IN_PROGRESS.
 pub(crate) fn heartbeat(
     group: &ClassicGroup,
     context: &mut Context<'_>,

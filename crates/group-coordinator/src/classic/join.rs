@@ -1,4 +1,4 @@
-//! JoinGroup.
+//! Handles JoinGroup requests for classic groups.
 //!
 //! Rules: G-1…G-3, G-9…G-12, X-20.
 
@@ -16,7 +16,8 @@ use crate::request::JoinRequest;
 use crate::timers::TimerKey;
 use strandline_coordinator::RequestId;
 
-/// A join whose group exists; the shard has done the checks that need none.
+/// Handles a JoinGroup for an existing group. The shard has already done the checks that do not
+/// need the group.
 pub(crate) fn join(
     group: &mut ClassicGroup,
     context: &mut Context<'_>,
@@ -27,7 +28,8 @@ pub(crate) fn join(
         let reply = JoinReply::failed(request.member_id, GroupError::CoordinatorNotAvailable);
         context.reply_join(id, reply);
     } else if !has_room(group, context.config.max_size, &request) {
-        // A known member that finds no room has lost its place, and nobody waits for an id that does (G-5).
+        // The group is full. Remove the member or its pending id, so that the join phase does not
+        // wait for it (G-5).
         evict(group, context, &request.member_id);
         context.reply_join(id, JoinReply::failed("", GroupError::GroupMaxSizeReached));
         complete_if_all_joined(group, context);
@@ -44,11 +46,11 @@ pub(crate) fn join(
     }
 }
 
-/// G-1: `group.max.size`. While a rebalance is prepared, those who have rejoined count, because
-/// the others may never come back.
+/// Checks `group.max.size` (G-1). In PreparingRebalance only rejoined members count, because the
+/// other members may never return.
 fn has_room(group: &ClassicGroup, max_size: usize, request: &JoinRequest) -> bool {
     let known = match (&*request.member_id, &request.group_instance_id) {
-        // A static member that comes back takes its own place.
+        // A returning static member replaces itself, so it needs no extra room.
         ("", Some(instance_id)) => group.static_member(instance_id).map(|id| &**id),
         (member_id, _) => Some(member_id),
     };
@@ -135,14 +137,14 @@ fn rejoin(
         return;
     };
     let is_unchanged = member.protocols == request.protocols;
-    let is_repetition = match group.state() {
-        // G-11: the answer was lost.
+    let is_retry = match group.state() {
+        // G-11: the member retries because the response was lost.
         GroupState::CompletingRebalance => is_unchanged,
         // G-12: a leader rejoins because it wants a rebalance.
         GroupState::Stable => is_unchanged && !is_leader,
         GroupState::Empty | GroupState::PreparingRebalance | GroupState::Dead => false,
     };
-    if is_repetition {
+    if is_retry {
         context.restart_session(&group.id, member);
         context.reply_join(id, group.join_reply(&request.member_id));
     } else {
@@ -151,7 +153,7 @@ fn rejoin(
     }
 }
 
-/// A known member waits for the end of the join phase, with what it says now (G-10).
+/// Updates a known member from its request and parks the request until the join phase ends (G-10).
 fn park(group: &mut ClassicGroup, context: &mut Context<'_>, id: RequestId, request: JoinRequest) {
     let Some(member) = group.members.get_mut(&*request.member_id) else {
         return;
@@ -160,6 +162,6 @@ fn park(group: &mut ClassicGroup, context: &mut Context<'_>, id: RequestId, requ
         let reply = JoinReply::failed(&*member.id, GroupError::RebalanceInProgress);
         context.reply_join(superseded, reply);
     }
-    member.take_attributes(request);
+    member.update_from_join(request);
     context.restart_session(&group.id, member);
 }

@@ -1,4 +1,4 @@
-//! LeaveGroup.
+//! Handles LeaveGroup requests for classic groups.
 //!
 //! Rules: G-22, G-23, G-42.
 
@@ -12,7 +12,8 @@ use crate::query::GroupState;
 use crate::reply::{LeaveReply, LeaveReplyMember};
 use crate::request::{LeaveRequest, LeavingMember};
 
-/// A leave whose group exists: one rebalance for all who go.
+/// Handles a LeaveGroup for an existing group. It starts at most one rebalance, even if several
+/// members leave.
 pub(crate) fn leave(
     group: &mut ClassicGroup,
     context: &mut Context<'_>,
@@ -42,7 +43,7 @@ pub(crate) fn leave(
     if group.members.len() < size {
         rebalance(group, context);
     } else {
-        // A pending id may have been all that the join phase waited for.
+        // The join phase may have been waiting only for a pending id that was just removed.
         complete_if_all_joined(group, context);
     }
     LeaveReply {
@@ -57,7 +58,7 @@ fn leave_one(
     leaving: &LeavingMember,
 ) -> Result<(), GroupError> {
     let member_id: Arc<str> = match (&*leaving.member_id, &leaving.group_instance_id) {
-        // G-23: an administrator knows the instance only.
+        // G-23: an admin client sends only the group instance id.
         ("", Some(instance_id)) => {
             let holder = group.static_member(instance_id);
             Arc::clone(holder.ok_or(GroupError::UnknownMemberId)?)

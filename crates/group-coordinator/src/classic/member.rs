@@ -12,7 +12,7 @@ use crate::records::MemberMetadata;
 use crate::request::JoinRequest;
 use strandline_coordinator::RequestId;
 
-/// A member, with the requests it has parked.
+/// A member and its parked requests. A parked request is waiting for a delayed response.
 #[derive(Debug, Clone)]
 pub(crate) struct Member {
     pub(crate) id: Arc<str>,
@@ -21,14 +21,14 @@ pub(crate) struct Member {
     pub(crate) client_host: String,
     pub(crate) session_timeout_ms: i32,
     pub(crate) rebalance_timeout_ms: i32,
-    /// Name and metadata, in order of preference.
+    /// Name and metadata of each supported protocol, in order of preference.
     pub(crate) protocols: Vec<(String, Bytes)>,
     pub(crate) assignment: Bytes,
-    /// Grows with each member that is added to the group.
+    /// Position in the order in which members were added to the group.
     pub(crate) joined_order: u64,
-    /// Waits in its first join: the session timeout does not hold yet (G-4).
+    /// True during the member's first join, when the session timeout does not apply yet (G-4).
     pub(crate) is_new: bool,
-    /// False from the end of a join phase until it syncs (G-32).
+    /// False from the end of a join phase until the member sends SyncGroup (G-32).
     pub(crate) has_synced: bool,
     pub(crate) parked_join: Option<RequestId>,
     pub(crate) parked_sync: Option<RequestId>,
@@ -51,11 +51,11 @@ impl Member {
             parked_join: Some(parked_join),
             parked_sync: None,
         };
-        member.take_attributes(request);
+        member.update_from_join(request);
         member
     }
 
-    /// A member as the log remembers it (G-71).
+    /// Restores a member from the group's record (G-71).
     pub(crate) fn from_record(record: MemberMetadata, protocol: &str, joined_order: u64) -> Self {
         Self {
             id: record.member_id.into(),
@@ -74,8 +74,8 @@ impl Member {
         }
     }
 
-    /// Everything that a join says about a member (G-21).
-    pub(crate) fn take_attributes(&mut self, request: JoinRequest) {
+    /// Updates the member's timeouts, client details and protocols from a JoinGroup (G-21).
+    pub(crate) fn update_from_join(&mut self, request: JoinRequest) {
         // G-2: version 0 has no rebalance timeout.
         self.rebalance_timeout_ms = if request.rebalance_timeout_ms < 0 {
             request.session_timeout_ms
@@ -88,8 +88,8 @@ impl Member {
         self.protocols = request.protocols;
     }
 
-    /// How long it may be silent, in ms. In its first join that is longer than its session: it has
-    /// no id to send heartbeats with, and its connection is silent anyway (G-4).
+    /// Returns the member's effective session timeout in ms. A separate timeout applies during its
+    /// first join, because it cannot send heartbeats until it has the JoinGroup response (G-4).
     pub(crate) fn session_ms(&self, config: &GroupConfig) -> i64 {
         if self.is_new {
             config.new_member_join_timeout_ms
@@ -106,7 +106,7 @@ impl Member {
         self.protocols.iter().any(|(name, _)| name == protocol)
     }
 
-    /// Its metadata for a protocol, empty if it does not have it.
+    /// Returns the member's metadata for `protocol`, or empty bytes if it does not support it.
     pub(crate) fn metadata(&self, protocol: &str) -> Bytes {
         let found = self.protocols.iter().find(|(name, _)| name == protocol);
         found
@@ -127,7 +127,8 @@ impl Member {
         }
     }
 
-    /// G-80: metadata and assignment only with a protocol, which means Stable.
+    /// Describes the member. Metadata and assignment are included only if `protocol` is set, which
+    /// means that the group is Stable (G-80).
     pub(crate) fn describe(&self, protocol: Option<&str>) -> MemberDescription {
         MemberDescription {
             member_id: self.id.to_string(),

@@ -1,4 +1,4 @@
-//! What the members of a group have in common: a protocol, and the topics they subscribe to.
+//! Protocol selection and subscribed topics of a classic group.
 //!
 //! Rules: G-1, G-7, G-33, G-59.
 
@@ -11,7 +11,8 @@ use super::member::Member;
 use crate::subscription::{CONSUMER_PROTOCOL_TYPE, subscribed_topics};
 
 impl ClassicGroup {
-    /// G-1: same type, and one of the protocols is known to every member.
+    /// Returns true if the protocol type matches and at least one of `protocols` is supported by
+    /// all members (G-1).
     pub(crate) fn accepts_protocols(&self, kind: &str, protocols: &[(String, Bytes)]) -> bool {
         if self.members.is_empty() {
             return !kind.is_empty() && !protocols.is_empty();
@@ -26,7 +27,8 @@ impl ClassicGroup {
             .all(|member| member.supports(protocol))
     }
 
-    /// G-7. Equal votes go to the protocol that the older member voted for. `None` without members.
+    /// Selects the protocol with the most votes (G-7). The older member's vote breaks a tie.
+    /// Returns `None` if the group has no members.
     pub(crate) fn select_protocol(&self) -> Option<String> {
         let first = self.members.values().next()?;
         let candidates: BTreeSet<&str> = first.protocols.iter().map(|(name, _)| &**name).collect();
@@ -47,7 +49,7 @@ impl ClassicGroup {
                 None => votes.push((choice, 1)),
             }
         }
-        // `max_by_key` takes the last of equals; reversed, that is the first.
+        // `max_by_key` returns the last maximum, so reverse the order to get the first.
         votes
             .into_iter()
             .rev()
@@ -55,7 +57,8 @@ impl ClassicGroup {
             .map(|(name, _)| name.to_owned())
     }
 
-    /// True for the `consumer` protocol type, the only one whose metadata is understood (G-33).
+    /// Returns true for the protocol type `consumer`. The coordinator parses metadata only for this
+    /// type (G-33).
     pub(crate) fn is_consumer(&self) -> bool {
         self.protocol_type.as_deref() == Some(CONSUMER_PROTOCOL_TYPE)
     }
@@ -73,12 +76,13 @@ impl ClassicGroup {
         Some(topics)
     }
 
-    /// Topics of the current generation if they are known.
+    /// Returns the topics that the current generation subscribes to, if they are known.
     pub(crate) fn subscribed(&self) -> Option<&BTreeSet<String>> {
         self.subscribed.as_ref()
     }
 
-    /// G-59: when in doubt, a consumer group subscribes to everything.
+    /// Returns true if the group subscribes to `topic`. A consumer group with unknown subscriptions
+    /// counts as subscribed to all topics (G-59).
     pub(crate) fn is_subscribed_to(&self, topic: &str) -> bool {
         match &self.subscribed {
             Some(topics) => topics.contains(topic),

@@ -1,4 +1,4 @@
-//! The phases of a rebalance: when the join phase begins, ends, and what happens to the silent.
+//! The rebalance of a classic group: start and end of the join phase, and member timeouts.
 //!
 //! Rules: G-4, G-5, G-6, G-8, G-32, G-41, X-19.
 
@@ -12,12 +12,12 @@ use crate::reply::SyncReply;
 use crate::staged::Change;
 use crate::timers::TimerKey;
 
-/// A join phase that nobody has rejoined is looked at again after the rebalance timeout, but not
-/// in a tight loop when a client gave a timeout of zero.
-const MIN_POSTPONEMENT_MS: i64 = 100;
+/// Minimum extension of a join phase in which no member has rejoined. It prevents a busy loop if
+/// the rebalance timeout is zero.
+const MIN_JOIN_EXTENSION_MS: i64 = 100;
 
-/// After the membership or someone's metadata changed: begins a rebalance, or lets the running one
-/// go on.
+/// Starts a rebalance or advances the current one. Called after the membership or a member's
+/// metadata changed.
 pub(super) fn rebalance(group: &mut ClassicGroup, context: &mut Context<'_>) {
     match group.state() {
         GroupState::Stable | GroupState::CompletingRebalance | GroupState::Empty => {
@@ -28,10 +28,10 @@ pub(super) fn rebalance(group: &mut ClassicGroup, context: &mut Context<'_>) {
     }
 }
 
-/// Begins a join phase.
+/// Starts a join phase.
 fn prepare(group: &mut ClassicGroup, context: &mut Context<'_>) {
     if group.state() == GroupState::CompletingRebalance {
-        refuse_syncs(group, context, GroupError::RebalanceInProgress);
+        fail_syncs(group, context, GroupError::RebalanceInProgress);
     }
     context
         .timers
@@ -57,7 +57,8 @@ fn prepare(group: &mut ClassicGroup, context: &mut Context<'_>) {
     }
 }
 
-/// Ends the join phase early if nobody is missing. The initial delay is always waited for (G-5).
+/// Ends the join phase early if all members have joined. The initial delay is never cut short
+/// (G-5).
 pub(super) fn complete_if_all_joined(group: &mut ClassicGroup, context: &mut Context<'_>) {
     if group.state() == GroupState::PreparingRebalance
         && group.initial_delay.is_none()
@@ -67,7 +68,7 @@ pub(super) fn complete_if_all_joined(group: &mut ClassicGroup, context: &mut Con
     }
 }
 
-/// The join phase's time is over (G-5).
+/// Handles the join timer: extends the initial delay or ends the join phase (G-5).
 pub(crate) fn on_join_timer(group: &mut ClassicGroup, context: &mut Context<'_>) {
     if group.state() != GroupState::PreparingRebalance {
         return;
@@ -89,7 +90,8 @@ pub(crate) fn on_join_timer(group: &mut ClassicGroup, context: &mut Context<'_>)
     complete(group, context);
 }
 
-/// Ends the join phase: the next generation begins with those who are there (G-6).
+/// Ends the join phase. Evicts dynamic members that did not rejoin and starts the next generation
+/// (G-6).
 fn complete(group: &mut ClassicGroup, context: &mut Context<'_>) {
     context
         .timers
@@ -104,8 +106,9 @@ fn complete(group: &mut ClassicGroup, context: &mut Context<'_>) {
     }
     group.initial_delay = None;
     if !group.members.is_empty() && !group.elect_joined_leader() {
-        // Only static members are left and none of them is back: their sessions decide.
-        let delay_ms = group.rebalance_timeout_ms().max(MIN_POSTPONEMENT_MS);
+        // Only static members remain and none has rejoined. Wait until one rejoins or their
+        // sessions expire.
+        let delay_ms = group.rebalance_timeout_ms().max(MIN_JOIN_EXTENSION_MS);
         context.set_timer(TimerKey::Join(Arc::clone(&group.id)), delay_ms);
         return;
     }
@@ -113,7 +116,7 @@ fn complete(group: &mut ClassicGroup, context: &mut Context<'_>) {
     if group.members.is_empty() {
         persist_empty(group, context);
     } else {
-        answer_joins(group, context);
+        reply_to_joins(group, context);
     }
 }
 
@@ -126,11 +129,13 @@ fn persist_empty(group: &mut ClassicGroup, context: &mut Context<'_>) {
             };
             context.stage(vec![record], change);
         }
-        Err(error) => tracing::error!(group = %group.id, %error, "cannot store an empty group"),
+        Err(error) => {
+            tracing::error!(group = %group.id, %error, "cannot encode the metadata of an empty group; it is not stored")
+        }
     }
 }
 
-fn answer_joins(group: &mut ClassicGroup, context: &mut Context<'_>) {
+fn reply_to_joins(group: &mut ClassicGroup, context: &mut Context<'_>) {
     let mut waiting = Vec::new();
     for member in group.members.values_mut() {
         member.is_new = false;
@@ -150,8 +155,8 @@ fn answer_joins(group: &mut ClassicGroup, context: &mut Context<'_>) {
     context.set_timer(TimerKey::Sync(Arc::clone(&group.id)), timeout_ms);
 }
 
-/// Answers every parked sync with an error and forgets all assignments.
-pub(super) fn refuse_syncs(group: &mut ClassicGroup, context: &mut Context<'_>, error: GroupError) {
+/// Fails all parked SyncGroup requests and clears all assignments.
+pub(super) fn fail_syncs(group: &mut ClassicGroup, context: &mut Context<'_>, error: GroupError) {
     for member in group.members.values_mut() {
         member.assignment = bytes::Bytes::new();
         if let Some(id) = member.parked_sync.take() {
@@ -161,7 +166,7 @@ pub(super) fn refuse_syncs(group: &mut ClassicGroup, context: &mut Context<'_>, 
     }
 }
 
-/// Some members have not synced in time (G-32).
+/// Evicts the members that did not sync in time and starts a rebalance (G-32).
 pub(crate) fn on_sync_timer(group: &mut ClassicGroup, context: &mut Context<'_>) {
     if !matches!(
         group.state(),
@@ -180,7 +185,7 @@ pub(crate) fn on_sync_timer(group: &mut ClassicGroup, context: &mut Context<'_>)
     prepare(group, context);
 }
 
-/// The session of a member, or the wait for a pending one, has ended (G-3, G-4, G-41).
+/// Handles the timeout of a member's session or of a pending member id (G-3, G-4, G-41).
 pub(crate) fn on_member_timer(
     group: &mut ClassicGroup,
     context: &mut Context<'_>,
@@ -195,32 +200,31 @@ pub(crate) fn on_member_timer(
     };
     let is_parked = member.parked_join.is_some() || member.parked_sync.is_some();
     if is_parked && !member.is_new {
-        // It waits for us and cannot send heartbeats. The timer stays armed, so that it is looked
-        // at again whatever becomes of the wait.
+        // The member cannot send heartbeats while it waits for a response, so extend its session.
         context.restart_session(&group.id, member);
         return;
     }
-    tracing::debug!(group = %group.id, member = member_id, "session ended");
+    tracing::debug!(group = %group.id, member = member_id, "session expired");
     evict(group, context, member_id);
-    // In Preparing this only looks whether the others are complete.
+    // In PreparingRebalance this only checks whether all remaining members have joined.
     if group.state() != GroupState::Empty {
         rebalance(group, context);
     }
 }
 
-/// Takes a member out and answers what it has parked, or takes back an id that was not used yet (G-3);
-/// the caller decides what follows.
+/// Removes a member and fails its parked requests, or removes a pending member id (G-3). The caller
+/// decides whether to rebalance.
 pub(super) fn evict(group: &mut ClassicGroup, context: &mut Context<'_>, member_id: &str) {
     if let Some(member_id) = group.pending.take(member_id) {
         context.cancel_session(&group.id, &member_id);
     }
     if let Some(mut member) = group.remove(member_id) {
         context.cancel_session(&group.id, &member.id);
-        context.refuse_parked(&mut member, GroupError::UnknownMemberId);
+        context.fail_parked(&mut member, GroupError::UnknownMemberId);
     }
 }
 
-/// After loading: a group that exceeds `group.max.size` must shrink.
+/// Starts a rebalance if a loaded group exceeds `group.max.size`.
 pub(crate) fn prepare_if_too_large(group: &mut ClassicGroup, context: &mut Context<'_>) {
     if group.members.len() > context.config.max_size {
         prepare(group, context);

@@ -1,4 +1,4 @@
-//! A static member that comes back without its member id.
+//! Handles a static member that rejoins without its member id.
 //!
 //! Rules: G-20, G-21, G-23, X-20.
 
@@ -15,8 +15,8 @@ use crate::request::JoinRequest;
 use crate::staged::{Change, StaticRejoin};
 use strandline_coordinator::{AppendError, RequestId};
 
-/// The instance gets a new member id; who still uses the old one is fenced. A Stable group whose
-/// protocol stays the same only writes that down, any other rebalances.
+/// Gives the instance a new member id and fences the old id. If the group is Stable and keeps its
+/// protocol, the new id is stored without a rebalance. Otherwise the group rebalances.
 pub(super) fn rejoin_static(
     group: &mut ClassicGroup,
     context: &mut Context<'_>,
@@ -34,12 +34,12 @@ pub(super) fn rejoin_static(
 
     let mut previous = member.clone();
     previous.id = Arc::clone(old_id);
-    // Also answers what is parked under the old id.
-    context.refuse_parked(&mut previous, GroupError::FencedInstanceId);
+    // Fail the requests that are parked under the old id.
+    context.fail_parked(&mut previous, GroupError::FencedInstanceId);
     member.parked_sync = None;
     member.parked_join = Some(id);
-    member.take_attributes(request);
-    restart(group, context, &member_id);
+    member.update_from_join(request);
+    restart_session(group, context, &member_id);
 
     let keeps_protocol = group.select_protocol() == group.protocol_name;
     if group.state() == GroupState::Stable && keeps_protocol {
@@ -69,65 +69,71 @@ fn persist(group: &mut ClassicGroup, context: &mut Context<'_>, rejoin: StaticRe
             context.stage(vec![record], change);
         }
         Err(error) => {
-            tracing::error!(group = %group.id, %error, "cannot store a static member");
+            tracing::error!(group = %group.id, %error, "cannot encode the group metadata; the static member's JoinGroup fails");
             finish_static_rejoin(group, context, rejoin, Err(AppendError::Unknown));
         }
     }
 }
 
-/// The new id is in the log, or could not be written.
+/// Completes the rejoin after the new member id was written, or reverts it if the append failed.
 pub(crate) fn finish_static_rejoin(
     group: &mut ClassicGroup,
     context: &mut Context<'_>,
     rejoin: StaticRejoin,
     result: Result<(), AppendError>,
 ) {
-    let Some(member) = waiting(group, &rejoin) else {
+    let Some(member) = rejoining_member(group, &rejoin) else {
         return;
     };
     member.parked_join = None;
     match (result, rejoin.request) {
         (Ok(()), None) => {}
         (Ok(()), Some(request)) => {
-            let reply = resumed_reply(group, &rejoin);
+            let reply = rejoin_reply(group, &rejoin);
             context.reply_join(request, reply);
-            restart(group, context, &rejoin.member_id);
+            restart_session(group, context, &rejoin.member_id);
         }
         (Err(error), _) => revert(group, context, rejoin, error),
     }
 }
 
-/// Whether the new id will be in the log is not known yet, but the client waits no longer. The member
-/// keeps it until that is known; who comes back meanwhile without an id gets another.
-pub(crate) fn refuse_static_rejoin(
+/// Sends an early error response to the JoinGroup. The member keeps its new id until the append's
+/// result is applied. If the instance rejoins without an id before that, it gets another id.
+pub(crate) fn fail_static_rejoin(
     group: &mut ClassicGroup,
     context: &mut Context<'_>,
     rejoin: &mut StaticRejoin,
     error: AppendError,
 ) {
-    let Some(member) = waiting(group, rejoin) else {
+    let Some(member) = rejoining_member(group, rejoin) else {
         return;
     };
     member.parked_join = None;
-    restart(group, context, &rejoin.member_id);
+    restart_session(group, context, &rejoin.member_id);
     if let Some(request) = rejoin.request.take() {
-        let reply = refusal(group, &rejoin.previous.id, error);
+        let reply = error_reply(group, &rejoin.previous.id, error);
         context.reply_join(request, reply);
     }
 }
 
-/// The member as the rejoin has left it.
-fn waiting<'g>(group: &'g mut ClassicGroup, rejoin: &StaticRejoin) -> Option<&'g mut Member> {
-    // Otherwise a rebalance has begun meanwhile. Its end answers the join, and the next assignment
-    // writes the new id.
+/// Returns the member, unless a later event has superseded the rejoin.
+fn rejoining_member<'g>(
+    group: &'g mut ClassicGroup,
+    rejoin: &StaticRejoin,
+) -> Option<&'g mut Member> {
+    // A rebalance that started in the meantime sends the JoinGroup response and stores the new id
+    // with its assignment.
     let is_current = group.generation == rejoin.generation && group.state() == GroupState::Stable;
     let member = group.members.get_mut(&rejoin.member_id);
-    // Otherwise it left, or came back once more: answered already.
+    // If the member has left or rejoined again, the request already has its response.
     member.filter(|member| is_current && member.parked_join == rejoin.request)
 }
 
-/// G-20: from v9 on the leader is told the truth and not to assign; before it, that another leads.
-fn resumed_reply(group: &ClassicGroup, rejoin: &StaticRejoin) -> JoinReply {
+/// Builds the response to a rejoin that needs no rebalance (G-20).
+///
+/// A rejoining leader must not compute an assignment. From v9, the response sets `skip_assignment`.
+/// Before v9, it names the old member id as leader, so the client acts as a follower.
+fn rejoin_reply(group: &ClassicGroup, rejoin: &StaticRejoin) -> JoinReply {
     let mut reply = group.join_reply(&rejoin.member_id);
     if rejoin.supports_skip_assignment {
         reply.skip_assignment = group.is_leader(&rejoin.member_id);
@@ -159,14 +165,14 @@ fn revert(
     if let Some(member) = group.rename_static(&member_id, &old_id) {
         *member = previous;
     }
-    restart(group, context, &old_id);
+    restart_session(group, context, &old_id);
     if let Some(request) = request {
-        let reply = refusal(group, &old_id, error);
+        let reply = error_reply(group, &old_id, error);
         context.reply_join(request, reply);
     }
 }
 
-fn refusal(group: &ClassicGroup, old_id: &str, error: AppendError) -> JoinReply {
+fn error_reply(group: &ClassicGroup, old_id: &str, error: AppendError) -> JoinReply {
     JoinReply {
         error: Some(error.into()),
         member_id: String::new(),
@@ -175,7 +181,7 @@ fn refusal(group: &ClassicGroup, old_id: &str, error: AppendError) -> JoinReply 
     }
 }
 
-fn restart(group: &ClassicGroup, context: &mut Context<'_>, member_id: &str) {
+fn restart_session(group: &ClassicGroup, context: &mut Context<'_>, member_id: &str) {
     if let Some(member) = group.members.get(member_id) {
         context.restart_session(&group.id, member);
     }

@@ -1,4 +1,4 @@
-//! SyncGroup.
+//! Handles SyncGroup requests for classic groups.
 //!
 //! Rules: G-30…G-33, X-21.
 
@@ -8,7 +8,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::group::ClassicGroup;
-use super::rebalance::{rebalance, refuse_syncs};
+use super::rebalance::{fail_syncs, rebalance};
 use crate::context::Context;
 use crate::error::GroupError;
 use crate::query::GroupState;
@@ -18,7 +18,7 @@ use crate::staged::Change;
 use crate::timers::TimerKey;
 use strandline_coordinator::{AppendError, AppendToken, RequestId};
 
-/// A sync whose group exists.
+/// Handles a SyncGroup for an existing group.
 pub(crate) fn sync(
     group: &mut ClassicGroup,
     context: &mut Context<'_>,
@@ -77,7 +77,7 @@ fn check(group: &ClassicGroup, request: &SyncRequest) -> Result<(), GroupError> 
     }
 }
 
-/// Checked only if both sides say something (G-30).
+/// Returns true if both values are present and differ (G-30).
 fn differs(theirs: Option<&String>, ours: Option<&String>) -> bool {
     theirs.is_some_and(|theirs| ours.is_some_and(|ours| theirs != ours))
 }
@@ -94,7 +94,7 @@ fn reply(group: &ClassicGroup, member_id: &str) -> SyncReply {
     }
 }
 
-/// Writes the leader's assignment; everybody waits for it (G-31).
+/// Stages the append of the leader's assignment. All SyncGroup responses wait for it (G-31).
 fn persist(group: &mut ClassicGroup, context: &mut Context<'_>, assignments: Vec<(String, Bytes)>) {
     let assignments: BTreeMap<String, Bytes> = assignments.into_iter().collect();
     let record = group.record(|member| assigned(&assignments, &member.id));
@@ -108,7 +108,7 @@ fn persist(group: &mut ClassicGroup, context: &mut Context<'_>, assignments: Vec
             group.assignment_append = Some(context.stage(vec![record], change));
         }
         Err(error) => {
-            tracing::error!(group = %group.id, %error, "cannot store an assignment");
+            tracing::error!(group = %group.id, %error, "cannot encode the assignment; the group rebalances");
             fail(group, context, AppendError::Unknown);
         }
     }
@@ -118,7 +118,7 @@ fn assigned(assignments: &BTreeMap<String, Bytes>, member_id: &str) -> Bytes {
     assignments.get(member_id).cloned().unwrap_or_default()
 }
 
-/// The assignment is in the log, or could not be written (G-31).
+/// Sends the assignments after their append committed, or starts a rebalance if it failed (G-31).
 pub(crate) fn finish_assignment(
     group: &mut ClassicGroup,
     context: &mut Context<'_>,
@@ -127,7 +127,7 @@ pub(crate) fn finish_assignment(
     result: Result<(), AppendError>,
 ) {
     if group.assignment_append != Some(token) {
-        // Another rebalance has begun and has answered everybody.
+        // Another rebalance has started and has already failed the parked requests.
         return;
     }
     group.assignment_append = None;
@@ -150,6 +150,6 @@ pub(crate) fn finish_assignment(
 }
 
 fn fail(group: &mut ClassicGroup, context: &mut Context<'_>, error: AppendError) {
-    refuse_syncs(group, context, error.into());
+    fail_syncs(group, context, error.into());
     rebalance(group, context);
 }

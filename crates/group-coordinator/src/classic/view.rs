@@ -1,4 +1,4 @@
-//! How a group looks from outside: to its members, in the log, and to an administrator.
+//! Converts a classic group into JoinGroup responses, log records and descriptions.
 //!
 //! Rules: G-8, G-80, section 4.3.
 
@@ -13,7 +13,7 @@ use strandline_coordinator::CoordinatorRecord;
 use strandline_coordinator::RecordError;
 
 impl ClassicGroup {
-    /// The current generation's answer to a join (G-8).
+    /// Builds the JoinGroup response for the current generation (G-8).
     pub(crate) fn join_reply(&self, member_id: &str) -> JoinReply {
         let members = if self.is_leader(member_id) {
             self.join_reply_members()
@@ -42,7 +42,7 @@ impl ClassicGroup {
         members.collect()
     }
 
-    /// The group as it is stored, with the given assignments.
+    /// Encodes the group's metadata record with the given assignments.
     pub(crate) fn record(
         &self,
         assignment: impl Fn(&Member) -> Bytes,
@@ -68,7 +68,7 @@ impl ClassicGroup {
         })
     }
 
-    /// G-80.
+    /// Describes the group for DescribeGroups (G-80).
     pub(crate) fn describe(&self) -> GroupDescription {
         let protocol = self
             .protocol_name

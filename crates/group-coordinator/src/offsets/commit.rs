@@ -1,4 +1,4 @@
-//! OffsetCommit and TxnOffsetCommit: who may, and what is written.
+//! Validates OffsetCommit and TxnOffsetCommit requests and builds their records.
 //!
 //! Rules: G-50, G-51, G-53, G-54, T-21.
 
@@ -14,7 +14,7 @@ use crate::request::{
 use strandline_coordinator::CoordinatorRecord;
 use strandline_coordinator::RecordError;
 
-/// The matrix of G-51.
+/// Checks whether the sender may commit offsets, following the table in G-51.
 pub(crate) fn validate(
     group: Option<&ClassicGroup>,
     request: &OffsetCommitRequest,
@@ -39,15 +39,16 @@ pub(crate) fn validate(
     if request.generation_id != group.generation {
         return Err(GroupError::IllegalGeneration);
     }
-    // The member knows the generation, so it has had its join answer but no assignment yet.
+    // The member knows the generation, so it has received its JoinGroup response but no assignment
+    // yet.
     if group.state() == GroupState::CompletingRebalance {
         return Err(GroupError::RebalanceInProgress);
     }
     Ok(())
 }
 
-/// T-21: as G-51, but a group that rebalances takes the commit, and old clients, who send neither
-/// member nor generation, are not checked.
+/// Checks a transactional commit (T-21). Unlike a plain commit (G-51), it is also accepted in
+/// CompletingRebalance. Old clients send neither member id nor generation and are not checked.
 pub(crate) fn validate_transactional(
     group: Option<&ClassicGroup>,
     request: &TxnOffsetCommitRequest,
@@ -59,7 +60,7 @@ pub(crate) fn validate_transactional(
     };
     match group.state() {
         GroupState::Dead => return Err(GroupError::CoordinatorNotAvailable),
-        // Also of a consumer without a subscription that has an instance id.
+        // This includes an `assign()` consumer that sends a group instance id.
         GroupState::Empty if is_anonymous => return Ok(()),
         _ => {}
     }
@@ -74,12 +75,12 @@ pub(crate) fn validate_transactional(
     }
 }
 
-/// What is written for a commit.
+/// The records, offsets and response for a commit request.
 #[derive(Debug)]
 pub(crate) struct CommitPlan {
     pub(crate) records: Vec<CoordinatorRecord>,
     pub(crate) offsets: Vec<(String, i32, CommittedOffset)>,
-    /// With the errors of those partitions that are not written.
+    /// The response, with errors already set for the partitions that are not written.
     pub(crate) reply: OffsetCommitReply,
 }
 

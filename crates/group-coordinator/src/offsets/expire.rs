@@ -1,4 +1,4 @@
-//! Which offsets have outlived their retention.
+//! Finds the committed offsets whose retention has expired.
 //!
 //! Rules: G-60, X-18.
 
@@ -9,8 +9,8 @@ use crate::classic::ClassicGroup;
 use crate::query::GroupState;
 use crate::records::CommittedOffset;
 
-/// Partitions whose offsets may go. None while the group rebalances, nor while a commit of the
-/// partition is under way or waits for the end of a transaction.
+/// Returns the partitions whose offsets have expired. No offset expires while the group rebalances,
+/// or while a commit for its partition is in flight or pending in a transaction.
 pub(crate) fn expired(
     group: &ClassicGroup,
     offsets: &GroupOffsets,
@@ -19,11 +19,12 @@ pub(crate) fn expired(
 ) -> Vec<(Arc<str>, i32)> {
     let is_simple = group.protocol_type.is_none();
     let is_empty = group.state() == GroupState::Empty;
-    let is_watched = group.state() == GroupState::Stable && group.subscribed().is_some();
-    if !(is_simple || is_empty || is_watched) {
+    let has_known_topics = group.state() == GroupState::Stable && group.subscribed().is_some();
+    if !(is_simple || is_empty || has_known_topics) {
         return Vec::new();
     }
-    // Since a consumer group is empty nobody can have committed as its member.
+    // For an Empty consumer group, retention counts from when it became empty. No member can have
+    // committed since then.
     let since_ms = group.state_since_ms.filter(|_| is_empty && !is_simple);
     let is_expired = |offset: &CommittedOffset| match offset.expire_timestamp_ms {
         Some(expire_timestamp_ms) => now_ms >= expire_timestamp_ms,
@@ -34,8 +35,8 @@ pub(crate) fn expired(
     };
     let keys = offsets.committed().filter(|(topic, partition, offset)| {
         is_expired(offset)
-            && !(is_watched && group.is_subscribed_to(topic))
-            && !offsets.is_undecided(topic, *partition)
+            && !(has_known_topics && group.is_subscribed_to(topic))
+            && !offsets.has_pending_commit(topic, *partition)
     });
     keys.map(|(topic, partition, _)| (Arc::clone(topic), partition))
         .collect()

@@ -1,4 +1,4 @@
-//! The value of a classic group's metadata.
+//! The record value that stores the metadata of a classic group.
 //!
 //! Rules: section 4.3 (GroupMetadataValue: reads 0-4, writes 3).
 
@@ -11,7 +11,7 @@ const WRITTEN_VERSION: i16 = 3;
 /// A classic group as it is stored.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GroupMetadata {
-    /// "" for a group that never had members.
+    /// The protocol type, or "" for a group that never had members.
     pub protocol_type: String,
     /// Generation of the assignment.
     pub generation: i32,
@@ -19,9 +19,9 @@ pub struct GroupMetadata {
     pub protocol: Option<String>,
     /// Member id of the leader.
     pub leader: Option<String>,
-    /// Since when the group is in its state, in ms since the Unix epoch; -1 if unknown.
+    /// Time of the last state change in ms since the Unix epoch, or -1 if unknown.
     pub current_state_timestamp_ms: i64,
-    /// Its members.
+    /// The members.
     pub members: Vec<MemberMetadata>,
 }
 
@@ -36,18 +36,18 @@ pub struct MemberMetadata {
     pub client_id: String,
     /// Client host.
     pub client_host: String,
-    /// Rebalance timeout; the session timeout in version 0, which has none.
+    /// Rebalance timeout. Version 0 does not store it, so the session timeout is used.
     pub rebalance_timeout_ms: i32,
     /// Session timeout.
     pub session_timeout_ms: i32,
     /// Metadata for the chosen protocol.
     pub subscription: Bytes,
-    /// What the leader assigned.
+    /// The assignment from the leader.
     pub assignment: Bytes,
 }
 
 impl GroupMetadata {
-    /// Version 3.
+    /// Encodes the value as version 3.
     pub fn encode(&self) -> Result<Bytes, RecordError> {
         let mut writer = Writer::default();
         writer.i16(WRITTEN_VERSION);
@@ -173,7 +173,7 @@ mod tests {
 
     // 4.3: golden bytes of the written version.
     #[test]
-    fn version_3_has_kafkas_bytes() {
+    fn version_3_matches_kafka_encoding() {
         let member = [b"\x00\x02m1\x00\x02i1", CLIENT, REBALANCE, SESSION, BYTES].concat();
         let golden = [b"\x00\x03", HEAD, SINCE, ONE, &member].concat();
         assert_eq!(sample().encode().unwrap().as_ref(), golden);
@@ -239,13 +239,13 @@ mod tests {
     }
 
     #[test]
-    fn damage_is_an_error_and_costs_nothing() {
+    fn truncated_values_and_huge_lengths_are_errors() {
         let bytes = sample().encode().unwrap();
         for len in 0..bytes.len() {
             assert!(GroupMetadata::decode(&bytes[..len]).is_err(), "{len} bytes");
         }
-        // Two billion members are claimed, none is there.
-        let absurd = [b"\x00\x03", HEAD, SINCE, b"\x7f\xff\xff\xff"].concat();
-        assert!(GroupMetadata::decode(&absurd).is_err());
+        // The array length is two billion, but no member follows.
+        let huge = [b"\x00\x03", HEAD, SINCE, b"\x7f\xff\xff\xff"].concat();
+        assert!(GroupMetadata::decode(&huge).is_err());
     }
 }

@@ -1,4 +1,4 @@
-//! The value of a committed offset.
+//! The record value that stores a committed offset.
 //!
 //! Rules: section 4.3 (OffsetCommitValue: reads 0-4, writes 4, or 1 with an explicit expiry), G-53,
 //! G-54, G-61.
@@ -19,18 +19,19 @@ pub struct CommittedOffset {
     pub offset: Offset,
     /// Leader epoch of the last consumed record, -1 if unknown.
     pub leader_epoch: LeaderEpoch,
-    /// Opaque text of the client.
+    /// Opaque metadata from the client.
     pub metadata: String,
-    /// When it was committed, in ms since the Unix epoch.
+    /// Commit time in ms since the Unix epoch.
     pub commit_timestamp_ms: i64,
-    /// When it ends, if the client said so (G-54).
+    /// Expiry time, if the client specified a retention time (G-54).
     pub expire_timestamp_ms: Option<i64>,
-    /// Tells the topic from other topics that had its name. Only version 4 stores it.
+    /// Distinguishes the topic from earlier topics with the same name. Only version 4 stores it.
     pub topic_id: Option<TopicId>,
 }
 
 impl CommittedOffset {
-    /// Writes version 4, or 3 without a topic id. As in Kafka, an explicit expiry needs version 1, which has no leader epoch.
+    /// Encodes the value as version 4, or as version 3 if there is no topic id. As in Kafka, an
+    /// explicit expiry needs version 1, which has no leader epoch.
     pub fn encode(&self) -> Result<Bytes, RecordError> {
         let mut writer = Writer::default();
         let version = match (self.expire_timestamp_ms, self.topic_id) {
@@ -115,7 +116,7 @@ mod tests {
 
     // 4.3: golden bytes of the written versions.
     #[test]
-    fn version_3_has_kafkas_bytes() {
+    fn version_3_matches_kafka_encoding() {
         let golden = [
             b"\x00\x03",
             OFFSET,
@@ -128,7 +129,7 @@ mod tests {
         assert_eq!(CommittedOffset::decode(&golden), Ok(sample()));
     }
 
-    // G-54: an explicit expiry is version 1, which loses the leader epoch.
+    // G-54: an offset with an explicit expiry is written as version 1, which has no leader epoch.
     #[test]
     fn version_1_carries_the_expiry() {
         let golden = [b"\x00\x01", OFFSET, b"\x00\x02me", COMMITTED_AT, EXPIRES_AT].concat();
@@ -142,7 +143,7 @@ mod tests {
             ..value
         };
         assert_eq!(CommittedOffset::decode(&golden), Ok(read));
-        // Version 1 with -1 has none.
+        // In version 1, -1 means no explicit expiry.
         let none = [b"\x00\x01", OFFSET, b"\x00\x02me", COMMITTED_AT, &[0xff; 8]].concat();
         assert_eq!(
             CommittedOffset::decode(&none).unwrap().expire_timestamp_ms,
@@ -161,7 +162,7 @@ mod tests {
             };
             assert_eq!(CommittedOffset::decode(&bytes), Ok(read));
         }
-        // Version 4 is flexible: compact text, then the topic id as tag 0.
+        // Version 4 is flexible: it has a compact string, and the topic id as tag 0.
         let v4 = [
             b"\x00\x04",
             OFFSET,

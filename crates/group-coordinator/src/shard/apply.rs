@@ -1,4 +1,4 @@
-//! What happens when an append has its result.
+//! Applies staged changes to the groups when the results of their appends arrive.
 //!
 //! Rules: G-20, G-31, G-53, G-59…G-61, G-70.
 
@@ -33,12 +33,13 @@ impl GroupShard {
                 });
             }
             Change::EmptyGeneration { group } => {
-                // With another leader it is for that one to store.
+                // If leadership has moved, the new coordinator is responsible for storing the
+                // group.
                 if let Err(error) = result
                     && error != AppendError::NotLeaderOrFollower
                 {
-                    // The group stays empty here. After a failover the members of the last
-                    // generation that was written would time out once more.
+                    // The group stays empty in memory. After a failover, the members of the last
+                    // stored generation would time out again.
                     tracing::warn!(group = %group, %error, "could not store an empty group");
                 }
             }
@@ -54,7 +55,7 @@ impl GroupShard {
             }
             Change::EndTransaction { end, request } => {
                 if result.is_ok() {
-                    self.settle_transaction(token, end);
+                    self.apply_marker(token, end);
                 }
                 let reply = |request| (request, Reply::TransactionEnd(result));
                 effects.replies.extend(request.map(reply));
@@ -65,7 +66,7 @@ impl GroupShard {
                 reason,
             } => {
                 if result.is_ok() || matches!(reason, Removal::TopicDeleted) {
-                    self.forget_offsets(&group, token, &keys, now_ms, effects);
+                    self.apply_tombstones(&group, token, &keys, now_ms, effects);
                 }
                 self.finish_removal(&group, token, reason, result, effects);
             }
@@ -74,7 +75,7 @@ impl GroupShard {
                 keys,
                 request,
             } => {
-                let outcome = self.finish_burial(&group, token, &keys, result);
+                let outcome = self.finish_group_deletion(&group, token, &keys, result);
                 if let Some(request) = request {
                     effects.reply(request, Reply::DeleteGroup(outcome));
                 }
@@ -110,8 +111,8 @@ impl GroupShard {
         effects.replies.extend(request.map(reply));
     }
 
-    /// Tombstones stand at `token`.
-    pub(super) fn forget_offsets(
+    /// Removes the offsets whose tombstones are at log position `token`.
+    pub(super) fn apply_tombstones(
         &mut self,
         group: &str,
         token: AppendToken,
@@ -126,8 +127,9 @@ impl GroupShard {
         });
     }
 
-    /// The group goes if all of its offsets are gone: the tombstones of some may have failed before.
-    fn finish_burial(
+    /// Removes the group if it has no offsets left. Offsets remain if an earlier batch of
+    /// tombstones failed.
+    fn finish_group_deletion(
         &mut self,
         group_id: &Arc<str>,
         token: AppendToken,
@@ -142,7 +144,7 @@ impl GroupShard {
                 group.offsets.remove(topic, *partition, token);
             }
             let is_empty = group.offsets.is_empty();
-            // Retriable, and the next attempt has less to write.
+            // This error is retriable, and the next attempt has fewer tombstones to write.
             is_empty
                 .then_some(())
                 .ok_or(GroupError::CoordinatorNotAvailable)
@@ -171,18 +173,20 @@ impl GroupShard {
         let Removal::Requested {
             request: Some(request),
             reply,
-            before,
+            earlier_keys,
         } = reason
         else {
             return;
         };
         let group = self.groups.get(group_id);
-        let is_left = |(topic, partition): &(Arc<str>, i32)| {
+        let still_exists = |(topic, partition): &(Arc<str>, i32)| {
             group.is_some_and(|group| group.offsets.has_older(topic, *partition, token))
         };
         let error = match result {
             Err(error) => Some(error.into()),
-            Ok(()) if before.iter().any(is_left) => Some(GroupError::CoordinatorNotAvailable),
+            Ok(()) if earlier_keys.iter().any(still_exists) => {
+                Some(GroupError::CoordinatorNotAvailable)
+            }
             Ok(()) => None,
         };
         let reply = match error {

@@ -1,8 +1,8 @@
-//! Answers that are given before the change that they are about: an append takes too long, or has failed
-//! behind one that does.
+//! Early error responses for appends that timed out, or that failed while an earlier append is
+//! still pending.
 //!
-//! The change stays where it is in the order of the log. An append that is late may be in the log for
-//! good: what is in memory follows it when that is known.
+//! The staged change keeps its position in log order. An append that timed out may still commit, so
+//! the state in memory is updated when its result arrives.
 //!
 //! Rules: G-20, G-31, G-53, G-61, X-71.
 
@@ -12,21 +12,22 @@ use std::sync::Arc;
 use strandline_coordinator::{AppendError, AppendToken, Now};
 
 use super::GroupShard;
-use crate::classic::{finish_assignment, refuse_static_rejoin};
+use crate::classic::{fail_static_rejoin, finish_assignment};
 use crate::reply::Effects;
 use crate::staged::{Change, Removal};
 
 impl GroupShard {
-    /// An append has no result after `offsets.commit.timeout.ms`: who waits for it is told
-    /// REQUEST_TIMED_OUT in the words of G-70. Its result still comes to [`Self::on_append_result`].
+    /// Handles an append that has no result after `offsets.commit.timeout.ms`. Waiting requests
+    /// fail with COORDINATOR_NOT_AVAILABLE (G-70). The caller must still report the result to
+    /// [`Self::on_append_result`].
     pub fn on_append_late(&mut self, token: AppendToken, now: Now) -> Effects {
         let now_ms = self.begin(now);
         let mut effects = Effects::default();
-        self.answer_early(token, AppendError::RequestTimedOut, now_ms, &mut effects);
+        self.fail_early(token, AppendError::RequestTimedOut, now_ms, &mut effects);
         self.finish(effects)
     }
 
-    pub(super) fn answer_early(
+    pub(super) fn fail_early(
         &mut self,
         token: AppendToken,
         error: AppendError,
@@ -37,7 +38,7 @@ impl GroupShard {
             return;
         };
         match &mut pending.change {
-            // The members start over, and a later record will say what became of that (G-31).
+            // The group rebalances, and a later record stores the outcome (G-31).
             Change::Assignment { group, .. } => {
                 self.with_group(group, now_ms, effects, |group, context| {
                     let none = BTreeMap::new();
@@ -46,17 +47,18 @@ impl GroupShard {
             }
             Change::StaticRejoin { group, rejoin } => {
                 self.with_group(group, now_ms, effects, |group, context| {
-                    refuse_static_rejoin(group.classic_mut(), context, rejoin, error);
+                    fail_static_rejoin(group.classic_mut(), context, rejoin, error);
                 });
             }
-            // They must not greet a new topic (G-61), whatever becomes of the tombstones.
+            // A new topic with the same name must not inherit these offsets, even if the tombstones
+            // fail (G-61).
             Change::RemoveOffsets {
                 group,
                 keys,
                 reason: Removal::TopicDeleted,
             } => {
                 let group = Arc::clone(group);
-                self.forget_offsets(&group, token, keys, now_ms, effects);
+                self.apply_tombstones(&group, token, keys, now_ms, effects);
             }
             change => effects.replies.extend(change.refuse(error)),
         }

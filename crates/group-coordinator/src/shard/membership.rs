@@ -1,4 +1,4 @@
-//! The requests of members: finds the group, or says that there is none.
+//! Routes JoinGroup, SyncGroup, Heartbeat and LeaveGroup requests to their group.
 //!
 //! Rules: G-1, G-42.
 
@@ -11,10 +11,11 @@ use crate::reply::{JoinReply, LeaveReply, LeaveReplyMember, Reply, SyncReply};
 use crate::request::{HeartbeatRequest, JoinRequest, LeaveRequest, SyncRequest};
 use strandline_coordinator::RequestId;
 
-/// What a generated member id adds to the client's or instance's id: a dash and a UUID.
+/// Length of the dash and UUID that follow the client id or instance id in a generated member id.
 const MEMBER_ID_SUFFIX_BYTES: usize = 37;
 
-/// Protocols that one member may name. Clients have one to three; what members have in common is found by comparing.
+/// Maximum protocols per member, which limits the cost of finding a common protocol. Real clients
+/// list one to three.
 const MAX_PROTOCOLS: usize = 100;
 
 impl GroupShard {
@@ -36,7 +37,7 @@ impl GroupShard {
         });
     }
 
-    /// The checks that come before a group is made.
+    /// Validates a JoinGroup before a group is created for it.
     fn check_join(&self, request: &JoinRequest) -> Result<(), GroupError> {
         let range = self.config.min_session_timeout_ms..=self.config.max_session_timeout_ms;
         if !range.contains(&request.session_timeout_ms) {
@@ -119,7 +120,7 @@ impl GroupShard {
                 classic::leave(group.classic_mut(), context, request)
             })
         } else {
-            Some(nobody_left(request))
+            Some(leave_unknown_group(request))
         };
         effects
             .replies
@@ -127,8 +128,8 @@ impl GroupShard {
     }
 }
 
-/// G-42: without a group every member is unknown.
-fn nobody_left(request: LeaveRequest) -> LeaveReply {
+/// Returns UNKNOWN_MEMBER_ID for every member, because the group does not exist (G-42).
+fn leave_unknown_group(request: LeaveRequest) -> LeaveReply {
     let members = request.members.into_iter().map(|leaving| LeaveReplyMember {
         member_id: leaving.member_id,
         group_instance_id: leaving.group_instance_id,

@@ -19,7 +19,7 @@ use crate::staged::{Change, Removal, StagedCommit};
 use crate::timers::TimerKey;
 use strandline_coordinator::{AppendError, Now, RequestId, tombstone_batches};
 
-/// A partition with an offset.
+/// The topic and partition of an offset.
 type Key = (Arc<str>, i32);
 
 impl GroupShard {
@@ -66,7 +66,7 @@ impl GroupShard {
             self.staged.push(effects, records, change);
             Some(group)
         };
-        // G-40: a commit shows that the member lives.
+        // G-40: a commit renews the member's session.
         let Some(group) = group else {
             return;
         };
@@ -96,7 +96,7 @@ impl GroupShard {
         for (name, partitions) in request.topics {
             let is_subscribed = group.classic().is_subscribed_to(&name);
             let error = is_subscribed.then_some(GroupError::GroupSubscribedToTopic);
-            // All of it happens under the lock of the shard: each partition costs one look.
+            // This runs under the shard's lock, so each partition must cost only one lookup.
             let mut seen = HashSet::with_capacity(partitions.len());
             let once = partitions.into_iter().filter(|p| seen.insert(*p));
             let partitions: Vec<_> = once.map(|partition| (partition, error)).collect();
@@ -106,7 +106,7 @@ impl GroupShard {
             }
             topics.push(PartitionErrors { name, partitions });
         }
-        // The same topic may come more than once.
+        // The request may list a topic more than once.
         keys.sort_unstable();
         keys.dedup();
         if keys.is_empty() {
@@ -118,11 +118,11 @@ impl GroupShard {
                 error: None,
                 topics,
             };
-            let (before, last) = remove_all_but_last(group, context, &keys);
+            let (earlier_keys, last) = stage_earlier_batches(group, context, &keys);
             let reason = Removal::Requested {
                 request: Some(id),
                 reply,
-                before: before.to_vec(),
+                earlier_keys: earlier_keys.to_vec(),
             };
             remove_offsets(group, context, last, reason);
         });
@@ -141,7 +141,7 @@ impl GroupShard {
             .map(|group| group.state())
         {
             None => Some(GroupError::GroupIdNotFound),
-            // Its end is on its way into the log, and may fail.
+            // The group's tombstones are being written, and that append may still fail.
             Some(GroupState::Dead) => Some(GroupError::CoordinatorNotAvailable),
             Some(GroupState::Empty) => None,
             Some(_) => Some(GroupError::NonEmptyGroup),
@@ -151,17 +151,17 @@ impl GroupShard {
             return;
         }
         let is_staged = self.with_group(&request.group_id, now_ms, effects, |group, context| {
-            bury(group, context, Some(id))
+            stage_group_deletion(group, context, Some(id))
         });
         if is_staged == Some(false) {
-            // The log knows nothing of it: only ids were handed out.
+            // The group has only pending member ids and no records in the log.
             self.remove_group(&Arc::from(&*request.group_id));
             effects.reply(id, Reply::DeleteGroup(Ok(())));
         }
     }
 
-    /// Topics are gone: their offsets must not greet a topic of the same name (G-61). A shard that
-    /// loads does it when it starts.
+    /// Removes the offsets of deleted topics, so that a new topic with the same name does not
+    /// inherit them (G-61). A loading shard defers this until it starts.
     pub fn on_topics_deleted(&mut self, names: &[String], now: Now) -> Effects {
         let now_ms = self.begin(now);
         let mut effects = Effects::default();
@@ -191,7 +191,7 @@ impl GroupShard {
         }
     }
 
-    /// The scan of G-60. A group that is Empty and has no offset left goes with its last ones.
+    /// Removes expired offsets (G-60). An Empty group is deleted together with its last offsets.
     pub(super) fn expire_offsets(&mut self, now_ms: i64, effects: &mut Effects) {
         let interval_ms = self.config.offsets_retention_check_interval_ms;
         self.timers.set(TimerKey::OffsetExpiry, interval_ms);
@@ -203,7 +203,7 @@ impl GroupShard {
             let is_unused =
                 group.state() == GroupState::Empty && group.classic().pending.is_empty();
             if is_last && is_unused {
-                bury(group, &mut context, None);
+                stage_group_deletion(group, &mut context, None);
                 continue;
             }
             for keys in batches(group, &keys) {
@@ -213,7 +213,7 @@ impl GroupShard {
     }
 }
 
-/// G-59.
+/// Checks whether the group's state allows OffsetDelete (G-59).
 fn may_delete_offsets(group: Option<&ClassicGroup>) -> Result<(), GroupError> {
     let group = group.ok_or(GroupError::GroupIdNotFound)?;
     match group.state() {
@@ -229,7 +229,7 @@ fn may_delete_offsets(group: Option<&ClassicGroup>) -> Result<(), GroupError> {
     }
 }
 
-/// Offsets whose tombstones fit into one append.
+/// Splits `keys` into parts whose tombstones each fit into one append.
 fn batches<'k>(group: &Group, keys: &'k [Key]) -> impl Iterator<Item = &'k [Key]> + use<'k> {
     let group = group.id.len();
     tombstone_batches(keys, move |(topic, _)| group + topic.len())
@@ -247,7 +247,7 @@ fn remove_offsets(group: &Group, context: &mut Context<'_>, keys: &[Key], reason
             context.stage(records, change);
         }
         Err(error) => {
-            tracing::error!(group = %group.id, %error, "cannot write tombstones");
+            tracing::error!(group = %group.id, %error, "cannot encode tombstones; the records stay in the log");
             if let Some((request, reply)) = change.refuse(AppendError::Unknown) {
                 context.effects.reply(request, reply);
             }
@@ -255,8 +255,9 @@ fn remove_offsets(group: &Group, context: &mut Context<'_>, keys: &[Key], reason
     }
 }
 
-/// Writes the tombstones that do not fit into the last append. Gives those, and what is left for it.
-fn remove_all_but_last<'k>(
+/// Stages all batches of tombstones except the last. Returns the staged keys and the keys of the
+/// last batch.
+fn stage_earlier_batches<'k>(
     group: &Group,
     context: &mut Context<'_>,
     keys: &'k [Key],
@@ -264,20 +265,25 @@ fn remove_all_but_last<'k>(
     let mut batches: Vec<_> = batches(group, keys).collect();
     let last = batches.pop().unwrap_or_default();
     for batch in batches {
-        remove_offsets(group, context, batch, Removal::InPart);
+        remove_offsets(group, context, batch, Removal::EarlierBatch);
     }
     keys.split_at(keys.len() - last.len())
 }
 
-/// Writes the tombstones of an Empty group, which is Dead meanwhile. False if there are none.
-fn bury(group: &mut Group, context: &mut Context<'_>, request: Option<RequestId>) -> bool {
+/// Stages the tombstones of an Empty group and marks it Dead while they are written. Returns false
+/// if there is nothing to write.
+fn stage_group_deletion(
+    group: &mut Group,
+    context: &mut Context<'_>,
+    request: Option<RequestId>,
+) -> bool {
     let keys = group.offsets.keys();
     let keys: Vec<_> = keys.map(|(topic, p)| (Arc::clone(topic), p)).collect();
-    let (_, last) = remove_all_but_last(group, context, &keys);
+    let (_, last) = stage_earlier_batches(group, context, &keys);
     let records = match group.tombstones(last) {
         Ok(records) => records,
         Err(error) => {
-            tracing::error!(group = %group.id, %error, "cannot write tombstones");
+            tracing::error!(group = %group.id, %error, "cannot encode tombstones; the records stay in the log");
             return false;
         }
     };

@@ -1,4 +1,4 @@
-//! The requests that only read.
+//! Handles the read-only requests: OffsetFetch, DescribeGroups and ListGroups.
 //!
 //! Rules: G-55…G-58, G-80…G-82.
 
@@ -12,12 +12,14 @@ use crate::query::{
 const CLASSIC_GROUP_TYPE: &str = "classic";
 
 impl GroupShard {
-    /// Committed offsets. An unknown group or partition is not an error (G-55); with
-    /// `require_stable` one with a commit that waits for its append or its transaction is (G-56).
+    /// Returns committed offsets. An unknown group or partition is not an error (G-55). With
+    /// `require_stable`, a partition gets an error while a commit waits for its append or
+    /// transaction (G-56).
     ///
     /// # Errors
-    /// The shard loads or is not the coordinator. Below v2 of OffsetFetch there is no place for
-    /// it but on *every* requested partition; it is never a timeout (G-58).
+    /// Fails if the shard is loading or is not the coordinator, but never with a timeout (G-58).
+    /// OffsetFetch has no top-level error before v2, so the caller must set the error on *every*
+    /// requested partition.
     pub fn fetch_offsets(&self, query: &OffsetFetchQuery) -> Result<Vec<FetchedTopic>, GroupError> {
         self.check_active()?;
         let none = GroupOffsets::default();
@@ -36,11 +38,12 @@ impl GroupShard {
         Ok(topics.collect())
     }
 
-    /// One group of DescribeGroups.
+    /// Describes one group for DescribeGroups.
     ///
     /// # Errors
-    /// GROUP_ID_NOT_FOUND, which is told from v6 on only; before it the group is `Dead`, without
-    /// an error (G-80). The shard loads or is not the coordinator.
+    /// Fails if the shard is loading or is not the coordinator. Returns GROUP_ID_NOT_FOUND for an
+    /// unknown group. Before v6, the caller must instead report that group as `Dead` without an
+    /// error (G-80).
     pub fn describe_group(&self, group_id: &str) -> Result<GroupDescription, GroupError> {
         self.check_active()?;
         let group = self
@@ -50,13 +53,14 @@ impl GroupShard {
         Ok(group.classic().describe())
     }
 
-    /// The groups that pass the filter, in order of their ids (G-81).
+    /// Returns the groups that match the filter, sorted by id (G-81).
     ///
     /// # Errors
-    /// The shard loads or is not the coordinator; the latter should just be left out of the list.
+    /// Fails if the shard is loading or is not the coordinator. In the second case, the caller
+    /// should skip the shard.
     pub fn list_groups(&self, filter: &ListGroupsFilter) -> Result<Vec<ListedGroup>, GroupError> {
         self.check_active()?;
-        if !passes(&filter.types, CLASSIC_GROUP_TYPE) {
+        if !matches_filter(&filter.types, CLASSIC_GROUP_TYPE) {
             return Ok(Vec::new());
         }
         let groups = self.groups.iter().map(|(group_id, group)| ListedGroup {
@@ -66,7 +70,7 @@ impl GroupShard {
             group_type: CLASSIC_GROUP_TYPE,
         });
         Ok(groups
-            .filter(|group| passes(&filter.states, group.state.as_str()))
+            .filter(|group| matches_filter(&filter.states, group.state.as_str()))
             .collect())
     }
 
@@ -94,8 +98,9 @@ fn fetch_all(offsets: &GroupOffsets, require_stable: bool) -> Vec<FetchedTopic> 
     topics
 }
 
-/// G-81: an empty filter lets all pass; names are compared without case and surrounding space.
-fn passes(names: &[String], value: &str) -> bool {
+/// Returns true if `names` is empty or contains `value`, ignoring case and surrounding whitespace
+/// (G-81).
+fn matches_filter(names: &[String], value: &str) -> bool {
     names.is_empty()
         || names
             .iter()

@@ -1,4 +1,4 @@
-//! Offsets that are committed as a part of a producer's transaction, and their markers.
+//! Handles transactional offset commits and transaction markers.
 //!
 //! Rules: G-62, T-20…T-23, T-43.
 
@@ -18,8 +18,8 @@ use crate::request::{Request, TxnOffsetCommitRequest};
 use crate::staged::{Change, StagedCommit};
 
 impl GroupShard {
-    /// Writes offsets that wait for the marker of their producer (T-22).
-    pub(super) fn commit_pending(
+    /// Writes offsets that stay pending until their producer's marker (T-22).
+    pub(super) fn commit_transactional_offsets(
         &mut self,
         id: RequestId,
         request: TxnOffsetCommitRequest,
@@ -90,15 +90,15 @@ impl GroupShard {
                         .drop_pending(&topic, partition, producer_id, token);
                 }
             }
-            self.close_if_settled(producer_id, group_id);
+            self.untrack_if_nothing_pending(producer_id, group_id);
             reply.fail_pending(error.into());
         }
         let reply = |request| (request, Reply::TxnOffsetCommit(reply));
         effects.replies.extend(request.map(reply));
     }
 
-    /// The marker of a transaction is to be written to this partition; when it is, its offsets
-    /// count, or go. The answer is [`Reply::TransactionEnd`].
+    /// Writes a transaction marker to this partition. After the append commits, the transaction's
+    /// offsets become visible or are dropped. The response is [`Reply::TransactionEnd`].
     pub fn end_transaction(&mut self, id: RequestId, end: TransactionEnd) -> Effects {
         let mut effects = Effects::default();
         if self.phase == Phase::Active {
@@ -113,7 +113,7 @@ impl GroupShard {
         self.finish(effects)
     }
 
-    pub(super) fn settle_transaction(&mut self, token: AppendToken, end: TransactionEnd) {
+    pub(super) fn apply_marker(&mut self, token: AppendToken, end: TransactionEnd) {
         let Producer { id, .. } = end.producer;
         let groups = self.open_transactions.remove(&id).unwrap_or_default();
         for group_id in groups {
@@ -121,7 +121,7 @@ impl GroupShard {
                 group.offsets.end_transaction(id, token, end.committed);
             }
             if self.has_pending(id, &group_id) {
-                // The producer's next transaction was faster than the result of this marker.
+                // The producer's next transaction sent offsets before this marker's result arrived.
                 let open = self.open_transactions.entry(id).or_default();
                 open.insert(Arc::clone(&group_id));
             }
@@ -129,7 +129,7 @@ impl GroupShard {
         }
     }
 
-    fn close_if_settled(&mut self, producer_id: ProducerId, group_id: &str) {
+    fn untrack_if_nothing_pending(&mut self, producer_id: ProducerId, group_id: &str) {
         if !self.has_pending(producer_id, group_id)
             && let Some(groups) = self.open_transactions.get_mut(&producer_id)
         {
@@ -146,7 +146,7 @@ impl GroupShard {
         group.is_some_and(|group| group.offsets.has_pending_of(producer_id))
     }
 
-    /// After loading.
+    /// Rebuilds the index of open transactions after loading.
     pub(super) fn find_open_transactions(&mut self) {
         for (group_id, group) in &self.groups {
             for producer_id in group.offsets.pending_producers() {
@@ -157,7 +157,7 @@ impl GroupShard {
         }
     }
 
-    /// Producers with offsets that wait for their markers (for metrics and operators).
+    /// Returns the number of producers whose offsets are waiting for a marker. Used for metrics.
     pub fn open_transaction_count(&self) -> usize {
         self.open_transactions.len()
     }

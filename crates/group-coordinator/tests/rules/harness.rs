@@ -1,5 +1,5 @@
-//! A shard with a log: keeps the time, carries out effects, and watches that every request is
-//! answered exactly once and that no invariant breaks.
+//! A test harness that runs a group shard with a simulated clock and log. It checks that every
+//! request gets exactly one response and that all invariants hold.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt::Write as _;
@@ -22,21 +22,22 @@ pub(crate) const SESSION_MS: i64 = 10_000;
 pub(crate) const REBALANCE_MS: i64 = 60_000;
 pub(crate) const DELAY_MS: i64 = 3_000;
 
-/// Less than any batch may have: around the keys and values there are a few bytes more.
+/// Limit for the keys and values of one append. It is below the batch limit to allow for record
+/// overhead.
 const MAX_APPEND_BYTES: usize = 800_000;
 
-pub(crate) struct Bench {
+pub(crate) struct Harness {
     pub(crate) shard: GroupShard,
-    /// Wall time; a test may set it, as an operator does.
+    /// Wall-clock time. A test may change it to simulate a clock adjustment.
     pub(crate) now_ms: i64,
     pub(crate) monotonic_ms: i64,
-    /// What has committed, in order.
+    /// The committed records, in order.
     pub(crate) log: Vec<CoordinatorRecord>,
-    /// The same, as it was written.
+    /// The committed batches, in order.
     pub(crate) batches: Vec<AppendBatch>,
     pub(crate) appends: VecDeque<Append>,
-    /// Commit appends as soon as they come.
-    pub(crate) commits_at_once: bool,
+    /// Whether appends commit immediately.
+    pub(crate) commits_immediately: bool,
     config: GroupConfig,
     last_id: u64,
     unanswered: BTreeSet<RequestId>,
@@ -53,20 +54,20 @@ pub(crate) fn config() -> GroupConfig {
     }
 }
 
-impl Bench {
+impl Harness {
     pub(crate) fn new() -> Self {
         Self::with(config())
     }
 
     pub(crate) fn with(config: GroupConfig) -> Self {
-        let mut bench = Self {
+        let mut harness = Self {
             shard: new_shard(&config, 0),
             now_ms: 1_000_000,
             monotonic_ms: 77,
             log: Vec::new(),
             batches: Vec::new(),
             appends: VecDeque::new(),
-            commits_at_once: true,
+            commits_immediately: true,
             config,
             last_id: 0,
             unanswered: BTreeSet::new(),
@@ -74,9 +75,9 @@ impl Bench {
             deadline_ms: None,
             transcript: String::new(),
         };
-        let effects = bench.shard.start(Loader::new(), bench.now());
-        bench.carry_out(effects);
-        bench
+        let effects = harness.shard.start(Loader::new(), harness.now());
+        harness.carry_out(effects);
+        harness
     }
 
     pub(crate) fn send(&mut self, request: Request) -> RequestId {
@@ -88,7 +89,7 @@ impl Bench {
         id
     }
 
-    /// A marker is to be written to the shard's partition.
+    /// Sends a transaction marker to the shard.
     pub(crate) fn end_transaction(&mut self, end: TransactionEnd) -> RequestId {
         self.last_id += 1;
         let id = RequestId(self.last_id);
@@ -115,21 +116,24 @@ impl Bench {
             );
             let size = |r: &CoordinatorRecord| r.key.len() + r.value.as_ref().map_or(0, Bytes::len);
             let bytes: usize = append.batch.records().iter().map(size).sum();
-            assert!(bytes < MAX_APPEND_BYTES, "nobody takes {bytes} bytes");
+            assert!(
+                bytes < MAX_APPEND_BYTES,
+                "an append of {bytes} bytes is too large"
+            );
             if let Some(last) = self.appends.back() {
-                assert!(last.token < append.token, "tokens grow");
+                assert!(last.token < append.token, "tokens must increase");
             }
             self.appends.push_back(append);
         }
         self.deadline_ms = effects.next_deadline_ms;
         assert_eq!(self.deadline_ms, self.shard.next_deadline_ms());
         self.shard.check().unwrap();
-        if self.commits_at_once {
+        if self.commits_immediately {
             self.commit_all();
         }
     }
 
-    /// A batch is in the log for good.
+    /// Adds a committed batch to the log.
     pub(crate) fn write(&mut self, batch: AppendBatch) {
         self.log.extend_from_slice(batch.records());
         self.batches.push(batch);
@@ -148,8 +152,8 @@ impl Bench {
         }
     }
 
-    /// `offsets.commit.timeout.ms` is over for what is under way.
-    pub(crate) fn late_all(&mut self) {
+    /// Reports that all pending appends have exceeded `offsets.commit.timeout.ms`.
+    pub(crate) fn time_out_appends(&mut self) {
         let tokens: Vec<_> = self.appends.iter().map(|append| append.token).collect();
         for token in tokens {
             let effects = self.shard.on_append_late(token, self.now());
@@ -166,7 +170,6 @@ impl Bench {
         self.carry_out(effects);
     }
 
-    /// What time it is.
     pub(crate) fn now(&self) -> Now {
         Now {
             wall_ms: self.now_ms,
@@ -179,20 +182,20 @@ impl Bench {
         self.monotonic_ms += ms;
     }
 
-    /// Lets time pass, waking the shard at each of its deadlines.
-    pub(crate) fn pass(&mut self, ms: i64) {
+    /// Advances the time and calls `on_tick` at each deadline.
+    pub(crate) fn run_for(&mut self, ms: i64) {
         let end_ms = self.monotonic_ms + ms;
         let mut wakes = 0;
         while let Some(deadline_ms) = self.deadline_ms.filter(|deadline| *deadline <= end_ms) {
             assert!(
                 deadline_ms > self.monotonic_ms,
-                "a deadline in the past was not worked off"
+                "a deadline in the past was not handled"
             );
             self.advance(deadline_ms - self.monotonic_ms);
             let effects = self.shard.on_tick(self.now());
             self.carry_out(effects);
             wakes += 1;
-            assert!(wakes < 5_000, "the shard spins");
+            assert!(wakes < 5_000, "the shard is in a busy loop");
         }
         self.advance(end_ms - self.monotonic_ms);
     }
@@ -203,25 +206,28 @@ impl Bench {
         self.carry_out(effects);
     }
 
-    /// Another broker takes over with what has committed.
+    /// Replaces the shard with a new one that has loaded the committed log.
     pub(crate) fn fail_over(&mut self) {
         let effects = self.shard.unload();
         self.appends.clear();
         self.carry_out(effects);
-        assert!(self.unanswered.is_empty(), "unload answers everybody");
+        assert!(
+            self.unanswered.is_empty(),
+            "unload must fail all pending requests"
+        );
         self.shard = self.loaded();
         self.deadline_ms = self.shard.next_deadline_ms();
         self.shard.check().unwrap();
     }
 
-    /// A second shard with the state of the log.
+    /// Returns a second shard that has loaded the log.
     pub(crate) fn loaded(&self) -> GroupShard {
         let mut shard = new_shard(&self.config, u128::from(self.last_id + 1) << 32);
         shard.start(self.loader(), self.now());
         shard
     }
 
-    /// What is read of the log.
+    /// Returns a loader that has replayed the log.
     pub(crate) fn loader(&self) -> Loader {
         let mut loader = Loader::new();
         for batch in &self.batches {
@@ -244,7 +250,7 @@ impl Bench {
         loader
     }
 
-    pub(crate) fn is_answered(&self, id: RequestId) -> bool {
+    pub(crate) fn has_reply(&self, id: RequestId) -> bool {
         self.replies.contains_key(&id)
     }
 
@@ -255,7 +261,7 @@ impl Bench {
     pub(crate) fn reply(&mut self, id: RequestId) -> Reply {
         self.replies
             .remove(&id)
-            .unwrap_or_else(|| panic!("{id:?} has no answer yet"))
+            .unwrap_or_else(|| panic!("{id:?} has no response yet"))
     }
 
     pub(crate) fn join_reply(&mut self, id: RequestId) -> JoinReply {
@@ -279,7 +285,7 @@ impl Bench {
 
     pub(crate) fn park(&mut self, request: JoinRequest) -> RequestId {
         let id = self.send(Request::Join(request));
-        assert!(!self.is_answered(id), "{:?}", self.replies.get(&id));
+        assert!(!self.has_reply(id), "{:?}", self.replies.get(&id));
         id
     }
 
@@ -383,23 +389,24 @@ impl Bench {
         self.shard.describe_group(GROUP).is_ok()
     }
 
-    /// A stable group of `count` dynamic members; their ids, the leader first, and the generation.
+    /// Creates a stable group of `count` dynamic members. Returns their ids, leader first, and the
+    /// generation.
     pub(crate) fn stable_group(&mut self, count: usize) -> (Vec<String>, i32) {
         self.stable_group_of(vec![join(""); count])
     }
 
-    /// The same from an Empty group with these joins.
+    /// Like `stable_group`, but sends the given joins. The group must be Empty.
     pub(crate) fn stable_group_of(&mut self, joins: Vec<JoinRequest>) -> (Vec<String>, i32) {
         let parked: Vec<_> = joins
             .into_iter()
             .map(|request| self.park(request))
             .collect();
-        self.pass(2 * DELAY_MS);
+        self.run_for(2 * DELAY_MS);
         let replies = parked.into_iter().map(|id| self.join_reply(id)).collect();
         self.sync_all(replies)
     }
 
-    /// Syncs everybody; each is assigned its own id.
+    /// Syncs all members. Each member's assignment is its own id.
     pub(crate) fn sync_all(&mut self, replies: Vec<JoinReply>) -> (Vec<String>, i32) {
         let generation = replies[0].generation_id;
         let leader = replies[0].leader.clone();
@@ -448,7 +455,7 @@ pub(crate) fn fetch_from(shard: &GroupShard, topic: &str, partition: i32) -> Fet
         .remove(0)
 }
 
-/// A consumer subscription to topics.
+/// Encodes a consumer subscription to `topics`.
 pub(crate) fn subscription(topics: &[&str]) -> Bytes {
     let mut bytes = vec![0, 1, 0, 0, 0, u8::try_from(topics.len()).unwrap()];
     for topic in topics {
@@ -459,7 +466,7 @@ pub(crate) fn subscription(topics: &[&str]) -> Bytes {
     bytes.into()
 }
 
-/// A join as version 5 sends it, but without MEMBER_ID_REQUIRED.
+/// Builds a v5 JoinGroup request that skips the MEMBER_ID_REQUIRED step.
 pub(crate) fn join(member_id: &str) -> JoinRequest {
     JoinRequest {
         group_id: GROUP.to_owned(),

@@ -1,16 +1,16 @@
-//! JoinGroup: checks, ids, protocols, answers (G-1…G-3, G-7…G-12).
+//! Tests of JoinGroup: validation, member ids, protocols and responses (G-1…G-3, G-7…G-12).
 
 use strandline_group_coordinator::{GroupConfig, GroupError, GroupState, JoinRequest, Request};
 
-use crate::harness::{Bench, DELAY_MS, GROUP, SESSION_MS, config, join, join_static, join_with};
+use crate::harness::{DELAY_MS, GROUP, Harness, SESSION_MS, config, join, join_static, join_with};
 
 fn error_of(request: JoinRequest) -> Option<GroupError> {
-    Bench::new().join(request).error
+    Harness::new().join(request).error
 }
 
 // G-1: the checks that need no group.
 #[test]
-fn malformed_joins_are_refused() {
+fn malformed_joins_are_rejected() {
     let empty_id = JoinRequest {
         group_id: String::new(),
         ..join("")
@@ -28,9 +28,9 @@ fn malformed_joins_are_refused() {
         };
         assert_eq!(error_of(request), Some(GroupError::InvalidSessionTimeout));
     }
-    assert_eq!(error_of(join("someone")), Some(GroupError::UnknownMemberId));
+    assert_eq!(error_of(join("unknown")), Some(GroupError::UnknownMemberId));
     assert_eq!(
-        error_of(join_static("someone", "i")),
+        error_of(join_static("unknown", "i")),
         Some(GroupError::UnknownMemberId)
     );
     let no_type = JoinRequest {
@@ -50,7 +50,7 @@ fn malformed_joins_are_refused() {
         ..join("")
     };
     assert_eq!(error_of(long_client), Some(GroupError::InvalidRequest));
-    // Finding what members have in common takes time by their number squared.
+    // The cost of finding a common protocol is quadratic in the number of protocols.
     let names: Vec<String> = (0..=100).map(|n| n.to_string()).collect();
     let protocols: Vec<(&str, &str)> = names.iter().map(|name| (&**name, "")).collect();
     assert_eq!(
@@ -59,136 +59,137 @@ fn malformed_joins_are_refused() {
     );
 }
 
-// G-1: a refused join leaves no group behind. G-9: shape of a refusal.
+// G-1: a rejected join creates no group. G-9: the fields of an error response.
 #[test]
-fn a_refused_join_leaves_nothing() {
-    let mut bench = Bench::new();
-    let reply = bench.join(join("someone"));
+fn rejected_join_creates_no_group() {
+    let mut harness = Harness::new();
+    let reply = harness.join(join("unknown"));
     assert_eq!(reply.generation_id, -1);
-    assert_eq!((&*reply.leader, &*reply.member_id), ("", "someone"));
+    assert_eq!((&*reply.leader, &*reply.member_id), ("", "unknown"));
     assert_eq!((reply.protocol_name, reply.protocol_type), (None, None));
     assert!(reply.members.is_empty());
-    assert!(!bench.group_exists());
+    assert!(!harness.group_exists());
 }
 
 // G-1: the bounds of the session timeout are inclusive.
 #[test]
 fn session_timeouts_at_the_bounds_are_allowed() {
     for session_timeout_ms in [6_000, 1_800_000] {
-        Bench::new().park(JoinRequest {
+        Harness::new().park(JoinRequest {
             session_timeout_ms,
             ..join("")
         });
     }
 }
 
-// G-1: the others' type, and a protocol that all of them have.
+// G-1: a new member needs the group's protocol type and a protocol that all members support.
 #[test]
 fn protocols_must_be_common() {
-    let mut bench = Bench::new();
-    bench.park(join_with("", &[("range", "a"), ("sticky", "a")]));
-    bench.park(join_with("", &[("sticky", "b"), ("other", "b")]));
-    let refused = bench.join(join_with("", &[("range", "c"), ("other", "c")]));
+    let mut harness = Harness::new();
+    harness.park(join_with("", &[("range", "a"), ("sticky", "a")]));
+    harness.park(join_with("", &[("sticky", "b"), ("other", "b")]));
+    let refused = harness.join(join_with("", &[("range", "c"), ("other", "c")]));
     assert_eq!(refused.error, Some(GroupError::InconsistentGroupProtocol));
     let connect = JoinRequest {
         protocol_type: "connect".to_owned(),
         ..join("")
     };
     assert_eq!(
-        bench.join(connect).error,
+        harness.join(connect).error,
         Some(GroupError::InconsistentGroupProtocol)
     );
-    bench.park(join_with("", &[("none", "d"), ("sticky", "d")]));
+    harness.park(join_with("", &[("none", "d"), ("sticky", "d")]));
 }
 
-// G-1: a group without members takes any protocol type.
+// G-1: a group without members accepts any protocol type.
 #[test]
 fn an_empty_group_may_change_its_type() {
-    let mut bench = Bench::new();
-    let (ids, _) = bench.stable_group(1);
-    bench.leave(&[(&ids[0], None)]);
-    assert_eq!(bench.state(), GroupState::Empty);
-    bench.park(JoinRequest {
+    let mut harness = Harness::new();
+    let (ids, _) = harness.stable_group(1);
+    harness.leave(&[(&ids[0], None)]);
+    assert_eq!(harness.state(), GroupState::Empty);
+    harness.park(JoinRequest {
         protocol_type: "connect".to_owned(),
         ..join("")
     });
-    assert_eq!(bench.describe().protocol_type, "connect");
+    assert_eq!(harness.describe().protocol_type, "connect");
 }
 
 // G-1: group.max.size.
 #[test]
-fn a_full_group_refuses_newcomers_only() {
-    let mut bench = Bench::with(GroupConfig {
+fn full_group_rejects_only_new_members() {
+    let mut harness = Harness::with(GroupConfig {
         max_size: 2,
         ..config()
     });
-    let (ids, _) = bench.stable_group_of(vec![join(""), join_static("", "i")]);
-    let refused = bench.join(join(""));
+    let (ids, _) = harness.stable_group_of(vec![join(""), join_static("", "i")]);
+    let refused = harness.join(join(""));
     assert_eq!(refused.error, Some(GroupError::GroupMaxSizeReached));
     assert_eq!(refused.member_id, "");
-    // A static member that restarts takes its own place.
-    assert_eq!(bench.join(join_static("", "i")).error, None);
-    // Preparing: those who rejoined count, so both may come back and no third.
-    let leader = bench.park(join(&ids[0]));
-    bench.pass(0);
-    let id = bench.describe().members[1].member_id.clone();
-    bench.send(Request::Join(join_static(&id, "i")));
+    // A restarting static member replaces itself.
+    assert_eq!(harness.join(join_static("", "i")).error, None);
+    // In PreparingRebalance only rejoined members count. Both members may rejoin, but a third may
+    // not.
+    let leader = harness.park(join(&ids[0]));
+    harness.run_for(0);
+    let id = harness.describe().members[1].member_id.clone();
+    harness.send(Request::Join(join_static(&id, "i")));
     assert_eq!(
-        bench.join(join("")).error,
+        harness.join(join("")).error,
         Some(GroupError::GroupMaxSizeReached)
     );
-    assert!(bench.is_answered(leader));
+    assert!(harness.has_reply(leader));
 }
 
-// G-1: while a rebalance is prepared the silent ones lose their places to newcomers.
+// G-1: in PreparingRebalance, new members can displace members that have not rejoined.
 #[test]
-fn places_are_taken_by_those_who_come() {
-    let mut bench = Bench::with(GroupConfig {
+fn new_member_displaces_member_that_has_not_rejoined() {
+    let mut harness = Harness::with(GroupConfig {
         max_size: 2,
         ..config()
     });
-    let (ids, _) = bench.stable_group(2);
-    let first = bench.park(join(&ids[0]));
-    let second = bench.park(join(""));
-    let late = bench.join(join(&ids[1]));
+    let (ids, _) = harness.stable_group(2);
+    let first = harness.park(join(&ids[0]));
+    let second = harness.park(join(""));
+    let late = harness.join(join(&ids[1]));
     assert_eq!(late.error, Some(GroupError::GroupMaxSizeReached));
-    assert_eq!(bench.join_reply(first).members.len(), 2);
-    assert_eq!(bench.join_reply(second).error, None);
+    assert_eq!(harness.join_reply(first).members.len(), 2);
+    assert_eq!(harness.join_reply(second).error, None);
 }
 
-// G-1, G-5: an id that finds no room is not waited for.
+// G-1, G-5: a rebalance does not wait for a pending id that a full group rejected.
 #[test]
-fn a_refused_id_stalls_no_rebalance() {
-    let mut bench = Bench::with(GroupConfig {
+fn rejected_pending_id_does_not_delay_rebalance() {
+    let mut harness = Harness::with(GroupConfig {
         max_size: 1,
         ..config()
     });
-    let asked = |member_id: &str| JoinRequest {
+    let join_v4 = |member_id: &str| JoinRequest {
         require_known_member_id: true,
         ..join(member_id)
     };
-    let [first, second] = [0, 1].map(|_| bench.join(asked("")).member_id);
-    let parked = bench.park(asked(&first));
-    let refused = bench.join(asked(&second));
+    let [first, second] = [0, 1].map(|_| harness.join(join_v4("")).member_id);
+    let parked = harness.park(join_v4(&first));
+    let refused = harness.join(join_v4(&second));
     assert_eq!(refused.error, Some(GroupError::GroupMaxSizeReached));
-    bench.pass(2 * DELAY_MS);
-    let joined = bench.join_reply(parked);
-    bench.sync_all(vec![joined]);
-    // The leader wants a rebalance (G-12), and is all there is.
-    assert_eq!(bench.join(asked(&first)).generation_id, 2);
-    let again = bench.join(asked(&second));
+    harness.run_for(2 * DELAY_MS);
+    let joined = harness.join_reply(parked);
+    harness.sync_all(vec![joined]);
+    // The leader's join starts a rebalance (G-12), which completes because it is the only member.
+    assert_eq!(harness.join(join_v4(&first)).generation_id, 2);
+    let again = harness.join(join_v4(&second));
     assert_eq!(again.error, Some(GroupError::GroupMaxSizeReached));
 }
 
-// G-3: from v4 on a dynamic member is told its id first.
+// G-3: from v4, a dynamic member first receives its id and then joins again.
 #[test]
-fn a_dynamic_member_must_know_its_id() {
-    let mut bench = Bench::new();
-    let asked = JoinRequest {
+fn first_dynamic_join_returns_member_id_required() {
+    let mut harness = Harness::new();
+    let join_v4 = JoinRequest {
         require_known_member_id: true,
         ..join("")
     };
-    let reply = bench.join(asked.clone());
+    let reply = harness.join(join_v4.clone());
     assert_eq!(reply.error, Some(GroupError::MemberIdRequired));
     assert!(
         reply.member_id.starts_with("client-"),
@@ -196,59 +197,59 @@ fn a_dynamic_member_must_know_its_id() {
         reply.member_id
     );
     assert_eq!(reply.member_id.len(), "client-".len() + 36);
-    assert_eq!(bench.state(), GroupState::Empty);
+    assert_eq!(harness.state(), GroupState::Empty);
 
-    bench.park(JoinRequest {
+    harness.park(JoinRequest {
         member_id: reply.member_id,
-        ..asked
+        ..join_v4
     });
-    assert_eq!(bench.state(), GroupState::PreparingRebalance);
+    assert_eq!(harness.state(), GroupState::PreparingRebalance);
 }
 
-// G-3: the id is kept for a session timeout only, and the group with it.
+// G-3: a pending id expires after the session timeout, and the otherwise empty group is removed.
 #[test]
-fn an_unused_id_is_forgotten() {
-    let mut bench = Bench::new();
-    let asked = JoinRequest {
+fn unused_pending_id_expires() {
+    let mut harness = Harness::new();
+    let join_v4 = JoinRequest {
         require_known_member_id: true,
         ..join("")
     };
-    let reply = bench.join(asked.clone());
-    bench.pass(SESSION_MS - 1);
-    assert!(bench.group_exists());
-    bench.pass(1);
-    assert!(!bench.group_exists());
-    let late = bench.join(JoinRequest {
+    let reply = harness.join(join_v4.clone());
+    harness.run_for(SESSION_MS - 1);
+    assert!(harness.group_exists());
+    harness.run_for(1);
+    assert!(!harness.group_exists());
+    let late = harness.join(JoinRequest {
         member_id: reply.member_id,
-        ..asked
+        ..join_v4
     });
     assert_eq!(late.error, Some(GroupError::UnknownMemberId));
-    assert!(bench.log.is_empty());
+    assert!(harness.log.is_empty());
 }
 
-// G-3: a static member has its id at once.
+// G-3: a static member gets its id in its first join.
 #[test]
-fn a_static_member_is_never_sent_back() {
-    let mut bench = Bench::new();
+fn static_member_never_gets_member_id_required() {
+    let mut harness = Harness::new();
     let request = JoinRequest {
         require_known_member_id: true,
         ..join_static("", "inst")
     };
-    let parked = bench.park(request);
-    bench.pass(DELAY_MS);
-    let reply = bench.join_reply(parked);
+    let parked = harness.park(request);
+    harness.run_for(DELAY_MS);
+    let reply = harness.join_reply(parked);
     assert!(reply.member_id.starts_with("inst-"), "{}", reply.member_id);
 }
 
-// G-7: each votes for its first among the common ones.
+// G-7: each member votes for its preferred protocol among those that all members support.
 #[test]
-fn the_most_wanted_common_protocol_wins() {
-    let mut bench = Bench::new();
-    let first = bench.park(join_with("", &[("own", "a"), ("x", "a"), ("y", "a")]));
-    bench.park(join_with("", &[("y", "b"), ("x", "b")]));
-    bench.park(join_with("", &[("y", "c"), ("x", "c")]));
-    bench.pass(2 * DELAY_MS);
-    let reply = bench.join_reply(first);
+fn common_protocol_with_most_votes_wins() {
+    let mut harness = Harness::new();
+    let first = harness.park(join_with("", &[("own", "a"), ("x", "a"), ("y", "a")]));
+    harness.park(join_with("", &[("y", "b"), ("x", "b")]));
+    harness.park(join_with("", &[("y", "c"), ("x", "c")]));
+    harness.run_for(2 * DELAY_MS);
+    let reply = harness.join_reply(first);
     assert_eq!(reply.protocol_name.as_deref(), Some("y"));
     let metadata: Vec<_> = reply
         .members
@@ -258,26 +259,29 @@ fn the_most_wanted_common_protocol_wins() {
     assert_eq!(metadata, [b"a", b"b", b"c"]);
 }
 
-// G-7: votes that are equal go to the older member's choice, on every replica alike.
+// G-7: the older member's vote breaks a tie, so the result is deterministic.
 #[test]
-fn equal_votes_have_a_certain_winner() {
-    let mut bench = Bench::new();
-    let first = bench.park(join_with("", &[("z", ""), ("a", "")]));
-    bench.park(join_with("", &[("a", ""), ("z", "")]));
-    bench.pass(2 * DELAY_MS);
-    assert_eq!(bench.join_reply(first).protocol_name.as_deref(), Some("z"));
+fn oldest_member_breaks_a_protocol_tie() {
+    let mut harness = Harness::new();
+    let first = harness.park(join_with("", &[("z", ""), ("a", "")]));
+    harness.park(join_with("", &[("a", ""), ("z", "")]));
+    harness.run_for(2 * DELAY_MS);
+    assert_eq!(
+        harness.join_reply(first).protocol_name.as_deref(),
+        Some("z")
+    );
 }
 
-// G-8: one leader, who alone sees the members.
+// G-8: there is one leader, and only its response lists the members.
 #[test]
 fn only_the_leader_sees_the_members() {
-    let mut bench = Bench::new();
-    let ids: Vec<_> = (0..3).map(|_| bench.park(join(""))).collect();
-    bench.pass(2 * DELAY_MS);
-    let replies: Vec<_> = ids.into_iter().map(|id| bench.join_reply(id)).collect();
+    let mut harness = Harness::new();
+    let ids: Vec<_> = (0..3).map(|_| harness.park(join(""))).collect();
+    harness.run_for(2 * DELAY_MS);
+    let replies: Vec<_> = ids.into_iter().map(|id| harness.join_reply(id)).collect();
     assert_eq!(
         replies[0].leader, replies[0].member_id,
-        "the first to join leads"
+        "the first member to join is the leader"
     );
     assert_eq!(replies[0].members.len(), 3);
     for reply in &replies[1..] {
@@ -293,117 +297,118 @@ fn only_the_leader_sees_the_members() {
     }
 }
 
-// G-8: the leader stays if it comes back, else the oldest that did leads.
+// G-8: a leader that rejoins stays leader. Otherwise the oldest rejoined member is elected.
 #[test]
-fn leadership_goes_to_the_oldest_that_is_back() {
-    let mut bench = Bench::new();
-    let (ids, _) = bench.stable_group(3);
-    let third = bench.park(join_with(&ids[2], &[("range", "new")]));
-    let second = bench.park(join(&ids[1]));
-    let leader = bench.send(Request::Join(join(&ids[0])));
-    assert_eq!(bench.join_reply(leader).leader, ids[0]);
-    bench.join_reply(second);
-    bench.join_reply(third);
+fn oldest_rejoined_member_replaces_a_missing_leader() {
+    let mut harness = Harness::new();
+    let (ids, _) = harness.stable_group(3);
+    let third = harness.park(join_with(&ids[2], &[("range", "new")]));
+    let second = harness.park(join(&ids[1]));
+    let leader = harness.send(Request::Join(join(&ids[0])));
+    assert_eq!(harness.join_reply(leader).leader, ids[0]);
+    harness.join_reply(second);
+    harness.join_reply(third);
 
-    let third = bench.park(join_with(&ids[2], &[("range", "newer")]));
-    let second = bench.park(join(&ids[1]));
-    bench.leave(&[(&ids[0], None)]);
-    assert_eq!(bench.join_reply(second).leader, ids[1]);
-    assert!(bench.join_reply(third).members.is_empty());
+    let third = harness.park(join_with(&ids[2], &[("range", "newer")]));
+    let second = harness.park(join(&ids[1]));
+    harness.leave(&[(&ids[0], None)]);
+    assert_eq!(harness.join_reply(second).leader, ids[1]);
+    assert!(harness.join_reply(third).members.is_empty());
 }
 
-// G-10: the newer join of the same member gets the result; the older is not left hanging.
+// G-10: the member's newer join gets the result, and the older join gets an error.
 #[test]
 fn a_repeated_join_replaces_the_parked_one() {
-    let mut bench = Bench::new();
-    let (ids, generation) = bench.stable_group(2);
-    let old = bench.park(join(&ids[0]));
-    let new = bench.park(join(&ids[0]));
+    let mut harness = Harness::new();
+    let (ids, generation) = harness.stable_group(2);
+    let old = harness.park(join(&ids[0]));
+    let new = harness.park(join(&ids[0]));
     assert_eq!(
-        bench.join_reply(old).error,
+        harness.join_reply(old).error,
         Some(GroupError::RebalanceInProgress)
     );
-    bench.send(Request::Join(join(&ids[1])));
-    assert_eq!(bench.join_reply(new).generation_id, generation + 1);
+    harness.send(Request::Join(join(&ids[1])));
+    assert_eq!(harness.join_reply(new).generation_id, generation + 1);
 }
 
-// G-11: the lost answer is given again.
+// G-11: a retry after a lost response gets the same response.
 #[test]
-fn an_unchanged_join_in_completing_is_answered_at_once() {
-    let mut bench = Bench::new();
-    let parked = [bench.park(join("")), bench.park(join(""))];
-    bench.pass(2 * DELAY_MS);
-    let replies = parked.map(|id| bench.join_reply(id));
-    assert_eq!(bench.state(), GroupState::CompletingRebalance);
+fn unchanged_join_while_completing_returns_immediately() {
+    let mut harness = Harness::new();
+    let parked = [harness.park(join("")), harness.park(join(""))];
+    harness.run_for(2 * DELAY_MS);
+    let replies = parked.map(|id| harness.join_reply(id));
+    assert_eq!(harness.state(), GroupState::CompletingRebalance);
     for reply in replies {
-        assert_eq!(bench.join(join(&reply.member_id)), reply);
+        assert_eq!(harness.join(join(&reply.member_id)), reply);
     }
-    assert_eq!(bench.state(), GroupState::CompletingRebalance);
+    assert_eq!(harness.state(), GroupState::CompletingRebalance);
 }
 
-// G-11: changed metadata rebalances.
+// G-11: changed metadata starts a rebalance.
 #[test]
-fn a_changed_join_in_completing_rebalances() {
-    let mut bench = Bench::new();
-    let parked = [bench.park(join("")), bench.park(join(""))];
-    bench.pass(2 * DELAY_MS);
-    let [leader, follower] = parked.map(|id| bench.join_reply(id).member_id);
-    let parked_sync = bench.send_sync(1, &follower, &[]);
-    bench.park(join_with(&leader, &[("range", "changed")]));
-    let reply = bench.sync_reply(parked_sync);
+fn changed_join_while_completing_starts_a_rebalance() {
+    let mut harness = Harness::new();
+    let parked = [harness.park(join("")), harness.park(join(""))];
+    harness.run_for(2 * DELAY_MS);
+    let [leader, follower] = parked.map(|id| harness.join_reply(id).member_id);
+    let parked_sync = harness.send_sync(1, &follower, &[]);
+    harness.park(join_with(&leader, &[("range", "changed")]));
+    let reply = harness.sync_reply(parked_sync);
     assert_eq!(reply.error, Some(GroupError::RebalanceInProgress));
-    assert_eq!(bench.state(), GroupState::PreparingRebalance);
+    assert_eq!(harness.state(), GroupState::PreparingRebalance);
 }
 
-// G-12: a follower that changed nothing is answered, a leader always rebalances.
+// G-12: a follower's unchanged join gets an immediate response. A leader's join always starts a
+// rebalance.
 #[test]
-fn in_stable_a_leaders_join_rebalances() {
-    let mut bench = Bench::new();
-    let (ids, generation) = bench.stable_group(2);
-    let reply = bench.join(join(&ids[1]));
+fn leader_join_rebalances_a_stable_group() {
+    let mut harness = Harness::new();
+    let (ids, generation) = harness.stable_group(2);
+    let reply = harness.join(join(&ids[1]));
     assert_eq!((reply.error, reply.generation_id), (None, generation));
     assert!(reply.members.is_empty());
-    assert_eq!(bench.state(), GroupState::Stable);
-    bench.park(join(&ids[0]));
-    assert_eq!(bench.state(), GroupState::PreparingRebalance);
+    assert_eq!(harness.state(), GroupState::Stable);
+    harness.park(join(&ids[0]));
+    assert_eq!(harness.state(), GroupState::PreparingRebalance);
 }
 
-// G-12: any member's changed metadata rebalances.
+// G-12: changed metadata of any member starts a rebalance.
 #[test]
-fn in_stable_changed_metadata_rebalances() {
-    let mut bench = Bench::new();
-    let (ids, _) = bench.stable_group(2);
-    bench.park(join_with(&ids[1], &[("range", "changed")]));
-    assert_eq!(bench.state(), GroupState::PreparingRebalance);
+fn changed_metadata_rebalances_a_stable_group() {
+    let mut harness = Harness::new();
+    let (ids, _) = harness.stable_group(2);
+    harness.park(join_with(&ids[1], &[("range", "changed")]));
+    assert_eq!(harness.state(), GroupState::PreparingRebalance);
 }
 
-// G-1: in a Dead group nobody joins.
+// G-1: no member can join a Dead group.
 #[test]
-fn a_group_that_is_being_deleted_takes_nobody() {
-    let mut bench = Bench::new();
-    let (ids, _) = bench.stable_group(1);
-    bench.leave(&[(&ids[0], None)]);
-    bench.commits_at_once = false;
-    bench.send(Request::DeleteGroup(
+fn dead_group_rejects_member_requests() {
+    let mut harness = Harness::new();
+    let (ids, _) = harness.stable_group(1);
+    harness.leave(&[(&ids[0], None)]);
+    harness.commits_immediately = false;
+    harness.send(Request::DeleteGroup(
         strandline_group_coordinator::DeleteGroupRequest {
             group_id: GROUP.to_owned(),
         },
     ));
     assert_eq!(
-        bench.join(join("")).error,
+        harness.join(join("")).error,
         Some(GroupError::CoordinatorNotAvailable)
     );
     assert_eq!(
-        bench.heartbeat(1, &ids[0]),
+        harness.heartbeat(1, &ids[0]),
         Err(GroupError::CoordinatorNotAvailable)
     );
-    let sync = bench.send_sync(1, &ids[0], &[]);
+    let sync = harness.send_sync(1, &ids[0], &[]);
     assert_eq!(
-        bench.sync_reply(sync).error,
+        harness.sync_reply(sync).error,
         Some(GroupError::CoordinatorNotAvailable)
     );
-    let left = bench.leave(&[(&ids[0], None)]);
+    let left = harness.leave(&[(&ids[0], None)]);
     assert_eq!(left.error, Some(GroupError::CoordinatorNotAvailable));
-    bench.commit_all();
-    assert!(!bench.group_exists());
+    harness.commit_all();
+    assert!(!harness.group_exists());
 }

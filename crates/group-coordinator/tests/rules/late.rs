@@ -1,5 +1,5 @@
-//! Appends whose result comes after `offsets.commit.timeout.ms`: the request is answered then, and memory
-//! follows the log all the same.
+//! Tests of appends whose result arrives after `offsets.commit.timeout.ms`. The request fails at
+//! the timeout, but the state in memory must still match the log.
 
 use strandline_coordinator::{AppendError, Producer, RequestId, TransactionEnd};
 use strandline_group_coordinator::{
@@ -8,166 +8,177 @@ use strandline_group_coordinator::{
 };
 
 use crate::harness::{
-    Bench, GROUP, commit, commit_topic, fetch_from, join, join_static, offset_delete,
+    GROUP, Harness, commit, commit_topic, fetch_from, join, join_static, offset_delete,
 };
 
-const NOT_NOW: Option<GroupError> = Some(GroupError::CoordinatorNotAvailable);
+const NOT_AVAILABLE: Option<GroupError> = Some(GroupError::CoordinatorNotAvailable);
 
-fn send_commit(bench: &mut Bench, offset: i64) -> RequestId {
-    bench.send(Request::OffsetCommit(commit(-1, "", offset)))
+fn send_commit(harness: &mut Harness, offset: i64) -> RequestId {
+    harness.send(Request::OffsetCommit(commit(-1, "", offset)))
 }
 
-fn commit_error(bench: &mut Bench, id: RequestId) -> Option<GroupError> {
-    bench.commit_reply(id).topics[0].partitions[0].1
+fn commit_error(harness: &mut Harness, id: RequestId) -> Option<GroupError> {
+    harness.commit_reply(id).topics[0].partitions[0].1
 }
 
-/// For who insists on a stable offset: `None` while there is none.
-fn stable(bench: &Bench) -> Option<i64> {
+/// Fetches the offset with `require_stable`. Returns `None` if it is unstable.
+fn stable(harness: &Harness) -> Option<i64> {
     let query = OffsetFetchQuery {
         group_id: GROUP.to_owned(),
         topics: Some(vec![("t".to_owned(), vec![0])]),
         require_stable: true,
     };
-    let mut fetched = bench.shard.fetch_offsets(&query).unwrap();
+    let mut fetched = harness.shard.fetch_offsets(&query).unwrap();
     let fetched = fetched.remove(0).partitions.remove(0);
     let is_unstable = fetched.error == Some(GroupError::UnstableOffsetCommit);
     assert!(is_unstable || fetched.error.is_none());
     (!is_unstable).then_some(fetched.offset)
 }
 
-/// What another coordinator would know.
-fn stored(bench: &Bench) -> i64 {
-    fetch_from(&bench.loaded(), "t", 0).offset
+/// Returns the offset that a new coordinator would load.
+fn stored(harness: &Harness) -> i64 {
+    fetch_from(&harness.loaded(), "t", 0).offset
 }
 
-// G-56: what is appended may be there for good, so who insists on a stable offset waits for it.
+// G-56: an in-flight commit may become durable, so a fetch with `require_stable` must wait for it.
 #[test]
-fn a_commit_under_way_is_not_stable() {
-    let mut bench = Bench::new();
-    bench.commit(commit(-1, "", 5));
-    assert_eq!(stable(&bench), Some(5));
-    bench.commits_at_once = false;
-    send_commit(&mut bench, 6);
-    assert_eq!(stable(&bench), None);
-    assert_eq!(bench.fetch("t", 0).offset, 5, "others do not wait");
-    bench.late_all();
-    assert_eq!(stable(&bench), None);
-    bench.fail_all(AppendError::NotEnoughReplicas);
-    assert_eq!(stable(&bench), Some(5));
+fn in_flight_commit_is_not_stable() {
+    let mut harness = Harness::new();
+    harness.commit(commit(-1, "", 5));
+    assert_eq!(stable(&harness), Some(5));
+    harness.commits_immediately = false;
+    send_commit(&mut harness, 6);
+    assert_eq!(stable(&harness), None);
+    assert_eq!(
+        harness.fetch("t", 0).offset,
+        5,
+        "a normal fetch does not wait"
+    );
+    harness.time_out_appends();
+    assert_eq!(stable(&harness), None);
+    harness.fail_all(AppendError::NotEnoughReplicas);
+    assert_eq!(stable(&harness), Some(5));
 }
 
-// G-53: the client is told in time, and the offset counts as soon as it has committed.
+// G-53: the client gets an error at the timeout, and the offset becomes visible when the append
+// commits.
 #[test]
-fn a_late_commit_counts() {
-    let mut bench = Bench::new();
-    bench.commits_at_once = false;
-    let id = send_commit(&mut bench, 5);
-    bench.late_all();
-    assert_eq!(commit_error(&mut bench, id), NOT_NOW);
-    assert_eq!(bench.fetch("t", 0).offset, -1, "X-71");
-    bench.commit_all();
-    assert_eq!((bench.fetch("t", 0).offset, stored(&bench)), (5, 5));
+fn late_commit_becomes_visible() {
+    let mut harness = Harness::new();
+    harness.commits_immediately = false;
+    let id = send_commit(&mut harness, 5);
+    harness.time_out_appends();
+    assert_eq!(commit_error(&mut harness, id), NOT_AVAILABLE);
+    assert_eq!(harness.fetch("t", 0).offset, -1, "X-71");
+    harness.commit_all();
+    assert_eq!((harness.fetch("t", 0).offset, stored(&harness)), (5, 5));
 }
 
-// G-53: neither does a late failure leave anything behind.
+// G-53: an append that fails after the timeout leaves no state.
 #[test]
-fn a_late_failure_leaves_nothing() {
-    let mut bench = Bench::new();
-    bench.commits_at_once = false;
-    send_commit(&mut bench, 5);
-    bench.late_all();
-    assert!(bench.group_exists());
-    bench.fail_all(AppendError::StorageError);
-    assert_eq!(stable(&bench), Some(-1));
-    assert!(!bench.group_exists());
+fn late_failure_leaves_no_state() {
+    let mut harness = Harness::new();
+    harness.commits_immediately = false;
+    send_commit(&mut harness, 5);
+    harness.time_out_appends();
+    assert!(harness.group_exists());
+    harness.fail_all(AppendError::StorageError);
+    assert_eq!(stable(&harness), Some(-1));
+    assert!(!harness.group_exists());
 }
 
-// G-53: who fails behind a late append is told; the order of the log stays.
+// G-53: a failure is reported without waiting for an earlier late append. Changes still apply in
+// log order.
 #[test]
-fn nobody_waits_behind_a_late_append() {
-    let mut bench = Bench::new();
-    bench.commits_at_once = false;
-    send_commit(&mut bench, 5);
-    bench.late_all();
-    let refused = send_commit(&mut bench, 6);
-    let append = bench.appends.pop_back().unwrap();
-    bench.resolve(append.token, Err(AppendError::MessageTooLarge));
-    let error = commit_error(&mut bench, refused);
+fn late_append_does_not_delay_later_errors() {
+    let mut harness = Harness::new();
+    harness.commits_immediately = false;
+    send_commit(&mut harness, 5);
+    harness.time_out_appends();
+    let refused = send_commit(&mut harness, 6);
+    let append = harness.appends.pop_back().unwrap();
+    harness.resolve(append.token, Err(AppendError::MessageTooLarge));
+    let error = commit_error(&mut harness, refused);
     assert_eq!(error, Some(GroupError::UnknownServerError));
-    bench.commit_all();
-    assert_eq!(bench.fetch("t", 0).offset, 5);
-    assert_eq!(stable(&bench), Some(5));
+    harness.commit_all();
+    assert_eq!(harness.fetch("t", 0).offset, 5);
+    assert_eq!(stable(&harness), Some(5));
 }
 
-// G-59: a late tombstone deletes.
+// G-59: a tombstone that commits after the timeout still deletes the offset.
 #[test]
-fn a_late_deletion_of_an_offset_happens() {
-    let mut bench = Bench::new();
-    bench.commit(commit(-1, "", 5));
-    bench.commits_at_once = false;
-    let id = bench.send(Request::OffsetDelete(offset_delete(&[("t", &[0])])));
-    bench.late_all();
-    let Reply::OffsetDelete(reply) = bench.reply(id) else {
+fn late_tombstone_deletes_the_offset() {
+    let mut harness = Harness::new();
+    harness.commit(commit(-1, "", 5));
+    harness.commits_immediately = false;
+    let id = harness.send(Request::OffsetDelete(offset_delete(&[("t", &[0])])));
+    harness.time_out_appends();
+    let Reply::OffsetDelete(reply) = harness.reply(id) else {
         panic!("not a deletion")
     };
-    assert_eq!(reply.error, NOT_NOW);
-    assert_eq!(bench.fetch("t", 0).offset, 5);
-    bench.commit_all();
-    assert_eq!((bench.fetch("t", 0).offset, stored(&bench)), (-1, -1));
+    assert_eq!(reply.error, NOT_AVAILABLE);
+    assert_eq!(harness.fetch("t", 0).offset, 5);
+    harness.commit_all();
+    assert_eq!((harness.fetch("t", 0).offset, stored(&harness)), (-1, -1));
 }
 
-// G-59: the group that is being deleted takes nobody until it is known what became of it.
+// G-59: a group that is being deleted rejects requests until the append's result is known.
 #[test]
-fn a_late_deletion_of_a_group_happens_or_not() {
-    for happens in [true, false] {
-        let mut bench = Bench::new();
-        bench.commit(commit(-1, "", 5));
-        bench.commits_at_once = false;
+fn late_group_deletion_follows_the_append_result() {
+    for commits in [true, false] {
+        let mut harness = Harness::new();
+        harness.commit(commit(-1, "", 5));
+        harness.commits_immediately = false;
         let group_id = GROUP.to_owned();
-        let id = bench.send(Request::DeleteGroup(DeleteGroupRequest { group_id }));
-        bench.late_all();
-        let told = Reply::DeleteGroup(Err(GroupError::CoordinatorNotAvailable));
-        assert_eq!(bench.reply(id), told);
-        assert_eq!(bench.state(), GroupState::Dead);
-        assert_eq!(bench.commit(commit(-1, "", 6)), NOT_NOW);
+        let id = harness.send(Request::DeleteGroup(DeleteGroupRequest { group_id }));
+        harness.time_out_appends();
+        let expected = Reply::DeleteGroup(Err(GroupError::CoordinatorNotAvailable));
+        assert_eq!(harness.reply(id), expected);
+        assert_eq!(harness.state(), GroupState::Dead);
+        assert_eq!(harness.commit(commit(-1, "", 6)), NOT_AVAILABLE);
         let group_id = GROUP.to_owned();
-        let again = bench.send(Request::DeleteGroup(DeleteGroupRequest { group_id }));
-        assert_eq!(bench.reply(again), told, "it may live on");
-        if happens {
-            bench.commit_all();
-            assert!(!bench.group_exists());
+        let again = harness.send(Request::DeleteGroup(DeleteGroupRequest { group_id }));
+        assert_eq!(
+            harness.reply(again),
+            expected,
+            "the deletion may still fail"
+        );
+        if commits {
+            harness.commit_all();
+            assert!(!harness.group_exists());
         } else {
-            bench.fail_all(AppendError::NotEnoughReplicas);
-            assert_eq!(bench.fetch("t", 0).offset, 5);
+            harness.fail_all(AppendError::NotEnoughReplicas);
+            assert_eq!(harness.fetch("t", 0).offset, 5);
         }
-        assert_eq!(bench.fetch("t", 0).offset, stored(&bench));
+        assert_eq!(harness.fetch("t", 0).offset, stored(&harness));
     }
 }
 
-// G-61: the offsets of a topic that is gone must not greet the next one of its name, however slow the
-// tombstones are, and however slow the commits before them.
+// G-61: a new topic must not inherit the offsets of a deleted topic with the same name, even if the
+// tombstones or earlier commits are slow.
 #[test]
-fn a_deleted_topic_is_forgotten_before_its_late_tombstones() {
-    let mut bench = Bench::new();
-    bench.commit(commit(-1, "", 5));
-    bench.commits_at_once = false;
-    send_commit(&mut bench, 6);
-    bench.topics_deleted(&["t"]);
-    bench.late_all();
-    assert_eq!(bench.fetch("t", 0).offset, -1);
-    let newer = send_commit(&mut bench, 1);
-    bench.commit_all();
-    assert_eq!((bench.fetch("t", 0).offset, stored(&bench)), (1, 1));
-    assert_eq!(commit_error(&mut bench, newer), None);
+fn deleted_topic_loses_offsets_before_late_tombstones_commit() {
+    let mut harness = Harness::new();
+    harness.commit(commit(-1, "", 5));
+    harness.commits_immediately = false;
+    send_commit(&mut harness, 6);
+    harness.topics_deleted(&["t"]);
+    harness.time_out_appends();
+    assert_eq!(harness.fetch("t", 0).offset, -1);
+    let newer = send_commit(&mut harness, 1);
+    harness.commit_all();
+    assert_eq!((harness.fetch("t", 0).offset, stored(&harness)), (1, 1));
+    assert_eq!(commit_error(&mut harness, newer), None);
 }
 
-// G-62, T-43: a transaction ends when its late marker is there, with its late offsets.
+// G-62, T-43: a transaction still commits its offsets if they and the marker commit after the
+// timeout.
 #[test]
-fn a_late_transaction_ends() {
-    let mut bench = Bench::new();
-    bench.commits_at_once = false;
+fn late_marker_ends_the_transaction() {
+    let mut harness = Harness::new();
+    harness.commits_immediately = false;
     let producer = Producer { id: 7, epoch: 0 };
-    let id = bench.send(Request::TxnOffsetCommit(TxnOffsetCommitRequest {
+    let id = harness.send(Request::TxnOffsetCommit(TxnOffsetCommitRequest {
         group_id: GROUP.to_owned(),
         producer,
         generation_id: -1,
@@ -175,86 +186,87 @@ fn a_late_transaction_ends() {
         group_instance_id: None,
         topics: vec![commit_topic("t", &[(0, 5)])],
     }));
-    let end = bench.end_transaction(TransactionEnd {
+    let end = harness.end_transaction(TransactionEnd {
         producer,
         committed: true,
         coordinator_epoch: 0,
         raises_epoch: false,
     });
-    bench.late_all();
-    let Reply::TxnOffsetCommit(reply) = bench.reply(id) else {
+    harness.time_out_appends();
+    let Reply::TxnOffsetCommit(reply) = harness.reply(id) else {
         panic!("not a commit")
     };
-    assert_eq!(reply.topics[0].partitions[0].1, NOT_NOW);
-    let told = Reply::TransactionEnd(Err(AppendError::RequestTimedOut));
-    assert_eq!(bench.reply(end), told);
-    assert_eq!(stable(&bench), None);
-    bench.commit_all();
-    assert_eq!((stable(&bench), stored(&bench)), (Some(5), 5));
-    assert_eq!(bench.shard.open_transaction_count(), 0);
+    assert_eq!(reply.topics[0].partitions[0].1, NOT_AVAILABLE);
+    let expected = Reply::TransactionEnd(Err(AppendError::RequestTimedOut));
+    assert_eq!(harness.reply(end), expected);
+    assert_eq!(stable(&harness), None);
+    harness.commit_all();
+    assert_eq!((stable(&harness), stored(&harness)), (Some(5), 5));
+    assert_eq!(harness.shard.open_transaction_count(), 0);
 }
 
-// G-31: a late assignment starts the group over; what is written next is what counts.
+// G-31: an assignment that times out starts a rebalance, and the next stored assignment replaces
+// it.
 #[test]
-fn a_late_assignment_starts_over() {
-    let mut bench = Bench::new();
-    let id = bench.park(join(""));
-    bench.pass(6_000);
-    let member = bench.join_reply(id).member_id;
-    bench.commits_at_once = false;
-    let id = bench.send_sync(1, &member, &[(&member, "old")]);
-    bench.late_all();
-    assert_eq!(bench.sync_reply(id).error, NOT_NOW);
-    assert_eq!(bench.state(), GroupState::PreparingRebalance);
-    bench.commit_all();
-    assert_eq!(bench.state(), GroupState::PreparingRebalance);
-    assert_eq!(bench.join(join(&member)).generation_id, 2);
-    let id = bench.send_sync(2, &member, &[(&member, "new")]);
-    bench.commit_all();
-    assert_eq!(&bench.sync_reply(id).assignment[..], b"new");
-    let loaded = bench.loaded();
-    assert_eq!(loaded.describe_group(GROUP).unwrap(), bench.describe());
+fn late_assignment_starts_a_rebalance() {
+    let mut harness = Harness::new();
+    let id = harness.park(join(""));
+    harness.run_for(6_000);
+    let member = harness.join_reply(id).member_id;
+    harness.commits_immediately = false;
+    let id = harness.send_sync(1, &member, &[(&member, "old")]);
+    harness.time_out_appends();
+    assert_eq!(harness.sync_reply(id).error, NOT_AVAILABLE);
+    assert_eq!(harness.state(), GroupState::PreparingRebalance);
+    harness.commit_all();
+    assert_eq!(harness.state(), GroupState::PreparingRebalance);
+    assert_eq!(harness.join(join(&member)).generation_id, 2);
+    let id = harness.send_sync(2, &member, &[(&member, "new")]);
+    harness.commit_all();
+    assert_eq!(&harness.sync_reply(id).assignment[..], b"new");
+    let loaded = harness.loaded();
+    assert_eq!(loaded.describe_group(GROUP).unwrap(), harness.describe());
 }
 
-// G-20: a static member keeps its late new id if the log has it, and only then.
+// G-20: after a timeout, a static member keeps its new id only if the append commits.
 #[test]
-fn a_late_restart_happens_or_not() {
-    for happens in [true, false] {
-        let mut bench = Bench::new();
-        let (ids, _) = bench.stable_group_of(vec![join_static("", "a"), join_static("", "b")]);
-        let before = bench.describe();
-        bench.commits_at_once = false;
-        let parked = bench.park(join_static("", "b"));
-        bench.late_all();
-        let reply = bench.join_reply(parked);
-        assert_eq!((reply.error, &*reply.member_id), (NOT_NOW, ""));
-        assert_ne!(bench.describe(), before);
-        if happens {
-            bench.commit_all();
-            assert_ne!(bench.describe().members[1].member_id, ids[1]);
+fn late_static_rejoin_follows_the_append_result() {
+    for commits in [true, false] {
+        let mut harness = Harness::new();
+        let (ids, _) = harness.stable_group_of(vec![join_static("", "a"), join_static("", "b")]);
+        let before = harness.describe();
+        harness.commits_immediately = false;
+        let parked = harness.park(join_static("", "b"));
+        harness.time_out_appends();
+        let reply = harness.join_reply(parked);
+        assert_eq!((reply.error, &*reply.member_id), (NOT_AVAILABLE, ""));
+        assert_ne!(harness.describe(), before);
+        if commits {
+            harness.commit_all();
+            assert_ne!(harness.describe().members[1].member_id, ids[1]);
         } else {
-            bench.fail_all(AppendError::NotEnoughReplicas);
-            assert_eq!(bench.describe(), before);
+            harness.fail_all(AppendError::NotEnoughReplicas);
+            assert_eq!(harness.describe(), before);
         }
-        let loaded = bench.loaded();
-        assert_eq!(loaded.describe_group(GROUP).unwrap(), bench.describe());
+        let loaded = harness.loaded();
+        assert_eq!(loaded.describe_group(GROUP).unwrap(), harness.describe());
     }
 }
 
-// G-71: what is late when the partition goes elsewhere is nobody's here any more.
+// G-71: an unloaded shard ignores the timeouts and results of its earlier appends.
 #[test]
-fn a_lost_partition_forgets_what_is_late() {
-    let mut bench = Bench::new();
-    bench.commits_at_once = false;
-    send_commit(&mut bench, 5);
-    bench.late_all();
-    let tokens: Vec<_> = bench.appends.iter().map(|append| append.token).collect();
-    let effects = bench.shard.unload();
-    bench.carry_out(effects);
-    bench.late_all();
+fn unloaded_shard_ignores_late_appends() {
+    let mut harness = Harness::new();
+    harness.commits_immediately = false;
+    send_commit(&mut harness, 5);
+    harness.time_out_appends();
+    let tokens: Vec<_> = harness.appends.iter().map(|append| append.token).collect();
+    let effects = harness.shard.unload();
+    harness.carry_out(effects);
+    harness.time_out_appends();
     for token in tokens {
-        bench.resolve(token, Ok(()));
+        harness.resolve(token, Ok(()));
     }
-    assert_eq!(bench.unanswered_count(), 0);
-    assert!(!bench.shard.is_active());
+    assert_eq!(harness.unanswered_count(), 0);
+    assert!(!harness.shard.is_active());
 }

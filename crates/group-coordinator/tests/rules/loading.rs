@@ -1,4 +1,4 @@
-//! Loading, failover and unloading (G-40, G-71, section 4.3).
+//! Tests of loading, failover and unloading (G-40, G-71, section 4.3).
 
 use strandline_coordinator::{CoordinatorRecord, Now, RecordError, RequestId};
 use strandline_group_coordinator::{
@@ -8,12 +8,12 @@ use strandline_group_coordinator::{
 };
 
 use crate::harness::{
-    Bench, DELAY_MS, GROUP, SESSION_MS, commit, config, fetch_from, join, join_static,
+    DELAY_MS, GROUP, Harness, SESSION_MS, commit, config, fetch_from, join, join_static,
     offset_delete, sync,
 };
 
-/// When it makes no difference.
-const BEGIN: Now = Now {
+/// The time for calls where it does not matter.
+const ANY_TIME: Now = Now {
     wall_ms: 0,
     monotonic_ms: 0,
 };
@@ -46,7 +46,7 @@ fn heartbeat() -> Request {
 fn assert_refuses(shard: &mut GroupShard, error: GroupError) {
     for request in every_request() {
         let expected = request.refusal(error);
-        let effects = shard.handle(RequestId(1), request, BEGIN);
+        let effects = shard.handle(RequestId(1), request, ANY_TIME);
         assert_eq!(effects.replies, [(RequestId(1), expected)]);
         assert!(effects.appends.is_empty());
     }
@@ -60,127 +60,130 @@ fn assert_refuses(shard: &mut GroupShard, error: GroupError) {
     assert_eq!(shard.list_groups(&ListGroupsFilter::default()), Err(error));
 }
 
-// G-71, G-40, X-14: while loading everything is refused but heartbeats.
+// G-71, G-40, X-14: a loading shard rejects all requests except heartbeats.
 #[test]
-fn a_loading_shard_refuses() {
+fn loading_shard_rejects_all_requests_except_heartbeats() {
     let mut shard = GroupShard::new(GroupConfig::default(), Box::new(uuid::Uuid::nil));
     assert_refuses(&mut shard, GroupError::CoordinatorLoadInProgress);
-    let effects = shard.handle(RequestId(9), heartbeat(), BEGIN);
+    let effects = shard.handle(RequestId(9), heartbeat(), ANY_TIME);
     assert_eq!(effects.replies, [(RequestId(9), Reply::Heartbeat(Ok(())))]);
     assert!(!shard.is_active());
-    shard.start(Loader::new(), BEGIN);
+    shard.start(Loader::new(), ANY_TIME);
     assert!(shard.is_active());
 }
 
-// G-71: after unloading this is not the coordinator, and then it may load again.
+// G-71: an unloaded shard returns NOT_COORDINATOR and can be loaded again.
 #[test]
 fn an_unloaded_shard_is_not_the_coordinator() {
-    let mut bench = Bench::new();
-    bench.stable_group(1);
-    bench.shard.unload();
-    assert_refuses(&mut bench.shard, GroupError::NotCoordinator);
-    let effects = bench.shard.handle(RequestId(9), heartbeat(), BEGIN);
+    let mut harness = Harness::new();
+    harness.stable_group(1);
+    harness.shard.unload();
+    assert_refuses(&mut harness.shard, GroupError::NotCoordinator);
+    let effects = harness.shard.handle(RequestId(9), heartbeat(), ANY_TIME);
     let refusal = Reply::Heartbeat(Err(GroupError::NotCoordinator));
     assert_eq!(effects.replies, [(RequestId(9), refusal)]);
-    assert_eq!(bench.shard.next_deadline_ms(), None);
-    bench.shard.begin_loading();
-    assert_refuses(&mut bench.shard, GroupError::CoordinatorLoadInProgress);
+    assert_eq!(harness.shard.next_deadline_ms(), None);
+    harness.shard.begin_loading();
+    assert_refuses(&mut harness.shard, GroupError::CoordinatorLoadInProgress);
 }
 
-// G-71: whatever is parked or waits for an append is answered when leadership moves.
+// G-71: all pending requests get a response when leadership moves.
 #[test]
-fn unloading_answers_everybody() {
-    let mut bench = Bench::new();
-    let (ids, _) = bench.stable_group_of(vec![join_static("", "a"), join("")]);
-    bench.commits_at_once = false;
-    let restart = bench.park(join_static("", "a"));
-    let follower = bench.send(Request::Join(join(&ids[1])));
-    let commit_id = bench.send(Request::OffsetCommit(commit(1, &ids[1], 5)));
+fn unloading_fails_all_pending_requests() {
+    let mut harness = Harness::new();
+    let (ids, _) = harness.stable_group_of(vec![join_static("", "a"), join("")]);
+    harness.commits_immediately = false;
+    let restart = harness.park(join_static("", "a"));
+    let follower = harness.send(Request::Join(join(&ids[1])));
+    let commit_id = harness.send(Request::OffsetCommit(commit(1, &ids[1], 5)));
     let mut other = join("");
     other.group_id = "other".to_owned();
-    let parked = bench.park(other);
+    let parked = harness.park(other);
     let mut simple = commit(-1, "", 5);
     simple.group_id = "simple".to_owned();
-    let simple_id = bench.send(Request::OffsetCommit(simple));
-    let delete = bench.send(Request::DeleteGroup(DeleteGroupRequest {
+    let simple_id = harness.send(Request::OffsetCommit(simple));
+    let delete = harness.send(Request::DeleteGroup(DeleteGroupRequest {
         group_id: "simple".to_owned(),
     }));
-    let token = bench.appends[0].token;
-    bench.fail_over();
+    let token = harness.appends[0].token;
+    harness.fail_over();
     for id in [restart, parked] {
-        assert_eq!(bench.join_reply(id).error, Some(GroupError::NotCoordinator));
+        assert_eq!(
+            harness.join_reply(id).error,
+            Some(GroupError::NotCoordinator)
+        );
     }
     for id in [commit_id, simple_id] {
-        let error = bench.commit_reply(id).topics[0].partitions[0].1;
+        let error = harness.commit_reply(id).topics[0].partitions[0].1;
         assert_eq!(error, Some(GroupError::NotCoordinator));
     }
     assert_eq!(
-        bench.reply(delete),
+        harness.reply(delete),
         Reply::DeleteGroup(Err(GroupError::NotCoordinator))
     );
-    assert!(bench.is_answered(follower));
-    // Late results concern nobody.
-    bench.resolve(token, Ok(()));
+    assert!(harness.has_reply(follower));
+    // Results of earlier appends are ignored.
+    harness.resolve(token, Ok(()));
 }
 
-// G-71: groups and offsets come back, sessions begin anew, timers of rebalances are lost.
+// G-71: a failover restores groups and offsets, restarts sessions and drops rebalance timers.
 #[test]
-fn a_stable_group_comes_back() {
-    let mut bench = Bench::new();
-    let (ids, generation) = bench.stable_group_of(vec![join_static("", "i"), join("")]);
-    bench.commit(commit(generation, &ids[1], 5));
-    let before = bench.describe();
-    bench.pass(SESSION_MS - 1);
-    bench.fail_over();
-    assert_eq!(bench.describe(), before);
-    assert_eq!(bench.fetch("t", 0).leader_epoch, 7);
-    bench.pass(SESSION_MS - 1);
-    assert_eq!(bench.heartbeat_as(generation, &ids[0], Some("i")), Ok(()));
-    assert_eq!(bench.heartbeat(generation, &ids[1]), Ok(()));
-    let id = bench.send_sync(generation, &ids[1], &[]);
-    assert_eq!(bench.sync_reply(id).assignment, ids[1].as_bytes());
-    // Its follower's unchanged join needs no rebalance, its leader's does.
-    assert_eq!(bench.join(join(&ids[1])).generation_id, generation);
-    bench.park(join_static(&ids[0], "i"));
-    assert_eq!(bench.join(join(&ids[1])).generation_id, generation + 1);
+fn stable_group_survives_failover() {
+    let mut harness = Harness::new();
+    let (ids, generation) = harness.stable_group_of(vec![join_static("", "i"), join("")]);
+    harness.commit(commit(generation, &ids[1], 5));
+    let before = harness.describe();
+    harness.run_for(SESSION_MS - 1);
+    harness.fail_over();
+    assert_eq!(harness.describe(), before);
+    assert_eq!(harness.fetch("t", 0).leader_epoch, 7);
+    harness.run_for(SESSION_MS - 1);
+    assert_eq!(harness.heartbeat_as(generation, &ids[0], Some("i")), Ok(()));
+    assert_eq!(harness.heartbeat(generation, &ids[1]), Ok(()));
+    let id = harness.send_sync(generation, &ids[1], &[]);
+    assert_eq!(harness.sync_reply(id).assignment, ids[1].as_bytes());
+    // An unchanged join starts a rebalance only if it comes from the leader.
+    assert_eq!(harness.join(join(&ids[1])).generation_id, generation);
+    harness.park(join_static(&ids[0], "i"));
+    assert_eq!(harness.join(join(&ids[1])).generation_id, generation + 1);
 }
 
 // G-71: members that do not come back time out.
 #[test]
 fn loaded_members_time_out() {
-    let mut bench = Bench::new();
-    bench.stable_group(3);
-    bench.fail_over();
-    assert_eq!(bench.state(), GroupState::Stable);
-    bench.pass(SESSION_MS);
-    assert_eq!(bench.state(), GroupState::Empty);
+    let mut harness = Harness::new();
+    harness.stable_group(3);
+    harness.fail_over();
+    assert_eq!(harness.state(), GroupState::Stable);
+    harness.run_for(SESSION_MS);
+    assert_eq!(harness.state(), GroupState::Empty);
 }
 
-// G-71: a rebalance that was under way is forgotten; its members start over.
+// G-71: a failover discards a rebalance in progress, and its members must join again.
 #[test]
-fn a_rebalance_under_way_is_forgotten() {
-    let mut bench = Bench::new();
-    let parked = bench.park(join(""));
-    bench.fail_over();
+fn failover_discards_a_rebalance_in_progress() {
+    let mut harness = Harness::new();
+    let parked = harness.park(join(""));
+    harness.fail_over();
     assert_eq!(
-        bench.join_reply(parked).error,
+        harness.join_reply(parked).error,
         Some(GroupError::NotCoordinator)
     );
-    assert!(!bench.group_exists());
-    let (ids, _) = bench.stable_group(1);
-    bench.park(join(""));
-    bench.fail_over();
-    assert_eq!(bench.state(), GroupState::Stable);
-    assert_eq!(bench.heartbeat(1, &ids[0]), Ok(()));
+    assert!(!harness.group_exists());
+    let (ids, _) = harness.stable_group(1);
+    harness.park(join(""));
+    harness.fail_over();
+    assert_eq!(harness.state(), GroupState::Stable);
+    assert_eq!(harness.heartbeat(1, &ids[0]), Ok(()));
 }
 
-// 4.3: unknown keys are ignored, the last of each known key counts.
+// 4.3: unknown keys are ignored, and the last record of each known key wins.
 #[test]
-fn the_last_record_of_a_key_counts() {
+fn last_record_of_a_key_wins() {
     let offset = |offset: i64| {
-        let mut bench = Bench::new();
-        bench.commit(commit(-1, "", offset));
-        bench.log.remove(0)
+        let mut harness = Harness::new();
+        harness.commit(commit(-1, "", offset));
+        harness.log.remove(0)
     };
     let mut loader = Loader::new();
     let [first, last] = [offset(1), offset(2)];
@@ -197,7 +200,7 @@ fn the_last_record_of_a_key_counts() {
             .unwrap();
     }
     assert_eq!(loader.ignored_count(), 5);
-    // A tombstone for what was never there.
+    // Tombstones for keys that never existed.
     loader
         .feed(&RecordKey::encode_group("ghost").unwrap(), None)
         .unwrap();
@@ -205,7 +208,7 @@ fn the_last_record_of_a_key_counts() {
         .feed(&RecordKey::encode_offset("ghost", "t", 0).unwrap(), None)
         .unwrap();
     let mut shard = GroupShard::new(config(), Box::new(uuid::Uuid::nil));
-    shard.start(loader, BEGIN);
+    shard.start(loader, ANY_TIME);
     assert_eq!(fetch_from(&shard, "t", 0).offset, 2);
     assert_eq!(
         shard
@@ -216,12 +219,12 @@ fn the_last_record_of_a_key_counts() {
     );
 }
 
-// 4.3: a damaged record is an error and can be passed over.
+// 4.3: a corrupt record returns an error and can be skipped.
 #[test]
-fn a_damaged_record_can_be_passed_over() {
-    let mut bench = Bench::new();
-    bench.commit(commit(-1, "", 5));
-    let record = &bench.log[0];
+fn corrupt_record_can_be_skipped() {
+    let mut harness = Harness::new();
+    harness.commit(commit(-1, "", 5));
+    let record = &harness.log[0];
     let mut loader = Loader::new();
     loader.feed(&record.key, record.value.as_deref()).unwrap();
     let value = record.value.as_deref().unwrap();
@@ -235,34 +238,34 @@ fn a_damaged_record_can_be_passed_over() {
         Err(RecordError::ValueVersion(9))
     );
     let mut shard = GroupShard::new(config(), Box::new(uuid::Uuid::nil));
-    shard.start(loader, BEGIN);
+    shard.start(loader, ANY_TIME);
     assert_eq!(fetch_from(&shard, "t", 0).offset, 5);
 }
 
-// G-71: a record whose leader is gone still makes a group that works.
+// G-71: a record whose leader is not a member still loads as a valid group.
 #[test]
 fn a_loaded_group_always_has_a_leader() {
-    let mut bench = Bench::new();
-    bench.stable_group(2);
-    let record = bench.log.last().unwrap().clone();
+    let mut harness = Harness::new();
+    harness.stable_group(2);
+    let record = harness.log.last().unwrap().clone();
     let mut value = GroupMetadata::decode(record.value.as_ref().unwrap()).unwrap();
-    value.leader = Some("nobody".to_owned());
+    value.leader = Some("unknown".to_owned());
     let mut loader = Loader::new();
     loader
         .feed(&record.key, Some(&value.encode().unwrap()))
         .unwrap();
     let mut shard = GroupShard::new(config(), Box::new(uuid::Uuid::nil));
-    shard.start(loader, BEGIN);
+    shard.start(loader, ANY_TIME);
     shard.check().unwrap();
 }
 
-// G-1: a group that no longer fits shrinks after loading.
+// G-1: a group that exceeds `group.max.size` rebalances after loading.
 #[test]
 fn a_loaded_group_that_is_too_large_rebalances() {
-    let mut bench = Bench::new();
-    bench.stable_group(3);
+    let mut harness = Harness::new();
+    harness.stable_group(3);
     let mut loader = Loader::new();
-    for record in &bench.log {
+    for record in &harness.log {
         loader.feed(&record.key, record.value.as_deref()).unwrap();
     }
     let mut shard = GroupShard::new(
@@ -272,7 +275,7 @@ fn a_loaded_group_that_is_too_large_rebalances() {
         },
         Box::new(uuid::Uuid::nil),
     );
-    shard.start(loader, BEGIN);
+    shard.start(loader, ANY_TIME);
     shard.check().unwrap();
     assert_eq!(
         shard.describe_group(GROUP).unwrap().state,
@@ -280,15 +283,15 @@ fn a_loaded_group_that_is_too_large_rebalances() {
     );
 }
 
-// G-71: deadlines of the old life do not disturb the new one.
+// G-71: timers from before a failover do not affect the new shard.
 #[test]
 fn a_restarted_shard_has_fresh_deadlines() {
-    let mut bench = Bench::new();
-    bench.park(join(""));
-    bench.fail_over();
+    let mut harness = Harness::new();
+    harness.park(join(""));
+    harness.fail_over();
     assert_eq!(
-        bench.shard.next_deadline_ms(),
-        Some(bench.monotonic_ms + 600_000)
+        harness.shard.next_deadline_ms(),
+        Some(harness.monotonic_ms + 600_000)
     );
-    bench.pass(DELAY_MS);
+    harness.run_for(DELAY_MS);
 }

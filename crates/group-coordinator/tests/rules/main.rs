@@ -1,4 +1,4 @@
-//! The rules of groups, each against a shard with a log beside it.
+//! Tests of the group coordinator's rules, run against a shard with a simulated log.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 

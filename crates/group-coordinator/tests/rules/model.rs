@@ -1,9 +1,16 @@
-//! Random members, a log that may fail, and time: what must hold in every history.
+//! A property test of the group coordinator with random clients, append failures and timing.
 //!
-//! Every request is answered exactly once; generations never fall; all members of a generation
-//! know the same leader and protocol; silent members cannot keep a group from becoming Empty
-//! what is loaded from the log is what is live (G-71); nobody sees an offset that has not
-//! committed, and what has committed counts however late (G-53, X-71). The harness checks the invariants GC-1…GC-8 after every call.
+//! Every history must satisfy these properties:
+//!
+//! - Every request gets exactly one response.
+//! - Generations never decrease.
+//! - All members of a generation see the same leader and protocol.
+//! - Unresponsive members cannot keep a group from becoming Empty.
+//! - The state loaded from the log matches the live state (G-71).
+//! - An offset becomes visible when its append commits, however late, and never before (G-53,
+//!
+//!
+//! The harness checks the invariants GC-1…GC-8 after every call.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +22,9 @@ use strandline_group_coordinator::{
     SyncRequest,
 };
 
-use crate::harness::{Bench, GROUP, commit, config, fetch_from, join, offset_delete, subscription};
+use crate::harness::{
+    GROUP, Harness, commit, config, fetch_from, join, offset_delete, subscription,
+};
 
 const CLIENTS: usize = 4;
 
@@ -41,11 +50,11 @@ enum Step {
     AdminCommit {
         offset: i64,
     },
-    /// Forgets its member id, as after a restart.
+    /// The client loses its member id, as after a restart.
     Crash {
         client: usize,
     },
-    Pass {
+    RunFor {
         ms: i64,
     },
     CommitAppends,
@@ -56,7 +65,7 @@ enum Step {
     DeleteOffsets,
     DeleteTopic,
     FailOver,
-    /// All clients behave for a while, so that histories get beyond the first rebalance.
+    /// All clients join and sync correctly, so that histories get beyond the first rebalance.
     Settle {
         variant: usize,
     },
@@ -73,7 +82,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
         2 => (0_i64..100).prop_map(|offset| Step::AdminCommit { offset }),
         2 => client.prop_map(|client| Step::Crash { client }),
         8 => prop_oneof![0_i64..50, 2_900_i64..3_100, 4_000_i64..12_000, 50_000_i64..70_000]
-            .prop_map(|ms| Step::Pass { ms }),
+            .prop_map(|ms| Step::RunFor { ms }),
         10 => Just(Step::CommitAppends),
         3 => Just(Step::CommitOneAppend),
         2 => Just(Step::FailAppends),
@@ -95,7 +104,7 @@ struct Client {
 }
 
 #[derive(Debug)]
-enum Asked {
+enum Sent {
     Join {
         client: usize,
         requested_id: String,
@@ -109,42 +118,43 @@ enum Asked {
 }
 
 struct World {
-    bench: Bench,
+    harness: Harness,
     clients: Vec<Client>,
-    asked: BTreeMap<RequestId, Asked>,
-    /// Leader and protocol by generation, since the group was last absent.
+    sent: BTreeMap<RequestId, Sent>,
+    /// The leader and protocol of each generation. Cleared on failover and when the group is
+    /// removed.
     generations: BTreeMap<i32, (String, Option<String>)>,
     highest_generation: i32,
 }
 
 impl World {
     fn new(max_size: usize, delay_ms: i64) -> Self {
-        let mut bench = Bench::with(GroupConfig {
+        let mut harness = Harness::with(GroupConfig {
             max_size,
             initial_rebalance_delay_ms: delay_ms,
             ..config()
         });
-        bench.commits_at_once = false;
+        harness.commits_immediately = false;
         let mut clients = vec![Client::default(); CLIENTS];
         for (index, client) in clients.iter_mut().take(2).enumerate() {
             client.instance_id = Some(format!("i{index}"));
         }
-        let (asked, generations) = (BTreeMap::new(), BTreeMap::new());
+        let (sent, generations) = (BTreeMap::new(), BTreeMap::new());
         Self {
-            bench,
+            harness,
             clients,
-            asked,
+            sent,
             generations,
             highest_generation: 0,
         }
     }
 
-    fn send(&mut self, request: Request, asked: Asked) {
-        let id = self.bench.send(request);
-        self.asked.insert(id, asked);
+    fn send(&mut self, request: Request, sent: Sent) {
+        let id = self.harness.send(request);
+        self.sent.insert(id, sent);
     }
 
-    #[expect(clippy::too_many_lines, reason = "one case after the other")]
+    #[expect(clippy::too_many_lines, reason = "one match arm per step")]
     fn run(&mut self, step: &Step) {
         match *step {
             Step::Join { client, variant } => self.join(client, variant),
@@ -161,7 +171,7 @@ impl World {
                     member_id,
                     group_instance_id: instance_id,
                 };
-                self.send(Request::Heartbeat(request), Asked::Other);
+                self.send(Request::Heartbeat(request), Sent::Other);
             }
             Step::Leave { client } => {
                 let Client {
@@ -177,7 +187,7 @@ impl World {
                     group_id: GROUP.to_owned(),
                     members,
                 };
-                self.send(Request::Leave(request), Asked::Other);
+                self.send(Request::Leave(request), Sent::Other);
             }
             Step::Commit { client, offset } => {
                 let Client {
@@ -187,36 +197,36 @@ impl World {
                 } = self.clients[client].clone();
                 let mut request = commit(generation, &member_id, offset);
                 request.group_instance_id = instance_id;
-                self.send(Request::OffsetCommit(request), Asked::Other);
+                self.send(Request::OffsetCommit(request), Sent::Other);
             }
             Step::AdminCommit { offset } => {
-                self.send(Request::OffsetCommit(commit(-1, "", offset)), Asked::Other);
+                self.send(Request::OffsetCommit(commit(-1, "", offset)), Sent::Other);
             }
             Step::Crash { client } => self.clients[client].member_id.clear(),
-            Step::Pass { ms } => self.bench.pass(ms),
-            Step::CommitAppends => self.bench.commit_all(),
+            Step::RunFor { ms } => self.harness.run_for(ms),
+            Step::CommitAppends => self.harness.commit_all(),
             Step::CommitOneAppend => {
-                if let Some(append) = self.bench.appends.pop_front() {
-                    self.bench.write(append.batch);
-                    self.bench.resolve(append.token, Ok(()));
+                if let Some(append) = self.harness.appends.pop_front() {
+                    self.harness.write(append.batch);
+                    self.harness.resolve(append.token, Ok(()));
                 }
             }
-            Step::FailAppends => self.bench.fail_all(AppendError::NotEnoughReplicas),
-            Step::LateAppends => self.bench.late_all(),
+            Step::FailAppends => self.harness.fail_all(AppendError::NotEnoughReplicas),
+            Step::LateAppends => self.harness.time_out_appends(),
             Step::DeleteGroup => {
                 let request = DeleteGroupRequest {
                     group_id: GROUP.to_owned(),
                 };
-                self.send(Request::DeleteGroup(request), Asked::Other);
+                self.send(Request::DeleteGroup(request), Sent::Other);
             }
             Step::DeleteOffsets => {
                 let request = Request::OffsetDelete(offset_delete(&[("t", &[0])]));
-                self.send(request, Asked::Other);
+                self.send(request, Sent::Other);
             }
-            Step::DeleteTopic => self.bench.topics_deleted(&["t"]),
+            Step::DeleteTopic => self.harness.topics_deleted(&["t"]),
             Step::FailOver => {
-                self.bench.fail_over();
-                // A generation that was not written may come again with other members.
+                self.harness.fail_over();
+                // A generation number that was not stored may be reused with other members.
                 self.generations.clear();
                 self.highest_generation = 0;
             }
@@ -231,10 +241,10 @@ impl World {
             (0..CLIENTS).for_each(|client| self.join(client, variant));
             self.take_replies();
         }
-        self.bench.pass(6_500);
+        self.harness.run_for(6_500);
         self.take_replies();
         (0..CLIENTS).for_each(|client| self.sync(client));
-        self.bench.commit_all();
+        self.harness.commit_all();
     }
 
     fn join(&mut self, client: usize, variant: usize) {
@@ -261,7 +271,7 @@ impl World {
         };
         self.send(
             Request::Join(request),
-            Asked::Join {
+            Sent::Join {
                 client,
                 requested_id: member_id,
             },
@@ -274,7 +284,7 @@ impl World {
             generation,
             instance_id,
         } = self.clients[client].clone();
-        // Whoever leads gives everybody the generation and the member's own id.
+        // The leader assigns each member a string with the generation and that member's id.
         let ids = self.clients.iter().map(|client| client.member_id.clone());
         let request = SyncRequest {
             group_id: GROUP.to_owned(),
@@ -289,7 +299,7 @@ impl World {
         };
         self.send(
             Request::Sync(request),
-            Asked::Sync {
+            Sent::Sync {
                 client,
                 generation,
                 member_id,
@@ -298,15 +308,15 @@ impl World {
     }
 
     fn take_replies(&mut self) {
-        let answered = self.asked.keys().filter(|id| self.bench.is_answered(**id));
+        let answered = self.sent.keys().filter(|id| self.harness.has_reply(**id));
         let answered: Vec<RequestId> = answered.copied().collect();
         for id in answered {
-            let Some(asked) = self.asked.remove(&id) else {
+            let Some(sent) = self.sent.remove(&id) else {
                 continue;
             };
-            match (asked, self.bench.reply(id)) {
+            match (sent, self.harness.reply(id)) {
                 (
-                    Asked::Join {
+                    Sent::Join {
                         client,
                         requested_id,
                     },
@@ -315,20 +325,20 @@ impl World {
                     self.on_join_reply(client, &requested_id, reply);
                 }
                 (
-                    Asked::Sync {
+                    Sent::Sync {
                         client,
                         generation,
                         member_id,
                     },
                     Reply::Sync(reply),
                 ) => {
-                    let is_own = format!("{generation} {member_id}");
+                    let expected = format!("{generation} {member_id}");
                     let is_fine = reply.error.is_some()
                         || reply.assignment.is_empty()
                         || reply.assignment.ends_with(member_id.as_bytes())
                         // An assignment outlives the restarts of a static member.
                         || self.clients[client].instance_id.is_some();
-                    assert!(is_fine, "{:?} instead of {is_own}", reply.assignment);
+                    assert!(is_fine, "{:?} instead of {expected}", reply.assignment);
                 }
                 (_, _) => {}
             }
@@ -370,30 +380,31 @@ impl World {
                 .collect();
             assert!(ids.contains(&reply.leader) && ids.len() == reply.members.len());
         }
-        // Static restarts change ids within a generation, so only the protocol is compared then.
-        let told = (reply.leader.clone(), reply.protocol_name.clone());
+        // A static leader's id can change within a generation, so only dynamic leaders are
+        // compared.
+        let reported = (reply.leader.clone(), reply.protocol_name.clone());
         let known = self
             .generations
             .entry(reply.generation_id)
-            .or_insert_with(|| told.clone());
+            .or_insert_with(|| reported.clone());
         assert_eq!(
-            known.1, told.1,
+            known.1, reported.1,
             "one protocol in generation {}",
             reply.generation_id
         );
         let is_static = |id: &str| id.starts_with("i0-") || id.starts_with("i1-");
-        if !is_static(&known.0) && !is_static(&told.0) {
+        if !is_static(&known.0) && !is_static(&reported.0) {
             assert_eq!(
-                known.0, told.0,
+                known.0, reported.0,
                 "one leader in generation {}",
                 reply.generation_id
             );
         }
     }
 
-    /// The generation of a group never falls while the group exists.
+    /// Checks that the generation never decreases while the group exists.
     fn check_generation(&mut self) {
-        if !self.bench.group_exists() {
+        if !self.harness.group_exists() {
             self.highest_generation = 0;
             self.generations.clear();
         }
@@ -406,22 +417,22 @@ impl World {
         self.highest_generation = highest;
     }
 
-    /// what is visible is what a failover would leave, or what a tombstone of a deleted
-    /// topic, which could not be written, has hidden.
+    /// Checks that the visible offset matches the log. It may also be absent, because
+    /// deleting a topic hides its offsets even if the tombstones fail.
     fn check_visible_offset(&self) {
-        let live = self.bench.fetch("t", 0).offset;
-        let stored = fetch_from(&self.bench.loaded(), "t", 0).offset;
+        let live = self.harness.fetch("t", 0).offset;
+        let stored = fetch_from(&self.harness.loaded(), "t", 0).offset;
         assert!(
             live == stored || live == -1,
             "visible {live}, stored {stored}"
         );
     }
 
-    /// G-71: a second coordinator sees what this one sees.
+    /// Checks that a second coordinator loads the same state (G-71).
     fn check_rebuilt(&self) {
-        let loaded = self.bench.loaded();
+        let loaded = self.harness.loaded();
         loaded.check().unwrap();
-        let live = self.bench.shard.describe_group(GROUP);
+        let live = self.harness.shard.describe_group(GROUP);
         match live {
             Ok(group) if group.state == GroupState::Stable => {
                 assert_eq!(loaded.describe_group(GROUP).as_ref(), Ok(&group));
@@ -434,27 +445,27 @@ impl World {
             require_stable: false,
         };
         let stored = loaded.fetch_offsets(&query).unwrap();
-        let live = self.bench.shard.fetch_offsets(&query).unwrap();
+        let live = self.harness.shard.fetch_offsets(&query).unwrap();
         assert!(live == stored || live.is_empty());
     }
 
-    /// all clients vanish; the log works again.
+    /// Stops all clients, lets all appends commit, and checks that the group becomes Empty.
     fn abandon(&mut self) {
         for _ in 0..40 {
-            self.bench.commit_all();
-            self.bench.pass(60_000);
+            self.harness.commit_all();
+            self.harness.run_for(60_000);
             self.take_replies();
         }
-        self.bench.commit_all();
+        self.harness.commit_all();
         self.take_replies();
         assert_eq!(
-            self.bench.unanswered_count(),
+            self.harness.unanswered_count(),
             0,
-            "a request was never answered"
+            "a request got no response"
         );
-        assert!(self.asked.is_empty());
+        assert!(self.sent.is_empty());
         let groups = self
-            .bench
+            .harness
             .shard
             .list_groups(&ListGroupsFilter::default())
             .unwrap();
@@ -469,7 +480,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 400, ..ProptestConfig::default() })]
 
     #[test]
-    fn random_histories_keep_every_promise(
+    fn random_histories_satisfy_all_properties(
         steps in steps(),
         max_size in prop_oneof![Just(usize::MAX), 2_usize..4],
         delay_ms in prop_oneof![Just(0_i64), Just(3_000_i64)],
@@ -479,7 +490,7 @@ proptest! {
             world.run(step);
             world.check_generation();
         }
-        world.bench.commit_all();
+        world.harness.commit_all();
         world.take_replies();
         world.check_rebuilt();
         world.abandon();

@@ -1,7 +1,8 @@
-//! A simulation repeats exactly: the same history leads to the same answers, records and deadlines, byte for byte.
+//! Tests that the group coordinator is deterministic: the same history produces identical
+//! responses, records and deadlines.
 //!
-//! Every hash map has an order of its own, also within one process. If one of them decides the order of an output, two
-//! runs differ.
+//! Each hash map has its own iteration order, even within one process. If that order affects any
+//! output, the two runs differ.
 
 use proptest::prelude::*;
 use strandline_coordinator::{Producer, TransactionEnd};
@@ -10,7 +11,7 @@ use strandline_group_coordinator::{
     TxnOffsetCommitRequest,
 };
 
-use crate::harness::{Bench, commit, commit_topic, join, subscription, sync};
+use crate::harness::{Harness, commit, commit_topic, join, subscription, sync};
 
 const GROUPS: usize = 4;
 const MEMBERS: usize = 3;
@@ -20,26 +21,26 @@ const TOPICS: [&str; 5] = ["a", "b", "c", "d", "e"];
 #[derive(Debug, Clone)]
 enum Step {
     /// All members of a group join, and sync if the rebalance has ended.
-    Gather(usize),
+    JoinAndSync(usize),
     Commit(usize, i64),
     CommitInTransaction(usize, i64),
     EndTransaction(i64, bool),
     DeleteGroup(usize),
     DeleteTopics(usize),
-    Pass(i64),
+    RunFor(i64),
     FailOver,
 }
 
 fn step() -> impl Strategy<Value = Step> {
     let (group, producer) = (0..GROUPS, 0..PRODUCERS);
     prop_oneof![
-        4 => group.clone().prop_map(Step::Gather),
+        4 => group.clone().prop_map(Step::JoinAndSync),
         4 => (group.clone(), 0_i64..100).prop_map(|(g, offset)| Step::Commit(g, offset)),
         6 => (group.clone(), producer.clone()).prop_map(|(g, p)| Step::CommitInTransaction(g, p)),
         3 => (producer, any::<bool>()).prop_map(|(p, commit)| Step::EndTransaction(p, commit)),
         1 => group.prop_map(Step::DeleteGroup),
         1 => (0..TOPICS.len()).prop_map(Step::DeleteTopics),
-        2 => (0_i64..20_000).prop_map(Step::Pass),
+        2 => (0_i64..20_000).prop_map(Step::RunFor),
         1 => Just(Step::FailOver),
     ]
 }
@@ -51,7 +52,7 @@ struct Group {
 }
 
 struct World {
-    bench: Bench,
+    harness: Harness,
     groups: Vec<Group>,
 }
 
@@ -64,9 +65,9 @@ fn producer(id: i64) -> Producer {
 }
 
 impl World {
-    fn take(&mut self, step: &Step) {
+    fn run(&mut self, step: &Step) {
         match *step {
-            Step::Gather(group) => self.gather(group),
+            Step::JoinAndSync(group) => self.join_and_sync(group),
             Step::Commit(group, offset) => {
                 let Group {
                     member_ids,
@@ -79,7 +80,7 @@ impl World {
                         .into(),
                     ..commit(*generation, &member_ids[0], offset)
                 };
-                self.bench.send(Request::OffsetCommit(request));
+                self.harness.send(Request::OffsetCommit(request));
             }
             Step::CommitInTransaction(group, id) => {
                 let request = TxnOffsetCommitRequest {
@@ -90,10 +91,10 @@ impl World {
                     group_instance_id: None,
                     topics: TOPICS.map(|t| commit_topic(t, &[(0, id)])).into(),
                 };
-                self.bench.send(Request::TxnOffsetCommit(request));
+                self.harness.send(Request::TxnOffsetCommit(request));
             }
             Step::EndTransaction(id, committed) => {
-                self.bench.end_transaction(TransactionEnd {
+                self.harness.end_transaction(TransactionEnd {
                     producer: producer(id),
                     committed,
                     coordinator_epoch: 0,
@@ -103,34 +104,34 @@ impl World {
             Step::DeleteGroup(group) => {
                 let group_id = name(group);
                 let request = Request::DeleteGroup(DeleteGroupRequest { group_id });
-                self.bench.send(request);
+                self.harness.send(request);
             }
-            Step::DeleteTopics(from) => self.bench.topics_deleted(&TOPICS[from..]),
-            Step::Pass(ms) => self.bench.pass(ms),
-            Step::FailOver => self.bench.fail_over(),
+            Step::DeleteTopics(from) => self.harness.topics_deleted(&TOPICS[from..]),
+            Step::RunFor(ms) => self.harness.run_for(ms),
+            Step::FailOver => self.harness.fail_over(),
         }
     }
 
-    fn gather(&mut self, group: usize) {
+    fn join_and_sync(&mut self, group: usize) {
         let mut members = self.groups[group].clone();
-        let asked = members.member_ids.each_ref().map(|id| {
-            self.bench.send(Request::Join(JoinRequest {
+        let requests = members.member_ids.each_ref().map(|id| {
+            self.harness.send(Request::Join(JoinRequest {
                 group_id: name(group),
                 protocols: vec![("range".to_owned(), subscription(&TOPICS))],
                 ..join(id)
             }))
         });
-        self.bench.pass(6_500);
-        for (id, member_id) in asked.into_iter().zip(&mut members.member_ids) {
-            if self.bench.is_answered(id) {
-                let reply = self.bench.join_reply(id);
+        self.harness.run_for(6_500);
+        for (id, member_id) in requests.into_iter().zip(&mut members.member_ids) {
+            if self.harness.has_reply(id) {
+                let reply = self.harness.join_reply(id);
                 members.generation = reply.generation_id.max(members.generation);
                 *member_id = reply.member_id;
             }
         }
         let plan = members.member_ids.each_ref().map(|id| (&**id, &**id));
         for member_id in &members.member_ids {
-            self.bench.send(Request::Sync(SyncRequest {
+            self.harness.send(Request::Sync(SyncRequest {
                 group_id: name(group),
                 ..sync(members.generation, member_id, &plan)
             }));
@@ -141,14 +142,14 @@ impl World {
 
 fn transcript(steps: &[Step]) -> String {
     let mut world = World {
-        bench: Bench::new(),
+        harness: Harness::new(),
         groups: vec![Group::default(); GROUPS],
     };
     for step in steps {
-        world.take(step);
+        world.run(step);
     }
-    world.bench.pass(100_000);
-    world.bench.transcript
+    world.harness.run_for(100_000);
+    world.harness.transcript
 }
 
 proptest! {

@@ -1,40 +1,40 @@
-//! SyncGroup and Heartbeat (G-30…G-33, G-40, G-43).
+//! Tests of SyncGroup and Heartbeat (G-30…G-33, G-40, G-43).
 
 use strandline_coordinator::AppendError;
 use strandline_group_coordinator::{GroupError, GroupState, Request, SyncRequest};
 
-use crate::harness::{Bench, DELAY_MS, GROUP, SESSION_MS, commit, join, sync};
+use crate::harness::{DELAY_MS, GROUP, Harness, SESSION_MS, commit, join, sync};
 
-/// Two members in Completing, the leader first.
-fn completing(bench: &mut Bench) -> [String; 2] {
-    let parked = [bench.park(join("")), bench.park(join(""))];
-    bench.pass(2 * DELAY_MS);
-    parked.map(|id| bench.join_reply(id).member_id)
+/// Creates a group of two members in CompletingRebalance. Returns their ids, leader first.
+fn completing(harness: &mut Harness) -> [String; 2] {
+    let parked = [harness.park(join("")), harness.park(join(""))];
+    harness.run_for(2 * DELAY_MS);
+    parked.map(|id| harness.join_reply(id).member_id)
 }
 
-fn sync_error(bench: &mut Bench, request: SyncRequest) -> Option<GroupError> {
-    let id = bench.send(Request::Sync(request));
-    bench.sync_reply(id).error
+fn sync_error(harness: &mut Harness, request: SyncRequest) -> Option<GroupError> {
+    let id = harness.send(Request::Sync(request));
+    harness.sync_reply(id).error
 }
 
-// G-30: the checks, and the table of 4.1.
+// G-30 and the state table in section 4.1.
 #[test]
-fn wrong_syncs_are_refused() {
-    let mut bench = Bench::new();
-    let unknown = sync(1, "nobody", &[]);
+fn invalid_syncs_are_rejected() {
+    let mut harness = Harness::new();
+    let unknown = sync(1, "unknown", &[]);
     assert_eq!(
-        sync_error(&mut bench, unknown.clone()),
+        sync_error(&mut harness, unknown.clone()),
         Some(GroupError::UnknownMemberId)
     );
-    let [leader, _] = completing(&mut bench);
+    let [leader, _] = completing(&mut harness);
     assert_eq!(
-        sync_error(&mut bench, unknown),
+        sync_error(&mut harness, unknown),
         Some(GroupError::UnknownMemberId)
     );
     for generation in [0, 2, -1] {
         let request = sync(generation, &leader, &[]);
         assert_eq!(
-            sync_error(&mut bench, request),
+            sync_error(&mut harness, request),
             Some(GroupError::IllegalGeneration)
         );
     }
@@ -43,7 +43,7 @@ fn wrong_syncs_are_refused() {
         ..sync(1, &leader, &[])
     };
     assert_eq!(
-        sync_error(&mut bench, wrong_type),
+        sync_error(&mut harness, wrong_type),
         Some(GroupError::InconsistentGroupProtocol)
     );
     let wrong_name = SyncRequest {
@@ -51,79 +51,83 @@ fn wrong_syncs_are_refused() {
         ..sync(1, &leader, &[])
     };
     assert_eq!(
-        sync_error(&mut bench, wrong_name),
+        sync_error(&mut harness, wrong_name),
         Some(GroupError::InconsistentGroupProtocol)
     );
-    assert_eq!(bench.state(), GroupState::CompletingRebalance);
+    assert_eq!(harness.state(), GroupState::CompletingRebalance);
 }
 
-// G-30: in Preparing the member is told to rejoin.
+// G-30: in PreparingRebalance the member must rejoin.
 #[test]
-fn a_sync_while_preparing_is_told_to_rejoin() {
-    let mut bench = Bench::new();
-    let (ids, generation) = bench.stable_group(2);
-    bench.park(join(&ids[0]));
+fn sync_while_preparing_returns_rebalance_in_progress() {
+    let mut harness = Harness::new();
+    let (ids, generation) = harness.stable_group(2);
+    harness.park(join(&ids[0]));
     let request = sync(generation, &ids[1], &[]);
     assert_eq!(
-        sync_error(&mut bench, request),
+        sync_error(&mut harness, request),
         Some(GroupError::RebalanceInProgress)
     );
 }
 
-// G-31: nobody is answered before the assignment has committed.
+// G-31: no response is sent before the assignment has committed.
 #[test]
 fn syncs_wait_for_the_append() {
-    let mut bench = Bench::new();
-    let [leader, follower] = completing(&mut bench);
-    bench.commits_at_once = false;
-    let early = bench.send_sync(1, &follower, &[]);
-    assert!(bench.appends.is_empty(), "a follower's sync writes nothing");
-    let decisive = bench.send_sync(1, &leader, &[(&leader, "one"), (&follower, "two")]);
-    assert_eq!(bench.appends.len(), 1);
-    assert!(!bench.is_answered(early) && !bench.is_answered(decisive));
-    assert_eq!(bench.state(), GroupState::CompletingRebalance);
+    let mut harness = Harness::new();
+    let [leader, follower] = completing(&mut harness);
+    harness.commits_immediately = false;
+    let early = harness.send_sync(1, &follower, &[]);
+    assert!(
+        harness.appends.is_empty(),
+        "a follower's sync writes nothing"
+    );
+    let leader_sync = harness.send_sync(1, &leader, &[(&leader, "one"), (&follower, "two")]);
+    assert_eq!(harness.appends.len(), 1);
+    assert!(!harness.has_reply(early) && !harness.has_reply(leader_sync));
+    assert_eq!(harness.state(), GroupState::CompletingRebalance);
 
-    bench.commit_all();
-    let reply = bench.sync_reply(early);
+    harness.commit_all();
+    let reply = harness.sync_reply(early);
     assert_eq!((reply.error, &reply.assignment[..]), (None, &b"two"[..]));
     assert_eq!(reply.protocol_type.as_deref(), Some("consumer"));
     assert_eq!(reply.protocol_name.as_deref(), Some("range"));
-    assert_eq!(&bench.sync_reply(decisive).assignment[..], b"one");
-    assert_eq!(bench.state(), GroupState::Stable);
+    assert_eq!(&harness.sync_reply(leader_sync).assignment[..], b"one");
+    assert_eq!(harness.state(), GroupState::Stable);
 }
 
-// G-31, X-21: who is not in the plan gets empty bytes.
+// G-31, X-21: a member that the leader omits gets an empty assignment.
 #[test]
-fn a_member_without_a_plan_gets_empty_bytes() {
-    let mut bench = Bench::new();
-    let [leader, follower] = completing(&mut bench);
-    bench.send_sync(1, &leader, &[(&leader, "all"), ("stranger", "nothing")]);
-    let id = bench.send_sync(1, &follower, &[]);
-    let reply = bench.sync_reply(id);
+fn omitted_member_gets_an_empty_assignment() {
+    let mut harness = Harness::new();
+    let [leader, follower] = completing(&mut harness);
+    harness.send_sync(1, &leader, &[(&leader, "all"), ("stranger", "nothing")]);
+    let id = harness.send_sync(1, &follower, &[]);
+    let reply = harness.sync_reply(id);
     assert_eq!(reply.error, None);
     assert!(reply.assignment.is_empty());
 }
 
-// G-31: the retry of a leader's sync does not write twice, nor is the first left hanging.
+// G-31: a retry of the leader's sync does not write again, and the first request gets an error.
 #[test]
 fn a_leaders_retry_waits_for_the_same_append() {
-    let mut bench = Bench::new();
-    let [leader, _] = completing(&mut bench);
-    bench.commits_at_once = false;
-    let first = bench.send_sync(1, &leader, &[(&leader, "one")]);
-    let second = bench.send_sync(1, &leader, &[(&leader, "one")]);
-    assert_eq!(bench.appends.len(), 1);
+    let mut harness = Harness::new();
+    let [leader, _] = completing(&mut harness);
+    harness.commits_immediately = false;
+    let first = harness.send_sync(1, &leader, &[(&leader, "one")]);
+    let second = harness.send_sync(1, &leader, &[(&leader, "one")]);
+    assert_eq!(harness.appends.len(), 1);
     assert_eq!(
-        bench.sync_reply(first).error,
+        harness.sync_reply(first).error,
         Some(GroupError::RebalanceInProgress)
     );
-    bench.commit_all();
-    assert_eq!(&bench.sync_reply(second).assignment[..], b"one");
+    harness.commit_all();
+    assert_eq!(&harness.sync_reply(second).assignment[..], b"one");
 }
 
-// G-31, G-70, X-16: a failed write is told to all, mapped, and the group rebalances.
+// G-31, G-70, X-16: after a failed append, all members get the mapped error and the group
+// rebalances.
 #[test]
-fn a_failed_append_starts_over() {
+fn failed_append_starts_a_rebalance() {
     let mappings = [
         (
             AppendError::UnknownTopicOrPartition,
@@ -150,105 +154,106 @@ fn a_failed_append_starts_over() {
         ),
         (AppendError::Unknown, GroupError::UnknownServerError),
     ];
-    for (cause, told) in mappings {
-        let mut bench = Bench::new();
-        let [leader, follower] = completing(&mut bench);
-        bench.commits_at_once = false;
+    for (cause, expected) in mappings {
+        let mut harness = Harness::new();
+        let [leader, follower] = completing(&mut harness);
+        harness.commits_immediately = false;
         let syncs = [
-            bench.send_sync(1, &follower, &[]),
-            bench.send_sync(1, &leader, &[(&follower, "x")]),
+            harness.send_sync(1, &follower, &[]),
+            harness.send_sync(1, &leader, &[(&follower, "x")]),
         ];
-        bench.fail_all(cause);
+        harness.fail_all(cause);
         for id in syncs {
-            let reply = bench.sync_reply(id);
-            assert_eq!(reply.error, Some(told), "{cause}");
+            let reply = harness.sync_reply(id);
+            assert_eq!(reply.error, Some(expected), "{cause}");
             assert!(reply.assignment.is_empty());
         }
-        assert_eq!(bench.state(), GroupState::PreparingRebalance);
-        bench.park(join(&follower));
-        assert_eq!(bench.join(join(&leader)).generation_id, 2);
+        assert_eq!(harness.state(), GroupState::PreparingRebalance);
+        harness.park(join(&follower));
+        assert_eq!(harness.join(join(&leader)).generation_id, 2);
     }
 }
 
-// G-31: the result of an append that a rebalance has overtaken changes nothing.
+// G-31: the result of an append is ignored if a new rebalance has started.
 #[test]
-fn an_overtaken_append_is_ignored() {
+fn append_result_is_ignored_after_a_new_rebalance() {
     for fails in [false, true] {
-        let mut bench = Bench::new();
-        let [leader, follower] = completing(&mut bench);
-        bench.commits_at_once = false;
-        let id = bench.send_sync(1, &leader, &[(&leader, "old")]);
-        bench.leave(&[(&follower, None)]);
+        let mut harness = Harness::new();
+        let [leader, follower] = completing(&mut harness);
+        harness.commits_immediately = false;
+        let id = harness.send_sync(1, &leader, &[(&leader, "old")]);
+        harness.leave(&[(&follower, None)]);
         assert_eq!(
-            bench.sync_reply(id).error,
+            harness.sync_reply(id).error,
             Some(GroupError::RebalanceInProgress)
         );
-        assert_eq!(bench.join(join(&leader)).generation_id, 2);
+        assert_eq!(harness.join(join(&leader)).generation_id, 2);
         if fails {
-            bench.fail_all(AppendError::StorageError);
+            harness.fail_all(AppendError::StorageError);
         } else {
-            bench.commit_all();
+            harness.commit_all();
         }
-        assert_eq!(bench.state(), GroupState::CompletingRebalance);
-        let id = bench.send_sync(2, &leader, &[(&leader, "new")]);
-        bench.commit_all();
-        assert_eq!(&bench.sync_reply(id).assignment[..], b"new");
+        assert_eq!(harness.state(), GroupState::CompletingRebalance);
+        let id = harness.send_sync(2, &leader, &[(&leader, "new")]);
+        harness.commit_all();
+        assert_eq!(&harness.sync_reply(id).assignment[..], b"new");
     }
 }
 
-// 4.1: in Stable each gets its assignment again.
+// 4.1: in Stable, a sync returns the member's current assignment.
 #[test]
 fn a_sync_in_stable_returns_the_assignment() {
-    let mut bench = Bench::new();
-    let (ids, generation) = bench.stable_group(2);
-    let id = bench.send_sync(generation, &ids[1], &[]);
-    assert_eq!(bench.sync_reply(id).assignment, ids[1].as_bytes());
-    assert_eq!(bench.log.len(), 1);
+    let mut harness = Harness::new();
+    let (ids, generation) = harness.stable_group(2);
+    let id = harness.send_sync(generation, &ids[1], &[]);
+    assert_eq!(harness.sync_reply(id).assignment, ids[1].as_bytes());
+    assert_eq!(harness.log.len(), 1);
 }
 
 // G-40: errors of heartbeats.
 #[test]
-fn wrong_heartbeats_are_refused() {
-    let mut bench = Bench::new();
+fn invalid_heartbeats_are_rejected() {
+    let mut harness = Harness::new();
     assert_eq!(
-        bench.heartbeat(1, "nobody"),
+        harness.heartbeat(1, "unknown"),
         Err(GroupError::UnknownMemberId)
     );
-    let (ids, generation) = bench.stable_group(1);
+    let (ids, generation) = harness.stable_group(1);
     assert_eq!(
-        bench.heartbeat(generation, "nobody"),
+        harness.heartbeat(generation, "unknown"),
         Err(GroupError::UnknownMemberId)
     );
     assert_eq!(
-        bench.heartbeat(generation + 1, &ids[0]),
+        harness.heartbeat(generation + 1, &ids[0]),
         Err(GroupError::IllegalGeneration)
     );
     assert_eq!(
-        bench.heartbeat_as(generation, &ids[0], Some("i")),
+        harness.heartbeat_as(generation, &ids[0], Some("i")),
         Err(GroupError::UnknownMemberId)
     );
-    assert_eq!(bench.heartbeat(generation, &ids[0]), Ok(()));
-    bench.leave(&[(&ids[0], None)]);
+    assert_eq!(harness.heartbeat(generation, &ids[0]), Ok(()));
+    harness.leave(&[(&ids[0], None)]);
     assert_eq!(
-        bench.heartbeat(generation, &ids[0]),
+        harness.heartbeat(generation, &ids[0]),
         Err(GroupError::UnknownMemberId)
     );
 }
 
-// G-40: in Completing a heartbeat is fine. G-43: in Preparing it says 27 until the rejoin.
+// G-40: a heartbeat succeeds in CompletingRebalance. G-43: in PreparingRebalance it returns
+// REBALANCE_IN_PROGRESS (27) until the rejoin.
 #[test]
-fn heartbeats_tell_the_phase() {
-    let mut bench = Bench::new();
-    let [leader, follower] = completing(&mut bench);
-    assert_eq!(bench.heartbeat(1, &leader), Ok(()));
-    bench.park(crate::harness::join_with(
+fn heartbeat_reports_a_rebalance_only_while_preparing() {
+    let mut harness = Harness::new();
+    let [leader, follower] = completing(&mut harness);
+    assert_eq!(harness.heartbeat(1, &leader), Ok(()));
+    harness.park(crate::harness::join_with(
         &follower,
         &[("range", "changed")],
     ));
     for _ in 0..5 {
-        bench.pass(SESSION_MS - 1);
+        harness.run_for(SESSION_MS - 1);
         assert_eq!(
-            bench.heartbeat(1, &leader),
+            harness.heartbeat(1, &leader),
             Err(GroupError::RebalanceInProgress)
         );
     }
@@ -257,64 +262,68 @@ fn heartbeats_tell_the_phase() {
 // G-40: heartbeat, join, sync and commit each keep the session alive.
 #[test]
 fn every_request_of_a_member_keeps_it_alive() {
-    let mut bench = Bench::new();
-    let (ids, generation) = bench.stable_group(2);
+    let mut harness = Harness::new();
+    let (ids, generation) = harness.stable_group(2);
     let (leader, follower) = (&ids[0], &ids[1]);
     for round in 0..12 {
-        bench.pass(SESSION_MS - 1);
-        assert_eq!(bench.heartbeat(generation, leader), Ok(()), "round {round}");
+        harness.run_for(SESSION_MS - 1);
+        assert_eq!(
+            harness.heartbeat(generation, leader),
+            Ok(()),
+            "round {round}"
+        );
         match round % 4 {
-            0 => assert_eq!(bench.heartbeat(generation, follower), Ok(())),
-            1 => assert_eq!(bench.join(join(follower)).error, None),
+            0 => assert_eq!(harness.heartbeat(generation, follower), Ok(())),
+            1 => assert_eq!(harness.join(join(follower)).error, None),
             2 => {
-                let id = bench.send_sync(generation, follower, &[]);
-                assert_eq!(bench.sync_reply(id).error, None);
+                let id = harness.send_sync(generation, follower, &[]);
+                assert_eq!(harness.sync_reply(id).error, None);
             }
-            _ => assert_eq!(bench.commit(commit(generation, follower, 1)), None),
+            _ => assert_eq!(harness.commit(commit(generation, follower, 1)), None),
         }
     }
-    assert_eq!(bench.state(), GroupState::Stable);
-    // But a refused one does not.
-    bench.pass(SESSION_MS - 1);
-    assert_eq!(bench.heartbeat(generation, leader), Ok(()));
+    assert_eq!(harness.state(), GroupState::Stable);
+    // A rejected request does not renew the session.
+    harness.run_for(SESSION_MS - 1);
+    assert_eq!(harness.heartbeat(generation, leader), Ok(()));
     assert_eq!(
-        bench.heartbeat(generation + 1, follower),
+        harness.heartbeat(generation + 1, follower),
         Err(GroupError::IllegalGeneration)
     );
-    bench.pass(1);
-    assert_eq!(bench.state(), GroupState::PreparingRebalance);
+    harness.run_for(1);
+    assert_eq!(harness.state(), GroupState::PreparingRebalance);
 }
 
-// G-30: other groups are other groups.
+// G-30: a member id is valid only in its own group.
 #[test]
-fn groups_do_not_touch_each_other() {
-    let mut bench = Bench::new();
-    let (ids, generation) = bench.stable_group(1);
+fn member_id_is_unknown_in_another_group() {
+    let mut harness = Harness::new();
+    let (ids, generation) = harness.stable_group(1);
     let mut other = sync(generation, &ids[0], &[]);
     other.group_id = format!("{GROUP}2");
     assert_eq!(
-        sync_error(&mut bench, other),
+        sync_error(&mut harness, other),
         Some(GroupError::UnknownMemberId)
     );
 }
 
-// G-40: a session begins anew when the assignment is delivered, not when it was asked for.
+// G-40: the session restarts when the assignment is delivered, not only when it is requested.
 #[test]
-fn the_wait_for_an_assignment_does_not_count() {
-    let mut bench = Bench::new();
-    let [leader, follower] = completing(&mut bench);
-    bench.commits_at_once = false;
-    let waiting = bench.send_sync(1, &follower, &[]);
-    bench.send_sync(1, &leader, &[]);
-    bench.pass(SESSION_MS - 1);
-    bench.commit_all();
-    assert_eq!(bench.sync_reply(waiting).error, None);
-    bench.pass(SESSION_MS - 1);
-    assert_eq!(bench.state(), GroupState::Stable);
-    assert_eq!(bench.heartbeat(1, &leader), Ok(()));
-    bench.pass(1);
+fn session_restarts_when_the_assignment_is_delivered() {
+    let mut harness = Harness::new();
+    let [leader, follower] = completing(&mut harness);
+    harness.commits_immediately = false;
+    let waiting = harness.send_sync(1, &follower, &[]);
+    harness.send_sync(1, &leader, &[]);
+    harness.run_for(SESSION_MS - 1);
+    harness.commit_all();
+    assert_eq!(harness.sync_reply(waiting).error, None);
+    harness.run_for(SESSION_MS - 1);
+    assert_eq!(harness.state(), GroupState::Stable);
+    assert_eq!(harness.heartbeat(1, &leader), Ok(()));
+    harness.run_for(1);
     assert_eq!(
-        bench.heartbeat(1, &follower),
+        harness.heartbeat(1, &follower),
         Err(GroupError::UnknownMemberId)
     );
 }

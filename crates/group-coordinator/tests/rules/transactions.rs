@@ -1,11 +1,11 @@
-//! Offsets that are committed in transactions (G-56, G-62, T-20…T-23, T-43).
+//! Tests of transactional offset commits (G-56, G-62, T-20…T-23, T-43).
 
 use strandline_coordinator::{AppendBatch, AppendError, Producer, TransactionEnd};
 use strandline_group_coordinator::{
     GroupError, GroupState, OffsetFetchQuery, Reply, Request, TxnOffsetCommitRequest,
 };
 
-use crate::harness::{Bench, GROUP, commit, commit_topic, join, offset_delete};
+use crate::harness::{GROUP, Harness, commit, commit_topic, join, offset_delete};
 
 const PRODUCER: Producer = Producer { id: 7, epoch: 0 };
 const OTHER: Producer = Producer { id: 8, epoch: 0 };
@@ -22,35 +22,35 @@ fn txn(producer: Producer, offset: i64) -> TxnOffsetCommitRequest {
     }
 }
 
-fn send(bench: &mut Bench, request: TxnOffsetCommitRequest) -> Option<GroupError> {
-    let id = bench.send(Request::TxnOffsetCommit(request));
-    let Reply::TxnOffsetCommit(reply) = bench.reply(id) else {
+fn send(harness: &mut Harness, request: TxnOffsetCommitRequest) -> Option<GroupError> {
+    let id = harness.send(Request::TxnOffsetCommit(request));
+    let Reply::TxnOffsetCommit(reply) = harness.reply(id) else {
         panic!("not a transactional commit")
     };
     reply.topics[0].partitions[0].1
 }
 
-fn end(bench: &mut Bench, producer: Producer, committed: bool) -> Result<(), AppendError> {
-    let id = bench.end_transaction(TransactionEnd {
+fn end(harness: &mut Harness, producer: Producer, committed: bool) -> Result<(), AppendError> {
+    let id = harness.end_transaction(TransactionEnd {
         producer,
         committed,
         coordinator_epoch: 0,
         raises_epoch: false,
     });
-    let Reply::TransactionEnd(result) = bench.reply(id) else {
+    let Reply::TransactionEnd(result) = harness.reply(id) else {
         panic!("not a marker")
     };
     result
 }
 
-/// The offset for who insists on a stable one: `None` while it is undecided.
-fn stable(bench: &Bench) -> Option<i64> {
+/// Fetches the offset with `require_stable`. Returns `None` if it is unstable.
+fn stable(harness: &Harness) -> Option<i64> {
     let query = OffsetFetchQuery {
         group_id: GROUP.to_owned(),
         topics: Some(vec![("t".to_owned(), vec![0])]),
         require_stable: true,
     };
-    let fetched = bench.shard.fetch_offsets(&query).unwrap();
+    let fetched = harness.shard.fetch_offsets(&query).unwrap();
     let fetched = &fetched[0].partitions[0];
     match fetched.error {
         None => Some(fetched.offset),
@@ -61,111 +61,115 @@ fn stable(bench: &Bench) -> Option<i64> {
 
 // G-56, G-62, T-22
 #[test]
-fn an_offset_counts_when_the_marker_is_written() {
-    let mut bench = Bench::new();
-    bench.commit(commit(-1, "", 3));
-    assert_eq!(send(&mut bench, txn(PRODUCER, 10)), None);
-    let written = bench.batches.last().unwrap();
+fn offset_becomes_visible_when_the_marker_is_written() {
+    let mut harness = Harness::new();
+    harness.commit(commit(-1, "", 3));
+    assert_eq!(send(&mut harness, txn(PRODUCER, 10)), None);
+    let written = harness.batches.last().unwrap();
     assert!(matches!(written, AppendBatch::Transactional(p, _) if *p == PRODUCER));
-    assert_eq!(bench.fetch("t", 0).offset, 3, "invisible");
-    assert_eq!(stable(&bench), None);
-    assert_eq!(end(&mut bench, PRODUCER, true), Ok(()));
-    assert_eq!(stable(&bench), Some(10));
-    assert_eq!(bench.shard.open_transaction_count(), 0);
+    assert_eq!(harness.fetch("t", 0).offset, 3, "invisible");
+    assert_eq!(stable(&harness), None);
+    assert_eq!(end(&mut harness, PRODUCER, true), Ok(()));
+    assert_eq!(stable(&harness), Some(10));
+    assert_eq!(harness.shard.open_transaction_count(), 0);
 }
 
 // G-62
 #[test]
-fn an_abort_drops_it() {
-    let mut bench = Bench::new();
-    bench.commit(commit(-1, "", 3));
-    send(&mut bench, txn(PRODUCER, 10));
-    end(&mut bench, PRODUCER, false).unwrap();
-    assert_eq!(stable(&bench), Some(3));
-    // A group that has nothing else is not kept for it.
-    let mut bench = Bench::new();
-    send(&mut bench, txn(PRODUCER, 10));
-    assert!(bench.group_exists());
-    end(&mut bench, PRODUCER, false).unwrap();
-    assert!(!bench.group_exists());
+fn abort_drops_pending_offsets() {
+    let mut harness = Harness::new();
+    harness.commit(commit(-1, "", 3));
+    send(&mut harness, txn(PRODUCER, 10));
+    end(&mut harness, PRODUCER, false).unwrap();
+    assert_eq!(stable(&harness), Some(3));
+    // A group that had only the aborted offset is removed.
+    let mut harness = Harness::new();
+    send(&mut harness, txn(PRODUCER, 10));
+    assert!(harness.group_exists());
+    end(&mut harness, PRODUCER, false).unwrap();
+    assert!(!harness.group_exists());
 }
 
 // G-62
 #[test]
-fn of_several_commits_the_last_in_the_log_counts() {
-    let mut bench = Bench::new();
-    send(&mut bench, txn(PRODUCER, 10));
-    send(&mut bench, txn(PRODUCER, 11));
-    end(&mut bench, PRODUCER, true).unwrap();
-    assert_eq!(stable(&bench), Some(11));
-    // A plain commit that came later wins over the transaction that ends after it.
-    send(&mut bench, txn(PRODUCER, 20));
-    bench.commit(commit(-1, "", 15));
-    end(&mut bench, PRODUCER, true).unwrap();
-    assert_eq!(stable(&bench), Some(15));
-    // And of two transactions the one that wrote later, whichever ends first.
-    send(&mut bench, txn(OTHER, 30));
-    send(&mut bench, txn(PRODUCER, 31));
-    end(&mut bench, PRODUCER, true).unwrap();
-    assert_eq!(stable(&bench), None, "the other one is open still");
-    end(&mut bench, OTHER, true).unwrap();
-    assert_eq!(stable(&bench), Some(31));
+fn last_commit_in_log_order_wins() {
+    let mut harness = Harness::new();
+    send(&mut harness, txn(PRODUCER, 10));
+    send(&mut harness, txn(PRODUCER, 11));
+    end(&mut harness, PRODUCER, true).unwrap();
+    assert_eq!(stable(&harness), Some(11));
+    // A later plain commit wins, even though the transaction ends after it.
+    send(&mut harness, txn(PRODUCER, 20));
+    harness.commit(commit(-1, "", 15));
+    end(&mut harness, PRODUCER, true).unwrap();
+    assert_eq!(stable(&harness), Some(15));
+    // Between two transactions, the later write wins, whichever transaction ends first.
+    send(&mut harness, txn(OTHER, 30));
+    send(&mut harness, txn(PRODUCER, 31));
+    end(&mut harness, PRODUCER, true).unwrap();
+    assert_eq!(
+        stable(&harness),
+        None,
+        "the other transaction is still open"
+    );
+    end(&mut harness, OTHER, true).unwrap();
+    assert_eq!(stable(&harness), Some(31));
 }
 
-// T-43: the same answers after a failover, at each stage.
+// T-43: at each stage, fetches return the same result after a failover.
 #[test]
-fn a_successor_sees_the_same() {
-    let mut bench = Bench::new();
-    bench.commit(commit(-1, "", 3));
-    send(&mut bench, txn(PRODUCER, 10));
-    bench.fail_over();
-    assert_eq!((stable(&bench), bench.fetch("t", 0).offset), (None, 3));
-    end(&mut bench, PRODUCER, true).unwrap();
-    bench.fail_over();
-    assert_eq!(stable(&bench), Some(10));
-    send(&mut bench, txn(PRODUCER, 20));
-    bench.commit(commit(-1, "", 15));
-    end(&mut bench, PRODUCER, true).unwrap();
-    bench.fail_over();
-    assert_eq!(stable(&bench), Some(15), "places in the log are kept");
-    send(&mut bench, txn(PRODUCER, 30));
-    end(&mut bench, PRODUCER, false).unwrap();
-    bench.fail_over();
-    assert_eq!(stable(&bench), Some(15));
+fn transactional_offsets_survive_failover() {
+    let mut harness = Harness::new();
+    harness.commit(commit(-1, "", 3));
+    send(&mut harness, txn(PRODUCER, 10));
+    harness.fail_over();
+    assert_eq!((stable(&harness), harness.fetch("t", 0).offset), (None, 3));
+    end(&mut harness, PRODUCER, true).unwrap();
+    harness.fail_over();
+    assert_eq!(stable(&harness), Some(10));
+    send(&mut harness, txn(PRODUCER, 20));
+    harness.commit(commit(-1, "", 15));
+    end(&mut harness, PRODUCER, true).unwrap();
+    harness.fail_over();
+    assert_eq!(stable(&harness), Some(15), "loading preserves log order");
+    send(&mut harness, txn(PRODUCER, 30));
+    end(&mut harness, PRODUCER, false).unwrap();
+    harness.fail_over();
+    assert_eq!(stable(&harness), Some(15));
 }
 
-// T-43: the marker was written before the answer of the commit came.
+// T-43: the marker's append result arrives before the offset commit's result.
 #[test]
 fn results_in_any_order_are_applied_in_the_order_of_the_log() {
-    let mut bench = Bench::new();
-    bench.commits_at_once = false;
-    let commit_id = bench.send(Request::TxnOffsetCommit(txn(PRODUCER, 10)));
-    let end_id = bench.end_transaction(TransactionEnd {
+    let mut harness = Harness::new();
+    harness.commits_immediately = false;
+    let commit_id = harness.send(Request::TxnOffsetCommit(txn(PRODUCER, 10)));
+    let end_id = harness.end_transaction(TransactionEnd {
         producer: PRODUCER,
         committed: true,
         coordinator_epoch: 0,
         raises_epoch: false,
     });
-    // The producer's next transaction is on its way, too.
-    let next_id = bench.send(Request::TxnOffsetCommit(txn(PRODUCER, 20)));
-    let appends: Vec<_> = bench.appends.drain(..).collect();
-    bench.resolve(appends[1].token, Ok(()));
-    assert!(!bench.is_answered(end_id));
-    bench.resolve(appends[0].token, Ok(()));
-    assert!(bench.is_answered(commit_id) && bench.is_answered(end_id));
-    assert_eq!(bench.fetch("t", 0).offset, 10);
-    assert_eq!(stable(&bench), None, "the next transaction is open");
-    bench.resolve(appends[2].token, Ok(()));
-    assert!(bench.is_answered(next_id));
-    bench.commits_at_once = true;
-    end(&mut bench, PRODUCER, false).unwrap();
-    assert_eq!(stable(&bench), Some(10));
+    // A commit of the producer's next transaction is also in flight.
+    let next_id = harness.send(Request::TxnOffsetCommit(txn(PRODUCER, 20)));
+    let appends: Vec<_> = harness.appends.drain(..).collect();
+    harness.resolve(appends[1].token, Ok(()));
+    assert!(!harness.has_reply(end_id));
+    harness.resolve(appends[0].token, Ok(()));
+    assert!(harness.has_reply(commit_id) && harness.has_reply(end_id));
+    assert_eq!(harness.fetch("t", 0).offset, 10);
+    assert_eq!(stable(&harness), None, "the next transaction is open");
+    harness.resolve(appends[2].token, Ok(()));
+    assert!(harness.has_reply(next_id));
+    harness.commits_immediately = true;
+    end(&mut harness, PRODUCER, false).unwrap();
+    assert_eq!(stable(&harness), Some(10));
 }
 
 // T-23, P-70
 #[test]
-fn a_commit_that_the_log_refuses_leaves_nothing() {
-    for (refused, told) in [
+fn failed_transactional_commit_leaves_no_state() {
+    for (refused, expected) in [
         (
             AppendError::InvalidProducerEpoch,
             GroupError::InvalidProducerEpoch,
@@ -180,148 +184,158 @@ fn a_commit_that_the_log_refuses_leaves_nothing() {
             GroupError::CoordinatorNotAvailable,
         ),
     ] {
-        let mut bench = Bench::new();
-        bench.commits_at_once = false;
-        let id = bench.send(Request::TxnOffsetCommit(txn(PRODUCER, 10)));
-        bench.fail_all(refused);
-        let Reply::TxnOffsetCommit(reply) = bench.reply(id) else {
+        let mut harness = Harness::new();
+        harness.commits_immediately = false;
+        let id = harness.send(Request::TxnOffsetCommit(txn(PRODUCER, 10)));
+        harness.fail_all(refused);
+        let Reply::TxnOffsetCommit(reply) = harness.reply(id) else {
             panic!("not a transactional commit")
         };
-        assert_eq!(reply.topics[0].partitions[0].1, Some(told));
-        assert_eq!(stable(&bench), Some(-1));
-        assert!(!bench.group_exists() && bench.shard.open_transaction_count() == 0);
+        assert_eq!(reply.topics[0].partitions[0].1, Some(expected));
+        assert_eq!(stable(&harness), Some(-1));
+        assert!(!harness.group_exists() && harness.shard.open_transaction_count() == 0);
     }
 }
 
-// T-40: nothing has ended if the marker is not there.
+// T-40: the transaction stays open until its marker is written.
 #[test]
-fn a_marker_that_is_not_written_ends_nothing() {
-    let mut bench = Bench::new();
-    send(&mut bench, txn(PRODUCER, 10));
-    bench.commits_at_once = false;
-    let id = bench.end_transaction(TransactionEnd {
+fn failed_marker_keeps_the_transaction_open() {
+    let mut harness = Harness::new();
+    send(&mut harness, txn(PRODUCER, 10));
+    harness.commits_immediately = false;
+    let id = harness.end_transaction(TransactionEnd {
         producer: PRODUCER,
         committed: true,
         coordinator_epoch: 0,
         raises_epoch: false,
     });
-    bench.fail_all(AppendError::NotEnoughReplicas);
+    harness.fail_all(AppendError::NotEnoughReplicas);
     let refused = Reply::TransactionEnd(Err(AppendError::NotEnoughReplicas));
-    assert_eq!(bench.reply(id), refused);
-    assert_eq!(stable(&bench), None);
-    bench.commits_at_once = true;
-    end(&mut bench, PRODUCER, true).unwrap();
-    assert_eq!(stable(&bench), Some(10));
+    assert_eq!(harness.reply(id), refused);
+    assert_eq!(stable(&harness), None);
+    harness.commits_immediately = true;
+    end(&mut harness, PRODUCER, true).unwrap();
+    assert_eq!(stable(&harness), Some(10));
 }
 
 // T-21
 #[test]
 fn members_are_checked_as_for_a_plain_commit() {
-    let mut bench = Bench::new();
+    let mut harness = Harness::new();
     let unknown = TxnOffsetCommitRequest {
         generation_id: 1,
         member_id: "m".to_owned(),
         ..txn(PRODUCER, 1)
     };
     assert_eq!(
-        send(&mut bench, unknown.clone()),
+        send(&mut harness, unknown.clone()),
         Some(GroupError::IllegalGeneration),
         "no such group"
     );
-    let (members, generation_id) = bench.stable_group(1);
-    assert_eq!(send(&mut bench, unknown), Some(GroupError::UnknownMemberId));
+    let (members, generation_id) = harness.stable_group(1);
+    assert_eq!(
+        send(&mut harness, unknown),
+        Some(GroupError::UnknownMemberId)
+    );
     let member = |generation_id| TxnOffsetCommitRequest {
         generation_id,
         member_id: members[0].clone(),
         ..txn(PRODUCER, 1)
     };
     assert_eq!(
-        send(&mut bench, member(generation_id - 1)),
+        send(&mut harness, member(generation_id - 1)),
         Some(GroupError::IllegalGeneration)
     );
-    assert_eq!(send(&mut bench, member(generation_id)), None);
-    // Clients of old name neither.
-    assert_eq!(send(&mut bench, txn(PRODUCER, 2)), None);
-    // And a rebalance is no obstacle.
-    bench.send(Request::Join(join(&members[0])));
-    bench.pass(1);
-    let state = bench.state();
+    assert_eq!(send(&mut harness, member(generation_id)), None);
+    // Old clients send neither member id nor generation.
+    assert_eq!(send(&mut harness, txn(PRODUCER, 2)), None);
+    // A rebalancing group also accepts the commit.
+    harness.send(Request::Join(join(&members[0])));
+    harness.run_for(1);
+    let state = harness.state();
     assert!(matches!(
         state,
         GroupState::PreparingRebalance | GroupState::CompletingRebalance
     ));
     let generation_id = generation_id + i32::from(state == GroupState::CompletingRebalance);
-    assert_eq!(send(&mut bench, member(generation_id)), None);
+    assert_eq!(send(&mut harness, member(generation_id)), None);
 }
 
-// T-21, G-51: a consumer without a subscription, whose instance id says nothing
+// T-21, G-51: the instance id of an `assign()` consumer is ignored.
 #[test]
-fn an_empty_group_takes_what_names_no_generation() {
-    let mut bench = Bench::new();
+fn empty_group_accepts_a_commit_without_a_generation() {
+    let mut harness = Harness::new();
     let request = |offset| TxnOffsetCommitRequest {
         group_instance_id: Some("i".to_owned()),
         ..txn(PRODUCER, offset)
     };
-    assert_eq!(send(&mut bench, request(1)), None, "there is no group yet");
-    assert_eq!(send(&mut bench, request(2)), None, "it is empty");
-    end(&mut bench, PRODUCER, true).unwrap();
-    assert_eq!(stable(&bench), Some(2));
+    assert_eq!(
+        send(&mut harness, request(1)),
+        None,
+        "there is no group yet"
+    );
+    assert_eq!(send(&mut harness, request(2)), None, "the group is empty");
+    end(&mut harness, PRODUCER, true).unwrap();
+    assert_eq!(stable(&harness), Some(2));
 }
 
 // G-60, X-18
 #[test]
-fn what_is_undecided_does_not_expire() {
-    let mut bench = Bench::new();
-    bench.commit(commit(-1, "", 3));
-    send(&mut bench, txn(PRODUCER, 10));
-    bench.pass(2 * WEEK_MS);
-    assert_eq!(bench.fetch("t", 0).offset, 3);
-    end(&mut bench, PRODUCER, false).unwrap();
-    bench.pass(WEEK_MS);
-    assert!(!bench.group_exists());
+fn pending_commit_prevents_expiry() {
+    let mut harness = Harness::new();
+    harness.commit(commit(-1, "", 3));
+    send(&mut harness, txn(PRODUCER, 10));
+    harness.run_for(2 * WEEK_MS);
+    assert_eq!(harness.fetch("t", 0).offset, 3);
+    end(&mut harness, PRODUCER, false).unwrap();
+    harness.run_for(WEEK_MS);
+    assert!(!harness.group_exists());
 }
 
-// G-61: what a tombstone covers does not come back with a marker, live or after loading.
+// G-61: a marker does not restore an offset that a tombstone deleted, before or after a failover.
 #[test]
-fn a_deleted_topic_takes_undecided_offsets_along() {
-    let mut bench = Bench::new();
-    send(&mut bench, txn(PRODUCER, 10));
-    bench.topics_deleted(&["t"]);
-    end(&mut bench, PRODUCER, true).unwrap();
-    assert_eq!(stable(&bench), Some(-1));
-    bench.fail_over();
-    assert_eq!(stable(&bench), Some(-1));
+fn topic_deletion_removes_pending_offsets() {
+    let mut harness = Harness::new();
+    send(&mut harness, txn(PRODUCER, 10));
+    harness.topics_deleted(&["t"]);
+    end(&mut harness, PRODUCER, true).unwrap();
+    assert_eq!(stable(&harness), Some(-1));
+    harness.fail_over();
+    assert_eq!(stable(&harness), Some(-1));
 }
 
 // G-71
 #[test]
-fn a_shard_that_is_gone_takes_no_markers() {
-    let mut bench = Bench::new();
-    bench.commits_at_once = false;
-    let commit_id = bench.send(Request::TxnOffsetCommit(txn(PRODUCER, 10)));
-    bench.commits_at_once = true;
-    bench.fail_over();
-    assert!(bench.is_answered(commit_id));
-    bench.shard.unload();
+fn unloaded_shard_rejects_markers() {
+    let mut harness = Harness::new();
+    harness.commits_immediately = false;
+    let commit_id = harness.send(Request::TxnOffsetCommit(txn(PRODUCER, 10)));
+    harness.commits_immediately = true;
+    harness.fail_over();
+    assert!(harness.has_reply(commit_id));
+    harness.shard.unload();
     assert_eq!(
-        end(&mut bench, PRODUCER, true),
+        end(&mut harness, PRODUCER, true),
         Err(AppendError::NotLeaderOrFollower)
     );
 }
 
-// G-1: only a plain commit may be for the group "".
+// G-1: among requests that change a group, only OffsetCommit and DeleteGroups accept an empty id.
 #[test]
-fn the_group_without_a_name_has_no_transactions() {
-    let mut bench = Bench::new();
+fn empty_group_id_is_rejected_by_txn_commit_and_offset_delete() {
+    let mut harness = Harness::new();
     let request = TxnOffsetCommitRequest {
         group_id: String::new(),
         ..txn(PRODUCER, 5)
     };
-    assert_eq!(send(&mut bench, request), Some(GroupError::InvalidGroupId));
+    assert_eq!(
+        send(&mut harness, request),
+        Some(GroupError::InvalidGroupId)
+    );
     let mut request = offset_delete(&[("t", &[0])]);
     request.group_id.clear();
-    let id = bench.send(Request::OffsetDelete(request));
-    let Reply::OffsetDelete(reply) = bench.reply(id) else {
+    let id = harness.send(Request::OffsetDelete(request));
+    let Reply::OffsetDelete(reply) = harness.reply(id) else {
         panic!("not a deletion")
     };
     assert_eq!(reply.error, Some(GroupError::InvalidGroupId));
