@@ -1,4 +1,4 @@
-//! The settings of a shard, already typed.
+//! The settings of the transaction coordinator.
 //!
 //! Rules: section 12.1 (transaction.*, transactional.*), T-2, T-50, T-51.
 
@@ -6,7 +6,7 @@ use crate::error::TransactionError;
 use crate::request::Request;
 use crate::shard::MAX_TEXT_BYTES;
 
-/// Settings; durations in ms.
+/// Settings of the transaction coordinator. Durations are in ms.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TransactionConfig {
     /// `transaction.max.timeout.ms`, inclusive.
@@ -17,15 +17,16 @@ pub struct TransactionConfig {
     pub abort_scan_interval_ms: i64,
     /// `transaction.remove.expired.transaction.cleanup.interval.ms`.
     pub expiry_scan_interval_ms: i64,
-    /// Version of the values that are written: 1 from transaction.version 1 on, else 0.
+    /// The record value version to write: 1 if `transaction.version` is at least 1, otherwise 0.
     pub value_version: i16,
 }
 
 impl TransactionConfig {
-    /// What is wrong with a request whoever coordinates its id (T-1, T-2).
+    /// Runs the request checks that need no coordinator state (T-1, T-2).
     ///
     /// # Errors
-    /// The id is empty or too long; the timeout is not positive, or above the limit.
+    /// Fails if the id is empty or too long, or if the timeout is not positive or exceeds the
+    /// limit.
     pub fn check_shape(&self, request: &Request) -> Result<(), TransactionError> {
         let id = request.transactional_id();
         if id.is_empty() || id.len() > MAX_TEXT_BYTES {

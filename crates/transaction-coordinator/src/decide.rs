@@ -1,7 +1,7 @@
-//! What follows from a request and the state of a transaction: pure functions, nothing is kept.
+//! Pure functions that compute a transaction's next state from a request.
 //!
-//! A decision gives the next state of the transaction, which its caller writes before it becomes
-//! true; that no other change is under way meanwhile is the caller's to see to.
+//! The caller must write the next state to the log before applying it. It must also ensure that no
+//! other change is in progress.
 //!
 //! Rules: T-3, T-4, T-10…T-12, T-30…T-33, T-50.
 

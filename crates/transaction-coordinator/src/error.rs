@@ -1,20 +1,20 @@
-//! Errors in Kafka's names, because they *are* the semantics of a transaction coordinator.
+//! The errors of the transaction coordinator, named after Kafka's error codes.
 //!
-//! Rules: T-1…T-4, T-10…T-12, T-30…T-33. The numbers are written by the broker's error_codes.rs
-//! only, and so is what older versions of an API get instead.
+//! Rules: T-1…T-4, T-10…T-12, T-30…T-33. Only the broker's error_codes.rs maps them to numbers and
+//! chooses substitutes for older API versions.
 
 use strandline_coordinator::AppendError;
 
-/// Why a request about a transaction was refused.
+/// The reason why a transaction request was rejected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, thiserror::Error)]
 pub enum TransactionError {
-    /// An error without a better name.
-    #[error("the server met an unexpected error")]
+    /// An error without a specific code.
+    #[error("the server encountered an unexpected error")]
     UnknownServerError,
-    /// The coordinator still reads its partition.
+    /// The coordinator is still loading its partition.
     #[error("the coordinator is loading")]
     CoordinatorLoadInProgress,
-    /// The coordinator cannot serve now; the client retries.
+    /// The coordinator is temporarily unavailable. The client retries.
     #[error("the coordinator is not available")]
     CoordinatorNotAvailable,
     /// Another broker is the coordinator.
@@ -26,17 +26,17 @@ pub enum TransactionError {
     /// The timeout is not positive, or above `transaction.max.timeout.ms`.
     #[error("the transaction timeout is outside the allowed range")]
     InvalidTransactionTimeout,
-    /// The id is unknown, or belongs to another producer id.
+    /// The transactional id is unknown or belongs to another producer id.
     #[error("the producer id does not belong to the transactional id")]
     InvalidProducerIdMapping,
     /// A newer producer has taken the transactional id.
     #[error("a newer producer uses the transactional id")]
     ProducerFenced,
-    /// Another change of the transaction is under way; the client retries.
-    #[error("another change of the transaction is under way")]
+    /// Another update of the transaction is in progress. The client retries.
+    #[error("another update of the transaction is in progress")]
     ConcurrentTransactions,
-    /// The transaction is not in a state that allows this.
-    #[error("the state of the transaction does not allow this")]
+    /// The transaction's state does not allow the request.
+    #[error("the state of the transaction does not allow this request")]
     InvalidTxnState,
     /// The partition is not in the transaction: the client must abort.
     #[error("the partition is not part of the transaction")]
@@ -47,12 +47,13 @@ pub enum TransactionError {
 }
 
 impl TransactionError {
-    /// The same request may be granted later.
+    /// Returns true if a retry of the same request may succeed.
     pub fn may_go_well_later(self) -> bool {
         self.is_about_coordinator() || self == Self::ConcurrentTransactions
     }
 
-    /// The coordinator is elsewhere, or cannot answer now: the same question may go well later.
+    /// Returns true if the coordinator has moved or is temporarily unavailable. These errors are
+    /// retriable.
     pub fn is_about_coordinator(self) -> bool {
         matches!(
             self,
@@ -62,7 +63,7 @@ impl TransactionError {
 }
 
 impl From<AppendError> for TransactionError {
-    /// What the client is told when the new state could not be written.
+    /// Maps an append error to the error that the client receives.
     fn from(error: AppendError) -> Self {
         match error {
             AppendError::UnknownTopicOrPartition

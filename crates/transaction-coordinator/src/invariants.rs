@@ -1,4 +1,4 @@
-//! What holds between any two calls into a shard; for tests and simulators.
+//! The invariants of the transaction coordinator, which tests and simulators check between calls.
 //!
 //! Invariants: TC-1…TC-6.
 
@@ -11,11 +11,11 @@ use crate::state::TransactionState;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{id}: {claim} (transactional id {transactional_id})")]
 pub struct BrokenInvariant {
-    /// Its id.
+    /// The invariant's id.
     pub id: &'static str,
-    /// What it claims.
+    /// The statement of the invariant.
     pub claim: &'static str,
-    /// Where it does not hold.
+    /// The transactional id that violates it.
     pub transactional_id: String,
 }
 
@@ -28,12 +28,12 @@ type Rule = (
 const RULES: [Rule; 5] = [
     (
         "TC-1",
-        "a pending change is an append under way",
+        "a pending change has an append in progress",
         |shard, _, entry| entry.pending.is_none_or(|token| shard.is_staged(token)),
     ),
     (
         "TC-2",
-        "only an ongoing or prepared transaction has partitions, and an ongoing one has a start",
+        "ongoing and prepared transactions have a start time; other transactions have no partitions",
         |_, _, entry| {
             let t = &entry.transaction;
             let is_open = t.state == TransactionState::Ongoing || t.state.is_prepared();
@@ -42,27 +42,27 @@ const RULES: [Rule; 5] = [
     ),
     (
         "TC-3",
-        "markers are missing only on partitions of a prepared end",
+        "markers are missing only on partitions of a prepared transaction",
         |_, _, entry| {
             let t = &entry.transaction;
-            entry.unmarked.is_empty()
-                || (t.state.is_prepared() && entry.unmarked.is_subset(&t.partitions))
+            entry.missing_markers.is_empty()
+                || (t.state.is_prepared() && entry.missing_markers.is_subset(&t.partitions))
         },
     ),
     (
         "TC-4",
-        "a prepared end waits for markers, for its last append, or for another attempt",
+        "a prepared transaction waits for markers, for its last append, or for a retry",
         |shard, id, entry| {
             let retry = TimerKey::Complete(id.into());
             !entry.transaction.state.is_prepared()
-                || !entry.unmarked.is_empty()
+                || !entry.missing_markers.is_empty()
                 || entry.pending.is_some()
                 || shard.parts().1.is_set(&retry)
         },
     ),
     (
         "TC-5",
-        "a next producer id is known only while an end is prepared",
+        "a next producer id is set only while the transaction is prepared",
         |_, _, entry| {
             let t = &entry.transaction;
             t.next_producer_id == NO_PRODUCER_ID || t.state.is_prepared()
@@ -74,7 +74,7 @@ impl TransactionShard {
     /// Checks every invariant of every transactional id.
     ///
     /// # Errors
-    /// The first that does not hold.
+    /// Returns the first violated invariant.
     pub fn check(&self) -> Result<(), BrokenInvariant> {
         let (entries, timers) = self.parts();
         for (transactional_id, entry) in entries {
@@ -94,7 +94,7 @@ impl TransactionShard {
         {
             return Err(BrokenInvariant {
                 id: "TC-6",
-                claim: "while a transaction is ongoing, the scan for late ones has a deadline",
+                claim: "while a transaction is ongoing, the timeout scan is scheduled",
                 transactional_id: id.to_string(),
             });
         }

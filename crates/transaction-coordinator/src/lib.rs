@@ -1,17 +1,18 @@
 //! The coordinator of transactions: the transactional ids of one partition of
 //! `__transaction_state`, as a state machine without I/O, clock or randomness.
 //!
-//! A [`TransactionShard`] takes requests and the time, and returns [`Effects`]: answers that may
-//! leave, records to append, and when to come back; and beside them [`Order`]s: [`Markers`] that must be
-//! written to the partitions of transactions that have ended. Its caller appends the records, waits
-//! until they are committed and reports that with [`TransactionShard::on_append_result`]; it writes
-//! the markers, again and again until they are written, and reports that with
-//! [`TransactionShard::on_marker_written`]. After a failover a [`Loader`] rebuilds the state from
-//! the partition, and the markers of undone ends are asked for once more.
+//! A [`TransactionShard`] takes requests and the current time. It returns [`Effects`]: responses to
+//! send, records to append and the next deadline. The caller appends the records and reports the
+//! result with [`TransactionShard::on_append_result`].
 //!
-//! Both generations of the protocol are served at once: in the first the client names partitions
-//! before it writes to them and keeps its epoch, in the second (KIP-890) the broker adds them and
-//! each end raises the epoch.
+//! When a transaction ends, the shard also queues [`Order`]s with the [`Markers`] for its
+//! partitions. The caller retries each marker until it is written and then calls
+//! [`TransactionShard::on_marker_written`]. After a failover, a [`Loader`] rebuilds the state from
+//! the partition, and the shard requests the markers of prepared transactions again.
+//!
+//! Both generations of the protocol are supported. In the first, the client adds partitions before
+//! writing to them and keeps its epoch. In the second (KIP-890), the broker adds the partitions,
+//! and each commit or abort bumps the epoch.
 //!
 //! Rules: T-1…T-6, T-10…T-12, T-30…T-33, T-50…T-52.
 

@@ -9,7 +9,7 @@ use strandline_coordinator::RecordError;
 use crate::records::{RecordKey, decode_value};
 use crate::transaction::Transaction;
 
-/// Takes the records of a partition in the order of the log; the last of each key counts.
+/// Replays the records of a partition in log order. The last record of each key wins.
 #[derive(Debug, Default)]
 pub struct Loader {
     transactions: BTreeMap<String, Transaction>,
@@ -17,16 +17,16 @@ pub struct Loader {
 }
 
 impl Loader {
-    /// Nothing loaded yet.
+    /// Creates an empty loader.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Takes one record; without a value it is a tombstone. After an error the record is as if it
-    /// had not been there, and the caller may go on.
+    /// Replays one record. A record without a value is a tombstone. A record that causes an error
+    /// is skipped, and the caller may continue.
     ///
     /// # Errors
-    /// The record has a known key version and does not have Kafka's format.
+    /// Fails if the record has a known key version but is malformed.
     pub fn feed(&mut self, key: &[u8], value: Option<&[u8]>) -> Result<(), RecordError> {
         match (RecordKey::decode(key)?, value) {
             (RecordKey::TransactionalId(id), Some(value)) => {
@@ -46,7 +46,7 @@ impl Loader {
         Ok(())
     }
 
-    /// Records with key versions that are not understood.
+    /// Returns the number of records that were ignored for an unknown key version.
     pub fn ignored_count(&self) -> u64 {
         self.ignored_count
     }

@@ -1,4 +1,4 @@
-//! The coordinator as its runtime sees it.
+//! Implements the runtime's `Machine` trait for the transaction coordinator.
 
 use strandline_coordinator::{AppendError, AppendToken, Machine, Now};
 

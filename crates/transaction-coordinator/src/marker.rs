@@ -1,4 +1,4 @@
-//! What a shard wants done besides appends and answers: above all the markers of ended transactions.
+//! Work that the transaction coordinator queues for its caller, mainly writing transaction markers.
 //!
 //! Rules: T-31, T-32, T-40…T-42.
 
@@ -7,24 +7,24 @@ use std::sync::Arc;
 use strandline_coordinator::TransactionEnd;
 use strandline_types::TopicPartition;
 
-/// An order to the caller of a shard.
+/// Work for the caller of a shard.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Order {
-    /// Each partition must get its marker, however long that takes.
+    /// Write a marker to each partition, and retry until it succeeds.
     Write(Markers),
-    /// Nothing is under way for this transactional id any more: who was told CONCURRENT_TRANSACTIONS
-    /// may ask again.
+    /// The pending update of this transactional id has finished. Requests that got
+    /// CONCURRENT_TRANSACTIONS may be retried.
     Free(Arc<str>),
 }
 
-/// A transaction has ended: each of its partitions must get its marker. A partition that does not
-/// exist any more counts as done (T-40).
+/// The markers to write for a transaction that has ended. A partition that no longer exists counts
+/// as written (T-40).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Markers {
-    /// Given back with each result.
+    /// The id to pass back with each result.
     pub transactional_id: Arc<str>,
-    /// What the markers say.
+    /// The content of the markers.
     pub end: TransactionEnd,
-    /// Where they must go; never empty.
+    /// The partitions that need a marker. Never empty.
     pub partitions: Vec<TopicPartition>,
 }

@@ -1,4 +1,4 @@
-//! What the read-only requests ask and get.
+//! Request and response types of ListTransactions.
 //!
 //! Rules: section 5.1 (names), API 65 and 66.
 
@@ -8,16 +8,16 @@ use strandline_coordinator::Producer;
 
 use crate::state::TransactionState;
 
-/// Filters of ListTransactions; an empty list lets everything pass.
+/// The filters of ListTransactions. An empty list matches all transactions.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct TransactionFilter {
-    /// States that pass. If none of the asked names exists, nothing passes: see `matches_nothing`.
+    /// The states to list. See also `matches_nothing`.
     pub states: Vec<TransactionState>,
-    /// The request names states, and all of them are unknown.
+    /// True if the request lists only unknown states, so no transaction matches.
     pub matches_nothing: bool,
-    /// Producer ids that pass.
+    /// The producer ids to list.
     pub producer_ids: HashSet<i64>,
-    /// v1+: only transactions that began longer ago than this pass, in ms; `None` for all.
+    /// If set, lists only transactions that started more than this many ms ago (v1+).
     pub longer_than_ms: Option<i64>,
 }
 
@@ -26,8 +26,8 @@ pub struct TransactionFilter {
 pub struct ListedTransaction {
     /// The transactional id.
     pub transactional_id: String,
-    /// Who uses it.
+    /// The current producer id and epoch.
     pub producer: Producer,
-    /// Where it stands.
+    /// The transaction state.
     pub state: TransactionState,
 }

@@ -1,4 +1,4 @@
-//! Keys and values of `__transaction_state`, byte for byte as Kafka writes them, with one tag more.
+//! Keys and values of `__transaction_state` in Kafka's format, with one additional tagged field.
 //!
 //! Rules: section 5.1 (value version 0, and the flexible 1 with three tags).
 
@@ -15,7 +15,8 @@ const KEY_VERSION: i16 = 0;
 const TAG_PREVIOUS_PRODUCER_ID: u32 = 0;
 const TAG_NEXT_PRODUCER_ID: u32 = 1;
 const TAG_CLIENT_VERSION: u32 = 2;
-/// Of Strandline; Kafka passes over it. Without it, a producer whose coordinator was lost before the answer is fenced by its own retry.
+/// A Strandline-specific tag that Kafka ignores. Without it, a producer that retries InitProducerId
+/// after a coordinator failover would be fenced.
 const TAG_LAST_EPOCH: u32 = 21_335;
 
 /// Key of a record.
@@ -23,9 +24,9 @@ const TAG_LAST_EPOCH: u32 = 21_335;
 pub enum RecordKey {
     /// Version 0: a transactional id.
     TransactionalId(String),
-    /// Anything else: the future.
+    /// An unknown future version.
     Other {
-        /// Its version.
+        /// The key version.
         version: i16,
     },
 }
@@ -34,7 +35,7 @@ impl RecordKey {
     /// Reads a key; an unknown version is not an error.
     ///
     /// # Errors
-    /// A key of version 0 that ends early, or is not text.
+    /// Fails if a version 0 key is truncated or is not valid UTF-8.
     pub fn decode(bytes: &[u8]) -> Result<Self, RecordError> {
         let mut reader = Reader::new(bytes);
         match reader.i16("key version")? {
@@ -44,7 +45,7 @@ impl RecordKey {
     }
 }
 
-/// Key of a transactional id.
+/// Encodes the key of a transactional id.
 ///
 /// # Errors
 /// The id is longer than 32767 bytes.
@@ -55,11 +56,11 @@ pub fn encode_key(transactional_id: &str) -> Result<Bytes, RecordError> {
     Ok(writer.finish())
 }
 
-/// Value in version 0 or 1; version 0 has no place for the other producer ids and the client's
-/// generation.
+/// Encodes a value as version 0 or 1. Version 0 omits the previous and next producer ids, the last
+/// epoch and the client's transaction version.
 ///
 /// # Errors
-/// Another version, or more partitions than the format can count.
+/// Fails for any other version, or if the partition count exceeds the format's limit.
 pub fn encode_value(transaction: &Transaction, version: i16) -> Result<Bytes, RecordError> {
     if !(0..=1).contains(&version) {
         return Err(RecordError::ValueVersion(version));
@@ -72,7 +73,7 @@ pub fn encode_value(transaction: &Transaction, version: i16) -> Result<Bytes, Re
     writer.i32(transaction.timeout_ms);
     writer.i8(transaction.state.id());
     if transaction.state == TransactionState::Empty {
-        // As Kafka: an id without a transaction has no list at all.
+        // As in Kafka, the Empty state has a null partition list.
         writer.null_array();
     } else {
         put_partitions(&mut writer, &transaction.partitions)?;
@@ -93,7 +94,7 @@ pub fn encode_value(transaction: &Transaction, version: i16) -> Result<Bytes, Re
         tags.push((TAG_CLIENT_VERSION, &client));
     }
     let last_epoch = transaction.last_producer_epoch.to_be_bytes();
-    // A retry matters until the producer begins its next transaction.
+    // InitProducerId can be retried only until the producer starts its next transaction.
     if transaction.state == TransactionState::Empty
         && transaction.last_producer_epoch != NO_PRODUCER_EPOCH
     {
@@ -125,7 +126,7 @@ fn put_partitions(
 /// Reads a value of version 0 or 1.
 ///
 /// # Errors
-/// Another version, or bytes that are not such a value.
+/// Fails for any other version or for a malformed value.
 pub fn decode_value(bytes: &[u8]) -> Result<Transaction, RecordError> {
     let mut reader = Reader::new(bytes);
     let version = reader.i16("value version")?;

@@ -1,4 +1,4 @@
-//! The requests that a shard understands, independent of the wire and its versions.
+//! The requests of the transaction coordinator, independent of wire format and API version.
 //!
 //! Rules: T-2, T-4, T-11, T-30, T-33.
 
@@ -9,19 +9,20 @@ use crate::error::TransactionError;
 use crate::reply::Reply;
 use crate::transaction::TransactionVersion;
 
-/// A request that changes a transaction. Reads are methods of the shard and answer at once.
+/// A request that changes a transaction. Reads are methods of the shard and return immediately.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Request {
     /// InitProducerId with a transactional id.
     InitProducerId(InitProducerIdRequest),
-    /// AddPartitionsToTxn and AddOffsetsToTxn, and what the second generation adds by itself.
+    /// AddPartitionsToTxn, AddOffsetsToTxn, or a partition that the broker adds for a KIP-890
+    /// client.
     AddPartitions(AddPartitionsRequest),
     /// EndTxn.
     EndTxn(EndTxnRequest),
 }
 
 impl Request {
-    /// The transactional id, which decides the shard.
+    /// Returns the transactional id, which determines the shard.
     pub fn transactional_id(&self) -> &str {
         match self {
             Self::InitProducerId(r) => &r.transactional_id,
@@ -30,7 +31,8 @@ impl Request {
         }
     }
 
-    /// The answer that refuses the request; also for the caller, when it has no shard to ask.
+    /// Builds the response that rejects the request. The broker also uses it when it has no shard
+    /// for the id.
     pub fn refusal(&self, error: TransactionError) -> Reply {
         match self {
             Self::InitProducerId(_) => Reply::InitProducerId(Err(error)),
@@ -40,39 +42,39 @@ impl Request {
     }
 }
 
-/// InitProducerId.
+/// An InitProducerId request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct InitProducerIdRequest {
     /// The transactional id.
     pub transactional_id: String,
-    /// Checked against the allowed range (T-2).
+    /// The transaction timeout. It must be within the allowed range (T-2).
     pub timeout_ms: i32,
-    /// What the client has, when it goes on after an error (T-4).
+    /// The client's current producer id and epoch, if it is recovering from an error (T-4).
     pub expected: Option<Producer>,
 }
 
-/// AddPartitionsToTxn.
+/// An AddPartitionsToTxn request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AddPartitionsRequest {
     /// The transactional id.
     pub transactional_id: String,
-    /// Who asks.
+    /// The client's producer id and epoch.
     pub producer: Producer,
-    /// What it is going to write to.
+    /// The partitions to add.
     pub partitions: Vec<TopicPartition>,
-    /// Generation of the client's protocol.
+    /// The client's transaction version.
     pub client_version: TransactionVersion,
 }
 
-/// EndTxn.
+/// An EndTxn request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EndTxnRequest {
     /// The transactional id.
     pub transactional_id: String,
-    /// Who asks.
+    /// The client's producer id and epoch.
     pub producer: Producer,
     /// True to commit, false to abort.
     pub committed: bool,
-    /// Generation of the client's protocol: the second one from v5 on.
+    /// The client's transaction version, which is 2 from EndTxn v5.
     pub client_version: TransactionVersion,
 }

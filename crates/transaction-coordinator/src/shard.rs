@@ -1,4 +1,4 @@
-//! All transactional ids of one partition of `__transaction_state`: where every event enters.
+//! The transaction coordinator for one partition of `__transaction_state`, and its entry points.
 //!
 //! Rules: T-2, T-6, T-11, T-31, T-32, section 5.1 (one pending change at a time).
 
@@ -21,7 +21,7 @@ use crate::reply::{Effects, Reply};
 use crate::request::{AddPartitionsRequest, EndTxnRequest, InitProducerIdRequest, Request};
 use crate::transaction::Transaction;
 
-/// The longest text that the record formats can hold, in bytes.
+/// Maximum length of a string in the record formats, in bytes.
 pub(crate) const MAX_TEXT_BYTES: usize = i16::MAX as usize;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -31,52 +31,52 @@ enum Phase {
     NotCoordinator,
 }
 
-/// What a deadline is for.
+/// Identifies a timer.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum TimerKey {
-    /// Next look for transactions that take too long (T-50).
+    /// The next scan for timed-out transactions (T-50).
     AbortScan,
-    /// Next look for ids that nobody uses (T-51).
+    /// The next scan for idle transactional ids (T-51).
     ExpiryScan,
-    /// A completed end could not be written: once more.
+    /// The retry of a failed CompleteCommit or CompleteAbort append.
     Complete(Arc<str>),
 }
 
-/// A transactional id with what is under way for it.
+/// The state of a transactional id and its work in progress.
 #[derive(Debug)]
 pub(crate) struct Entry {
     pub(crate) transaction: Transaction,
-    /// The change that is being written; nothing else may change meanwhile.
+    /// The append in progress. No other change is allowed until it finishes.
     pub(crate) pending: Option<AppendToken>,
-    /// Partitions of a prepared end that have no marker yet.
-    pub(crate) unmarked: BTreeSet<TopicPartition>,
+    /// The partitions of a prepared transaction that have no marker yet.
+    pub(crate) missing_markers: BTreeSet<TopicPartition>,
 }
 
 impl Entry {
-    /// Whoever wants a change now is told CONCURRENT_TRANSACTIONS.
+    /// Returns true if a change would now fail with CONCURRENT_TRANSACTIONS.
     fn is_busy(&self) -> bool {
         self.pending.is_some() || self.transaction.state.is_prepared()
     }
 }
 
-/// What an append stands for.
+/// The change to apply when an append completes.
 #[derive(Debug)]
 enum Change {
-    /// The id becomes what was written; `answer` goes to who asked for it.
-    Become {
+    /// Sets the id's state to `next` and sends `response`.
+    Update {
         id: Arc<str>,
         next: Box<Transaction>,
-        answer: Option<(RequestId, Reply)>,
+        response: Option<(RequestId, Reply)>,
     },
-    /// The ids are forgotten (T-51).
-    Forget { ids: Vec<Arc<str>> },
+    /// Removes expired ids (T-51).
+    Expire { ids: Vec<Arc<str>> },
 }
 
 /// The coordinator of the transactional ids of one partition.
 ///
-/// Every `&mut` call returns [`Effects`] that the caller must carry out completely; after each call
-/// it takes the orders, too. Time never comes from anywhere but the parameters: deadlines follow the
-/// monotonic one, and what is called `now_ms` inside is the wall time.
+/// Every `&mut` call returns [`Effects`] that the caller must carry out completely. The caller must
+/// then call [`Self::take_orders`]. The shard never reads a clock, so each call receives the time.
+/// Deadlines use monotonic time, and variables named `now_ms` hold wall-clock time.
 #[derive(Debug)]
 pub struct TransactionShard {
     phase: Phase,
@@ -90,7 +90,8 @@ pub struct TransactionShard {
 }
 
 impl TransactionShard {
-    /// A shard that loads: it refuses with COORDINATOR_LOAD_IN_PROGRESS until [`Self::start`].
+    /// Creates a shard in the loading phase. It rejects requests with COORDINATOR_LOAD_IN_PROGRESS
+    /// until [`Self::start`].
     pub fn new(config: TransactionConfig) -> Self {
         Self {
             phase: Phase::Loading,
@@ -104,9 +105,9 @@ impl TransactionShard {
         }
     }
 
-    /// Takes over with what was loaded. `coordinator_epoch` is the leader epoch of the partition:
-    /// it goes into every marker and fences those of earlier coordinators. Ends that are prepared
-    /// go on (T-32).
+    /// Activates the shard with the loaded state and resumes prepared transactions (T-32).
+    /// `coordinator_epoch` is the partition's leader epoch. Every marker carries it, which fences
+    /// earlier coordinators.
     pub fn start(&mut self, loader: Loader, coordinator_epoch: i32, now: Now) -> Effects {
         let now_ms = self.begin(now);
         let mut effects = self.unload();
@@ -116,7 +117,7 @@ impl TransactionShard {
             let entry = Entry {
                 transaction,
                 pending: None,
-                unmarked: BTreeSet::new(),
+                missing_markers: BTreeSet::new(),
             };
             self.entries.insert(id.into(), entry);
         }
@@ -134,17 +135,17 @@ impl TransactionShard {
         self.finish(effects)
     }
 
-    /// Gives up: leadership has moved. Whoever waits is answered with NOT_COORDINATOR, and so is
-    /// every later request. Results of appends and markers that are still under way are ignored.
+    /// Drops all state after leadership has moved. Pending and later requests fail with
+    /// NOT_COORDINATOR. The results of appends and markers that are still in progress are ignored.
     pub fn unload(&mut self) -> Effects {
         let mut effects = Effects::default();
         for change in std::mem::take(&mut self.staged).into_values() {
-            if let Change::Become {
-                answer: Some((request, reply)),
+            if let Change::Update {
+                response: Some((request, reply)),
                 ..
             } = change
             {
-                let refused = refuse(&reply, TransactionError::NotCoordinator);
+                let refused = error_reply(&reply, TransactionError::NotCoordinator);
                 effects.reply(request, refused);
             }
         }
@@ -155,38 +156,38 @@ impl TransactionShard {
         self.finish(effects)
     }
 
-    /// True between [`Self::start`] and [`Self::unload`].
+    /// Returns true between [`Self::start`] and [`Self::unload`].
     pub fn is_active(&self) -> bool {
         self.phase == Phase::Active
     }
 
-    /// True when it serves, nothing is being written, and no end waits for its markers.
+    /// Returns true if the shard is active and has no pending appends or prepared transactions.
     pub fn is_settled(&self) -> bool {
         self.is_active() && !self.entries.values().any(Entry::is_busy)
     }
 
-    /// True when nothing is being written for this transactional id, nor waited for.
+    /// Returns true if this transactional id has no pending append and no prepared transaction.
     pub fn is_free(&self, transactional_id: &str) -> bool {
         let entry = self.entries.get(transactional_id);
         !entry.is_some_and(Entry::is_busy)
     }
 
-    /// Replaces the settings; deadlines that are set stay.
+    /// Replaces the settings. Existing deadlines do not change.
     pub fn set_config(&mut self, config: TransactionConfig) {
         self.config = config;
     }
 
-    /// What the last calls want done.
+    /// Takes the work that earlier calls queued for the caller.
     pub fn take_orders(&mut self) -> Vec<Order> {
         std::mem::take(&mut self.orders)
     }
 
-    /// The time of the next deadline, as in [`Effects::next_deadline_ms`].
+    /// Returns the next deadline, as in [`Effects::next_deadline_ms`].
     pub fn next_deadline_ms(&self) -> Option<i64> {
         self.timers.next_deadline_ms()
     }
 
-    /// True if [`Self::handle`] wants a producer id that was never used, to answer this request.
+    /// Returns true if [`Self::handle`] needs an unused producer id for this request.
     pub fn wants_producer_id(&self, request: &Request) -> bool {
         if self.phase != Phase::Active || self.config.check_shape(request).is_err() {
             return false;
@@ -203,9 +204,11 @@ impl TransactionShard {
         }
     }
 
-    /// A request has arrived. Its answer is in the effects of this call or of a later one, once.
-    /// `fresh` is a producer id that was never used, when [`Self::wants_producer_id`] said so;
-    /// without one where it is needed the answer is retriable.
+    /// Handles a request. Its response appears exactly once, in the effects of this call or a later
+    /// one.
+    ///
+    /// Pass an unused producer id as `fresh` if [`Self::wants_producer_id`] returned true. If a
+    /// required id is missing, the request fails with a retriable error.
     pub fn handle(
         &mut self,
         id: RequestId,
@@ -215,24 +218,24 @@ impl TransactionShard {
     ) -> Effects {
         let now_ms = self.begin(now);
         let mut effects = Effects::default();
-        let refused = match self.gate(&request) {
+        let result = match self.precheck(&request) {
             Ok(()) => self.dispatch(id, &request, fresh, now_ms, &mut effects),
             Err(error) => Err(error),
         };
-        if let Err(error) = refused {
+        if let Err(error) = result {
             effects.reply(id, request.refusal(error));
         }
         self.finish(effects)
     }
 
-    /// A call begins: the timers learn the time. Gives the wall time.
+    /// Advances the timers at the start of a call. Returns the wall-clock time.
     fn begin(&mut self, now: Now) -> i64 {
         self.timers.advance_to(now.monotonic_ms);
         now.wall_ms
     }
 
-    /// What can be answered without looking at the transaction.
-    fn gate(&self, request: &Request) -> Result<(), TransactionError> {
+    /// Checks that the request is well-formed and that the shard is active.
+    fn precheck(&self, request: &Request) -> Result<(), TransactionError> {
         self.config.check_shape(request)?;
         self.check_active()
     }
@@ -282,11 +285,11 @@ impl TransactionShard {
             }
         };
         let (next, reply) = match decide::init_producer_id(current, request, fresh, now_ms)? {
-            InitDecision::Become(next) => {
+            InitDecision::Update(next) => {
                 let reply = Reply::InitProducerId(Ok(next.producer));
                 (next, reply)
             }
-            // T-3: when the fence is written the client is told to come back.
+            // T-3: after the abort is written, the client gets a retriable error.
             InitDecision::Fence(next) => {
                 let retry = TransactionError::ConcurrentTransactions;
                 (next, Reply::InitProducerId(Err(retry)))
@@ -329,7 +332,7 @@ impl TransactionShard {
         let id = &*request.transactional_id;
         let entry = self.entry(id)?;
         let decision = match decide::end(&entry.transaction, request, fresh, now_ms) {
-            // Who may not speak is told so; anything else depends on the change under way.
+            // A wrong producer id or epoch takes precedence over CONCURRENT_TRANSACTIONS.
             Err(
                 error @ (TransactionError::InvalidProducerIdMapping
                 | TransactionError::ProducerFenced),
@@ -337,16 +340,16 @@ impl TransactionShard {
             _ if entry.pending.is_some() => return Err(TransactionError::ConcurrentTransactions),
             decided => decided?,
         };
-        let answer = |producer: Producer| {
+        let response = |producer: Producer| {
             Reply::EndTxn(Ok(request.client_version.bumps_epoch().then_some(producer)))
         };
         match decision {
             EndDecision::Done(producer) => {
-                effects.reply(request_id, answer(producer));
+                effects.reply(request_id, response(producer));
                 Ok(())
             }
             EndDecision::Prepare(next) => {
-                let reply = answer(next.next_producer());
+                let reply = response(next.next_producer());
                 self.stage(id, next, Some((request_id, reply)), effects)
             }
         }
@@ -365,7 +368,7 @@ impl TransactionShard {
         effects
     }
 
-    /// For `invariants.rs`.
+    /// Exposes the state to the checks in `invariants.rs`.
     pub(crate) fn parts(&self) -> (&BTreeMap<Arc<str>, Entry>, &Timers<TimerKey>) {
         (&self.entries, &self.timers)
     }
@@ -375,8 +378,8 @@ impl TransactionShard {
     }
 }
 
-/// The answer that refuses what `reply` would have granted.
-fn refuse(reply: &Reply, error: TransactionError) -> Reply {
+/// Returns an error response of the same type as `reply`.
+fn error_reply(reply: &Reply, error: TransactionError) -> Reply {
     match reply {
         Reply::InitProducerId(_) => Reply::InitProducerId(Err(error)),
         Reply::AddPartitions(_) => Reply::AddPartitions(Err(error)),

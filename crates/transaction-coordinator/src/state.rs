@@ -1,4 +1,4 @@
-//! The states of a transaction, with Kafka's numbers and words, and which may follow which.
+//! The transaction states with Kafka's ids and names, and the valid transitions between them.
 //!
 //! Rules: section 5.1.
 
@@ -7,17 +7,17 @@
 pub enum TransactionState {
     /// No transaction since the producer was initialised.
     Empty,
-    /// Partitions were added; the end is open.
+    /// Partitions were added, and the transaction has not ended yet.
     Ongoing,
-    /// It will be committed, whatever happens; markers are being written.
+    /// The decision to commit is final, and markers are being written.
     PrepareCommit,
-    /// It will be aborted, whatever happens; markers are being written.
+    /// The decision to abort is final, and markers are being written.
     PrepareAbort,
     /// Committed on all partitions.
     CompleteCommit,
     /// Aborted on all partitions.
     CompleteAbort,
-    /// The id is being forgotten.
+    /// The transactional id is being removed.
     Dead,
     /// The producer is being fenced; never stored.
     PrepareEpochFence,
@@ -36,7 +36,7 @@ impl TransactionState {
         Self::PrepareEpochFence,
     ];
 
-    /// The number in records.
+    /// Returns the id stored in records.
     pub fn id(self) -> i8 {
         match self {
             Self::Empty => 0,
@@ -50,12 +50,12 @@ impl TransactionState {
         }
     }
 
-    /// Reads the number of a record.
+    /// Returns the state with this id.
     pub fn from_id(id: i8) -> Option<Self> {
         Self::ALL.into_iter().find(|state| state.id() == id)
     }
 
-    /// The word in answers to operators.
+    /// Returns the name used in DescribeTransactions and ListTransactions.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Empty => "Empty",
@@ -69,23 +69,23 @@ impl TransactionState {
         }
     }
 
-    /// Reads the word of a filter.
+    /// Returns the state with this name.
     pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|state| state.as_str() == name)
     }
 
-    /// The end is decided and markers are being written.
+    /// Returns true for PrepareCommit and PrepareAbort.
     pub fn is_prepared(self) -> bool {
         matches!(self, Self::PrepareCommit | Self::PrepareAbort)
     }
 
-    /// The last transaction has ended everywhere.
+    /// Returns true for CompleteCommit and CompleteAbort.
     pub fn is_complete(self) -> bool {
         matches!(self, Self::CompleteCommit | Self::CompleteAbort)
     }
 
-    /// True if a stored state may follow another one (the table of 5.1). A fence is stored as the
-    /// abort that it leads to.
+    /// Returns true if this state may be stored after `previous` (the table in 5.1). Fencing is
+    /// stored as PrepareAbort.
     pub fn may_follow(self, previous: Self) -> bool {
         match self {
             Self::Empty | Self::Dead => previous == Self::Empty || previous.is_complete(),
@@ -93,7 +93,7 @@ impl TransactionState {
                 matches!(previous, Self::Ongoing | Self::Empty) || previous.is_complete()
             }
             Self::PrepareCommit => previous == Self::Ongoing,
-            // The second generation may abort before it wrote anything.
+            // A KIP-890 client may abort before it has written anything.
             Self::PrepareAbort => {
                 matches!(previous, Self::Ongoing | Self::Empty) || previous.is_complete()
             }
@@ -110,7 +110,7 @@ mod tests {
 
     // 5.1
     #[test]
-    fn numbers_and_words_are_kafkas() {
+    fn ids_and_names_match_kafka() {
         for (id, state) in (0_i8..).zip(TransactionState::ALL) {
             assert_eq!(state.id(), id);
             assert_eq!(TransactionState::from_id(id), Some(state));

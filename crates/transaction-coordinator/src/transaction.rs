@@ -1,4 +1,4 @@
-//! What is known of a transactional id: the value of its record.
+//! The metadata of a transactional id, as stored in its record.
 //!
 //! Rules: section 5.1, T-3, T-33.
 
@@ -11,54 +11,58 @@ use strandline_types::{
 
 use crate::state::TransactionState;
 
-/// The last epoch that a producer gets; the one above is kept for fencing it (T-3).
+/// The highest epoch that a producer can get. The next epoch is reserved for fencing (T-3).
 pub(crate) const LAST_EPOCH: ProducerEpoch = ProducerEpoch::MAX - 1;
-/// "Not begun" in [`Transaction::start_ms`].
+/// The value of [`Transaction::start_ms`] before a transaction starts.
 pub(crate) const NO_START_MS: i64 = -1;
 
-/// The generation of the protocol that a client used for a step, as `transaction.version` counts.
+/// The transaction protocol version of a client request, numbered like `transaction.version`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct TransactionVersion(pub i16);
 
 impl TransactionVersion {
     /// Clients that add partitions themselves and keep their epoch.
     pub const V0: Self = Self(0);
-    /// Clients whose epoch rises with each end (KIP-890).
+    /// Clients that get a new epoch with each commit or abort (KIP-890).
     pub const V2: Self = Self(2);
 
-    /// Each end raises the epoch.
+    /// Returns true if each commit or abort bumps the epoch.
     pub fn bumps_epoch(self) -> bool {
         self >= Self::V2
     }
 }
 
-/// A transactional id.
+/// The metadata of a transactional id.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Transaction {
-    /// Who may use the id now. While an end is prepared, the epoch that its markers carry.
+    /// The current producer id and epoch. In a prepared transaction, this is the epoch of its
+    /// markers.
     pub producer: Producer,
-    /// The epoch before this one, if it was this producer's too; -1 after a fence. Stored until the next transaction begins.
+    /// The previous epoch of the same producer, or -1 after fencing. It is written to the log only
+    /// in the Empty state.
     pub last_producer_epoch: ProducerEpoch,
-    /// Producer id before the epochs were used up, -1 for none.
+    /// The previous producer id, whose epochs were exhausted, or -1 for none.
     pub previous_producer_id: ProducerId,
-    /// Producer id that follows when the prepared end is complete, -1 for the same.
+    /// The producer id to use after the prepared transaction completes, or -1 if it does not
+    /// change.
     pub next_producer_id: ProducerId,
-    /// After this long an ongoing transaction is aborted, in ms.
+    /// The time in ms after which an ongoing transaction is aborted.
     pub timeout_ms: i32,
-    /// Where it stands.
+    /// The transaction state.
     pub state: TransactionState,
-    /// What it has written to.
+    /// The partitions in the transaction.
     pub partitions: BTreeSet<TopicPartition>,
-    /// When its first partition was added, in ms since the Unix epoch; -1 if none was.
+    /// Time when the first partition was added, in ms since the Unix epoch, or -1 if none was
+    /// added.
     pub start_ms: i64,
-    /// When it changed last, in ms since the Unix epoch (T-51).
+    /// Time of the last change, in ms since the Unix epoch (T-51).
     pub last_update_ms: i64,
-    /// Generation of the client's last step.
+    /// The transaction version of the client's last request.
     pub client_version: TransactionVersion,
 }
 
 impl Transaction {
-    /// An id that nobody used before.
+    /// Creates the metadata for a new transactional id, which has no epoch yet.
     pub(crate) fn unused(producer_id: ProducerId, timeout_ms: i32, now_ms: i64) -> Self {
         Self {
             producer: Producer {
@@ -77,12 +81,12 @@ impl Transaction {
         }
     }
 
-    /// T-3: no epoch is left to give.
+    /// Returns true if the producer id has no epochs left (T-3).
     pub(crate) fn is_exhausted(&self) -> bool {
         self.producer.epoch >= LAST_EPOCH
     }
 
-    /// Who may use the id once the prepared end is complete, or now.
+    /// Returns the producer id and epoch that apply after any prepared transaction completes.
     pub(crate) fn next_producer(&self) -> Producer {
         if self.next_producer_id == NO_PRODUCER_ID {
             self.producer

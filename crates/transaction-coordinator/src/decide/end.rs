@@ -1,4 +1,5 @@
-//! How a transaction ends: at the client's word, by a fence, and when all markers are written.
+//! The state transitions that end a transaction: EndTxn, fencing, and completion after all markers
+//! are written.
 //!
 //! Rules: T-30…T-33, T-50, the table of 5.5.
 
@@ -12,16 +13,17 @@ use crate::request::EndTxnRequest;
 use crate::state::TransactionState;
 use crate::transaction::{LAST_EPOCH, NO_START_MS, Transaction};
 
-/// What EndTxn does.
+/// The outcome of an EndTxn request.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum EndDecision {
-    /// The end is prepared.
+    /// Write this PrepareCommit or PrepareAbort state.
     Prepare(Transaction),
-    /// It had ended so already; who the client is from now on.
+    /// The transaction already ended as requested. Holds the producer id and epoch to use next.
     Done(Producer),
 }
 
-/// Decides; `fresh` is a producer id that was never used, for when the epochs are used up.
+/// Decides the outcome of EndTxn. `fresh` is an unused producer id, needed if the epochs are
+/// exhausted.
 pub(crate) fn end(
     current: &Transaction,
     request: &EndTxnRequest,
@@ -29,14 +31,15 @@ pub(crate) fn end(
     now_ms: i64,
 ) -> Result<EndDecision, TransactionError> {
     if current.state.is_prepared() && request.producer == current.next_producer() {
-        // The client has the answer to the last end already and is faster than its markers.
-        return prepared(current, request);
+        // The client already uses its next producer id and epoch, but the markers are not complete
+        // yet.
+        return reject_while_prepared(current, request);
     }
-    let repeats = repeats_last_end(current, request);
-    if current.producer.id != request.producer.id && !repeats {
+    let is_retry = is_end_txn_retry(current, request);
+    if current.producer.id != request.producer.id && !is_retry {
         return Err(TransactionError::InvalidProducerIdMapping);
     }
-    if current.producer.epoch != request.producer.epoch && !repeats {
+    if current.producer.epoch != request.producer.epoch && !is_retry {
         return Err(TransactionError::ProducerFenced);
     }
     let invalid = Err(TransactionError::InvalidTxnState);
@@ -44,9 +47,11 @@ pub(crate) fn end(
     match current.state {
         TransactionState::Ongoing => prepare(current, request, fresh, now_ms),
         TransactionState::PrepareCommit | TransactionState::PrepareAbort => {
-            prepared(current, request)
+            reject_while_prepared(current, request)
         }
-        TransactionState::CompleteCommit | TransactionState::CompleteAbort if repeats || !bumps => {
+        TransactionState::CompleteCommit | TransactionState::CompleteAbort
+            if is_retry || !bumps =>
+        {
             let was_committed = current.state == TransactionState::CompleteCommit;
             if was_committed == request.committed {
                 Ok(EndDecision::Done(current.producer))
@@ -54,8 +59,7 @@ pub(crate) fn end(
                 invalid
             }
         }
-        // The next end of a client of the second generation that has written nothing since: it may
-        // abort, which gives it a new epoch.
+        // No transaction is open. A KIP-890 client may still abort, which gives it a new epoch.
         TransactionState::Empty
         | TransactionState::CompleteCommit
         | TransactionState::CompleteAbort => {
@@ -71,26 +75,28 @@ pub(crate) fn end(
     }
 }
 
-/// T-33: the answer to the end that raised the epoch was lost, and the client asks again.
-fn repeats_last_end(current: &Transaction, request: &EndTxnRequest) -> bool {
-    let asked = request.producer;
-    let bumped = asked.epoch.checked_add(1);
-    // The epoch that is kept for fencing is given to nobody (T-3).
-    let is_given =
+/// Returns true if the request retries an EndTxn that bumped the epoch and whose response was lost
+/// (T-33).
+fn is_end_txn_retry(current: &Transaction, request: &EndTxnRequest) -> bool {
+    let requested = request.producer;
+    let bumped = requested.epoch.checked_add(1);
+    // The highest epoch is reserved for fencing and is never returned to a client (T-3).
+    let is_assignable =
         current.producer.epoch <= LAST_EPOCH || current.next_producer_id != NO_PRODUCER_ID;
-    let is_same_id =
-        is_given && current.producer.id == asked.id && bumped == Some(current.producer.epoch);
+    let is_same_id = is_assignable
+        && current.producer.id == requested.id
+        && bumped == Some(current.producer.epoch);
     let is_after_overflow = current.state.is_complete()
-        && current.previous_producer_id == asked.id
-        && asked.epoch == LAST_EPOCH
+        && current.previous_producer_id == requested.id
+        && requested.epoch == LAST_EPOCH
         && current.producer.epoch == 0;
     let has_ended = current.state.is_prepared() || current.state.is_complete();
     let both_bump = current.client_version.bumps_epoch() && request.client_version.bumps_epoch();
     has_ended && both_bump && (is_same_id || is_after_overflow)
 }
 
-/// The end is decided, and not done yet.
-fn prepared(
+/// Returns the error for an EndTxn in the state PrepareCommit or PrepareAbort.
+fn reject_while_prepared(
     current: &Transaction,
     request: &EndTxnRequest,
 ) -> Result<EndDecision, TransactionError> {
@@ -133,9 +139,10 @@ fn prepare(
     Ok(EndDecision::Prepare(next))
 }
 
-/// Aborts an ongoing transaction under the next epoch: who had it is fenced (T-50). A client of the
-/// second generation that wants it aborted, too, is given that epoch as by any other end (T-33); one
-/// that wants it committed learns that it is not (5.5).
+/// Aborts an ongoing transaction and bumps the epoch, which fences its producer (T-50).
+///
+/// If a KIP-890 client then requests an abort, it receives the new epoch as after any EndTxn
+/// (T-33). If it requests a commit, it receives an error (5.5).
 pub(crate) fn fence(current: &Transaction, now_ms: i64) -> Transaction {
     let mut next = current.clone();
     next.producer.epoch = current.producer.epoch.saturating_add(1);
@@ -145,7 +152,7 @@ pub(crate) fn fence(current: &Transaction, now_ms: i64) -> Transaction {
     next
 }
 
-/// All markers of a prepared end are written.
+/// Returns the completed state of a prepared transaction whose markers are all written.
 pub(crate) fn complete(current: &Transaction, now_ms: i64) -> Transaction {
     let mut next = current.clone();
     next.state = if current.state == TransactionState::PrepareCommit {

@@ -1,4 +1,4 @@
-//! InitProducerId for a transactional id.
+//! The state transitions of InitProducerId with a transactional id.
 //!
 //! Rules: T-3, T-4.
 
@@ -13,40 +13,43 @@ use crate::request::InitProducerIdRequest;
 use crate::state::TransactionState;
 use crate::transaction::{LAST_EPOCH, NO_START_MS, Transaction, TransactionVersion};
 
-/// What InitProducerId does.
+/// The outcome of an InitProducerId request.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum InitDecision {
-    /// The transaction gets a new producer, or the same with a new epoch.
-    Become(Transaction),
-    /// A transaction is ongoing: it is aborted with an epoch that nobody gets, and the client must
-    /// come back (T-3).
+    /// Write this state, which has the producer id and epoch for the client.
+    Update(Transaction),
+    /// Abort the ongoing transaction with a bumped epoch. The client does not receive that epoch
+    /// and must retry (T-3).
     Fence(Transaction),
 }
 
-/// True if the answer will need a producer id that was never used.
+/// Returns true if the request needs an unused producer id.
 pub(crate) fn needs_producer_id(
     current: Option<&Transaction>,
     request: &InitProducerIdRequest,
 ) -> bool {
     let Some(current) = current else { return true };
-    rotates(current, request)
+    must_rotate_producer_id(current, request)
 }
 
-/// T-3: the epochs are used up, and it is not a client that wants an older answer again.
-fn rotates(current: &Transaction, request: &InitProducerIdRequest) -> bool {
+/// Returns true if the epochs are exhausted and the request is not a retry (T-3).
+fn must_rotate_producer_id(current: &Transaction, request: &InitProducerIdRequest) -> bool {
     let is_settled = current.state == TransactionState::Empty || current.state.is_complete();
     let is_current = |expected: Producer| expected.epoch == current.producer.epoch;
     is_settled && current.is_exhausted() && request.expected.is_none_or(is_current)
 }
 
-/// Decides; `fresh` is a producer id that was never used.
+/// Decides the outcome of InitProducerId. `fresh` is an unused producer id.
 pub(crate) fn init_producer_id(
     current: &Transaction,
     request: &InitProducerIdRequest,
     fresh: Option<ProducerId>,
     now_ms: i64,
 ) -> Result<InitDecision, TransactionError> {
-    if !request.expected.is_none_or(|p| may_be(current, p)) {
+    if !request
+        .expected
+        .is_none_or(|p| is_known_producer(current, p))
+    {
         return Err(TransactionError::ProducerFenced);
     }
     match current.state {
@@ -54,7 +57,7 @@ pub(crate) fn init_producer_id(
             Err(TransactionError::ConcurrentTransactions)
         }
         TransactionState::Ongoing => {
-            // Only who holds the current epoch may end this transaction; a zombie may not.
+            // A zombie producer with an old epoch must not abort the transaction.
             if request.expected.is_some_and(|p| p != current.producer) {
                 return Err(TransactionError::ProducerFenced);
             }
@@ -63,13 +66,13 @@ pub(crate) fn init_producer_id(
         TransactionState::Empty
         | TransactionState::CompleteCommit
         | TransactionState::CompleteAbort => {
-            if rotates(current, request) {
+            if must_rotate_producer_id(current, request) {
                 let fresh = fresh.ok_or(TransactionError::CoordinatorNotAvailable)?;
-                return Ok(InitDecision::Become(rotate(
+                return Ok(InitDecision::Update(rotate_producer_id(
                     current, request, fresh, now_ms,
                 )));
             }
-            bump(current, request, now_ms).map(InitDecision::Become)
+            bump_epoch(current, request, now_ms).map(InitDecision::Update)
         }
         TransactionState::Dead | TransactionState::PrepareEpochFence => {
             Err(TransactionError::UnknownServerError)
@@ -77,8 +80,9 @@ pub(crate) fn init_producer_id(
     }
 }
 
-/// T-4: the client speaks of this producer, or of the one before it whose epochs were used up.
-fn may_be(current: &Transaction, expected: Producer) -> bool {
+/// Returns true if `expected` has the current producer id, or the previous id whose epochs were
+/// exhausted (T-4).
+fn is_known_producer(current: &Transaction, expected: Producer) -> bool {
     current.producer.epoch == NO_PRODUCER_EPOCH
         || expected.id == current.producer.id
         || (expected.id == current.previous_producer_id && expected.epoch >= LAST_EPOCH)
@@ -96,7 +100,7 @@ fn initialised(current: &Transaction, request: &InitProducerIdRequest, now_ms: i
     }
 }
 
-fn bump(
+fn bump_epoch(
     current: &Transaction,
     request: &InitProducerIdRequest,
     now_ms: i64,
@@ -104,7 +108,7 @@ fn bump(
     let epoch = current.producer.epoch;
     let mut next = initialised(current, request, now_ms);
     match request.expected {
-        // The answer to an earlier attempt was lost: the same again (T-4).
+        // A retry after a lost response gets the same epoch again (T-4).
         Some(expected)
             if epoch != NO_PRODUCER_EPOCH
                 && expected.epoch != epoch
@@ -116,7 +120,7 @@ fn bump(
             next.last_producer_epoch = epoch;
         }
         Some(_) => return Err(TransactionError::ProducerFenced),
-        // Somebody else: whoever was there before is fenced.
+        // A new producer instance fences the previous one.
         None => next.last_producer_epoch = NO_PRODUCER_EPOCH,
     }
     next.producer.epoch = epoch
@@ -126,7 +130,7 @@ fn bump(
     Ok(next)
 }
 
-fn rotate(
+fn rotate_producer_id(
     current: &Transaction,
     request: &InitProducerIdRequest,
     fresh: ProducerId,

@@ -1,4 +1,4 @@
-//! Which partitions belong to a transaction: adding and asking.
+//! Adds partitions to a transaction and verifies that they belong to it.
 //!
 //! Rules: T-10…T-12, P-70, P-71.
 
@@ -10,7 +10,7 @@ use crate::request::AddPartitionsRequest;
 use crate::state::TransactionState;
 use crate::transaction::Transaction;
 
-/// T-11: may this producer work on the transaction now?
+/// Checks that the producer may use the transaction now (T-11).
 fn check(current: &Transaction, producer: Producer) -> Result<(), TransactionError> {
     if current.state.is_prepared() && producer == current.next_producer() {
         return Err(TransactionError::ConcurrentTransactions);
@@ -27,7 +27,7 @@ fn check(current: &Transaction, producer: Producer) -> Result<(), TransactionErr
     Ok(())
 }
 
-/// The transaction with more partitions; `None` if it has them all.
+/// Returns the transaction with the partitions added, or `None` if it already has all of them.
 pub(crate) fn add_partitions(
     current: &Transaction,
     request: &AddPartitionsRequest,
@@ -36,8 +36,8 @@ pub(crate) fn add_partitions(
     check(current, request.producer)?;
     let is_ongoing = current.state == TransactionState::Ongoing;
     let has_all = || {
-        let mut asked = request.partitions.iter();
-        asked.all(|partition| current.partitions.contains(partition))
+        let mut requested = request.partitions.iter();
+        requested.all(|partition| current.partitions.contains(partition))
     };
     if is_ongoing && has_all() {
         return Ok(None);
@@ -54,7 +54,7 @@ pub(crate) fn add_partitions(
     Ok(Some(next))
 }
 
-/// The verdict for each partition, in their order (P-70).
+/// Checks whether each partition is in the ongoing transaction. Results are in input order (P-70).
 pub(crate) fn verify_partitions(
     current: &Transaction,
     producer: Producer,

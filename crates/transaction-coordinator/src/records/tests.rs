@@ -28,7 +28,7 @@ const TIMES: &[u8] = b"\x00\x00\x00\x00\x00\x00\x07\xd0\x00\x00\x00\x00\x00\x00\
 
 // 5.1: golden bytes of the key.
 #[test]
-fn the_key_has_kafkas_bytes() {
+fn key_matches_kafka_encoding() {
     let key = encode_key("orders").unwrap();
     assert_eq!(key.as_ref(), b"\x00\x00\x00\x06orders");
     let decoded = RecordKey::TransactionalId("orders".to_owned());
@@ -40,7 +40,7 @@ fn the_key_has_kafkas_bytes() {
 
 // 5.1: golden bytes of version 0.
 #[test]
-fn version_0_has_kafkas_bytes() {
+fn version_0_matches_kafka_encoding() {
     let golden = [
         b"\x00\x00",
         PRODUCER,
@@ -56,9 +56,9 @@ fn version_0_has_kafkas_bytes() {
     assert_eq!(decode_value(&golden), Ok(sample()));
 }
 
-// 5.1: golden bytes of version 1; fields at their defaults are no tags.
+// 5.1: golden bytes of version 1. Tagged fields with default values are omitted.
 #[test]
-fn version_1_has_kafkas_bytes() {
+fn version_1_matches_kafka_encoding() {
     let body = [
         b"\x00\x01",
         PRODUCER,
@@ -83,17 +83,17 @@ fn version_1_has_kafkas_bytes() {
     let golden = [&body[..], tags].concat();
     assert_eq!(encode_value(&tagged, 1).unwrap().as_ref(), golden);
     assert_eq!(decode_value(&golden), Ok(tagged.clone()));
-    // W-4: a tag of a later version is passed over.
+    // W-4: an unknown tag is skipped.
     let future = [&body[..], b"\x01\x09\x02\xff\xff"].concat();
     assert_eq!(decode_value(&future), Ok(sample()));
-    // Version 0 has no place for them.
+    // Version 0 omits the tagged fields.
     let stored = decode_value(&encode_value(&tagged, 0).unwrap());
     assert_eq!(stored, Ok(sample()));
 }
 
 // 5.1: an id without a transaction has a null list.
 #[test]
-fn empty_is_a_null_list() {
+fn empty_state_has_a_null_partition_list() {
     let empty = Transaction {
         state: TransactionState::Empty,
         partitions: BTreeSet::new(),
@@ -109,7 +109,7 @@ fn empty_is_a_null_list() {
 }
 
 #[test]
-fn damage_is_an_error() {
+fn corrupt_values_are_rejected() {
     for version in [0, 1] {
         let bytes = encode_value(&sample(), version).unwrap();
         for len in 0..bytes.len() {

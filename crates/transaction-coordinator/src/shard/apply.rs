@@ -1,4 +1,4 @@
-//! Writing a change, and what happens when it is written: the state, the answer, the markers.
+//! Writes transaction state changes and handles their results by sending responses and markers.
 //!
 //! Rules: T-6, T-31, T-32, T-40.
 
@@ -11,7 +11,7 @@ use strandline_coordinator::{
 };
 use strandline_types::TopicPartition;
 
-use super::{Change, Entry, TimerKey, TransactionShard, refuse};
+use super::{Change, Entry, TimerKey, TransactionShard, error_reply};
 use crate::decide;
 use crate::error::TransactionError;
 use crate::marker::{Markers, Order};
@@ -20,16 +20,16 @@ use crate::reply::{Effects, Reply};
 use crate::state::TransactionState;
 use crate::transaction::Transaction;
 
-/// Until a completed end is written once more, in ms.
+/// Delay before retrying a failed CompleteCommit or CompleteAbort append, in ms.
 const COMPLETE_RETRY_MS: i64 = 1_000;
 
 impl TransactionShard {
-    /// Asks for the append that makes `next` true.
+    /// Stages an append. `next` becomes the id's state after the append commits.
     pub(super) fn stage(
         &mut self,
         id: &str,
         next: Transaction,
-        answer: Option<(RequestId, Reply)>,
+        response: Option<(RequestId, Reply)>,
         effects: &mut Effects,
     ) -> Result<(), TransactionError> {
         let encoded = encode_key(id).and_then(|key| {
@@ -40,28 +40,29 @@ impl TransactionShard {
             })
         });
         let record = encoded.map_err(|error| {
-            tracing::error!(transactional_id = id, %error, "a transaction cannot be written");
+            tracing::error!(transactional_id = id, %error, "cannot encode the transaction state");
             TransactionError::UnknownServerError
         })?;
         let id: Arc<str> = match self.entries.get_key_value(id) {
             Some((id, _)) => Arc::clone(id),
             None => Arc::from(id),
         };
-        let change = Change::Become {
+        let change = Change::Update {
             id: Arc::clone(&id),
             next: Box::new(next.clone()),
-            answer,
+            response,
         };
         let token = self.push(vec![record], change, effects);
         let entry = self.entries.entry(id).or_insert_with(|| Entry {
-            // Known, so that nobody else begins; without an epoch, so that nobody may work with it.
+            // This placeholder blocks a concurrent InitProducerId. It has no epoch, so no producer
+            // can use it.
             transaction: Transaction::unused(
                 next.producer.id,
                 next.timeout_ms,
                 next.last_update_ms,
             ),
             pending: None,
-            unmarked: BTreeSet::new(),
+            missing_markers: BTreeSet::new(),
         });
         entry.pending = Some(token);
         Ok(())
@@ -83,7 +84,7 @@ impl TransactionShard {
         token
     }
 
-    /// An append has committed or failed. The caller reports each token once, in any order.
+    /// Handles the result of an append. The caller reports each token once, in any order.
     pub fn on_append_result(
         &mut self,
         token: AppendToken,
@@ -92,13 +93,13 @@ impl TransactionShard {
     ) -> Effects {
         let now_ms = self.begin(now);
         let mut effects = Effects::default();
-        // Unknown tokens are those of a shard that was unloaded meanwhile.
+        // Unknown tokens are ignored, for example those from before the shard was unloaded.
         match self.staged.remove(&token) {
             None => {}
-            Some(Change::Become { id, next, answer }) => {
-                self.apply(&id, *next, answer, result, now_ms, &mut effects);
+            Some(Change::Update { id, next, response }) => {
+                self.apply(&id, *next, response, result, now_ms, &mut effects);
             }
-            Some(Change::Forget { ids }) => self.forget(&ids, result),
+            Some(Change::Expire { ids }) => self.finish_expiry(&ids, result),
         }
         self.finish(effects)
     }
@@ -107,7 +108,7 @@ impl TransactionShard {
         &mut self,
         id: &Arc<str>,
         next: Transaction,
-        answer: Option<(RequestId, Reply)>,
+        response: Option<(RequestId, Reply)>,
         result: Result<(), AppendError>,
         now_ms: i64,
         effects: &mut Effects,
@@ -117,17 +118,17 @@ impl TransactionShard {
         };
         entry.pending = None;
         if let Err(error) = result {
-            // With another leader it is for that one to store.
+            // If leadership has moved, the new coordinator is responsible for storing the state.
             if error != AppendError::NotLeaderOrFollower {
                 tracing::warn!(transactional_id = %id, %error, "could not store a transaction");
             }
-            if let Some((request, reply)) = answer {
-                effects.reply(request, refuse(&reply, error.into()));
+            if let Some((request, reply)) = response {
+                effects.reply(request, error_reply(&reply, error.into()));
             }
             let transaction = &entry.transaction;
             if transaction.producer.epoch < 0 {
                 self.entries.remove(id);
-            } else if transaction.state.is_prepared() && entry.unmarked.is_empty() {
+            } else if transaction.state.is_prepared() && entry.missing_markers.is_empty() {
                 let key = TimerKey::Complete(Arc::clone(id));
                 self.timers.set(key, COMPLETE_RETRY_MS);
             }
@@ -136,7 +137,7 @@ impl TransactionShard {
         }
         entry.transaction = next;
         let state = entry.transaction.state;
-        if let Some((request, reply)) = answer {
+        if let Some((request, reply)) = response {
             effects.reply(request, reply);
         }
         if state.is_prepared() {
@@ -149,7 +150,8 @@ impl TransactionShard {
         }
     }
 
-    /// Asks for the markers of a prepared end, or completes it when there are none (T-31).
+    /// Requests the markers of a prepared transaction, or completes it if it has no partitions
+    /// (T-31).
     pub(super) fn send_markers(&mut self, id: &Arc<str>, now_ms: i64, effects: &mut Effects) {
         let Some(entry) = self.entries.get_mut(id) else {
             return;
@@ -159,7 +161,7 @@ impl TransactionShard {
             self.complete(id, now_ms, effects);
             return;
         }
-        entry.unmarked.clone_from(&transaction.partitions);
+        entry.missing_markers.clone_from(&transaction.partitions);
         self.orders.push(Order::Write(Markers {
             transactional_id: Arc::clone(id),
             end: TransactionEnd {
@@ -172,7 +174,8 @@ impl TransactionShard {
         }));
     }
 
-    /// A partition has the marker, or does not exist any more. `producer` is that of the markers.
+    /// Records that a partition has its marker or no longer exists. `producer` is the marker's
+    /// producer id and epoch.
     pub fn on_marker_written(
         &mut self,
         transactional_id: &str,
@@ -183,8 +186,8 @@ impl TransactionShard {
         let now_ms = self.begin(now);
         let mut effects = Effects::default();
         if let Some((id, entry)) = self.prepared(transactional_id, producer)
-            && entry.unmarked.remove(partition)
-            && entry.unmarked.is_empty()
+            && entry.missing_markers.remove(partition)
+            && entry.missing_markers.is_empty()
         {
             self.complete(&id, now_ms, &mut effects);
         }
@@ -200,8 +203,8 @@ impl TransactionShard {
         let id = Arc::clone(id);
         let entry = self.entries.get_mut(&id)?;
         let transaction = &entry.transaction;
-        let is_it = transaction.state.is_prepared() && transaction.producer == producer;
-        is_it.then_some((id, entry))
+        let is_match = transaction.state.is_prepared() && transaction.producer == producer;
+        is_match.then_some((id, entry))
     }
 
     pub(super) fn complete(&mut self, id: &Arc<str>, now_ms: i64, effects: &mut Effects) {

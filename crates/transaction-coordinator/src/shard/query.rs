@@ -1,4 +1,5 @@
-//! The requests that only read.
+//! Handles the read-only requests: partition verification, DescribeTransactions and
+//! ListTransactions.
 //!
 //! Rules: P-70, T-12, API 65 and 66.
 
@@ -15,11 +16,12 @@ use crate::state::TransactionState;
 use crate::transaction::Transaction;
 
 impl TransactionShard {
-    /// Which of the partitions are in the producer's ongoing transaction, in their order (P-70). A
-    /// change that is under way does not count; the append itself is checked once more (P-74).
+    /// Checks whether each partition is in the producer's ongoing transaction (P-70). Results are
+    /// in input order. A pending change is ignored, because the partition checks the append again
+    /// (P-74).
     ///
     /// # Errors
-    /// As AddPartitions.
+    /// Returns the same errors as AddPartitions.
     pub fn verify_partitions(
         &self,
         transactional_id: &str,
@@ -34,10 +36,11 @@ impl TransactionShard {
         decide::verify_partitions(&entry.transaction, producer, partitions)
     }
 
-    /// One id of DescribeTransactions.
+    /// Describes one transactional id for DescribeTransactions.
     ///
     /// # Errors
-    /// TRANSACTIONAL_ID_NOT_FOUND; the shard loads or is not the coordinator.
+    /// Fails if the id is invalid or unknown (TRANSACTIONAL_ID_NOT_FOUND), or if the shard is
+    /// loading or is not the coordinator.
     pub fn describe(&self, transactional_id: &str) -> Result<&Transaction, TransactionError> {
         if transactional_id.is_empty() || transactional_id.len() > MAX_TEXT_BYTES {
             return Err(TransactionError::InvalidRequest);
@@ -49,10 +52,11 @@ impl TransactionShard {
             .map_err(|_| TransactionError::TransactionalIdNotFound)
     }
 
-    /// The transactions that pass the filter, in order of their ids.
+    /// Returns the transactions that match the filter, sorted by id.
     ///
     /// # Errors
-    /// The shard loads or is not the coordinator; the latter should just be left out of the list.
+    /// Fails if the shard is loading or is not the coordinator. In the second case, the caller
+    /// should skip the shard.
     pub fn list(
         &self,
         filter: &TransactionFilter,
@@ -80,7 +84,7 @@ impl TransactionShard {
         Ok(listed.collect())
     }
 
-    /// How many transactional ids are in each state.
+    /// Returns the number of transactional ids in each state.
     pub fn state_counts(&self) -> BTreeMap<TransactionState, usize> {
         let mut counts = BTreeMap::new();
         for entry in self.entries.values() {
@@ -89,7 +93,8 @@ impl TransactionShard {
         counts
     }
 
-    /// When the oldest transaction that has not ended began, in ms since the Unix epoch.
+    /// Returns the start time of the oldest ongoing or prepared transaction, in ms since the Unix
+    /// epoch.
     pub fn oldest_open_start_ms(&self) -> Option<i64> {
         let is_open =
             |t: &&Transaction| t.state == TransactionState::Ongoing || t.state.is_prepared();

@@ -1,4 +1,4 @@
-//! What time does: transactions that take too long are aborted, ids that nobody uses forgotten.
+//! Periodic scans that abort timed-out transactions and remove idle transactional ids.
 //!
 //! Rules: T-50, T-51.
 
@@ -13,7 +13,7 @@ use crate::reply::Effects;
 use crate::state::TransactionState;
 
 impl TransactionShard {
-    /// Time has passed: works through every deadline that is due.
+    /// Handles all timers that are due.
     pub fn on_tick(&mut self, now: Now) -> Effects {
         let now_ms = self.begin(now);
         let mut effects = Effects::default();
@@ -27,7 +27,8 @@ impl TransactionShard {
         self.finish(effects)
     }
 
-    /// The scan runs only while there is something that it could find.
+    /// Schedules the timeout scan if it is not scheduled yet. It runs only while transactions are
+    /// ongoing.
     pub(super) fn arm_abort_scan(&mut self) {
         if !self.timers.is_set(&TimerKey::AbortScan) {
             let interval_ms = self.config.abort_scan_interval_ms;
@@ -42,20 +43,22 @@ impl TransactionShard {
         }
     }
 
-    /// T-50. What is changing just now waits for the next scan.
+    /// Aborts timed-out transactions (T-50). A transaction with a pending change waits for the next
+    /// scan.
     fn abort_timed_out(&mut self, now_ms: i64, effects: &mut Effects) {
-        let is_late = |transaction: &crate::Transaction| {
+        let has_timed_out = |transaction: &crate::Transaction| {
             let age_ms = now_ms.saturating_sub(transaction.start_ms);
             transaction.state == TransactionState::Ongoing
                 && age_ms > i64::from(transaction.timeout_ms)
         };
-        let late = self.entries.iter();
-        let late = late.filter(|(_, e)| e.pending.is_none() && is_late(&e.transaction));
-        let late: Vec<_> = late
+        let timed_out = self.entries.iter();
+        let timed_out =
+            timed_out.filter(|(_, e)| e.pending.is_none() && has_timed_out(&e.transaction));
+        let timed_out: Vec<_> = timed_out
             .map(|(id, e)| (Arc::clone(id), decide::fence(&e.transaction, now_ms)))
             .collect();
-        for (id, fenced) in late {
-            tracing::info!(transactional_id = %id, "a transaction takes too long and is aborted");
+        for (id, fenced) in timed_out {
+            tracing::info!(transactional_id = %id, "aborting a transaction that exceeded its timeout");
             if let Err(error) = self.stage(&id, fenced, None, effects) {
                 tracing::error!(transactional_id = %id, %error, "a transaction cannot be aborted");
             }
@@ -63,7 +66,7 @@ impl TransactionShard {
         self.arm_abort_scan_if_needed();
     }
 
-    /// T-51.
+    /// Writes tombstones for idle transactional ids (T-51).
     fn expire(&mut self, now_ms: i64, effects: &mut Effects) {
         let interval_ms = self.config.expiry_scan_interval_ms;
         self.timers.set(TimerKey::ExpiryScan, interval_ms);
@@ -82,7 +85,7 @@ impl TransactionShard {
                 Some(CoordinatorRecord { key, value: None })
             });
             let records = records.collect();
-            let change = Change::Forget { ids: ids.to_vec() };
+            let change = Change::Expire { ids: ids.to_vec() };
             let token = self.push(records, change, effects);
             for id in ids {
                 if let Some(entry) = self.entries.get_mut(id) {
@@ -92,9 +95,9 @@ impl TransactionShard {
         }
     }
 
-    pub(super) fn forget(&mut self, ids: &[Arc<str>], result: Result<(), AppendError>) {
+    pub(super) fn finish_expiry(&mut self, ids: &[Arc<str>], result: Result<(), AppendError>) {
         if let Err(error) = result {
-            tracing::warn!(%error, "could not forget transactional ids that nobody uses");
+            tracing::warn!(%error, "could not remove expired transactional ids; the next scan retries");
         }
         for id in ids {
             if result.is_ok() {

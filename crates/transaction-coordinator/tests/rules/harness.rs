@@ -1,5 +1,5 @@
-//! A shard with a log: keeps the time, carries out effects, writes markers when it is told to, and
-//! watches that every request is answered exactly once and that no invariant breaks.
+//! A test harness that runs a transaction shard with a simulated clock, log and marker writer. It
+//! checks that every request gets exactly one response and that all invariants hold.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt::Write as _;
@@ -17,20 +17,20 @@ pub(crate) const TIMEOUT_MS: i32 = 60_000;
 pub(crate) const V0: TransactionVersion = TransactionVersion::V0;
 pub(crate) const V2: TransactionVersion = TransactionVersion::V2;
 
-pub(crate) struct Bench {
+pub(crate) struct Harness {
     pub(crate) shard: TransactionShard,
-    /// Wall time; a test may set it, as an operator does.
+    /// Wall-clock time. A test may change it to simulate a clock adjustment.
     pub(crate) now_ms: i64,
     pub(crate) monotonic_ms: i64,
-    /// What has committed, in order.
+    /// The committed records, in order.
     pub(crate) log: Vec<CoordinatorRecord>,
     pub(crate) appends: VecDeque<Append>,
-    /// Commit appends as soon as they come.
-    pub(crate) commits_at_once: bool,
-    /// Markers that nobody has written yet.
+    /// Whether appends commit immediately.
+    pub(crate) commits_immediately: bool,
+    /// Markers that are not written yet.
     pub(crate) markers: VecDeque<Markers>,
-    /// Write markers as soon as they are asked for.
-    pub(crate) marks_at_once: bool,
+    /// Whether markers are written immediately.
+    pub(crate) writes_markers_immediately: bool,
     config: TransactionConfig,
     coordinator_epoch: i32,
     last_id: u64,
@@ -46,21 +46,21 @@ pub(crate) fn topic_partition(partition: i32) -> TopicPartition {
     TopicPartition::new(TopicName::new("t").unwrap(), partition)
 }
 
-impl Bench {
+impl Harness {
     pub(crate) fn new() -> Self {
         Self::with(TransactionConfig::default())
     }
 
     pub(crate) fn with(config: TransactionConfig) -> Self {
-        let mut bench = Self {
+        let mut harness = Self {
             shard: TransactionShard::new(config.clone()),
             now_ms: 1_000_000,
             monotonic_ms: 77,
             log: Vec::new(),
             appends: VecDeque::new(),
-            commits_at_once: true,
+            commits_immediately: true,
             markers: VecDeque::new(),
-            marks_at_once: true,
+            writes_markers_immediately: true,
             config,
             coordinator_epoch: 3,
             last_id: 0,
@@ -70,11 +70,11 @@ impl Bench {
             deadline_ms: None,
             transcript: String::new(),
         };
-        let effects = bench
+        let effects = harness
             .shard
-            .start(Loader::new(), bench.coordinator_epoch, bench.now());
-        bench.carry_out(effects);
-        bench
+            .start(Loader::new(), harness.coordinator_epoch, harness.now());
+        harness.carry_out(effects);
+        harness
     }
 
     pub(crate) fn send(&mut self, request: Request) -> RequestId {
@@ -102,7 +102,7 @@ impl Bench {
         for append in effects.appends {
             assert!(!append.batch.records().is_empty());
             if let Some(last) = self.appends.back() {
-                assert!(last.token < append.token, "tokens grow");
+                assert!(last.token < append.token, "tokens must increase");
             }
             self.appends.push_back(append);
         }
@@ -115,11 +115,11 @@ impl Bench {
         self.deadline_ms = effects.next_deadline_ms;
         assert_eq!(self.deadline_ms, self.shard.next_deadline_ms());
         self.shard.check().unwrap();
-        if self.commits_at_once {
+        if self.commits_immediately {
             self.commit_all();
         }
-        if self.marks_at_once {
-            self.mark_all();
+        if self.writes_markers_immediately {
+            self.write_all_markers();
         }
     }
 
@@ -139,7 +139,7 @@ impl Bench {
         true
     }
 
-    /// Fails the appends that are there; what they lead to is left alone.
+    /// Fails all pending appends, but not the new appends that these failures cause.
     pub(crate) fn fail_all(&mut self, error: AppendError) {
         for append in std::mem::take(&mut self.appends) {
             let effects = self
@@ -149,15 +149,15 @@ impl Bench {
         }
     }
 
-    pub(crate) fn mark_all(&mut self) {
+    pub(crate) fn write_all_markers(&mut self) {
         while let Some(markers) = self.markers.pop_front() {
             for partition in markers.partitions.clone() {
-                self.mark(&markers, &partition);
+                self.write_marker(&markers, &partition);
             }
         }
     }
 
-    pub(crate) fn mark(&mut self, markers: &Markers, partition: &TopicPartition) {
+    pub(crate) fn write_marker(&mut self, markers: &Markers, partition: &TopicPartition) {
         let effects = self.shard.on_marker_written(
             &markers.transactional_id,
             markers.end.producer,
@@ -167,7 +167,6 @@ impl Bench {
         self.carry_out(effects);
     }
 
-    /// What time it is.
     pub(crate) fn now(&self) -> Now {
         Now {
             wall_ms: self.now_ms,
@@ -180,31 +179,34 @@ impl Bench {
         self.monotonic_ms += ms;
     }
 
-    /// Lets time pass, waking the shard at each of its deadlines.
-    pub(crate) fn pass(&mut self, ms: i64) {
+    /// Advances the time and calls `on_tick` at each deadline.
+    pub(crate) fn run_for(&mut self, ms: i64) {
         let end_ms = self.monotonic_ms + ms;
         let mut wakes = 0;
         while let Some(deadline_ms) = self.deadline_ms.filter(|deadline| *deadline <= end_ms) {
             assert!(
                 deadline_ms > self.monotonic_ms,
-                "a deadline was not worked off"
+                "a deadline was not handled"
             );
             self.advance(deadline_ms - self.monotonic_ms);
             let effects = self.shard.on_tick(self.now());
             self.carry_out(effects);
             wakes += 1;
-            assert!(wakes < 100_000, "the shard spins");
+            assert!(wakes < 100_000, "the shard is in a busy loop");
         }
         self.advance(end_ms - self.monotonic_ms);
     }
 
-    /// Another broker takes over with what has committed.
+    /// Replaces the shard with a new one that has loaded the committed log.
     pub(crate) fn fail_over(&mut self) {
         let effects = self.shard.unload();
         self.appends.clear();
         self.markers.clear();
         self.carry_out(effects);
-        assert!(self.unanswered.is_empty(), "unload answers everybody");
+        assert!(
+            self.unanswered.is_empty(),
+            "unload must fail all pending requests"
+        );
         self.coordinator_epoch += 1;
         let mut loader = Loader::new();
         for record in &self.log {
@@ -215,14 +217,14 @@ impl Bench {
         self.carry_out(effects);
     }
 
-    pub(crate) fn is_answered(&self, id: RequestId) -> bool {
+    pub(crate) fn has_reply(&self, id: RequestId) -> bool {
         self.replies.contains_key(&id)
     }
 
     pub(crate) fn reply(&mut self, id: RequestId) -> Reply {
         self.replies
             .remove(&id)
-            .unwrap_or_else(|| panic!("{id:?} has no answer yet"))
+            .unwrap_or_else(|| panic!("{id:?} has no response yet"))
     }
 
     pub(crate) fn init(&mut self) -> Result<Producer, TransactionError> {
@@ -235,7 +237,7 @@ impl Bench {
     ) -> Result<Producer, TransactionError> {
         let id = self.send(init(expected));
         let Reply::InitProducerId(result) = self.reply(id) else {
-            panic!("not an init")
+            panic!("expected an InitProducerId response")
         };
         result
     }
@@ -256,7 +258,7 @@ impl Bench {
     ) -> Result<(), TransactionError> {
         let id = self.send(add(producer, partitions, client_version));
         let Reply::AddPartitions(result) = self.reply(id) else {
-            panic!("not an add")
+            panic!("expected an AddPartitions response")
         };
         result
     }
@@ -277,7 +279,7 @@ impl Bench {
     ) -> Result<Option<Producer>, TransactionError> {
         let id = self.send(end(producer, committed, client_version));
         let Reply::EndTxn(result) = self.reply(id) else {
-            panic!("not an end")
+            panic!("expected an EndTxn response")
         };
         result
     }

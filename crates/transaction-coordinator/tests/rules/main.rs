@@ -1,4 +1,4 @@
-//! The rules of the transaction coordinator, against the public interface of the shard.
+//! Tests of the transaction coordinator's rules, run against the shard's public interface.
 
 #![allow(
     clippy::unwrap_used,

@@ -1,9 +1,9 @@
-//! Random histories of clients of both generations, slow disks, slow markers, failovers and time,
-//! against a simple model of what may be true at the partitions.
+//! A property test of the transaction coordinator against a simple model of the data partitions.
 //!
-//! The model is a partition for each index: which epochs have written, which transaction is open,
-//! and how it ended. It knows nothing of states: it only sees what a real partition would see, and
-//! what the clients were told.
+//! Histories mix clients of both protocol generations with slow appends, slow markers, failovers
+//! and timeouts. Each model partition tracks producer epochs, the open transaction and its outcome.
+//! The model does not know the coordinator's states. It sees only the writes, the markers and the
+//! responses to clients.
 
 use std::collections::BTreeMap;
 
@@ -11,27 +11,27 @@ use proptest::prelude::*;
 use strandline_coordinator::{AppendError, Producer};
 use strandline_transaction_coordinator::{Reply, TransactionConfig, TransactionError};
 
-use crate::harness::{Bench, ID, V0, V2, add, end, init, topic_partition};
+use crate::harness::{Harness, ID, V0, V2, add, end, init, topic_partition};
 
 const PARTITIONS: i32 = 3;
 const CLIENTS: usize = 3;
 
 #[derive(Debug, Clone)]
 enum Step {
-    /// A client begins anew.
+    /// A client restarts and sends InitProducerId.
     Init(usize),
-    /// A client asks to write to a partition, and writes if it may.
+    /// A client adds a partition and writes to it if that succeeds.
     Write(usize, i32),
     /// A client ends its transaction.
     End(usize, bool),
-    /// The last end once more: its answer was lost.
-    Again(usize),
+    /// A client retries its last EndTxn after a lost response.
+    RetryEnd(usize),
     /// One append commits, or fails.
     Append(bool),
     /// One marker reaches its partition.
     Mark,
     FailOver,
-    Pass(i64),
+    RunFor(i64),
 }
 
 fn step() -> impl Strategy<Value = Step> {
@@ -40,22 +40,22 @@ fn step() -> impl Strategy<Value = Step> {
         2 => client.clone().prop_map(Step::Init),
         6 => (client.clone(), 0..PARTITIONS).prop_map(|(c, p)| Step::Write(c, p)),
         4 => (client.clone(), any::<bool>()).prop_map(|(c, commit)| Step::End(c, commit)),
-        2 => client.prop_map(Step::Again),
+        2 => client.prop_map(Step::RetryEnd),
         8 => prop::bool::weighted(0.9).prop_map(Step::Append),
         8 => Just(Step::Mark),
         1 => Just(Step::FailOver),
-        1 => (1_i64..90_000).prop_map(Step::Pass),
+        1 => (1_i64..90_000).prop_map(Step::RunFor),
     ]
 }
 
-/// A partition: what its log says of the one transactional id.
+/// A partition's view of the only transactional id.
 #[derive(Debug, Default, Clone)]
 struct Partition {
-    /// Producer and number of the write's attempt, while a transaction is open.
+    /// The producer of the open transaction and the ids of its writes.
     open: Option<(Producer, Vec<u64>)>,
     newest: BTreeMap<i64, i16>,
     coordinator_epoch: i32,
-    /// Writes by how their transaction ended.
+    /// The ids of finished writes, grouped by the outcome of their transaction.
     committed: Vec<u64>,
     aborted: Vec<u64>,
 }
@@ -64,32 +64,32 @@ struct Partition {
 struct Client {
     bumps: bool,
     producer: Option<Producer>,
-    /// Writes of the transaction that is open in the client's eyes.
+    /// The writes of the transaction that the client considers open.
     writes: Vec<(i32, u64)>,
     last_end: Option<(Producer, bool)>,
 }
 
 struct World {
-    bench: Bench,
+    harness: Harness,
     partitions: Vec<Partition>,
     clients: Vec<Client>,
     next_write: u64,
-    /// Writes whose commit was granted to the client, and whose abort was.
+    /// The writes whose commit or abort was acknowledged to the client.
     must_commit: Vec<(i32, u64)>,
     must_abort: Vec<(i32, u64)>,
 }
 
 impl World {
     fn new() -> Self {
-        let mut bench = Bench::with(TransactionConfig::default());
-        bench.commits_at_once = false;
-        bench.marks_at_once = false;
+        let mut harness = Harness::with(TransactionConfig::default());
+        harness.commits_immediately = false;
+        harness.writes_markers_immediately = false;
         let clients = (0..CLIENTS).map(|number| Client {
             bumps: number != 0,
             ..Client::default()
         });
         Self {
-            bench,
+            harness,
             partitions: vec![Partition::default(); PARTITIONS as usize],
             clients: clients.collect(),
             next_write: 0,
@@ -98,12 +98,12 @@ impl World {
         }
     }
 
-    fn take(&mut self, step: &Step) {
+    fn run(&mut self, step: &Step) {
         match *step {
             Step::Init(client) => {
-                let id = self.bench.send(init(None));
-                self.bench.commit_all();
-                if let Reply::InitProducerId(Ok(producer)) = self.bench.reply(id) {
+                let id = self.harness.send(init(None));
+                self.harness.commit_all();
+                if let Reply::InitProducerId(Ok(producer)) = self.harness.reply(id) {
                     let client = &mut self.clients[client];
                     client.producer = Some(producer);
                     client.writes.clear();
@@ -116,16 +116,16 @@ impl World {
                     self.end(client, producer, committed);
                 }
             }
-            Step::Again(client) => {
+            Step::RetryEnd(client) => {
                 if let Some((producer, committed)) = self.clients[client].last_end {
-                    self.again(client, producer, committed);
+                    self.retry_end(client, producer, committed);
                 }
             }
-            Step::Append(true) => drop(self.bench.commit_one()),
-            Step::Append(false) => self.bench.fail_all(AppendError::NotEnoughReplicas),
-            Step::Mark => self.mark_one(),
-            Step::FailOver => self.bench.fail_over(),
-            Step::Pass(ms) => self.bench.pass(ms),
+            Step::Append(true) => drop(self.harness.commit_one()),
+            Step::Append(false) => self.harness.fail_all(AppendError::NotEnoughReplicas),
+            Step::Mark => self.write_next_marker(),
+            Step::FailOver => self.harness.fail_over(),
+            Step::RunFor(ms) => self.harness.run_for(ms),
         }
     }
 
@@ -139,9 +139,9 @@ impl World {
             return;
         };
         let version = if bumps { V2 } else { V0 };
-        let id = self.bench.send(add(producer, &[index], version));
-        self.bench.commit_all();
-        if self.bench.reply(id) != Reply::AddPartitions(Ok(())) {
+        let id = self.harness.send(add(producer, &[index], version));
+        self.harness.commit_all();
+        if self.harness.reply(id) != Reply::AddPartitions(Ok(())) {
             return;
         }
         let write = self.next_write;
@@ -153,20 +153,23 @@ impl World {
             .or_insert(producer.epoch);
         assert!(
             producer.epoch >= *newest,
-            "a producer that was let in is older than what has written"
+            "an admitted producer has a stale epoch"
         );
         *newest = producer.epoch;
         let open = partition.open.get_or_insert((producer, Vec::new()));
-        assert_eq!(open.0, producer, "two producers are let in at once");
+        assert_eq!(
+            open.0, producer,
+            "two producers are admitted at the same time"
+        );
         open.1.push(write);
         self.clients[client].writes.push((index, write));
     }
 
     fn end(&mut self, client: usize, producer: Producer, committed: bool) {
         let version = if self.clients[client].bumps { V2 } else { V0 };
-        let id = self.bench.send(end(producer, committed, version));
-        self.bench.commit_all();
-        let Reply::EndTxn(Ok(next)) = self.bench.reply(id) else {
+        let id = self.harness.send(end(producer, committed, version));
+        self.harness.commit_all();
+        let Reply::EndTxn(Ok(next)) = self.harness.reply(id) else {
             return;
         };
         let client = &mut self.clients[client];
@@ -181,16 +184,16 @@ impl World {
         client.last_end = Some((producer, committed));
     }
 
-    /// T-33: the same answer, as long as nothing came after it.
-    fn again(&mut self, client: usize, producer: Producer, committed: bool) {
+    /// Retries an EndTxn. It must get the same response unless the state has changed since (T-33).
+    fn retry_end(&mut self, client: usize, producer: Producer, committed: bool) {
         let bumps = self.clients[client].bumps;
         if !bumps && !self.clients[client].writes.is_empty() {
-            return; // of the first generation this would be the next end
+            return; // without KIP-890, this would end the next transaction
         }
         let version = if bumps { V2 } else { V0 };
-        let id = self.bench.send(end(producer, committed, version));
-        self.bench.commit_all();
-        match self.bench.reply(id) {
+        let id = self.harness.send(end(producer, committed, version));
+        self.harness.commit_all();
+        match self.harness.reply(id) {
             Reply::EndTxn(Ok(Some(next))) => {
                 assert_eq!(Some(next), self.clients[client].producer);
             }
@@ -205,16 +208,16 @@ impl World {
         }
     }
 
-    /// The first marker that is due reaches its partition.
-    fn mark_one(&mut self) {
-        let Some(mut markers) = self.bench.markers.pop_front() else {
+    /// Writes the first pending marker to its partition.
+    fn write_next_marker(&mut self) {
+        let Some(mut markers) = self.harness.markers.pop_front() else {
             return;
         };
         let partition = markers.partitions.remove(0);
         self.apply(markers.end, partition.partition);
-        self.bench.mark(&markers, &partition);
+        self.harness.write_marker(&markers, &partition);
         if !markers.partitions.is_empty() {
-            self.bench.markers.push_front(markers);
+            self.harness.markers.push_front(markers);
         }
     }
 
@@ -222,14 +225,17 @@ impl World {
         let partition = &mut self.partitions[index as usize];
         assert!(
             end.coordinator_epoch >= partition.coordinator_epoch,
-            "a deposed coordinator"
+            "the marker has a stale coordinator epoch"
         );
         partition.coordinator_epoch = end.coordinator_epoch;
         let newest = partition.newest.entry(end.producer.id).or_insert(-1);
-        assert!(end.producer.epoch >= *newest, "a marker from the past");
+        assert!(
+            end.producer.epoch >= *newest,
+            "the marker has a stale producer epoch"
+        );
         *newest = end.producer.epoch;
-        let is_his = |open: &mut (Producer, Vec<u64>)| open.0.id == end.producer.id;
-        if let Some((producer, writes)) = partition.open.take_if(is_his) {
+        let is_same_producer = |open: &mut (Producer, Vec<u64>)| open.0.id == end.producer.id;
+        if let Some((producer, writes)) = partition.open.take_if(is_same_producer) {
             if end.raises_epoch {
                 assert!(end.producer.epoch > producer.epoch, "T-42");
             }
@@ -241,38 +247,42 @@ impl World {
         }
     }
 
-    /// Everything that is under way ends; then nothing is open, and all promises hold.
+    /// Finishes all pending work. Then checks that no transaction is open and that all acknowledged
+    /// outcomes hold.
     fn settle(&mut self) {
         for _ in 0..20 {
-            self.bench.commit_all();
-            while !self.bench.markers.is_empty() {
-                self.mark_one();
-                self.bench.commit_all();
+            self.harness.commit_all();
+            while !self.harness.markers.is_empty() {
+                self.write_next_marker();
+                self.harness.commit_all();
             }
-            // Whatever is ongoing runs into its timeout.
-            self.bench.pass(80_000);
+            // Let any ongoing transaction time out.
+            self.harness.run_for(80_000);
         }
-        let state = self.bench.shard.describe(ID).map(|t| t.state);
+        let state = self.harness.shard.describe(ID).map(|t| t.state);
         let is_settled = state.map(|s| !s.is_prepared() && s.as_str() != "Ongoing");
         assert_ne!(is_settled, Ok(false), "{state:?}");
         for (index, write) in &self.must_commit {
             let partition = &self.partitions[*index as usize];
             assert!(
                 partition.committed.contains(write),
-                "write {write} was committed"
+                "write {write} must be committed"
             );
         }
         for (index, write) in &self.must_abort {
             let partition = &self.partitions[*index as usize];
             assert!(
                 partition.aborted.contains(write),
-                "write {write} was aborted"
+                "write {write} must be aborted"
             );
         }
         for (index, partition) in self.partitions.iter().enumerate() {
-            assert_eq!(partition.open, None, "partition {index} hangs");
-            let doubly = partition.committed.iter();
-            assert!(!doubly.clone().any(|w| partition.aborted.contains(w)));
+            assert_eq!(
+                partition.open, None,
+                "partition {index} has a hanging transaction"
+            );
+            let committed = partition.committed.iter();
+            assert!(!committed.clone().any(|w| partition.aborted.contains(w)));
         }
         let _ = topic_partition(0);
     }
@@ -282,10 +292,10 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 400, ..ProptestConfig::default() })]
     // T-3, T-11, T-31 … T-33, T-42, T-50, T-53
     #[test]
-    fn no_history_breaks_a_promise(steps in prop::collection::vec(step(), 1..120)) {
+    fn acknowledged_outcomes_hold_in_every_history(steps in prop::collection::vec(step(), 1..120)) {
         let mut world = World::new();
         for step in &steps {
-            world.take(step);
+            world.run(step);
         }
         world.settle();
     }

@@ -1,8 +1,8 @@
-//! A simulation repeats exactly: the same history leads to the same answers, records, markers and deadlines, byte for
-//! byte.
+//! Tests that the transaction coordinator is deterministic: the same history produces identical
+//! responses, records, markers and deadlines.
 //!
-//! Every hash map has an order of its own, also within one process. If one of them decides the order of an output, two
-//! runs differ.
+//! Each hash map has its own iteration order, even within one process. If that order affects any
+//! output, the two runs differ.
 
 use proptest::prelude::*;
 use strandline_coordinator::Producer;
@@ -10,7 +10,7 @@ use strandline_transaction_coordinator::{
     AddPartitionsRequest, EndTxnRequest, InitProducerIdRequest, Reply, Request,
 };
 
-use crate::harness::{Bench, TIMEOUT_MS, V0, V2, topic_partition};
+use crate::harness::{Harness, TIMEOUT_MS, V0, V2, topic_partition};
 
 const IDS: usize = 5;
 
@@ -19,7 +19,7 @@ enum Step {
     Init(usize),
     Add(usize, Vec<i32>),
     End(usize, bool),
-    Pass(i64),
+    RunFor(i64),
     FailOver,
 }
 
@@ -29,13 +29,13 @@ fn step() -> impl Strategy<Value = Step> {
         3 => id.clone().prop_map(Step::Init),
         6 => (id.clone(), partitions).prop_map(|(id, partitions)| Step::Add(id, partitions)),
         3 => (id, any::<bool>()).prop_map(|(id, commit)| Step::End(id, commit)),
-        1 => (0_i64..90_000).prop_map(Step::Pass),
+        1 => (0_i64..90_000).prop_map(Step::RunFor),
         1 => Just(Step::FailOver),
     ]
 }
 
 struct World {
-    bench: Bench,
+    harness: Harness,
     producers: [Option<Producer>; IDS],
 }
 
@@ -44,23 +44,23 @@ fn name(id: usize) -> String {
 }
 
 impl World {
-    fn take(&mut self, step: &Step) {
+    fn run(&mut self, step: &Step) {
         match step {
             Step::Init(id) => {
-                let asked = self
-                    .bench
+                let request = self
+                    .harness
                     .send(Request::InitProducerId(InitProducerIdRequest {
                         transactional_id: name(*id),
                         timeout_ms: TIMEOUT_MS,
                         expected: None,
                     }));
-                if let Reply::InitProducerId(Ok(producer)) = self.bench.reply(asked) {
+                if let Reply::InitProducerId(Ok(producer)) = self.harness.reply(request) {
                     self.producers[*id] = Some(producer);
                 }
             }
             Step::Add(id, partitions) => {
                 if let Some(producer) = self.producers[*id] {
-                    self.bench
+                    self.harness
                         .send(Request::AddPartitions(AddPartitionsRequest {
                             transactional_id: name(*id),
                             producer,
@@ -71,34 +71,34 @@ impl World {
             }
             Step::End(id, committed) => {
                 if let Some(producer) = self.producers[*id] {
-                    let asked = self.bench.send(Request::EndTxn(EndTxnRequest {
+                    let request = self.harness.send(Request::EndTxn(EndTxnRequest {
                         transactional_id: name(*id),
                         producer,
                         committed: *committed,
                         client_version: if id % 2 == 0 { V0 } else { V2 },
                     }));
-                    if let Reply::EndTxn(Ok(Some(next))) = self.bench.reply(asked) {
+                    if let Reply::EndTxn(Ok(Some(next))) = self.harness.reply(request) {
                         self.producers[*id] = Some(next);
                     }
                 }
             }
-            Step::Pass(ms) => self.bench.pass(*ms),
-            Step::FailOver => self.bench.fail_over(),
+            Step::RunFor(ms) => self.harness.run_for(*ms),
+            Step::FailOver => self.harness.fail_over(),
         }
     }
 }
 
 fn transcript(steps: &[Step]) -> String {
     let mut world = World {
-        bench: Bench::new(),
+        harness: Harness::new(),
         producers: [None; IDS],
     };
     for step in steps {
-        world.take(step);
+        world.run(step);
     }
-    // What is still open runs into its timeout, some of it at the same time.
-    world.bench.pass(100_000);
-    world.bench.transcript
+    // Let the open transactions time out, some of them in the same scan.
+    world.harness.run_for(100_000);
+    world.harness.transcript
 }
 
 proptest! {
