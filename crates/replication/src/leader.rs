@@ -1,4 +1,5 @@
-//! What a leader knows of its followers: what is committed, and who is in sync. Rules.
+//! The leader's replication state: follower progress, the high watermark and ISR proposals. Rules:
+//!
 
 use std::fmt;
 
@@ -6,49 +7,50 @@ use strandline_types::{BrokerId, Offset};
 
 use crate::partition::PartitionState;
 
-/// A follower that asks for the same records for this long is stuck, in ms.
+/// Time after which a follower that keeps fetching the same records counts as stuck, in ms.
 const STUCK_MS: i64 = 3_000;
 /// Time until the same stuck follower is reported again, in ms.
 const STUCK_REPORT_INTERVAL_MS: i64 = 60_000;
 
-/// A fetch of a follower, after the leader has found that their logs do not part ways.
+/// A fetch from a follower whose log does not diverge from the leader's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ReplicaFetch {
     /// The follower.
     pub from: BrokerId,
-    /// Number of its run.
+    /// The follower's broker epoch.
     pub broker_epoch: i64,
-    /// It has written everything below, and asks for what follows.
+    /// The fetch offset. The follower has written all records below it.
     pub offset: Offset,
-    /// First offset of its log.
+    /// The follower's log start offset.
     pub log_start: Offset,
     /// End of the leader's log when the fetch arrived.
     pub leader_end: Offset,
-    /// When it arrived.
+    /// When the fetch arrived.
     pub now_ms: i64,
 }
 
-/// What the leader asks of the controller.
+/// An ISR change that the leader requests from the controller.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct IsrProposal {
-    /// The new members in the order of the assignment, each with the broker epoch that the leader knows.
+    /// The new ISR in assignment order. Each member has the broker epoch that the leader last saw.
     pub members: Vec<(BrokerId, i64)>,
-    /// The leader will commit records with them. Otherwise those who leave stay eligible.
+    /// Whether the leader will commit records with this ISR. If not, removed replicas stay
+    /// eligible.
     pub commits: bool,
-    /// The state that the proposal changes.
+    /// The partition epoch that the proposal is based on.
     pub partition_epoch: i32,
 }
 
-/// What decides about followers beside their fetches.
+/// The settings, time and broker liveness that the leader's decisions depend on.
 #[derive(Clone, Copy)]
 pub struct Surroundings<'a> {
     /// `min.insync.replicas`.
     pub min_isr: usize,
     /// `replica.lag.time.max.ms`.
     pub max_lag_ms: i64,
-    /// The time.
+    /// The current time.
     pub now_ms: i64,
-    /// Whether a broker with this epoch is part of the cluster, and not about to stop.
+    /// Returns whether a broker is alive with this epoch and is not shutting down.
     pub may_join: &'a dyn Fn(BrokerId, i64) -> bool,
 }
 
@@ -62,25 +64,26 @@ impl fmt::Debug for Surroundings<'_> {
     }
 }
 
-/// One follower.
+/// The progress of a follower.
 #[derive(Debug, Clone, Copy)]
 struct Follower {
     id: BrokerId,
     broker_epoch: i64,
-    /// It has written everything below; -1 until it has fetched.
+    /// The follower's written end offset, or -1 before its first fetch.
     written_end: Offset,
-    /// First offset of its log; -1 until it has fetched.
+    /// The follower's log start offset, or -1 before its first fetch.
     log_start: Offset,
-    /// When it had everything that the leader had.
+    /// When the follower was last caught up.
     caught_up_ms: i64,
-    /// A fetch after this time that asks for the same records again shows that it is stuck.
+    /// The follower is stuck if it fetches the same records again after this time.
     stuck_after_ms: i64,
     last_fetch_ms: i64,
-    /// The time of an earlier fetch, and the end of the leader's log then. It stays until the follower has got there.
+    /// The time of an earlier fetch and the leader's log end at that time. Kept until the follower
+    /// reaches that offset.
     goal: (i64, Offset),
 }
 
-/// One leadership of one partition.
+/// The state of a partition's leader during one leader epoch.
 #[derive(Debug, Clone)]
 pub struct LeaderState {
     me: BrokerId,
@@ -89,16 +92,16 @@ pub struct LeaderState {
     /// End of the log when the leadership began.
     start_offset: Offset,
     followers: Vec<Follower>,
-    /// Under way to the controller.
+    /// The proposal that is in flight to the controller.
     proposed: Option<IsrProposal>,
-    /// Members of all proposals since the last change of the partition. One that was refused may still arrive a second time
-    /// and be accepted then.
-    perhaps_in_sync: Vec<BrokerId>,
+    /// Members of all proposals since the partition epoch last changed. The controller may still
+    /// accept a duplicate of a rejected proposal.
+    maybe_in_sync: Vec<BrokerId>,
 }
 
 impl LeaderState {
-    /// Begins a leadership with a log that ends at `log_end`. Members of the ISR have `replica.lag.time.max.ms` from now on to
-    /// fetch.
+    /// Creates the state for a new leader whose log ends at `log_end`. ISR members must fetch
+    /// within `replica.lag.time.max.ms` from now.
     pub fn new(
         me: BrokerId,
         partition: PartitionState,
@@ -113,18 +116,18 @@ impl LeaderState {
             start_offset: log_end,
             followers: Vec::new(),
             proposed: None,
-            perhaps_in_sync: Vec::new(),
+            maybe_in_sync: Vec::new(),
         };
         this.set_followers(&partition, now_ms);
         this
     }
 
-    /// End of the log when the leadership began.
+    /// Returns the log end offset at the start of this leadership.
     pub fn start_offset(&self) -> Offset {
         self.start_offset
     }
 
-    /// Takes over what the controller decided during this leadership.
+    /// Applies a new partition state from the controller within the same leader epoch.
     pub fn update(&mut self, partition: PartitionState, partition_epoch: i32, now_ms: i64) {
         if partition_epoch <= self.partition_epoch {
             return;
@@ -134,7 +137,7 @@ impl LeaderState {
         self.partition = partition;
         // A proposal for an older state can no longer be accepted.
         self.proposed = None;
-        self.perhaps_in_sync.clear();
+        self.maybe_in_sync.clear();
     }
 
     fn set_followers(&mut self, partition: &PartitionState, now_ms: i64) {
@@ -143,7 +146,8 @@ impl LeaderState {
         self.followers = followers
             .map(|id| {
                 let known = old.iter().find(|follower| follower.id == *id).copied();
-                // It may have left because its disk failed: what it had does not count until it fetches again.
+                // The follower may have left the ISR because its disk failed. Ignore its progress
+                // until it fetches again.
                 let has_left = self.partition.isr.contains(id) && !partition.isr.contains(id);
                 let known = known.map(|follower| Follower {
                     written_end: if has_left { -1 } else { follower.written_end },
@@ -163,14 +167,15 @@ impl LeaderState {
             .collect();
     }
 
-    /// Notes what a follower has. False: it is no follower, or the fetch is from an earlier run of it.
+    /// Records a follower's progress. Returns `false` if the sender is not a follower or its broker
+    /// epoch is stale.
     pub fn fetched(&mut self, fetch: &ReplicaFetch) -> bool {
         let follower = self.followers.iter_mut().find(|f| f.id == fetch.from);
         let Some(follower) = follower.filter(|f| f.broker_epoch <= fetch.broker_epoch) else {
             return false;
         };
-        // R-2, but not only for the previous fetch. Producers pipeline their requests here, so a follower that is a fraction of a
-        // second behind may always be many fetches behind.
+        // R-2, but the follower may take several fetches to reach an earlier log end. Produce
+        // requests are pipelined, so a lag of a fraction of a second can span many fetches.
         let (goal_ms, goal_end) = follower.goal;
         if fetch.offset >= goal_end {
             let is_at_end = fetch.offset >= fetch.leader_end;
@@ -188,25 +193,27 @@ impl LeaderState {
         true
     }
 
-    /// Up to where records are committed: all that are or may be in sync have written them. `written_end` is that of
-    /// the leader itself, `current` the high watermark so far.
+    /// Returns the new high watermark: the lowest written end offset of all replicas that are or
+    /// may be in sync. `written_end` is the leader's own, and `current` is the current
+    /// high watermark.
     pub fn high_watermark(
         &self,
         written_end: Offset,
         current: Offset,
-        around: &Surroundings<'_>,
+        context: &Surroundings<'_>,
     ) -> Offset {
-        let needed = self.partition.needed_in_sync(around.min_isr);
+        let needed = self.partition.needed_in_sync(context.min_isr);
         if self.partition.isr.len() < needed || !self.partition.eligible.is_empty() {
             return current;
         }
         let counts = |follower: &&Follower| {
-            // One that is about to catch up would never do so if it were not waited for.
-            let is_close = around.now_ms - follower.caught_up_ms <= around.max_lag_ms
+            // Also wait for a follower that has almost caught up. Otherwise it would never reach
+            // the high watermark.
+            let is_close = context.now_ms - follower.caught_up_ms <= context.max_lag_ms
                 && follower.written_end >= current
-                && (around.may_join)(follower.id, follower.broker_epoch);
+                && (context.may_join)(follower.id, follower.broker_epoch);
             self.partition.isr.contains(&follower.id)
-                || self.perhaps_in_sync.contains(&follower.id)
+                || self.maybe_in_sync.contains(&follower.id)
                 || is_close
         };
         let followers = self.followers.iter().filter(counts);
@@ -216,7 +223,8 @@ impl LeaderState {
         current.max(lowest)
     }
 
-    /// An offset that a follower keeps asking for. The leader's copy of that batch may be damaged.
+    /// Returns an offset that a follower keeps fetching. The leader's copy of that batch may be
+    /// damaged.
     pub fn take_stuck_offset(&mut self) -> Option<Offset> {
         let mut followers = self.followers.iter_mut();
         let stuck = followers.find(|follower| follower.last_fetch_ms > follower.stuck_after_ms)?;
@@ -224,13 +232,14 @@ impl LeaderState {
         Some(stuck.written_end)
     }
 
-    /// The lowest log start of the replicas in sync. `log_start` is that of the leader itself.
+    /// Returns the lowest log start offset in the ISR. `log_start` is the leader's own.
     pub fn low_watermark(&self, log_start: Offset) -> Offset {
         let starts = self.in_sync().map(|follower| follower.log_start);
         starts.fold(log_start, Offset::min)
     }
 
-    /// The follower that should serve a consumer from `offset` on: of those in sync and near it, the one with most records (F-25).
+    /// Returns the follower that should serve a consumer at `offset`: the nearby in-sync follower
+    /// with the most records (F-25).
     pub fn read_replica(
         &self,
         offset: Offset,
@@ -250,12 +259,13 @@ impl LeaderState {
         followers.filter(|follower| self.partition.isr.contains(&follower.id))
     }
 
-    /// What to ask of the controller, if anything. Until [`Self::update`] or [`Self::refused`], further calls return nothing.
+    /// Returns the ISR change to request, if any. After a proposal, returns `None` until
+    /// [`Self::update`] or [`Self::refused`] is called.
     pub fn propose(
         &mut self,
         log_end: Offset,
         high_watermark: Offset,
-        around: &Surroundings<'_>,
+        context: &Surroundings<'_>,
     ) -> Option<IsrProposal> {
         if self.proposed.is_some() {
             return None;
@@ -266,25 +276,26 @@ impl LeaderState {
             };
             //
             if self.partition.isr.contains(id) {
-                let is_late = around.now_ms - follower.caught_up_ms > around.max_lag_ms;
+                let is_late = context.now_ms - follower.caught_up_ms > context.max_lag_ms;
                 follower.written_end >= log_end || !is_late
             } else {
                 follower.written_end >= high_watermark.max(self.start_offset)
-                    && (around.may_join)(follower.id, follower.broker_epoch)
+                    && (context.may_join)(follower.id, follower.broker_epoch)
             }
         };
         let isr = self.partition.replicas.iter().copied().filter(belongs);
         let isr: Vec<_> = isr.collect();
-        let needed = self.partition.needed_in_sync(around.min_isr);
+        let needed = self.partition.needed_in_sync(context.min_isr);
         let commits = isr.len() >= needed;
         let is_same = isr.len() == self.partition.isr.len()
             && isr.iter().all(|id| self.partition.isr.contains(id));
         let must_release = commits && !self.partition.eligible.is_empty();
-        // A new state of the partition makes earlier proposals void.
-        if is_same && !must_release && self.perhaps_in_sync.is_empty() {
+        // Propose even an unchanged ISR while earlier proposals are unresolved. The new partition
+        // epoch invalidates them.
+        if is_same && !must_release && self.maybe_in_sync.is_empty() {
             return None;
         }
-        self.perhaps_in_sync.extend(&isr);
+        self.maybe_in_sync.extend(&isr);
         let proposal = IsrProposal {
             members: isr
                 .into_iter()
@@ -297,19 +308,20 @@ impl LeaderState {
         Some(proposal)
     }
 
-    /// The epoch of a follower's last fetch. That of the leader itself plays no role.
+    /// Returns the broker epoch of a follower's last fetch. Returns -1 for the leader, whose epoch
+    /// is not checked.
     fn broker_epoch(&self, id: BrokerId) -> i64 {
         let follower = self.followers.iter().find(|follower| follower.id == id);
         follower.map_or(-1, |follower| follower.broker_epoch)
     }
 
-    /// The controller refused the proposal, or did not answer. It may be accepted all the same, if it arrives twice: its
-    /// members count until the partition has another state.
+    /// Records that the controller rejected the proposal or did not respond. A duplicate may still
+    /// be accepted, so its members count as in sync until the partition epoch changes.
     pub fn refused(&mut self) {
         self.proposed = None;
     }
 
-    /// True if the followers in the ISR are enough for acks=all (P-10).
+    /// Returns `true` if the ISR is large enough for acks=all (P-10).
     pub fn has_enough_in_sync(&self, min_isr: usize) -> bool {
         let needed = self.partition.needed_in_sync(min_isr);
         self.partition.isr.len() >= needed

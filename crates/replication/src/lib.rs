@@ -1,19 +1,19 @@
-//! Who has which records: the decisions of replication, without I/O and without a clock.
+//! The replication protocol as pure logic, without I/O or a clock.
 //!
-//! Three parties decide, each with what it knows:
+//! There are three roles:
 //!
-//! - the **controller** says who leads and who is in sync ([`PartitionState`]);
-//! - the **leader** says what is committed, and asks the controller to change who is in sync ([`LeaderState`]);
-//! - a **follower** says where its log and the leader's part ways ([`truncation_offset`]).
+//! - The **controller** chooses the leader and the ISR ([`PartitionState`]).
+//! - The **leader** advances the high watermark and proposes ISR changes ([`LeaderState`]).
+//! - A **follower** finds where its log diverges from the leader's ([`truncation_offset`]).
 //!
-//! One rule holds them together. **A replica that may be elected has every committed record**:
+//! They maintain one invariant: **a replica that can be elected has every committed record**.
 //!
-//! - a record is committed once every replica in sync has written it;
-//! - a replica that leaves the ISR while too few stay is *eligible* from then on, and until it is no longer, nothing is
-//!   committed;
-//! - a replica that may have lost records is neither, until it has caught up again.
+//! - A record is committed once every in-sync replica has written it.
+//! - A replica becomes *eligible* if the ISR is too small after it leaves. Nothing is committed
+//!   while any replica is eligible.
+//! - A replica that may have lost records is neither in sync nor eligible until it catches up.
 //!
-//! `tests/simulation` runs the three together, with everything that can go wrong between them.
+//! `tests/simulation` runs the three roles together and injects faults.
 
 mod follower;
 mod leader;

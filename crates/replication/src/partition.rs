@@ -1,4 +1,5 @@
-//! Who leads a partition, and who could. Decided by the controller, from what it knows of the brokers. Rules.
+//! The controller's decisions about a partition's leader, ISR and eligible replicas. Rules: R-8,
+//!
 
 mod reassignment;
 
@@ -6,47 +7,49 @@ use strandline_types::{BrokerId, BrokerList, LeaderEpoch, Offset};
 
 pub use reassignment::{CancelError, Reassignment};
 
-/// What the controller knows of the replicas of a partition.
+/// The controller's view of a partition's replicas.
 ///
-/// The methods return the next state, or `None` if nothing changes. `may_lead` says which brokers are part of the cluster and are
-/// not about to stop.
+/// The methods return the next state, or `None` if nothing changes. `may_lead` returns whether a
+/// broker is alive and not shutting down.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PartitionState {
     /// The assignment, preferred leader first.
     pub replicas: BrokerList,
-    /// Replicas in sync: a record is committed once they all have it.
+    /// The in-sync replicas. A record is committed once they all have it.
     pub isr: BrokerList,
-    /// Replicas that left the ISR when too few stayed. They have all that is committed, as nothing is committed while
-    /// there are any (KIP-966).
+    /// Eligible leader replicas (KIP-966). A replica is added if the ISR is too small after it
+    /// leaves. These replicas have all committed records, because nothing is committed until this
+    /// list is empty.
     pub eligible: BrokerList,
-    /// The leader. It may be gone, if no other replica has all that is committed.
+    /// The leader. This can be an offline broker if no other replica has all committed records.
     pub leader: Option<BrokerId>,
-    /// While there is one, `replicas` holds the old and the new replicas.
+    /// The reassignment in progress. During it, `replicas` holds both old and new replicas.
     pub reassignment: Option<Reassignment>,
 }
 
-/// Where the log of a replica ends. The greater one has more of what was committed.
+/// The end of a replica's log. A log with a greater end has more of the committed records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct LogEnd {
     /// Epoch of the last record.
     pub epoch: LeaderEpoch,
-    /// Offset after it.
+    /// Offset after the last record.
     pub offset: Offset,
 }
 
-/// Why the controller refuses a leader's proposal.
+/// The reason why the controller rejects a leader's proposal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AlterError {
     /// The sender does not lead the partition.
     NotLeader,
-    /// The list lacks the leader, or names a broker twice or one that is no replica.
+    /// The proposed ISR lacks the leader, has a duplicate, or contains a broker that is not a
+    /// replica.
     Malformed,
-    /// A new member is not part of the cluster, or has restarted since.
+    /// A new member is not alive, or has restarted since its last fetch.
     Ineligible(BrokerId),
 }
 
 impl PartitionState {
-    /// A new partition: all replicas that may lead are in sync.
+    /// Creates the state of a new partition. All replicas that may lead are in sync.
     pub fn new(replicas: BrokerList, may_lead: impl Fn(BrokerId) -> bool) -> Self {
         let isr: BrokerList = replicas
             .iter()
@@ -62,13 +65,13 @@ impl PartitionState {
         }
     }
 
-    /// How many replicas must be in sync before anything is committed: `min.insync.replicas`, or all if there are fewer.
-    /// Replicas that are being added do not raise it.
+    /// Returns the ISR size required to commit: `min.insync.replicas`, capped at the number of
+    /// replicas. Replicas that are being added do not count.
     pub fn needed_in_sync(&self, min_isr: usize) -> usize {
         min_isr.clamp(1, self.original_replicas().len().max(1))
     }
 
-    /// A broker left the cluster, or is about to.
+    /// Handles a broker that left the cluster or is shutting down.
     pub fn without(
         &self,
         broker: BrokerId,
@@ -83,7 +86,8 @@ impl PartitionState {
         let may_succeed = |id: &BrokerId| *id != broker && successors.contains(id) && may_lead(*id);
         let successor = self.replicas.iter().copied().find(may_succeed);
         if isr.is_empty() && successor.is_none() {
-            // Whoever of them returns first goes on.
+            // Keep the state. This broker or an eligible replica will lead, whichever returns
+            // first.
             return None;
         }
         let too_few = isr.len() < self.needed_in_sync(min_isr);
@@ -102,7 +106,7 @@ impl PartitionState {
         })
     }
 
-    /// A broker is part of the cluster again, and has all records that it had.
+    /// Elects a leader if needed after a broker rejoined the cluster with all its records.
     pub fn returned(&self, may_lead: impl Fn(BrokerId) -> bool) -> Option<Self> {
         if self.leader.is_some_and(&may_lead) {
             return None;
@@ -115,8 +119,8 @@ impl PartitionState {
         Some(self.clone().led_by(Some(successor)))
     }
 
-    /// A broker returns, and may have lost records: after a power cut, on another disk, from a backup. To be called before
-    /// it is part of the cluster again.
+    /// Handles a broker that may have lost records, for example after a power cut, a disk
+    /// replacement or a restore from backup. Call this before the broker rejoins the cluster.
     pub fn doubted(&self, broker: BrokerId, may_lead: impl Fn(BrokerId) -> bool) -> Option<Self> {
         let is_member = self.isr.contains(&broker) || self.eligible.contains(&broker);
         // Without other replicas there is no log to compare with.
@@ -137,13 +141,15 @@ impl PartitionState {
         })
     }
 
-    /// True if every member may have lost records, so that nobody may lead.
+    /// Returns `true` if no replica can lead because all of them may have lost records.
     pub fn awaits_longest(&self) -> bool {
         self.leader.is_none() && self.isr.is_empty() && self.eligible.is_empty()
     }
 
-    /// All members may have lost records. Once every replica has said where its log ends, the longest one goes on. One that left
-    /// the ISR before may have more than they: machines that lose their power one after the other keep what they had flushed.
+    /// Elects the replica with the longest log when all replicas may have lost records.
+    ///
+    /// Waits until every replica has reported its log end. Even a replica that left the ISR earlier
+    /// may have the longest log, because each machine keeps only flushed records after a power cut.
     /// An operator can end the wait with an unclean election.
     pub fn with_longest(&self, ends: impl Fn(BrokerId) -> Option<LogEnd>) -> Option<Self> {
         if !self.awaits_longest() {
@@ -160,7 +166,7 @@ impl PartitionState {
         Some(self.only(leader))
     }
 
-    /// Elects a replica that may lack committed records, since nobody else can lead.
+    /// Elects a replica that may lack committed records, if the partition has no live leader.
     pub fn elect_unclean(&self, may_lead: impl Fn(BrokerId) -> bool) -> Option<Self> {
         if self.leader.is_some_and(&may_lead) {
             return None;
@@ -171,7 +177,7 @@ impl PartitionState {
         Some(self.only(leader))
     }
 
-    /// Lets the first replica of the assignment lead.
+    /// Elects the first replica of the assignment.
     pub fn elect_preferred(&self, may_lead: impl Fn(BrokerId) -> bool) -> Option<Self> {
         let preferred = self.replicas.first().copied()?;
         let is_possible = self.isr.contains(&preferred) && may_lead(preferred);
@@ -181,9 +187,11 @@ impl PartitionState {
         })
     }
 
-    /// The leader proposes who is in sync, each member with its broker epoch. `commits` says that it will commit records with
-    /// these. `may_join` says whether a broker is part of the cluster with that epoch: one that has restarted may have lost
-    /// what the leader saw. The caller compares the epochs of the partition.
+    /// Applies the leader's ISR proposal. The caller must check the partition's epochs.
+    ///
+    /// `members` lists the new ISR with broker epochs. `commits` is whether the leader will commit
+    /// records with this ISR. `may_join` returns whether a broker is alive with the given epoch. A
+    /// restarted broker may have lost records that the leader saw on it.
     pub fn altered(
         &self,
         leader: BrokerId,
@@ -212,12 +220,13 @@ impl PartitionState {
         })
     }
 
-    /// The state with another leader, which has all that is committed.
+    /// Sets a new leader, which must have all committed records.
     fn led_by(mut self, leader: Option<BrokerId>) -> Self {
         self.leader = leader;
         let Some(leader) = leader else { return self };
         if !self.isr.contains(&leader) {
-            // The members of the ISR are gone, and have all that is committed, too.
+            // The ISR members are offline but also have all committed records, so they become
+            // eligible.
             let others = self.isr.iter().chain(self.eligible.iter()).copied();
             self.eligible = others.filter(|id| *id != leader).collect();
             self.isr = [leader].as_slice().into();
@@ -225,7 +234,7 @@ impl PartitionState {
         self
     }
 
-    /// The state in which one replica is all that is left.
+    /// Returns the state in which `leader` is the only in-sync replica and none is eligible.
     fn only(&self, leader: BrokerId) -> Self {
         Self {
             isr: [leader].as_slice().into(),

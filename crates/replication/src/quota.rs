@@ -1,18 +1,20 @@
 //! Limits the bytes per second that replicas copy while they catch up. Rules: R-19.
 
-/// Bytes that were copied ahead of a rate. A changed rate takes effect at once.
+/// A rate limiter for replication. A rate change takes effect immediately.
 #[derive(Debug, Default)]
 pub struct CopyQuota {
-    /// In thousandths of a byte, so that a millisecond at a low rate counts. Negative after a pause.
+    /// The amount copied in excess of the rate, or a negative credit after a pause. The unit is
+    /// 1/1000 byte, so one ms counts even at a low rate.
     ahead: i64,
     updated_ms: i64,
 }
 
-/// The part of a pause that may be made up for, in ms. Without it, each late wake-up would lower the rate.
+/// Maximum idle time that earns credit, in ms. Without credit, each late wake-up would lower the
+/// rate.
 const CREDIT_MS: i64 = 100;
 
 impl CopyQuota {
-    /// True if more bytes may be copied now. `rate` is in bytes per second.
+    /// Returns `true` if more bytes may be copied now. `rate` is in bytes per second.
     pub fn has_room(&mut self, rate: i64, now_ms: i64) -> bool {
         let elapsed_ms = (now_ms - self.updated_ms).max(0);
         self.updated_ms += elapsed_ms;
@@ -33,7 +35,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_average_is_the_rate_and_a_new_rate_applies_at_once() {
+    fn throughput_matches_the_rate_and_rate_changes_apply_immediately() {
         let (mut quota, mut copied) = (CopyQuota::default(), 0);
         for now_ms in (0..10_000).step_by(30) {
             while quota.has_room(50_000, now_ms) {

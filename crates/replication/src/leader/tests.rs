@@ -6,7 +6,7 @@ fn list(ids: &[i32]) -> BrokerList {
     ids.iter().copied().map(BrokerId).collect()
 }
 
-/// A leadership of broker 1 over replicas 1, 2 and 3 that begins at offset 100.
+/// Creates a state in which broker 1 leads replicas 1, 2 and 3, starting at offset 100.
 fn leader(isr: &[i32], eligible: &[i32]) -> LeaderState {
     LeaderState::new(BrokerId(1), partition(isr, eligible), 5, 100, 0)
 }
@@ -43,15 +43,15 @@ fn fetch(from: i32, offset: Offset, leader_end: Offset, now_ms: i64) -> ReplicaF
 
 //
 #[test]
-fn a_record_is_committed_when_all_in_sync_have_it() {
+fn a_record_is_committed_when_the_whole_isr_has_it() {
     let mut leader = leader(&[1, 2], &[]);
-    // Nothing is known of the follower right after the election.
+    // The follower's progress is unknown right after the election.
     assert_eq!(leader.high_watermark(110, 90, &at(0, 1)), 90);
     assert!(leader.fetched(&fetch(2, 105, 110, 1)));
     assert_eq!(leader.high_watermark(110, 90, &at(1, 1)), 105);
     assert!(leader.fetched(&fetch(2, 110, 110, 2)));
     assert_eq!(leader.high_watermark(107, 90, &at(2, 1)), 107);
-    // A delayed fetch of an earlier run, and one of a stranger.
+    // Fetches with a stale broker epoch or from a non-replica are rejected.
     let old = ReplicaFetch {
         broker_epoch: 8,
         ..fetch(2, 120, 120, 3)
@@ -60,7 +60,7 @@ fn a_record_is_committed_when_all_in_sync_have_it() {
 }
 
 #[test]
-fn nothing_is_committed_with_too_few_or_while_others_are_eligible() {
+fn nothing_is_committed_below_min_isr_or_with_eligible_replicas() {
     assert_eq!(leader(&[1], &[]).high_watermark(110, 90, &at(0, 2)), 90);
     assert_eq!(leader(&[1], &[2]).high_watermark(110, 90, &at(0, 1)), 90);
     assert_eq!(leader(&[1], &[]).high_watermark(110, 90, &at(0, 1)), 110);
@@ -68,17 +68,17 @@ fn nothing_is_committed_with_too_few_or_while_others_are_eligible() {
 
 //
 #[test]
-fn a_follower_that_caught_up_counts_from_the_proposal_on() {
+fn a_follower_counts_as_in_sync_once_it_is_proposed() {
     let mut leader = leader(&[1], &[]);
     assert!(leader.fetched(&fetch(2, 99, 110, 5000)));
-    // It has all that is committed, and not yet the beginning of this leadership.
+    // The follower has all committed records but has not reached the start of this epoch.
     assert_eq!(leader.propose(110, 99, &at(5000, 1)), None);
     assert!(leader.fetched(&fetch(2, 110, 110, 5001)));
     let proposal = leader.propose(110, 110, &at(5001, 1)).unwrap();
     assert_eq!(proposal.members, [(BrokerId(1), -1), (BrokerId(2), 9)]);
     assert!(proposal.commits && proposal.partition_epoch == 5);
     assert_eq!(leader.high_watermark(120, 110, &at(9000, 1)), 110);
-    // It may still be accepted, so the follower counts, until the partition has another state.
+    // The proposal may still be accepted, so the follower counts until the partition epoch changes.
     leader.refused();
     assert_eq!(leader.high_watermark(120, 110, &at(9000, 1)), 110);
     assert!(leader.propose(120, 110, &at(9000, 1)).is_some());
@@ -88,11 +88,11 @@ fn a_follower_that_caught_up_counts_from_the_proposal_on() {
 
 //
 #[test]
-fn a_follower_that_falls_behind_leaves() {
+fn a_lagging_follower_leaves_the_isr() {
     let mut leader = leader(&[1, 2, 3], &[]);
     assert!(leader.fetched(&fetch(2, 100, 100, 900)));
     assert!(leader.fetched(&fetch(3, 100, 100, 900)));
-    // Always a little behind, but it had what there was at its last fetch.
+    // Broker 2 lags slightly, but reaches the log end of its previous fetch.
     assert!(leader.fetched(&fetch(2, 110, 120, 1800)));
     assert!(leader.fetched(&fetch(2, 120, 130, 2600)));
     let proposal = leader.propose(130, 100, &at(2700, 2)).unwrap();
@@ -110,7 +110,7 @@ fn eligible_replicas_are_released_before_anything_is_committed() {
     assert_eq!(leader.high_watermark(110, 90, &at(0, 1)), 110);
 }
 
-// Its disk has failed, and the controller removed it.
+// The controller removed the follower after its disk failed.
 #[test]
 fn a_follower_that_left_counts_again_when_it_fetches() {
     let mut leader = leader(&[1, 2], &[]);
@@ -124,7 +124,7 @@ fn a_follower_that_left_counts_again_when_it_fetches() {
 
 //
 #[test]
-fn a_follower_that_is_always_a_few_fetches_behind_stays_in_sync() {
+fn a_follower_that_always_lags_by_a_few_fetches_stays_in_sync() {
     let mut leader = leader(&[1, 2], &[]);
     for now_ms in (0..5000).step_by(10) {
         let (offset, log_end) = (100 + now_ms, 200 + now_ms);

@@ -1,7 +1,10 @@
 //! Moves a partition to other brokers. Rules.
 //!
-//! A reassignment first adds the new replicas, which follow like any other. It removes the old ones when all new ones are in sync.
-//! **Stale peers**: a removal begins a new leader epoch, so no leader counts the fetches of a replica that has deleted its log.
+//! A reassignment first adds the new replicas as ordinary followers. It removes the old replicas
+//! once all new replicas are in sync.
+//!
+//! **Stale peers**: removing a replica starts a new leader epoch. This prevents a leader from
+//! counting old fetches of a replica that has deleted its log.
 
 use strandline_types::{BrokerId, BrokerList};
 
@@ -10,14 +13,14 @@ use super::PartitionState;
 /// A reassignment in progress.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Reassignment {
-    /// The replicas before it began. A cancellation returns to them.
+    /// The replicas before the reassignment. Cancelling restores them.
     pub original: BrokerList,
-    /// The replicas at its end, preferred leader first.
+    /// The replicas after the reassignment, preferred leader first.
     pub target: BrokerList,
 }
 
 impl Reassignment {
-    /// The replicas that are new.
+    /// Returns the replicas that are being added.
     pub fn adding(&self) -> impl Iterator<Item = BrokerId> {
         self.target
             .iter()
@@ -29,21 +32,21 @@ impl Reassignment {
 /// Why a reassignment cannot be cancelled.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CancelError {
-    /// There is none.
+    /// No reassignment is in progress.
     NotInProgress,
-    /// It would delete the only copy of committed records, or their second copy.
+    /// Cancelling would delete the last or second-to-last copy of committed records.
     TooFewOriginals,
 }
 
 impl PartitionState {
-    /// The replicas without those that a reassignment is adding.
+    /// Returns the replicas, excluding any that a reassignment is adding.
     pub fn original_replicas(&self) -> &BrokerList {
         self.reassignment
             .as_ref()
             .map_or(&self.replicas, |moving| &moving.original)
     }
 
-    /// Begins a reassignment, or replaces the one in progress. Every replica stays until it is finished.
+    /// Starts a reassignment or replaces the current one. No replica is removed until it finishes.
     pub fn reassigned(&self, target: BrokerList) -> Self {
         let leaving = self.replicas.iter().filter(|id| !target.contains(id));
         Self {
@@ -56,7 +59,7 @@ impl PartitionState {
         }
     }
 
-    /// Returns to the original replicas.
+    /// Cancels the reassignment and restores the original replicas.
     pub fn cancelled(&self) -> Result<Self, CancelError> {
         let moving = self
             .reassignment
@@ -74,8 +77,8 @@ impl PartitionState {
 
     /// Finishes the reassignment if all new replicas are in sync. The controller calls this on every new state.
     ///
-    /// It also waits while the target has fewer complete copies than the original and could have more. So a reassignment never
-    /// takes a partition below `min.insync.replicas`.
+    /// The target must also be fully in sync, or have as many complete copies as the original
+    /// replicas. So a reassignment never takes a partition below `min.insync.replicas`.
     pub fn finish_reassignment(self) -> Self {
         let Some(moving) = &self.reassignment else {
             return self;
@@ -91,18 +94,18 @@ impl PartitionState {
             .unwrap_or(self)
     }
 
-    /// True if the step to `next` begins a new leader epoch: the leader changes, or a replica is removed.
+    /// Returns `true` if the step to `next` begins a new leader epoch: the leader changes, or a replica is removed.
     pub fn needs_new_epoch(&self, next: &Self) -> bool {
         self.leader != next.leader || self.replicas.iter().any(|id| !next.replicas.contains(id))
     }
 
-    /// How many of these replicas have all committed records.
+    /// Counts how many of these replicas have all committed records.
     fn complete_among(&self, replicas: &BrokerList) -> usize {
         let complete = self.isr.iter().chain(self.eligible.iter());
         complete.filter(|id| replicas.contains(id)).count()
     }
 
-    /// The state with only these replicas. `None` if none of them is in sync.
+    /// Returns the state with only these replicas, or `None` if none of them is in sync.
     fn reduced_to(&self, replicas: &BrokerList) -> Option<Self> {
         let among = |list: &BrokerList| -> BrokerList {
             replicas

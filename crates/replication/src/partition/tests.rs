@@ -4,7 +4,7 @@ fn list(ids: &[i32]) -> BrokerList {
     ids.iter().copied().map(BrokerId).collect()
 }
 
-/// Replicas 1, 2 and 3, led by the first member.
+/// Creates a state with replicas 1, 2 and 3, led by the first ISR member.
 fn state(isr: &[i32], eligible: &[i32]) -> PartitionState {
     PartitionState {
         replicas: list(&[1, 2, 3]),
@@ -32,18 +32,18 @@ fn the_next_replica_in_sync_leads() {
 
 //
 #[test]
-fn who_leaves_too_few_behind_stays_eligible() {
+fn a_replica_stays_eligible_if_the_isr_becomes_too_small() {
     let one = state(&[1, 2], &[]).without(BrokerId(2), 2, alive(&[1]));
     let one = one.unwrap();
     assert_eq!(one, state(&[1], &[2]));
-    // The last one goes: the partition waits for either of them.
+    // The last ISR member leaves. The partition waits for broker 1 or 2.
     assert_eq!(one.without(BrokerId(1), 2, alive(&[])), None);
     let back = one.returned(alive(&[2])).unwrap();
     assert_eq!(back, state(&[2], &[1]));
-    // The other one was there all the time.
+    // If the eligible replica is alive, it takes over immediately.
     let taken_over = one.without(BrokerId(1), 2, alive(&[2, 3]));
     assert_eq!(taken_over, Some(state(&[2], &[1])));
-    // With one replica that is enough, nobody waits.
+    // With `min.insync.replicas=1`, no replica becomes eligible.
     let next = state(&[1, 2], &[]).without(BrokerId(2), 1, alive(&[1]));
     assert_eq!(next, Some(state(&[1], &[])));
 }
@@ -55,7 +55,7 @@ fn a_replica_that_may_have_lost_records_does_not_lead() {
         all.doubted(BrokerId(1), alive(&[2, 3])),
         Some(state(&[2, 3], &[]))
     );
-    // It was the last one in sync, and another one is eligible.
+    // Broker 1 was the last ISR member, and broker 2 is eligible.
     let one = state(&[1], &[2]);
     let waiting = one.doubted(BrokerId(1), alive(&[3])).unwrap();
     assert_eq!(
@@ -90,7 +90,7 @@ fn if_all_may_have_lost_records_the_longest_log_leads() {
             })
         }
     };
-    // A replica that was behind may have what they lost.
+    // A lagging replica may have records that the ISR members lost.
     assert_eq!(now.with_longest(ends(&[(1, 4, 70), (2, 5, 60)])), None);
     let chosen = now.with_longest(ends(&[(1, 4, 70), (2, 5, 60), (3, 3, 90)]));
     assert_eq!(chosen, Some(state(&[2], &[])));
@@ -100,7 +100,7 @@ fn if_all_may_have_lost_records_the_longest_log_leads() {
 
 //
 #[test]
-fn a_leader_changes_who_is_in_sync() {
+fn isr_proposals_are_validated_and_applied() {
     let may_join = |id: BrokerId, epoch: i64| id == BrokerId(2) && epoch == 7;
     let now = state(&[1], &[2, 3]);
     let alter = |leader: i32, members: &[(i32, i64)], commits| {
@@ -118,7 +118,7 @@ fn a_leader_changes_who_is_in_sync() {
 }
 
 #[test]
-fn elections_on_request() {
+fn preferred_and_unclean_elections_choose_a_live_replica() {
     let now = PartitionState {
         leader: Some(BrokerId(2)),
         ..state(&[1, 2], &[])

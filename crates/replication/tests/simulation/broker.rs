@@ -1,4 +1,4 @@
-//! One broker: its disk, and what its process knows.
+//! A simulated broker: its log on disk and the in-memory state of its process.
 
 use strandline_replication::{
     EpochPosition, IsrProposal, LeaderState, LogEnd, ReplicaFetch, Surroundings, may_take,
@@ -11,7 +11,7 @@ use crate::controller::Image;
 /// `replica.lag.time.max.ms`.
 const MAX_LAG_MS: i64 = 1000;
 
-/// A record; its offset is its place in the log.
+/// A record. Its offset is its index in the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Entry {
     pub(crate) epoch: i32,
@@ -26,7 +26,7 @@ fn len(offset: Offset) -> usize {
     usize::try_from(offset).unwrap()
 }
 
-/// What a follower sends.
+/// A follower's fetch request.
 #[derive(Debug, Clone)]
 pub(crate) struct Fetch {
     pub(crate) from: BrokerId,
@@ -36,7 +36,7 @@ pub(crate) struct Fetch {
     pub(crate) last_epoch: i32,
 }
 
-/// What a leader answers.
+/// A leader's fetch response.
 #[derive(Debug, Clone)]
 pub(crate) struct Fetched {
     pub(crate) fetch: Fetch,
@@ -47,7 +47,7 @@ pub(crate) struct Fetched {
 #[derive(Debug)]
 pub(crate) struct Leadership {
     pub(crate) epoch: i32,
-    /// The epoch from which this broker has led without a break.
+    /// The epoch since which this broker has been leader without interruption.
     since: i32,
     pub(crate) state: LeaderState,
 }
@@ -56,17 +56,17 @@ pub(crate) struct Leadership {
 pub(crate) struct Broker {
     pub(crate) id: BrokerId,
     pub(crate) is_running: bool,
-    /// The disk lacks records that it had.
+    /// Whether the disk has lost written records.
     pub(crate) has_doubts: bool,
     pub(crate) epoch: i64,
     pub(crate) log: Vec<Entry>,
-    /// What the page cache has, and what the device has.
+    /// Number of records that reached the page cache. The first `synced` of them are flushed.
     pub(crate) written: usize,
     pub(crate) synced: usize,
     pub(crate) high_watermark: usize,
     pub(crate) image: Option<Image>,
     pub(crate) leadership: Option<Leadership>,
-    /// As this broker knows it: a change of the setting arrives at different times.
+    /// This broker's value of `min.insync.replicas`. A change reaches brokers at different times.
     pub(crate) min_isr: usize,
 }
 
@@ -99,7 +99,7 @@ impl Broker {
         self.log.last().map_or(-1, |entry| entry.epoch)
     }
 
-    /// Where an epoch ends in the log (O-21).
+    /// Returns where an epoch ends in the log (O-21).
     fn end_of(&self, epoch: i32) -> EpochPosition {
         let end = self.log.partition_point(|entry| entry.epoch <= epoch);
         let found = end.checked_sub(1).map_or(-1, |last| self.log[last].epoch);
@@ -109,7 +109,8 @@ impl Broker {
         }
     }
 
-    /// The process ends. What it had not written is gone, and what the device does not have in a power cut.
+    /// Stops the process and keeps only the first `left` records. A kill loses unwritten records,
+    /// and a power cut can also lose unflushed records.
     pub(crate) fn stop(&mut self, left: usize) {
         self.is_running = false;
         self.has_doubts |= left < self.written;
@@ -119,14 +120,14 @@ impl Broker {
         (self.image, self.leadership) = (None, None);
     }
 
-    /// Replaces the log by one that continues after the tiered records.
+    /// Replaces the log with the tiered records.
     pub(crate) fn restart_after(&mut self, tiered: &[Entry]) {
         self.log = tiered.to_vec();
         (self.written, self.synced, self.high_watermark) =
             (tiered.len(), tiered.len(), tiered.len());
     }
 
-    /// A follower that is far behind continues after the tiered records.
+    /// Skips to the end of the tiered records if this broker is a follower that lags far behind.
     pub(crate) fn skip(&mut self, tiered: &[Entry]) {
         if self
             .fetch()
@@ -138,7 +139,7 @@ impl Broker {
         }
     }
 
-    /// Learns what the controller decided.
+    /// Applies a metadata image if it is newer than the current image.
     pub(crate) fn apply(&mut self, image: Image, now_ms: i64) {
         if self
             .image
@@ -170,7 +171,7 @@ impl Broker {
             // The replica moved to another broker.
             assert!(
                 self.last_epoch() < image.leader_epoch,
-                "the log looks newer than its removal, and would stay"
+                "the removed replica has records of the current epoch, so its log would not be deleted"
             );
             self.restart_after(&[]);
         }
@@ -183,7 +184,8 @@ impl Broker {
         }
     }
 
-    /// The leader commits what it can, and may propose another ISR.
+    /// On the leader, advances the high watermark. Returns the leader epoch and an ISR proposal, if
+    /// a proposal is needed.
     pub(crate) fn lead(&mut self, now_ms: i64) -> Option<(i32, IsrProposal)> {
         let (leadership, image) = (self.leadership.as_mut()?, self.image.as_ref()?);
         let around = Surroundings {
@@ -198,13 +200,13 @@ impl Broker {
             committed == current || state.has_enough_in_sync(self.min_isr),
             "committed with too few replicas"
         );
-        assert!(committed >= current, "the high watermark fell");
+        assert!(committed >= current, "the high watermark decreased");
         self.high_watermark = len(committed);
         let proposal = state.propose(offset(self.log.len()), committed, &around)?;
         Some((leadership.epoch, proposal))
     }
 
-    /// What this broker asks of its leader.
+    /// Returns the leader and the next fetch request, if this broker is a follower that can fetch.
     pub(crate) fn fetch(&self) -> Option<(BrokerId, Fetch)> {
         let image = self.image.as_ref();
         let image = image.filter(|image| image.partition.replicas.contains(&self.id))?;
@@ -216,16 +218,17 @@ impl Broker {
             offset: self.log.len(),
             last_epoch: self.last_epoch(),
         };
-        // All of it is written before the next fetch.
+        // A follower writes all appended records before it fetches again.
         (self.written == self.log.len()).then_some((leader, fetch))
     }
 
-    /// Answers a follower.
+    /// Responds to a follower's fetch with up to `most` records.
     pub(crate) fn serve(&mut self, fetch: Fetch, most: usize, now_ms: i64) -> Option<Fetched> {
         let leader_end = offset(self.log.len());
         let end = self.end_of(fetch.last_epoch);
         let leadership = self.leadership.as_mut()?;
-        // A fetch of an earlier epoch was checked just before the new one began, and is read now.
+        // Also serve earlier epochs of this leader. This simulates a new epoch that begins between
+        // the epoch check and the read.
         if !(leadership.since..=leadership.epoch).contains(&fetch.leader_epoch) {
             return None;
         }
@@ -255,7 +258,7 @@ impl Broker {
         })
     }
 
-    /// Takes the answer of a leader, unless it is too late.
+    /// Applies a fetch response, unless it is stale.
     pub(crate) fn take(&mut self, fetched: Fetched) {
         let Some((_, now)) = self.fetch() else { return };
         let then = &fetched.fetch;

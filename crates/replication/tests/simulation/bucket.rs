@@ -1,16 +1,17 @@
-//! The cold tier of the partition: one chain, which refuses leaders of earlier epochs.
+//! A simulated bucket that stores the tiered records and rejects leaders of earlier epochs.
 
 use crate::broker::{Broker, Entry};
 
 #[derive(Debug, Default)]
 pub(crate) struct Bucket {
     pub(crate) entries: Vec<Entry>,
-    /// Epoch of the last leader that wrote.
+    /// Epoch of the last leader that wrote to the bucket.
     epoch: i32,
 }
 
 impl Bucket {
-    /// A broker that believes that it leads uploads what it believes to be committed.
+    /// Uploads the records below the broker's high watermark if the broker considers itself leader
+    /// and is not fenced.
     pub(crate) fn upload(&mut self, broker: &Broker) {
         let leadership = broker.leadership.as_ref();
         let Some(leadership) = leadership.filter(|leadership| leadership.epoch >= self.epoch)
@@ -23,7 +24,8 @@ impl Bucket {
         }
     }
 
-    /// A leader that may lack committed records fences earlier leaders, and continues after the tiered records.
+    /// Fences earlier leaders. If the new leader lacks tiered records, restores its log from the
+    /// bucket.
     pub(crate) fn take_over(&mut self, leader: &mut Broker, epoch: i32) {
         self.epoch = epoch;
         if !leader.log[..leader.written].starts_with(&self.entries) {

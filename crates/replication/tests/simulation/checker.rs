@@ -1,4 +1,4 @@
-//! What must be true after each step.
+//! Checks the replication invariants after each step of the simulation.
 
 use std::collections::BTreeMap;
 
@@ -9,16 +9,17 @@ use crate::controller::{Image, index};
 
 #[derive(Debug, Default)]
 pub(crate) struct Checker {
-    /// Everything that any leader called committed: it may be acknowledged, and in the bucket.
+    /// All records that any leader has committed. They may have been acknowledged and tiered.
     pub(crate) committed: Vec<Entry>,
-    /// Who led with which epoch.
+    /// The leader of each epoch.
     leaders: BTreeMap<i32, BrokerId>,
-    /// Leaderships before this one ended with a loss that nobody could prevent.
+    /// The first epoch after the last unavoidable data loss. Commits of earlier epochs are ignored.
     first_epoch: i32,
 }
 
 impl Checker {
-    /// All replicas that had every record lost some. What is left at `at` counts from now on.
+    /// Accepts a data loss after all complete replicas have lost records. Only the committed
+    /// records that the new leader `at` still has stay committed.
     pub(crate) fn accept_loss(&mut self, at: &Broker, image: &Image) {
         let both = self.committed.iter().zip(&at.log[..at.written]);
         let kept = both.take_while(|(old, new)| old == new).count();
@@ -26,18 +27,19 @@ impl Checker {
         self.first_epoch = image.leader_epoch;
     }
 
-    /// Where all may have lost records, the longest log continues, unless its broker lost it since it was asked.
+    /// Checks that the replica with the longest log was elected, unless it lost records after it
+    /// reported its log end.
     pub(crate) fn check_longest(leader: &Broker, image: &Image, brokers: &[Broker]) {
         let replicas = image.partition.replicas.iter();
         let longest = replicas.map(|id| brokers[index(*id)].log_end()).max();
         assert!(
             leader.has_doubts || Some(leader.log_end()) == longest,
-            "broker {} leads, and the longest log ends at {longest:?}",
+            "broker {} was elected, but the longest log ends at {longest:?}",
             leader.id
         );
     }
 
-    /// Only committed records are uploaded, and no later leader replaces them.
+    /// Checks that only committed records are uploaded, and that no later leader replaces them.
     pub(crate) fn check_tiered(&self, tiered: &[Entry]) {
         assert!(
             self.committed.starts_with(tiered),
@@ -45,7 +47,7 @@ impl Checker {
         );
     }
 
-    /// After a broker did something.
+    /// Checks that each epoch has one leader, and that the broker's commits match earlier commits.
     pub(crate) fn check_broker(&mut self, broker: &Broker) {
         let Some(leadership) = &broker.leadership else {
             return;
@@ -61,7 +63,7 @@ impl Checker {
         }
         assert!(
             broker.high_watermark <= broker.written,
-            "committed and not written"
+            "the high watermark exceeds the written end offset"
         );
         let known = self.committed.len();
         if broker.high_watermark > known {
@@ -69,20 +71,20 @@ impl Checker {
             if let Some(last) = known.checked_sub(1) {
                 assert_eq!(
                     broker.log[last], self.committed[last],
-                    "two histories are committed"
+                    "different records were committed at the same offset"
                 );
             }
             self.committed.extend(new);
         } else if let Some(last) = broker.high_watermark.checked_sub(1) {
             assert_eq!(
                 broker.log[last], self.committed[last],
-                "two histories are committed"
+                "different records were committed at the same offset"
             );
         }
     }
 
-    /// After anything: every replica that may be elected has everything that is committed. As logs with the same last
-    /// record are the same before it, too, one record is enough.
+    /// Checks that every electable replica has all committed records. Comparing the last committed
+    /// record is enough, because logs that share a record also share all earlier records.
     pub(crate) fn check_electable(&self, image: &Image, brokers: &[Broker]) {
         let Some(last) = self.committed.len().checked_sub(1) else {
             return;
@@ -90,7 +92,7 @@ impl Checker {
         let partition = &image.partition;
         for id in partition.isr.iter().chain(partition.eligible.iter()) {
             let broker = &brokers[index(*id)];
-            // It will tell the controller before it may lead.
+            // This broker reports its loss to the controller before it can lead again.
             if broker.has_doubts {
                 continue;
             }

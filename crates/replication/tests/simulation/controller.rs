@@ -1,16 +1,16 @@
-//! The controller: always there, since the metadata quorum is proven elsewhere.
+//! A simulated controller. It never fails, because the metadata quorum has its own tests.
 
 use strandline_replication::{IsrProposal, LogEnd, PartitionState};
 use strandline_types::{BrokerId, BrokerList};
 
-/// What all brokers learn, sooner or later.
+/// The cluster metadata. Brokers receive it after a delay.
 #[derive(Debug, Clone)]
 pub(crate) struct Image {
     pub(crate) version: u64,
     pub(crate) partition: PartitionState,
     pub(crate) leader_epoch: i32,
     pub(crate) partition_epoch: i32,
-    /// Epoch of each broker, and whether it is part of the cluster.
+    /// The epoch of each broker, and whether the broker is alive (not fenced).
     pub(crate) brokers: Vec<(i64, bool)>,
 }
 
@@ -28,7 +28,7 @@ pub(crate) fn index(id: BrokerId) -> usize {
 pub(crate) struct Controller {
     pub(crate) image: Image,
     pub(crate) min_isr: usize,
-    /// With the partition epoch in which it was said.
+    /// The log end that each broker reported, with the partition epoch of the report.
     ends: Vec<Option<(i32, LogEnd)>>,
 }
 
@@ -61,7 +61,8 @@ impl Controller {
         true
     }
 
-    /// A process has started. True if committed records may be lost, as no replica is sure to have them.
+    /// Registers a restarted broker. Returns `true` if committed records may be lost because the
+    /// only replica has lost records.
     pub(crate) fn register(&mut self, id: BrokerId, has_doubts: bool) -> bool {
         let partition = &self.image.partition;
         let was_member = partition.isr.contains(&id) || partition.eligible.contains(&id);
@@ -76,7 +77,7 @@ impl Controller {
         self.ends[index(id)] = None;
         self.image.version += 1;
         if self.image.partition.leader == Some(id) {
-            // What it had not written is gone, so it begins anew.
+            // The restarted leader lost its unwritten records, so it needs a new epoch.
             self.image.leader_epoch += 1;
             self.image.partition_epoch += 1;
         }
@@ -85,7 +86,7 @@ impl Controller {
         loses
     }
 
-    /// The controller does not hear a broker, or lets it stop.
+    /// Fences a broker that missed its heartbeats or is shutting down.
     pub(crate) fn fence(&mut self, id: BrokerId) {
         self.image.brokers[index(id)].1 = false;
         self.image.version += 1;
@@ -96,7 +97,7 @@ impl Controller {
         self.set(next);
     }
 
-    /// A broker that was only silent is heard again.
+    /// Unfences a broker that resumes its heartbeats without having restarted.
     pub(crate) fn unfence(&mut self, id: BrokerId, epoch: i64) {
         let (known, is_alive) = &mut self.image.brokers[index(id)];
         if *known == epoch && !*is_alive {
@@ -121,7 +122,8 @@ impl Controller {
         self.set(next.ok());
     }
 
-    /// A member of a partition without a leader says where its log ends. True if it leads now, and records may be lost.
+    /// Records a replica's log end for a leaderless partition. Returns `true` if this leads to an
+    /// election, which may lose records.
     pub(crate) fn report(
         &mut self,
         (id, epoch): (BrokerId, i64),

@@ -1,13 +1,15 @@
-//! Controller, leader and followers of one partition together, with everything that can go wrong between them: messages are
-//! lost, late and repeated, processes pause and are killed, machines lose their power, disks are replaced.
+//! Simulates the controller, leader and followers of one partition under random faults.
 //!
-//! Each seed is one history and always the same. CI runs a thousand; `STRANDLINE_SEEDS=100000` runs more, and
-//! `STRANDLINE_SEED=7` one alone.
+//! Messages are lost, delayed and duplicated. Processes are paused and killed, machines lose power,
+//! and disks are replaced.
+//!
+//! Each seed produces a deterministic run. CI runs 1,000 seeds. Set `STRANDLINE_SEEDS=100000` to
+//! run more, or `STRANDLINE_SEED=7` to run a single seed.
 #![allow(
     clippy::indexing_slicing,
     clippy::unwrap_used,
     clippy::print_stdout,
-    reason = "a test may panic, and says why"
+    reason = "tests may panic and print diagnostics"
 )]
 
 mod broker;
@@ -23,13 +25,13 @@ fn from_environment(name: &str) -> Option<u64> {
     std::env::var(name).ok()?.parse().ok()
 }
 
-/// Names the seed of a history that fails.
+/// Prints the seed if the run panics.
 struct Seed(u64);
 
 impl Drop for Seed {
     fn drop(&mut self) {
         if std::thread::panicking() {
-            println!("STRANDLINE_SEED={} repeats this history", self.0);
+            println!("set STRANDLINE_SEED={} to reproduce this failure", self.0);
         }
     }
 }
@@ -50,10 +52,10 @@ fn no_committed_record_is_lost() {
         world.heal();
         committed += world.committed();
     }
-    // Faults must not keep the partition from its work.
+    // The partition must make progress despite the faults.
     let histories = usize::try_from(seeds.end - seeds.start).unwrap();
     assert!(
         committed > 20 * histories,
-        "{committed} records in {histories} histories"
+        "only {committed} records were committed in {histories} runs"
     );
 }

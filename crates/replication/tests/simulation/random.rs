@@ -1,4 +1,4 @@
-//! Random numbers that repeat from their seed.
+//! A deterministic random number generator for the simulation.
 
 /// SplitMix64.
 #[derive(Debug)]
@@ -17,12 +17,12 @@ impl Random {
         z ^ (z >> 31)
     }
 
-    /// A number below `end`.
+    /// Returns a number in `0..end`.
     pub(crate) fn below(&mut self, end: usize) -> usize {
         usize::try_from(self.next() % end as u64).unwrap()
     }
 
-    /// True in `percent` of all cases.
+    /// Returns `true` with the given probability.
     pub(crate) fn chance(&mut self, percent: usize) -> bool {
         self.below(100) < percent
     }

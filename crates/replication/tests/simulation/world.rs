@@ -1,4 +1,5 @@
-//! Brokers, the controller, and a network that loses, delays and repeats messages.
+//! The simulated cluster: brokers, the controller, and a network that loses, delays and duplicates
+//! messages.
 
 use strandline_replication::IsrProposal;
 use strandline_types::BrokerId;
@@ -27,7 +28,7 @@ pub(crate) struct World {
     bucket: Bucket,
     checker: Checker,
     next_value: u64,
-    /// How often something breaks, in percent of the steps.
+    /// Percentage of steps that inject a fault.
     faults: usize,
 }
 
@@ -55,14 +56,14 @@ impl World {
         self.checker.committed.len()
     }
 
-    /// One random event.
+    /// Runs one random event and checks the invariants.
     pub(crate) fn step(&mut self) {
         if self.random.chance(self.faults) {
             self.break_something();
         } else if self.random.chance(60) && !self.messages.is_empty() {
             let at = self.random.below(self.messages.len());
             let message = match self.random.below(20) {
-                // Repeated: it arrives again.
+                // Keep a copy in the queue to simulate a duplicate.
                 0 => self.messages[at].clone(),
                 _ => self.messages.swap_remove(at),
             };
@@ -80,7 +81,7 @@ impl World {
             .check_electable(&self.controller.image, &self.brokers);
     }
 
-    /// One broker goes on, or starts again.
+    /// Runs one random action on a broker. A stopped broker may restart instead.
     fn act(&mut self, at: usize) {
         let id = self.brokers[at].id;
         if !self.brokers[at].is_running {
@@ -121,13 +122,13 @@ impl World {
         if let Some(leadership) = &mut self.brokers[at].leadership
             && self.random.chance(5)
         {
-            // The answer did not come in time.
+            // Simulate a timeout of the ISR proposal.
             leadership.state.refused();
         }
         self.report(at);
     }
 
-    /// If nobody can lead, members say what they have.
+    /// Reports the broker's log end to the controller if no replica can lead.
     fn report(&mut self, at: usize) {
         let broker = &self.brokers[at];
         let Some(image) = &broker.image else { return };
@@ -142,7 +143,7 @@ impl World {
         }
     }
 
-    /// The new leader may lack committed records. It gets back those that are in the bucket.
+    /// Restores a new leader's missing records from the bucket, and accepts the loss of the rest.
     fn continue_after_loss(&mut self, at: usize) {
         let (leader, image) = (&mut self.brokers[at], &self.controller.image);
         self.bucket.take_over(leader, image.leader_epoch);
@@ -157,7 +158,7 @@ impl World {
         if loses {
             self.continue_after_loss(at);
         }
-        // It acts on no older image: that could say that it still leads.
+        // Start from the current image. An older image could still list this broker as leader.
         self.brokers[at].apply(self.controller.image.clone(), self.now_ms);
     }
 
@@ -166,14 +167,14 @@ impl World {
         let (id, random) = (self.brokers[at].id, &mut self.random);
         let broker = &mut self.brokers[at];
         match random.below(12) {
-            // The process is killed: the page cache stays.
+            // Kill the process. The page cache survives.
             0..=2 if broker.is_running => broker.stop(broker.written),
             3 => {
                 let unsynced = broker.written - broker.synced;
                 broker.stop(broker.synced + random.below(unsynced + 1));
             }
             4 => broker.stop(0),
-            // A session ends, also of a broker that only paused; or the broker is about to stop.
+            // The broker shuts down, or its session expires. It may only have been paused.
             5..=7 => self.controller.fence(id),
             8 => self.controller.elect_preferred(),
             9 | 10 => {
@@ -182,7 +183,7 @@ impl World {
                 self.controller
                     .reassign(ids.filter(|_| random.chance(70)).collect());
             }
-            // A network that was cut loses everything on its way.
+            // A network failure drops all messages in flight.
             _ => self.messages.clear(),
         }
     }
@@ -217,7 +218,8 @@ impl World {
         }
     }
 
-    /// Everything works again: all replicas get in sync, and a new record is committed.
+    /// Stops injecting faults and runs until all replicas are in sync and a new record is
+    /// committed.
     pub(crate) fn heal(&mut self) {
         for at in 0..self.brokers.len() {
             if !self.brokers[at].is_running {
@@ -249,7 +251,7 @@ impl World {
             }
         }
         panic!(
-            "the partition does not recover: {:#?}",
+            "the partition did not recover: {:#?}",
             self.controller.image
         );
     }
