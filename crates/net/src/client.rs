@@ -1,10 +1,11 @@
 //! Calls another broker over the Kafka protocol. Rules: W-1, W-2, W-5.
 //!
 //! All calls to one address share a connection. It opens when it is first needed, and again after a failure.
-//! **Retries**: a request that was never written is sent once more over a new connection, because the other
-//! broker closes idle ones. Everything else is left to the caller. **Cancellation**: dropping a call does not take
-//! the request back. **Delays**: a connection with an overdue answer is closed, since later answers would wait
-//! for that one. The request may still be executed afterwards.
+//! **Retries**: a request that was never written is retried once on a new connection, because the
+//! other broker closes idle connections. All other retries are up to the caller. **Cancellation**:
+//! dropping a call does not cancel the request. **Delays**: a timeout closes the connection,
+//! because the overdue response would block later responses. The request may still be executed
+//! afterwards.
 
 mod connection;
 mod error;
@@ -25,7 +26,7 @@ use crate::socket_options;
 use connection::Connection;
 pub use error::CallError;
 
-/// Time for an attempt to connect.
+/// Timeout of one connection attempt.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Calls the broker at one address.
@@ -40,7 +41,7 @@ pub struct BrokerClient {
 }
 
 impl BrokerClient {
-    /// A client for one address. It does not connect yet.
+    /// Creates a client for one address. It does not connect yet.
     pub fn new(host: String, port: u16, client_id: String, clock: Clock) -> Self {
         Self {
             host,
@@ -52,15 +53,15 @@ impl BrokerClient {
         }
     }
 
-    /// Whether this client calls `host:port`.
+    /// Returns `true` if this client calls `host:port`.
     pub fn is_for(&self, host: &str, port: u16) -> bool {
         self.host == host && self.port == port
     }
 
-    /// Sends a request and waits for its answer, both within `limit`.
+    /// Sends a request and waits for its response. `limit` is the timeout for both steps together.
     ///
     /// # Errors
-    /// They say whether the request may have been executed.
+    /// The error states whether the request may have been executed.
     pub async fn call<R: Request>(
         &self,
         version: i16,
@@ -72,38 +73,39 @@ impl BrokerClient {
         let frame = frame.map_err(|e| CallError::NotSent(e.to_string()))?;
         let mut used = None;
         let exchange = self.exchange(id, frame, &mut used);
-        let answer = match self.clock.timeout(limit, exchange).await {
-            Ok(answer) => answer?,
-            Err(_) => return Err(overdue(used.as_deref(), limit)),
+        let response = match self.clock.timeout(limit, exchange).await {
+            Ok(response) => response?,
+            Err(_) => return Err(handle_timeout(used.as_deref(), limit)),
         };
-        decode_answer::<R>(version, answer).map_err(|e| CallError::MaybeDone(e.to_string()))
+        decode_answer::<R>(version, response).map_err(|e| CallError::MaybeDone(e.to_string()))
     }
 
-    /// Sends a request and waits for the answer frame. `used` is the connection that has taken the request.
+    /// Sends a request and waits for the response frame. Sets `used` to the connection that
+    /// accepted the request.
     async fn exchange(
         &self,
         id: i32,
         frame: Bytes,
         used: &mut Option<Arc<Connection>>,
     ) -> Result<Bytes, CallError> {
-        let mut may_repeat = true;
+        let mut may_retry = true;
         loop {
             let connection = self.connection().await?;
-            let answer = match connection.send(id, frame.clone()).await {
+            let response = match connection.send(id, frame.clone()).await {
                 Some(waiting) => {
                     *used = Some(connection);
                     waiting.wait().await
                 }
                 None => Err(CallError::NotSent("the connection has ended".to_owned())),
             };
-            match answer {
-                Err(CallError::NotSent(_)) if may_repeat => (may_repeat, *used) = (false, None),
-                answer => return answer,
+            match response {
+                Err(CallError::NotSent(_)) if may_retry => (may_retry, *used) = (false, None),
+                response => return response,
             }
         }
     }
 
-    /// The current connection, or a new one.
+    /// Returns the current connection, or opens a new connection.
     async fn connection(&self) -> Result<Arc<Connection>, CallError> {
         let mut current = self.connection.lock().await;
         if let Some(connection) = current.as_ref().filter(|c| !c.has_ended()) {
@@ -121,21 +123,21 @@ impl BrokerClient {
     async fn open(&self) -> std::io::Result<(TcpStream, SocketAddr)> {
         let socket = TcpStream::connect((self.host.as_str(), self.port)).await?;
         let peer = socket.peer_addr()?;
-        // The system may choose the port that it connects to as the socket's own. Such a socket is connected to
+        // If the system picks the destination port as the source port, the socket connects to
         // itself.
         if socket.local_addr()? == peer {
             return Err(std::io::ErrorKind::ConnectionRefused.into());
         }
         if let Err(error) = socket_options::set(&socket, peer) {
-            tracing::debug!(%peer, %error, "socket options are not set");
+            tracing::debug!(%peer, %error, "cannot set socket options");
         }
         Ok((socket, peer))
     }
 }
 
-/// What a time-out means. Closes the connection that has taken the request.
-fn overdue(used: Option<&Connection>, limit: Duration) -> CallError {
-    let why = format!("the time of {limit:?} ran out");
+/// Returns the error for a timeout, and closes the connection that accepted the request.
+fn handle_timeout(used: Option<&Connection>, limit: Duration) -> CallError {
+    let why = format!("timed out after {limit:?}");
     match used {
         None => CallError::NotSent(why),
         Some(connection) => {

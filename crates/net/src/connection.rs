@@ -1,9 +1,9 @@
-//! One client connection: frames in, responses out in request order.
+//! Serves one client connection: reads requests and writes the responses in request order.
 //!
-//! Rules: W-1, W-5, W-6, W-7, W-8, W-10. A produce request is validated and appended when it is
-//! read, so that several are in flight; every other request starts when the answers to those before it
-//! are known. In Kafka it starts when they are sent; here they may leave together with its own.
-//! Both halves live in one task.
+//! Rules: W-1, W-5, W-6, W-7, W-8, W-10. A produce request is validated and appended as soon as it
+//! is read, so several can be in flight. Any other request starts when all earlier responses are
+//! ready. Unlike Kafka, the broker does not wait until those responses are sent. One task does both
+//! the reading and the writing.
 
 use std::future::Future;
 use std::io;
@@ -19,41 +19,41 @@ use strandline_wire::{Api, FrameLimit, WireError, frame_length, parse_header, se
 use tokio::net::TcpStream;
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
 
-use crate::client_patience::{ClientPatience, InFlight, Turn};
+use crate::client_timeouts::{ClientTimeouts, InFlight, YieldCounter};
 use crate::network::Network;
 use crate::request_memory::{FREE_BYTES, Share};
 use crate::response::Outcome;
 use crate::service::{ClientConnection, Service, Slot};
 use crate::writer::PartQueue;
 
-/// Requests of one connection that may be in flight; beyond this the socket is not read. Java
-/// producers have 5, librdkafka at acks=0 as many as it likes.
+/// Maximum number of in-flight requests per connection. At this limit the broker stops reading the
+/// socket. Java producers send up to 5, and librdkafka with acks=0 has no limit.
 const MAX_IN_FLIGHT: usize = 128;
-/// What a byte of a request becomes at most when it is decoded; records stay as they arrived.
-const DECODED_BYTES: usize = 16;
-/// Room for the first read of an idle connection, in bytes.
+/// Maximum factor by which a request grows when it is decoded. Records are not decoded.
+const DECODE_GROWTH_FACTOR: usize = 16;
+/// Buffer size for the first read of an idle connection, in bytes.
 const READ_BYTES: usize = 64 << 10;
 /// Responses that are ready are written together up to this size.
 const COALESCE_BYTES: usize = 256 << 10;
 
 /// Why a connection ended.
 #[derive(Debug)]
-enum End {
+enum CloseReason {
     /// The client closed it.
     ClosedByClient,
     /// Nothing went in or out for `connections.max.idle.ms` (W-10).
     Idle,
-    /// The client stood still while others waited for the memory that it had.
+    /// The client stalled while holding memory that other requests waited for.
     Stalled,
-    /// The bytes were not a request that is served (W-1, W-7).
+    /// The request was malformed or unsupported (W-1, W-7).
     Wire(WireError),
-    /// A request asked for no answer, and failed (2.6).
-    Refused(&'static str),
+    /// A handler returned [`Outcome::Close`], for example after a failed request with acks=0.
+    ClosedByHandler(&'static str),
     /// The socket failed.
     Io(io::Error),
 }
 
-impl From<io::Error> for End {
+impl From<io::Error> for CloseReason {
     fn from(e: io::Error) -> Self {
         match e.kind() {
             io::ErrorKind::TimedOut => Self::Idle,
@@ -73,8 +73,8 @@ pub(crate) async fn serve<S: Service>(
     let in_flight = InFlight::default();
     let (slots, responses) = mpsc::channel(MAX_IN_FLIGHT);
     let idle = network.config.connections_max_idle();
-    let patience = ClientPatience::new(&network.clock, idle, &network.memory, &in_flight);
-    let read = Requests {
+    let timeouts = ClientTimeouts::new(&network.clock, idle, &network.memory, &in_flight);
+    let read = RequestReader {
         socket: &socket,
         client: &client,
         network,
@@ -82,22 +82,26 @@ pub(crate) async fn serve<S: Service>(
         slots,
         in_flight: &in_flight,
     };
-    let read = read.run(&patience);
-    let write = write_responses(&socket, responses, network, &in_flight, &patience);
+    let read = read.run(&timeouts);
+    let write = write_responses(&socket, responses, network, &in_flight, &timeouts);
     let end = run_both(read, write, idle, &network.clock).await;
     match end {
-        End::ClosedByClient | End::Idle => tracing::debug!(peer = %client.peer, ?end, "closed"),
-        End::Stalled => network.note_stalled(client.peer),
-        End::Io(e) => tracing::debug!(peer = %client.peer, error = %e, "connection failed"),
-        End::Wire(e) => match other_protocol(&e) {
+        CloseReason::ClosedByClient | CloseReason::Idle => {
+            tracing::debug!(peer = %client.peer, ?end, "closed")
+        }
+        CloseReason::Stalled => network.note_stalled(client.peer),
+        CloseReason::Io(e) => tracing::debug!(peer = %client.peer, error = %e, "connection failed"),
+        CloseReason::Wire(e) => match other_protocol(&e) {
             Some(protocol) => network.note_other_protocol(client.peer, protocol),
             None => tracing::info!(peer = %client.peer, error = %e, "connection closed"),
         },
-        End::Refused(why) => tracing::info!(peer = %client.peer, why, "connection closed"),
+        CloseReason::ClosedByHandler(why) => {
+            tracing::info!(peer = %client.peer, why, "connection closed")
+        }
     }
 }
 
-/// What a client speaks whose first bytes are no length of a request.
+/// Guesses the protocol of a client whose first bytes are not a valid request length.
 fn other_protocol(error: &WireError) -> Option<&'static str> {
     let WireError::FrameLength { length, .. } = error else {
         return None;
@@ -112,22 +116,25 @@ fn other_protocol(error: &WireError) -> Option<&'static str> {
     }
 }
 
-/// Longest time that responses are waited for behind which nothing was understood: nobody may be there any more, and
-/// a fetch may wait for days.
+/// How long responses may drain after an unparsable request. The client may be gone, and a fetch
+/// can wait for days.
 const DRAIN: Duration = Duration::from_secs(30);
 
-/// Polls both halves in one task. When nothing more can be read, because the client has closed its side or
-/// sent what is not served, the responses to what it sent before still go out: a batch that was
-/// appended must not look lost. A client that takes nothing of them is cut off as ever.
+/// Polls the read half and the write half in one task.
 ///
-/// After the client has closed its side they have `idle`, as nobody need be there any more and a fetch may wait for
-/// weeks (W-10).
+/// Reading stops when the client closes its side or sends an unsupported request. Responses to
+/// earlier requests are still sent, so that an appended batch does not appear lost. A client that
+/// does not read them is disconnected as usual.
+///
+/// After the client closes its side, responses may drain for `idle` or [`DRAIN`], whichever is
+/// longer. The limit is needed because the client may be gone and a fetch can wait for weeks
+/// (W-10).
 async fn run_both(
-    read: impl Future<Output = End>,
-    write: impl Future<Output = Result<(), End>>,
+    read: impl Future<Output = CloseReason>,
+    write: impl Future<Output = Result<(), CloseReason>>,
     idle: Option<Duration>,
     clock: &Clock,
-) -> End {
+) -> CloseReason {
     let mut read = std::pin::pin!(read);
     let mut write = std::pin::pin!(write);
     let mut read_end = None;
@@ -136,10 +143,10 @@ async fn run_both(
         if read_end.is_none()
             && let Poll::Ready(end) = read.as_mut().poll(cx)
         {
-            if matches!(end, End::Io(_)) {
+            if matches!(end, CloseReason::Io(_)) {
                 return Poll::Ready(end);
             }
-            let limit = if matches!(end, End::Wire(_)) {
+            let limit = if matches!(end, CloseReason::Wire(_)) {
                 Some(DRAIN)
             } else {
                 idle.map(|idle| idle.max(DRAIN))
@@ -150,37 +157,39 @@ async fn run_both(
         if let Some(sleep) = &mut drained
             && sleep.as_mut().poll(cx).is_ready()
         {
-            return Poll::Ready(read_end.take().unwrap_or(End::ClosedByClient));
+            return Poll::Ready(read_end.take().unwrap_or(CloseReason::ClosedByClient));
         }
         match write.as_mut().poll(cx) {
             Poll::Ready(Err(end)) => Poll::Ready(end),
-            Poll::Ready(Ok(())) => Poll::Ready(read_end.take().unwrap_or(End::ClosedByClient)),
+            Poll::Ready(Ok(())) => {
+                Poll::Ready(read_end.take().unwrap_or(CloseReason::ClosedByClient))
+            }
             Poll::Pending => Poll::Pending,
         }
     })
     .await
 }
 
-/// The half that reads.
-struct Requests<'c, S> {
+/// The read half of a connection.
+struct RequestReader<'c, S> {
     socket: &'c TcpStream,
     client: &'c ClientConnection,
     network: &'c Network,
     service: &'c Arc<S>,
-    slots: mpsc::Sender<Weighed>,
+    slots: mpsc::Sender<QueuedResponse>,
     in_flight: &'c InFlight,
 }
 
-impl<S: Service> Requests<'_, S> {
-    async fn run(self, patience: &ClientPatience<'_>) -> End {
+impl<S: Service> RequestReader<'_, S> {
+    async fn run(self, timeouts: &ClientTimeouts<'_>) -> CloseReason {
         let limit = FrameLimit(self.network.config.socket_request_max_bytes());
         let mut buffer = BytesMut::new();
         // The largest frame that this client has sent.
         let mut largest = 0;
-        // Of the request that is coming.
+        // Memory reserved for the incoming request.
         let mut share = None;
-        let mut progress = patience.progress();
-        let mut turn = Turn::default();
+        let mut progress = timeouts.progress();
+        let mut yields = YieldCounter::default();
         loop {
             match frame_length(&buffer, limit) {
                 Ok(Some(length)) if buffer.len() >= 4 + length => {
@@ -199,20 +208,20 @@ impl<S: Service> Requests<'_, S> {
                 Ok(Some(length)) => {
                     if length > FREE_BYTES && share.is_none() {
                         share = self.share_for(&buffer, length).await;
-                        progress = patience.progress();
+                        progress = timeouts.progress();
                     }
-                    // A claim is believed as far as the client has kept its word: memory grows with what
-                    // really arrived, and a client that sends large frames gets room for a whole one.
+                    // Do not trust the announced length. The buffer grows with the bytes received.
+                    // Only a client that has already sent large frames gets room for a whole frame.
                     let missing = 4 + length - buffer.len();
-                    let believed = READ_BYTES.max(buffer.len()).max(2 * largest);
+                    let trusted = READ_BYTES.max(buffer.len()).max(2 * largest);
                     if length <= FREE_BYTES || share.is_some() {
-                        buffer.reserve(missing.min(believed));
+                        buffer.reserve(missing.min(trusted));
                     }
                 }
                 Ok(None) => {}
-                Err(e) => return End::Wire(e),
+                Err(e) => return CloseReason::Wire(e),
             }
-            let readable = patience.readable(self.socket, &progress, share.is_some());
+            let readable = timeouts.readable(self.socket, &progress, share.is_some());
             if let Err(e) = readable.await {
                 return e.into();
             }
@@ -220,49 +229,51 @@ impl<S: Service> Requests<'_, S> {
                 buffer.reserve(READ_BYTES);
             }
             match self.socket.try_read_buf(&mut buffer) {
-                Ok(0) => return End::ClosedByClient,
+                Ok(0) => return CloseReason::ClosedByClient,
                 Ok(n) => {
-                    progress.moved(n);
-                    turn.moved(n).await;
+                    progress.record(n);
+                    yields.record(n).await;
                 }
-                // The first wait after a frame ends at once, since nothing has said that the socket is
-                // empty; the one that lasts is without a buffer.
+                // The first wait after a frame returns immediately, because the socket is still
+                // marked readable. Free the buffer before the next wait, which may be long.
                 Err(e) if e.kind() == io::ErrorKind::WouldBlock && buffer.is_empty() => {
                     buffer = BytesMut::new();
                 }
                 Err(e) if e.kind() == io::ErrorKind::WouldBlock => {}
-                Err(e) => return End::Io(e),
+                Err(e) => return CloseReason::Io(e),
             }
         }
     }
 
-    /// Memory for a large request that begins with `bytes`; `None` as long as they do not say which API it is.
+    /// Reserves memory for a large request that starts with `bytes`. Returns `None` until the API
+    /// key has arrived.
     async fn share_for(&self, bytes: &[u8], length: usize) -> Option<Share> {
         let key = bytes.get(4..)?.first_chunk::<2>()?;
         let api = served(i16::from_be_bytes(*key)).map(|row| row.api);
         Some(self.network.memory.for_request(api, length).await)
     }
 
-    /// Starts a request that is there as a whole.
-    async fn start(&self, frame: Bytes, mut share: Option<Share>) -> Result<(), End> {
+    /// Starts a request that was received completely.
+    async fn start(&self, frame: Bytes, mut share: Option<Share>) -> Result<(), CloseReason> {
         let length = frame.len();
         self.network.metrics.bytes_in(length + 4);
-        let (header, body) = parse_header(frame).map_err(End::Wire)?;
+        let (header, body) = parse_header(frame).map_err(CloseReason::Wire)?;
         let api = header.api.api;
-        // Reserve the place in the row first: the order of responses is that of frames.
+        // Reserve the queue slot first, so that responses keep the order of the requests.
         let Ok(permit) = self.slots.reserve().await else {
-            return Err(End::ClosedByClient);
+            return Err(CloseReason::ClosedByClient);
         };
-        // Likewise the room: nothing is decoded for a client that does not take its answers.
+        // Also reserve memory first, so that nothing is decoded for a client that does not read its
+        // responses.
         let Some(room) = self.in_flight.begin(weight(api, length)).await else {
-            return Err(End::ClosedByClient);
+            return Err(CloseReason::ClosedByClient);
         };
-        if share.is_none() && self.in_flight.is_heavy() {
+        if share.is_none() && self.in_flight.needs_share() {
             share = Some(self.network.memory.for_request(Some(api), length).await);
         }
         let slot = self.service.start(self.client, header, body).await;
         permit.send((
-            slot.map_err(End::Wire)?,
+            slot.map_err(CloseReason::Wire)?,
             Weight {
                 _room: room,
                 _share: share,
@@ -272,34 +283,34 @@ impl<S: Service> Requests<'_, S> {
     }
 }
 
-/// What a request holds until its answer is known.
+/// The memory that a request holds until its response is ready.
 #[derive(Debug)]
 struct Weight {
     _room: OwnedSemaphorePermit,
     _share: Option<Share>,
 }
 
-type Weighed = (Slot, Weight);
+type QueuedResponse = (Slot, Weight);
 
-/// What a request may take of its connection's room.
+/// Estimates the memory of a decoded request, which counts towards its connection's limit.
 fn weight(api: Api, length: usize) -> usize {
     let factor = if api == Api::Produce {
         1
     } else {
-        DECODED_BYTES
+        DECODE_GROWTH_FACTOR
     };
     length.saturating_mul(factor)
 }
 
 async fn write_responses(
     socket: &TcpStream,
-    mut responses: mpsc::Receiver<Weighed>,
+    mut responses: mpsc::Receiver<QueuedResponse>,
     network: &Network,
     in_flight: &InFlight,
-    patience: &ClientPatience<'_>,
-) -> Result<(), End> {
+    timeouts: &ClientTimeouts<'_>,
+) -> Result<(), CloseReason> {
     let mut queue = PartQueue::default();
-    let mut held: Option<Weighed> = None;
+    let mut held: Option<QueuedResponse> = None;
     loop {
         let (slot, mut weight) = match held.take() {
             Some(slot) => slot,
@@ -309,15 +320,15 @@ async fn write_responses(
             },
         };
         let mut outcome = slot.outcome().await;
-        let mut answered = 0;
+        let mut completed = 0;
         loop {
-            answered += 1;
+            completed += 1;
             match outcome {
                 Outcome::Response(parts, shares) => queue.push(parts, shares, &network.memory),
                 Outcome::Silence => {}
                 Outcome::Close(why) => {
-                    queue.flush(socket, patience).await?;
-                    return Err(End::Refused(why));
+                    queue.flush(socket, timeouts).await?;
+                    return Err(CloseReason::ClosedByHandler(why));
                 }
             }
             if queue.len() >= COALESCE_BYTES {
@@ -328,7 +339,7 @@ async fn write_responses(
                     outcome = next;
                     drop(std::mem::replace(&mut weight, next_weight));
                 }
-                NextSlot::NotYet(slot) => {
+                NextSlot::Pending(slot) => {
                     held = Some(slot);
                     break;
                 }
@@ -336,20 +347,20 @@ async fn write_responses(
             }
         }
         drop(weight);
-        // A client that takes its answer, however slowly, is not idle; one that takes nothing is.
-        queue.flush(socket, patience).await?;
-        in_flight.answered(answered);
+        // A client that reads slowly is not idle. A client that reads nothing is idle.
+        queue.flush(socket, timeouts).await?;
+        in_flight.complete(completed);
     }
 }
 
 enum NextSlot {
     Ready(Outcome, Weight),
-    NotYet(Weighed),
+    Pending(QueuedResponse),
     None,
 }
 
-/// Takes the next slot if its answer is there already.
-async fn next_ready(responses: &mut mpsc::Receiver<Weighed>) -> NextSlot {
+/// Takes the next slot and checks, without waiting, whether its response is ready.
+async fn next_ready(responses: &mut mpsc::Receiver<QueuedResponse>) -> NextSlot {
     match responses.try_recv() {
         Err(_) => NextSlot::None,
         Ok((Slot::Ready(outcome), weight)) => NextSlot::Ready(outcome, weight),
@@ -357,7 +368,7 @@ async fn next_ready(responses: &mut mpsc::Receiver<Weighed>) -> NextSlot {
             let polled = poll_fn(|cx| Poll::Ready(future.as_mut().poll(cx))).await;
             match polled {
                 Poll::Ready(outcome) => NextSlot::Ready(outcome, weight),
-                Poll::Pending => NextSlot::NotYet((Slot::Pending(future), weight)),
+                Poll::Pending => NextSlot::Pending((Slot::Pending(future), weight)),
             }
         }
     }
@@ -367,24 +378,24 @@ async fn next_ready(responses: &mut mpsc::Receiver<Weighed>) -> NextSlot {
 mod tests {
     use super::*;
 
-    fn bad_frame() -> End {
-        End::Wire(parse_header(bytes::Bytes::new()).unwrap_err())
+    fn bad_frame() -> CloseReason {
+        CloseReason::Wire(parse_header(bytes::Bytes::new()).unwrap_err())
     }
 
     #[test]
-    fn clients_that_speak_something_else_are_told_apart() {
-        let spoken = |bytes: &[u8]| {
+    fn tls_and_http_clients_are_detected() {
+        let detect = |bytes: &[u8]| {
             let error = frame_length(bytes, FrameLimit(104_857_600)).unwrap_err();
             other_protocol(&error)
         };
-        assert_eq!(spoken(&[0x16, 3, 1, 2, 0, 1]), Some("TLS"));
-        assert_eq!(spoken(b"GET /metrics HTTP/1.1"), Some("HTTP"));
-        assert_eq!(spoken(b"EHLO example.org"), None);
+        assert_eq!(detect(&[0x16, 3, 1, 2, 0, 1]), Some("TLS"));
+        assert_eq!(detect(b"GET /metrics HTTP/1.1"), Some("HTTP"));
+        assert_eq!(detect(b"EHLO example.org"), None);
     }
 
     // W-5, W-7
     #[tokio::test(start_paused = true)]
-    async fn answers_behind_which_nothing_was_understood_are_waited_for_but_not_for_ever() {
+    async fn responses_drain_for_a_limited_time_after_an_unparsable_request() {
         let (minute, clock) = (Duration::from_secs(60), Clock::system());
         let began = clock.instant();
         let late = async {
@@ -392,28 +403,33 @@ mod tests {
             Ok(())
         };
         let end = run_both(async { bad_frame() }, late, None, &clock).await;
-        assert!(matches!(end, End::Wire(_)));
+        assert!(matches!(end, CloseReason::Wire(_)));
         assert_eq!(clock.since(began), DRAIN / 2);
 
-        let never = std::future::pending::<Result<(), End>>();
+        let never = std::future::pending::<Result<(), CloseReason>>();
         let end = run_both(async { bad_frame() }, never, None, &clock);
         let end = clock.timeout(minute, end).await;
-        assert!(matches!(end, Ok(End::Wire(_))));
-        // Who has only closed its own side may be waiting for them.
-        let never = std::future::pending::<Result<(), End>>;
-        let closed = run_both(async { End::ClosedByClient }, never(), None, &clock);
+        assert!(matches!(end, Ok(CloseReason::Wire(_))));
+        // A client that has only closed its sending side may still be waiting for responses.
+        let never = std::future::pending::<Result<(), CloseReason>>;
+        let closed = run_both(async { CloseReason::ClosedByClient }, never(), None, &clock);
         assert!(clock.timeout(minute, closed).await.is_err());
     }
 
     // W-10
     #[tokio::test(start_paused = true)]
-    async fn who_has_closed_its_side_is_waited_for_as_long_as_who_says_nothing() {
+    async fn half_closed_connection_ends_after_the_idle_timeout() {
         let (idle, clock) = (Duration::from_secs(600), Clock::system());
         let began = clock.instant();
-        let never = std::future::pending::<Result<(), End>>();
-        let end = run_both(async { End::ClosedByClient }, never, Some(idle), &clock);
+        let never = std::future::pending::<Result<(), CloseReason>>();
+        let end = run_both(
+            async { CloseReason::ClosedByClient },
+            never,
+            Some(idle),
+            &clock,
+        );
         let end = clock.timeout(2 * idle, end).await;
-        assert!(matches!(end, Ok(End::ClosedByClient)));
+        assert!(matches!(end, Ok(CloseReason::ClosedByClient)));
         assert_eq!(clock.since(began), idle);
     }
 }

@@ -1,4 +1,4 @@
-//! How many connections may be open, of all clients and of one address (`max.connections`).
+//! Limits the number of open connections, in total and per IP address (`max.connections`).
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -10,18 +10,18 @@ use parking_lot::Mutex;
 #[derive(Debug)]
 pub(crate) struct ConnectionCount {
     by_ip: Mutex<HashMap<IpAddr, usize>>,
-    /// What the process has handles for, beside those of its own files.
-    most: usize,
+    /// Number of file descriptors available for connections.
+    capacity: usize,
 }
 
 impl ConnectionCount {
-    /// `handles` is how many files and sockets the process may have open. A quarter is the log's, and an eighth for
-    /// all else, so that no number of clients keeps the broker from its own files.
+    /// `handles` is the process's open file limit. A quarter is reserved for the log and an eighth
+    /// for other uses, so that clients cannot prevent the broker from opening its files.
     pub(crate) fn new(handles: u64) -> Self {
-        let most = handles - handles / 4 - handles / 8;
+        let capacity = handles - handles / 4 - handles / 8;
         Self {
             by_ip: Mutex::default(),
-            most: usize::try_from(most).unwrap_or(usize::MAX),
+            capacity: usize::try_from(capacity).unwrap_or(usize::MAX),
         }
     }
 
@@ -35,7 +35,7 @@ impl ConnectionCount {
         let mut by_ip = self.by_ip.lock();
         let total: usize = by_ip.values().sum();
         let of_ip = by_ip.get(&ip).copied().unwrap_or(0);
-        if total >= max.min(self.most) || of_ip >= max_per_ip {
+        if total >= max.min(self.capacity) || of_ip >= max_per_ip {
             return None;
         }
         by_ip.insert(ip, of_ip + 1);
@@ -45,13 +45,13 @@ impl ConnectionCount {
         })
     }
 
-    /// Connections that are open now.
+    /// Returns the number of open connections.
     pub(crate) fn total(&self) -> usize {
         self.by_ip.lock().values().sum()
     }
 }
 
-/// Its drop gives the place free.
+/// Counts as one open connection until it is dropped.
 #[derive(Debug)]
 pub(super) struct ConnectionPermit {
     count: Arc<ConnectionCount>,
@@ -75,7 +75,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn clients_leave_handles_for_the_files_of_the_broker() {
+    fn connection_limit_reserves_file_descriptors_for_the_broker() {
         let count = Arc::new(ConnectionCount::new(1024));
         let admit = |last: u8, max: usize| count.admit(IpAddr::from([127, 0, 0, last]), max, 1000);
         let mut open: Vec<_> = (0..640)

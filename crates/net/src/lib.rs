@@ -1,16 +1,16 @@
-//! Client connections: listeners, requests in, responses out, and the memory that all of them share. Also the
-//! client with which brokers call each other.
+//! The network layer: listeners, client connections, shared request memory, and the inter-broker
+//! client.
 //!
-//! This crate knows frames and headers, and not what a request means: that is for a [`Service`]. **Order**: responses
-//! leave a connection in the order of its requests (W-5). **Cancellation**: a connection that ends drops its requests;
-//! what was appended stays.
+//! This crate handles frames and headers. A [`Service`] interprets the requests. **Order**: a
+//! connection sends its responses in request order (W-5). **Cancellation**: closing a connection
+//! drops its requests, but appended records stay in the log.
 #![cfg_attr(
     test,
     allow(clippy::disallowed_methods, reason = "tests may use the real time")
 )]
 
 mod client;
-mod client_patience;
+mod client_timeouts;
 mod connection;
 mod connection_count;
 mod listener;

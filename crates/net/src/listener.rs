@@ -11,10 +11,10 @@ use crate::network::Network;
 use crate::service::{ClientConnection, Service};
 use crate::{connection, socket_options};
 
-/// Pause after a failed accept, usually for want of file descriptors.
+/// Pause after a failed accept. The usual cause is a lack of file descriptors.
 const ACCEPT_BACK_OFF: Duration = Duration::from_millis(50);
 
-/// Accepts until shutdown.
+/// Accepts connections until shutdown.
 pub(crate) async fn accept<S: Service>(
     listener: TcpListener,
     listener_name: Arc<str>,
@@ -38,7 +38,7 @@ pub(crate) async fn accept<S: Service>(
                 start(socket, client, &network, &service, &shutdown);
             }
             Err(e) => {
-                tracing::warn!(error = %e, "accept failed");
+                tracing::warn!(error = %e, "cannot accept a connection; retrying");
                 network.clock.sleep(ACCEPT_BACK_OFF).await;
             }
         }
@@ -55,11 +55,11 @@ fn start<S: Service>(
     let peer = client.peer;
     let (max, max_per_ip) = network.config.max_connections();
     let Some(permit) = network.connections.admit(peer.ip(), max, max_per_ip) else {
-        tracing::warn!(%peer, "connection refused: max.connections, max.connections.per.ip, or the process may not open more files");
+        tracing::warn!(%peer, "connection refused: max.connections, max.connections.per.ip or the open file limit is reached");
         return;
     };
     if let Err(e) = socket_options::set(&socket, peer) {
-        tracing::debug!(%peer, error = %e, "socket options");
+        tracing::debug!(%peer, error = %e, "cannot set socket options");
     }
     let (network, service) = (Arc::clone(network), Arc::clone(service));
     let shutdown = shutdown.clone();

@@ -1,11 +1,11 @@
-//! What the network counts.
+//! Metrics of the network layer.
 
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
 use strandline_env::huge_pages;
 use strandline_telemetry::MetricsRegistry;
 
-/// What connections count.
+/// Metrics of client connections.
 #[derive(Debug)]
 pub struct NetworkMetrics {
     bytes_in: Counter,
@@ -15,7 +15,7 @@ pub struct NetworkMetrics {
 }
 
 impl NetworkMetrics {
-    /// Registers them, all 0.
+    /// Creates and registers the metrics.
     pub fn register(registry: &MetricsRegistry) -> Self {
         let this = Self {
             bytes_in: Counter::default(),
@@ -25,7 +25,7 @@ impl NetworkMetrics {
         };
         registry.register(
             "strandline_network_received_bytes_total",
-            "Bytes of requests",
+            "Bytes received in requests",
             this.bytes_in.clone(),
         );
         registry.register(
@@ -35,12 +35,12 @@ impl NetworkMetrics {
         );
         registry.register(
             "strandline_request_memory_bytes",
-            "Memory that requests and responses of all connections have",
+            "Memory used by the requests and responses of all connections",
             this.request_memory.clone(),
         );
         registry.register(
             "strandline_stalled_connections_closed_total",
-            "Connections closed since their client stood still while others waited for memory",
+            "Connections closed because the client stalled while other requests waited for memory",
             this.stalled_connections.clone(),
         );
         this

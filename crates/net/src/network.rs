@@ -1,4 +1,4 @@
-//! What all connections share: settings, memory, counts, and log lines that must not become too many.
+//! State shared by all connections: settings, request memory, counters and log throttles.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -11,26 +11,26 @@ use crate::connection_count::ConnectionCount;
 use crate::metrics::NetworkMetrics;
 use crate::request_memory::RequestMemory;
 
-/// Between two log lines about the same trouble, in ms.
+/// Minimum interval between two log lines about the same problem, in ms.
 const REPEATED_LINE_INTERVAL_MS: i64 = 10_000;
 
-/// The network, as its connections see it.
+/// State shared by all connections.
 #[derive(Debug)]
 pub struct Network {
     pub(crate) config: Arc<LiveConfig>,
-    /// What requests and responses may have in memory.
+    /// The memory budget for requests and responses.
     pub memory: RequestMemory,
     pub(crate) connections: Arc<ConnectionCount>,
     pub(crate) metrics: NetworkMetrics,
     pub(crate) clock: Clock,
-    /// Bounds the log lines about clients that stand still.
+    /// Throttles log lines about stalled clients.
     stalled_clients: Throttle,
-    /// Bounds those about clients that do not speak Kafka's protocol.
+    /// Throttles log lines about clients that do not use the Kafka protocol.
     other_protocols: Throttle,
 }
 
 impl Network {
-    /// `handles` is how many files and sockets the process may have open.
+    /// Creates the shared state. `handles` is the process's open file limit.
     pub fn new(
         config: Arc<LiveConfig>,
         clock: Clock,
@@ -58,19 +58,20 @@ impl Network {
         self.metrics.request_memory.set(signed(memory));
     }
 
-    /// A connection was closed for the memory that it had: said now and then, as a network may lose
-    /// thousands of clients at once.
+    /// Records that a stalled connection was closed to free its memory. The log line is throttled,
+    /// because a network failure can stall thousands of clients at once.
     pub(super) fn note_stalled(&self, peer: SocketAddr) {
         self.metrics.stalled_connections.inc();
-        if let Some(unsaid) = self.stalled_clients.pass(self.clock.monotonic_ms()) {
-            tracing::warn!(%peer, unsaid, "connection closed: the client stood still while others waited for memory (queued.max.request.bytes)");
+        if let Some(suppressed) = self.stalled_clients.pass(self.clock.monotonic_ms()) {
+            tracing::warn!(%peer, suppressed, "connection closed: the client stalled while other requests waited for memory (queued.max.request.bytes)");
         }
     }
 
-    /// A client speaks TLS or HTTP: said now and then, as it comes again and again.
+    /// Logs that a client uses TLS or HTTP. The log line is throttled, because such clients keep
+    /// reconnecting.
     pub(super) fn note_other_protocol(&self, peer: SocketAddr, protocol: &'static str) {
-        if let Some(unsaid) = self.other_protocols.pass(self.clock.monotonic_ms()) {
-            tracing::info!(%peer, unsaid, "connection closed: this looks like {protocol}, and the listener speaks Kafka's protocol without encryption");
+        if let Some(suppressed) = self.other_protocols.pass(self.clock.monotonic_ms()) {
+            tracing::info!(%peer, suppressed, "connection closed: this looks like {protocol}, but the listener expects the Kafka protocol without encryption");
         }
     }
 }

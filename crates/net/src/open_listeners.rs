@@ -1,7 +1,7 @@
-//! The listeners that are open: those of the settings, also after these were changed (`listeners`).
+//! Opens and closes listeners to match the dynamic `listeners` setting.
 //!
-//! As in Kafka, a listener is known by its name: one that stays keeps its address until a restart, and the
-//! connections of one that goes are closed.
+//! As in Kafka, a listener is identified by its name. An existing listener keeps its address until
+//! a restart. Removing a listener closes its connections.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -20,17 +20,17 @@ use crate::service::Service;
 /// A socket that listens for clients.
 #[derive(Debug)]
 pub struct BoundListener {
-    /// As the settings call it.
+    /// The configured name.
     pub name: Arc<str>,
-    /// As the settings have it.
+    /// The configured address.
     pub address: HostPort,
-    /// Where it listens: a port of 0 is whatever the system gave.
+    /// The actual address. If the configured port is 0, the system chose the port.
     pub bound: SocketAddr,
     pub(crate) socket: TcpListener,
 }
 
 impl BoundListener {
-    /// Errors: the system's.
+    /// Binds the listener's address. Returns the system's error on failure.
     pub async fn bind(listener: &Listener) -> std::io::Result<Self> {
         let HostPort { host, port } = &listener.address;
         let host = if host.is_empty() { "0.0.0.0" } else { host };
@@ -45,27 +45,27 @@ impl BoundListener {
 }
 
 #[derive(Debug)]
-struct Open {
+struct OpenListener {
     bound: SocketAddr,
-    /// Where clients that came through it find this broker.
+    /// The address advertised to clients of this listener.
     advertised: (String, u16),
     stop: Shutdown,
-    /// Ends when nothing is accepted any more.
+    /// Completes when the listener has stopped accepting connections.
     accepting: oneshot::Receiver<()>,
 }
 
 /// The listeners that are open, by name.
 #[derive(Debug)]
 pub struct OpenListeners {
-    all: Mutex<BTreeMap<Arc<str>, Open>>,
+    all: Mutex<BTreeMap<Arc<str>, OpenListener>>,
     network: Arc<Network>,
-    /// Of the broker.
+    /// The broker's shutdown signal.
     shutdown: Shutdown,
     tasks: Tasks,
 }
 
 impl OpenListeners {
-    /// Without any yet.
+    /// Creates an empty set of listeners.
     pub fn new(network: Arc<Network>, tasks: Tasks, shutdown: Shutdown) -> Self {
         Self {
             all: Mutex::default(),
@@ -75,17 +75,17 @@ impl OpenListeners {
         }
     }
 
-    /// True from the start of the first one on.
+    /// Returns `true` if at least one listener is open.
     pub fn are_open(&self) -> bool {
         !self.all.lock().is_empty()
     }
 
-    /// Where they listen.
+    /// Returns the addresses that the listeners are bound to.
     pub fn bound(&self) -> Vec<SocketAddr> {
         self.all.lock().values().map(|open| open.bound).collect()
     }
 
-    /// What clients of a listener are told.
+    /// Returns the advertised host and port of a listener.
     pub fn advertised(&self, name: &str) -> Option<(String, u16)> {
         self.all
             .lock()
@@ -93,8 +93,9 @@ impl OpenListeners {
             .map(|open| open.advertised.clone())
     }
 
-    /// Makes the open listeners those of the settings. `bound` are sockets that are there already. One that cannot be
-    /// opened is left out and logged: a stored setting must not stop a broker.
+    /// Opens and closes listeners to match the settings. `bound` holds sockets that are already
+    /// bound. A listener that cannot be opened is logged and skipped, because a stored setting must
+    /// not stop the broker.
     pub async fn follow_settings<S: Service>(
         &self,
         service: &Arc<S>,
@@ -108,7 +109,8 @@ impl OpenListeners {
         };
         for (name, open) in gone {
             open.stop.cancel();
-            // Always an error: the sender is gone, and the socket with it.
+            // Wait until the task has dropped the socket. It never sends, so the result is always
+            // an error.
             let _ = open.accepting.await;
             tracing::info!(%name, address = %open.bound, "listener closed");
         }
@@ -116,20 +118,20 @@ impl OpenListeners {
             if self.advertised(&listener.name).is_some() {
                 continue;
             }
-            let is_it =
+            let is_match =
                 |b: &BoundListener| *b.name == *listener.name && b.address == listener.address;
-            let socket = match bound.iter().position(is_it) {
+            let socket = match bound.iter().position(is_match) {
                 Some(at) => bound.swap_remove(at),
                 None => match BoundListener::bind(listener).await {
                     Ok(socket) => socket,
                     Err(error) => {
                         let (name, address) = (&listener.name, &listener.address);
-                        tracing::error!(%name, %address, %error, "a listener cannot be opened");
+                        tracing::error!(%name, %address, %error, "cannot open a listener; the broker continues without it");
                         continue;
                     }
                 },
             };
-            // Port 0 is whatever the system gave.
+            // Port 0 stands for the port that the system chose.
             let port = match advertised.address.port {
                 0 => socket.bound.port(),
                 port => port,
@@ -159,7 +161,7 @@ impl OpenListeners {
             }
             drop::<oneshot::Sender<()>>(accepts);
         });
-        let open = Open {
+        let open = OpenListener {
             bound,
             advertised,
             stop,

@@ -1,13 +1,15 @@
-//! The memory that requests and responses of all connections share: `queued.max.request.bytes`.
+//! The memory budget for the requests and responses of all connections
+//! (`queued.max.request.bytes`).
 //!
-//! A request has its share before its bytes are read, and what a fetch takes from the bucket before it is fetched.
-//! What does not fit waits in the order in which it came. Each connection has [`FREE_BYTES`] for nothing, so that
-//! small requests never wait: heartbeats, metadata, most fetches and many produces. Unusually large ones have a part
-//! of the memory, and a line, of their own: a few clients with requests of 100 MB hold up no usual one.
+//! A request reserves a share of the budget before its bytes are read. A fetch reserves a share
+//! before it reads from the bucket. Reservations that do not fit wait in FIFO order. Each
+//! connection may use [`FREE_BYTES`] without a share, so small requests never wait: heartbeats,
+//! metadata, most fetches and many produce requests. Very large requests have their own budget and
+//! queue, so a few requests of 100 MB do not delay normal requests.
 //!
-//! Nothing that has a share waits for another one without a limit, so each share comes back, unless its client
-//! stands still: it sends no more of its request, or takes no more of its responses. Such a connection is closed
-//! while others wait for memory.
+//! The holder of a share never waits for a second share without a timeout. Every share is therefore
+//! released eventually, unless the client stalls: it stops sending its request or reading its
+//! responses. A stalled connection is closed if other requests are waiting for memory.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
@@ -17,43 +19,43 @@ use strandline_env::Clock;
 use strandline_wire::Api;
 use tokio::sync::{Mutex, Notify};
 
-/// What a connection may have in memory without a share.
+/// Bytes that a connection may use without reserving a share.
 pub const FREE_BYTES: usize = 64 << 10;
-/// A client that moves less than [`LEAST_PROGRESS`] in this time stands still.
-const PATIENCE: Duration = Duration::from_secs(5);
-const LEAST_PROGRESS: usize = 64 << 10;
-/// More than clients send or fetch at once with their defaults.
+/// A client is stalled if it transfers less than [`MIN_PROGRESS_BYTES`] in this time.
+const STALL_TIMEOUT: Duration = Duration::from_secs(5);
+const MIN_PROGRESS_BYTES: usize = 64 << 10;
+/// Threshold for large requests and responses. Clients with default settings stay below it.
 const LARGE_BYTES: usize = 2 << 20;
 
-/// The memory of all connections.
+/// The memory budget of all connections.
 #[derive(Debug)]
 pub struct RequestMemory {
-    /// An eighth of it, for requests between brokers alone.
+    /// One eighth of the budget, for requests between brokers.
     brokers: Arc<Budget>,
-    /// Three eighths.
+    /// Three eighths, for large requests and responses.
     large: Arc<Budget>,
-    /// Half.
-    usual: Arc<Budget>,
+    /// One half, for all other requests and responses.
+    normal: Arc<Budget>,
     demand: Arc<Demand>,
     clock: Clock,
 }
 
-/// Those who wait for memory.
+/// Counts the waiters of all three budgets.
 #[derive(Debug, Default)]
 struct Demand {
     waiting: AtomicUsize,
-    /// Told when one more waits.
-    grew: Notify,
+    /// Notified when a waiter is added.
+    waiter_added: Notify,
 }
 
 impl Demand {
-    fn is_there(&self) -> bool {
+    fn has_waiters(&self) -> bool {
         self.waiting.load(Ordering::SeqCst) > 0
     }
 }
 
 impl RequestMemory {
-    /// `bytes`: 0 or less is no limit.
+    /// Creates a budget of `bytes`. A value of 0 or less means no limit.
     pub fn new(bytes: i64, clock: Clock) -> Self {
         let all = u64::try_from(bytes).ok().filter(|all| *all > 0);
         let all = all.unwrap_or(u64::MAX);
@@ -64,7 +66,7 @@ impl RequestMemory {
                 limit,
                 used: AtomicU64::new(0),
                 waiting: AtomicUsize::new(0),
-                line: Mutex::new(()),
+                queue: Mutex::new(()),
                 freed: Notify::new(),
                 demand: Arc::clone(&demand),
             })
@@ -72,17 +74,17 @@ impl RequestMemory {
         Self {
             brokers: budget(eighth),
             large: budget(3 * eighth),
-            usual: budget(4 * eighth),
+            normal: budget(4 * eighth),
             demand,
             clock,
         }
     }
 
-    /// Waits for a share for a request.
+    /// Reserves memory for a request, waiting if necessary.
     pub(crate) async fn for_request(&self, api: Option<Api>, bytes: usize) -> Share {
-        // Brokers that wait for each other must not wait for the memory of the requests that they hold: a producer with
-        // acks=all is answered after the followers' next fetch. Clients send Fetch and AddPartitionsToTxn, too, and they
-        // are as small.
+        // Requests between brokers have their own budget to avoid deadlock. For example, a produce
+        // request with acks=all holds its memory until the followers fetch. Fetch and
+        // AddPartitionsToTxn requests from clients also use this budget, but they are small.
         let is_between_brokers = bytes <= LARGE_BYTES
             && matches!(
                 api,
@@ -91,66 +93,72 @@ impl RequestMemory {
         let budget = if is_between_brokers {
             &self.brokers
         } else {
-            self.of_clients(bytes)
+            self.client_budget(bytes)
         };
         budget.take(bytes).await
     }
 
-    fn of_clients(&self, bytes: usize) -> &Arc<Budget> {
+    fn client_budget(&self, bytes: usize) -> &Arc<Budget> {
         if bytes > LARGE_BYTES {
             &self.large
         } else {
-            &self.usual
+            &self.normal
         }
     }
 
-    /// Waits until `until` for a share for what a response will hold.
+    /// Reserves memory for a response. Returns `None` if the deadline `until` passes first.
     pub async fn for_response(&self, bytes: usize, until: Instant) -> Option<Share> {
-        let share = self.of_clients(bytes).take(bytes);
+        let share = self.client_budget(bytes).take(bytes);
         self.clock.timeout_at(until, share).await.ok()
     }
 
-    /// A share for a response, if there is one now.
+    /// Reserves memory for a response if that is possible without waiting.
     pub fn try_for_response(&self, bytes: usize) -> Option<Share> {
-        let budget = self.of_clients(bytes);
-        if budget.has_line() {
+        let budget = self.client_budget(bytes);
+        if budget.has_waiters() {
             return None;
         }
         budget.try_take(bytes)
     }
 
-    /// A share for a response that is there already: it counts, and others wait for it.
-    pub(crate) fn for_made_response(&self, bytes: usize) -> Share {
-        let budget = self.of_clients(bytes);
+    /// Accounts for a response that is already in memory. This may exceed the limit and make other
+    /// requests wait.
+    pub(crate) fn for_existing_response(&self, bytes: usize) -> Share {
+        let budget = self.client_budget(bytes);
         budget.used.fetch_add(bytes as u64, Ordering::Relaxed);
         Share::new(budget, bytes)
     }
 
-    /// Bytes in use.
+    /// Returns the number of bytes in use.
     pub fn used_bytes(&self) -> u64 {
         let used = |budget: &Budget| budget.used.load(Ordering::Relaxed);
-        used(&self.brokers) + used(&self.large) + used(&self.usual)
+        used(&self.brokers) + used(&self.large) + used(&self.normal)
     }
 
-    /// Returns when a client has stood still for long while its connection holds memory and others wait.
-    pub(crate) async fn wanted_from(&self, progress: &Progress, holds_memory: impl Fn() -> bool) {
-        let mut look = progress.since + PATIENCE;
+    /// Completes when the client has stalled, its connection holds memory, and other requests wait
+    /// for memory.
+    pub(crate) async fn wait_for_stall(
+        &self,
+        progress: &Progress,
+        holds_memory: impl Fn() -> bool,
+    ) {
+        let mut next_check = progress.since + STALL_TIMEOUT;
         loop {
-            self.clock.sleep_until(look).await;
-            let mut grew = std::pin::pin!(self.demand.grew.notified());
-            grew.as_mut().enable();
-            if !self.demand.is_there() {
-                grew.await;
+            self.clock.sleep_until(next_check).await;
+            let mut waiter_added = std::pin::pin!(self.demand.waiter_added.notified());
+            waiter_added.as_mut().enable();
+            if !self.demand.has_waiters() {
+                waiter_added.await;
             }
             if holds_memory() {
                 return;
             }
-            look = self.clock.after(PATIENCE);
+            next_check = self.clock.after(STALL_TIMEOUT);
         }
     }
 }
 
-/// Since when a client stands still.
+/// Tracks when a client last made progress.
 #[derive(Debug)]
 pub(crate) struct Progress {
     clock: Clock,
@@ -167,10 +175,10 @@ impl Progress {
         }
     }
 
-    /// Counts bytes that came from the client, or went to it.
-    pub(crate) fn moved(&mut self, bytes: usize) {
+    /// Counts bytes received from or sent to the client.
+    pub(crate) fn record(&mut self, bytes: usize) {
         self.bytes += bytes;
-        if self.bytes >= LEAST_PROGRESS {
+        if self.bytes >= MIN_PROGRESS_BYTES {
             (self.since, self.bytes) = (self.clock.instant(), 0);
         }
     }
@@ -180,10 +188,10 @@ impl Progress {
 struct Budget {
     limit: u64,
     used: AtomicU64,
-    /// Those in the line, and at its head.
+    /// Number of waiters, including the waiter at the head of the queue.
     waiting: AtomicUsize,
-    line: Mutex<()>,
-    /// Told when a share comes back and somebody waits.
+    queue: Mutex<()>,
+    /// Notified when memory is released while there are waiters.
     freed: Notify,
     demand: Arc<Demand>,
 }
@@ -192,7 +200,7 @@ impl Budget {
     fn try_take(self: &Arc<Self>, bytes: usize) -> Option<Share> {
         let fits = |used: u64| {
             let next = used.saturating_add(bytes as u64);
-            // What is larger than all of it has it alone.
+            // A reservation above the limit succeeds when the budget is otherwise unused.
             (next <= self.limit || used == 0).then_some(next)
         };
         let taken = self
@@ -201,18 +209,18 @@ impl Budget {
         taken.is_ok().then(|| Share::new(self, bytes))
     }
 
-    fn has_line(&self) -> bool {
+    fn has_waiters(&self) -> bool {
         self.waiting.load(Ordering::SeqCst) > 0
     }
 
     async fn take(self: &Arc<Self>, bytes: usize) -> Share {
-        if !self.has_line()
+        if !self.has_waiters()
             && let Some(share) = self.try_take(bytes)
         {
             return share;
         }
-        let _waits = Waits::begin(self);
-        let _first = self.line.lock().await;
+        let _waiter = Waiter::begin(self);
+        let _first = self.queue.lock().await;
         loop {
             let mut freed = std::pin::pin!(self.freed.notified());
             freed.as_mut().enable();
@@ -225,26 +233,27 @@ impl Budget {
 }
 
 /// Counts a waiting request until it is dropped.
-struct Waits<'b>(&'b Budget);
+struct Waiter<'b>(&'b Budget);
 
-impl<'b> Waits<'b> {
+impl<'b> Waiter<'b> {
     fn begin(budget: &'b Budget) -> Self {
-        // In one order with the return of a share: either that sees this wait, or this wait sees its bytes.
+        // `SeqCst` prevents a lost wakeup: either the release sees this waiter, or this waiter sees
+        // the freed bytes.
         budget.waiting.fetch_add(1, Ordering::SeqCst);
         budget.demand.waiting.fetch_add(1, Ordering::SeqCst);
-        budget.demand.grew.notify_waiters();
+        budget.demand.waiter_added.notify_waiters();
         Self(budget)
     }
 }
 
-impl Drop for Waits<'_> {
+impl Drop for Waiter<'_> {
     fn drop(&mut self) {
         self.0.waiting.fetch_sub(1, Ordering::SeqCst);
         self.0.demand.waiting.fetch_sub(1, Ordering::SeqCst);
     }
 }
 
-/// Memory that is in use; it comes back when this is dropped.
+/// Memory reserved from the budget. Dropping the share releases it.
 #[derive(Debug)]
 pub struct Share {
     budget: Arc<Budget>,
@@ -259,20 +268,21 @@ impl Share {
         }
     }
 
-    /// Makes it what is needed, now that this is known. More is there at once, as it is in use already.
+    /// Adjusts the share to the actual size. Growing never waits, because the memory is already in
+    /// use.
     pub fn resize(&mut self, bytes: usize) {
         if let Some(more) = bytes.checked_sub(self.bytes) {
             self.budget.used.fetch_add(more as u64, Ordering::Relaxed);
             self.bytes = bytes;
         } else {
-            self.give_back(self.bytes - bytes);
+            self.release(self.bytes - bytes);
         }
     }
 
-    fn give_back(&mut self, bytes: usize) {
+    fn release(&mut self, bytes: usize) {
         self.bytes -= bytes;
         self.budget.used.fetch_sub(bytes as u64, Ordering::SeqCst);
-        if self.budget.has_line() {
+        if self.budget.has_waiters() {
             self.budget.freed.notify_waiters();
         }
     }
@@ -280,7 +290,7 @@ impl Share {
 
 impl Drop for Share {
     fn drop(&mut self) {
-        self.give_back(self.bytes);
+        self.release(self.bytes);
     }
 }
 
@@ -293,7 +303,7 @@ mod tests {
     const MIB: usize = 1 << 20;
 
     #[tokio::test]
-    async fn what_does_not_fit_waits_in_order_until_a_share_comes_back() {
+    async fn reservations_wait_in_fifo_order_until_memory_is_released() {
         let memory = RequestMemory::new(8 << 20, Clock::system());
         let first = memory.for_request(None, 2 * MIB).await;
         let mut second = memory.for_request(None, 2 * MIB).await;
@@ -301,7 +311,7 @@ mod tests {
         let mut less = std::pin::pin!(memory.for_request(None, MIB));
         assert!(more.as_mut().now_or_never().is_none());
         second.resize(MIB);
-        // There is room for it, but it is not its turn.
+        // The smaller request would fit, but the larger request is ahead of it.
         assert!(less.as_mut().now_or_never().is_none());
         assert!(memory.try_for_response(1).is_none());
 
@@ -313,12 +323,12 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn usual_requests_and_those_between_brokers_do_not_wait_behind_large_ones() {
+    async fn large_requests_do_not_block_normal_or_inter_broker_requests() {
         let memory = RequestMemory::new(8 << 20, Clock::system());
         let _large = memory.for_request(Some(Api::Produce), 100 * MIB).await;
         let larger = memory.for_request(Some(Api::Produce), 3 * MIB);
         assert!(larger.now_or_never().is_none());
-        let _usual = memory.for_request(Some(Api::Produce), 2 * MIB).await;
+        let _normal = memory.for_request(Some(Api::Produce), 2 * MIB).await;
         let _all = memory.for_request(Some(Api::Produce), 2 * MIB).await;
         let more = memory.for_request(Some(Api::Produce), MIB);
         assert!(more.now_or_never().is_none());
@@ -331,28 +341,28 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_client_that_stands_still_must_go_when_others_wait_and_not_before() {
+    async fn stalled_client_is_evicted_only_when_requests_wait_for_memory() {
         let memory = RequestMemory::new(8 << 20, Clock::system());
-        let _held = [1, 2, 3].map(|_| memory.for_made_response(2 * MIB));
+        let _held = [1, 2, 3].map(|_| memory.for_existing_response(2 * MIB));
         let progress = Progress::new(&Clock::system());
         let clock = Clock::system();
         let until = |seconds| clock.after(Duration::from_secs(seconds));
-        let wanted = memory.wanted_from(&progress, || true);
-        assert!(clock.timeout_at(until(600), wanted).await.is_err());
+        let stalled = memory.wait_for_stall(&progress, || true);
+        assert!(clock.timeout_at(until(600), stalled).await.is_err());
 
         let began = clock.instant();
         let mut slow = Progress::new(&Clock::system());
         let waits = memory.for_response(1, until(600));
-        let wanted = async {
-            clock.sleep(PATIENCE / 2).await;
-            slow.moved(LEAST_PROGRESS);
-            memory.wanted_from(&progress, || true).await;
-            assert_eq!(clock.since(began), PATIENCE / 2);
-            memory.wanted_from(&slow, || true).await;
+        let stalled = async {
+            clock.sleep(STALL_TIMEOUT / 2).await;
+            slow.record(MIN_PROGRESS_BYTES);
+            memory.wait_for_stall(&progress, || true).await;
+            assert_eq!(clock.since(began), STALL_TIMEOUT / 2);
+            memory.wait_for_stall(&slow, || true).await;
         };
         tokio::select! {
-            _ = waits => panic!("there is no memory"),
-            () = wanted => assert_eq!(clock.since(began), PATIENCE / 2 + PATIENCE),
+            _ = waits => panic!("the reservation must keep waiting"),
+            () = stalled => assert_eq!(clock.since(began), STALL_TIMEOUT / 2 + STALL_TIMEOUT),
         }
     }
 }

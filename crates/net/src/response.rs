@@ -1,4 +1,4 @@
-//! What leaves a connection: own bytes, batches from memory, ranges of files.
+//! The parts of a response: encoded bytes, in-memory batches and file ranges.
 
 use std::fs::File;
 use std::sync::Arc;
@@ -8,23 +8,23 @@ use strandline_records::Batch;
 
 use crate::request_memory::Share;
 
-/// A piece of a response; none is ever copied into another.
+/// A part of a response. Parts are sent without being concatenated.
 #[derive(Debug, Clone)]
 pub enum Part {
-    /// Own bytes, or bytes of the chunk cache.
+    /// Encoded bytes, or bytes from the chunk cache.
     Bytes(Bytes),
-    /// A batch of the in-memory tail.
+    /// A batch from the in-memory tail of a log.
     Batch(Arc<Batch>),
     /// A range of a segment file.
     File(FileRange),
 }
 
-/// A range of a file. The handle keeps it readable, whatever happens to the file's name.
+/// A range of a file. The handle keeps it readable even if the file is renamed or deleted.
 #[derive(Debug, Clone)]
 pub struct FileRange {
     /// The file.
     pub file: Arc<File>,
-    /// First byte.
+    /// Position of the first byte.
     pub position: u64,
     /// Number of bytes.
     pub len: usize,
@@ -33,17 +33,17 @@ pub struct FileRange {
 /// How a request ended.
 #[derive(Debug)]
 pub enum Outcome {
-    /// A frame for the client, and the memory that it was given for its parts.
+    /// A response frame, and the memory reserved for its parts.
     Response(Vec<Part>, Vec<Share>),
-    /// Nothing, the request asked for none (W-8).
+    /// The request expects no response (W-8).
     Silence,
-    /// The connection must go: the client could not understand any answer (W-7), or asked for none
-    /// and must learn of a failure (2.6, acks 0).
+    /// Close the connection, because no response can report the error (W-7). For example, the
+    /// response could not be encoded, or a request with acks=0 failed (SEMANTICS 2.6).
     Close(&'static str),
 }
 
 impl Outcome {
-    /// A response of own bytes only.
+    /// Creates a response from one encoded frame.
     pub fn frame(bytes: Bytes) -> Self {
         Self::Response(vec![Part::Bytes(bytes)], Vec::new())
     }

@@ -1,4 +1,4 @@
-//! The interface between a connection and the broker: the client, the service that answers it, and a pending answer.
+//! The interface between a connection and the broker's request handlers.
 
 use std::fmt;
 use std::future::Future;
@@ -17,16 +17,17 @@ use crate::response::Outcome;
 pub struct ClientConnection {
     /// Address of the client.
     pub peer: SocketAddr,
-    /// Name of the listener that accepted it; its advertised address is what the client gets.
+    /// Name of the listener that accepted the connection. The client gets this listener's
+    /// advertised address.
     pub listener: Arc<str>,
-    /// Who the client is.
+    /// The client's identity.
     pub principal: Principal,
 }
 
-/// Answers requests.
+/// Handles requests.
 pub trait Service: Send + Sync + 'static {
-    /// Decodes a request and starts it. The next one of the connection is read when this returns. Errors close the
-    /// connection (W-7).
+    /// Decodes a request and starts it. The connection reads its next request after this returns.
+    /// An error closes the connection (W-7).
     fn start(
         self: &Arc<Self>,
         client: &ClientConnection,
@@ -35,11 +36,11 @@ pub trait Service: Send + Sync + 'static {
     ) -> impl Future<Output = Result<Slot, WireError>> + Send;
 }
 
-/// A response that is there, or will be.
+/// A response that is ready or pending.
 pub enum Slot {
-    /// The answer is known.
+    /// The response is ready.
     Ready(Outcome),
-    /// The answer needs time; polled only when the answers before it are known.
+    /// The response is pending. The future is polled only after all earlier responses are ready.
     Pending(Pin<Box<dyn Future<Output = Outcome> + Send>>),
 }
 
@@ -53,12 +54,12 @@ impl fmt::Debug for Slot {
 }
 
 impl Slot {
-    /// An answer that needs time.
+    /// Creates a pending response.
     pub fn pending(future: impl Future<Output = Outcome> + Send + 'static) -> Self {
         Self::Pending(Box::pin(future))
     }
 
-    /// Waits for the answer.
+    /// Waits for the response.
     pub async fn outcome(self) -> Outcome {
         match self {
             Self::Ready(outcome) => outcome,

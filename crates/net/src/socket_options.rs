@@ -1,4 +1,4 @@
-//! What a connection of a client asks of the kernel.
+//! Sets the TCP options of a connection.
 
 use std::io;
 use std::net::SocketAddr;
@@ -6,27 +6,28 @@ use std::net::SocketAddr;
 use socket2::SockRef;
 use tokio::net::TcpStream;
 
-/// For connections within the machine. The machine's own choice may be one that spaces its packets
-/// out for a network's sake (BBR): a timer and a wake-up for every few of them, twice the CPU of a
-/// large response. Nothing can be lost or crowded here, so the simplest algorithm does.
-const WITHIN_THE_MACHINE: &[u8] = b"reno";
+/// Congestion control for connections within one machine. The system default may pace packets
+/// (BBR). Pacing needs a timer and a wakeup every few packets, which doubles the CPU cost of a
+/// large response. Local connections have no loss or congestion, so the simplest algorithm is
+/// enough.
+const LOCAL_CONGESTION_CONTROL: &[u8] = b"reno";
 
-/// Sets the options of an accepted connection.
+/// Sets the options of an incoming or outgoing connection.
 ///
 /// # Errors
-/// The kernel's; the connection works without them too.
+/// Returns the kernel's error. The connection still works without the options.
 pub(super) fn set(socket: &TcpStream, peer: SocketAddr) -> io::Result<()> {
     socket.set_nodelay(true)?;
     let options = SockRef::from(socket);
     options.set_keepalive(true)?;
-    if is_within_the_machine(socket.local_addr()?, peer) {
-        options.set_tcp_congestion(WITHIN_THE_MACHINE)?;
+    if is_local(socket.local_addr()?, peer) {
+        options.set_tcp_congestion(LOCAL_CONGESTION_CONTROL)?;
     }
     Ok(())
 }
 
-/// Both ends have the same address, or a loopback one.
-fn is_within_the_machine(local: SocketAddr, peer: SocketAddr) -> bool {
+/// Returns `true` if both ends have the same IP address or both are loopback addresses.
+fn is_local(local: SocketAddr, peer: SocketAddr) -> bool {
     let (local, peer) = (local.ip().to_canonical(), peer.ip().to_canonical());
     local == peer || (local.is_loopback() && peer.is_loopback())
 }
@@ -44,17 +45,17 @@ mod tests {
     }
 
     #[test]
-    fn only_what_crosses_no_network_is_within_the_machine() {
+    fn only_equal_or_loopback_addresses_are_local() {
         let (here, other) = (Ipv4Addr::new(10, 0, 0, 1), Ipv4Addr::new(10, 0, 0, 2));
-        assert!(is_within_the_machine(at(here, 9092), at(here, 50_000)));
-        assert!(is_within_the_machine(
+        assert!(is_local(at(here, 9092), at(here, 50_000)));
+        assert!(is_local(
             at(Ipv6Addr::LOCALHOST, 9092),
             at(Ipv6Addr::LOCALHOST, 50_000)
         ));
         let mapped = Ipv4Addr::LOCALHOST.to_ipv6_mapped();
         let second = Ipv4Addr::new(127, 0, 0, 2);
-        assert!(is_within_the_machine(at(mapped, 9092), at(second, 50_000)));
-        assert!(!is_within_the_machine(at(here, 9092), at(other, 50_000)));
+        assert!(is_local(at(mapped, 9092), at(second, 50_000)));
+        assert!(!is_local(at(here, 9092), at(other, 50_000)));
     }
 
     #[tokio::test]
@@ -70,7 +71,7 @@ mod tests {
         let algorithm = options.tcp_congestion().unwrap();
         assert_eq!(
             algorithm.split(|b| *b == 0).next(),
-            Some(WITHIN_THE_MACHINE)
+            Some(LOCAL_CONGESTION_CONTROL)
         );
         drop(client);
     }

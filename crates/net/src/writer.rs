@@ -6,23 +6,23 @@ use std::io::{self, IoSlice};
 use tokio::io::Interest;
 use tokio::net::TcpStream;
 
-use crate::client_patience::{ClientPatience, Turn};
+use crate::client_timeouts::{ClientTimeouts, YieldCounter};
 use crate::request_memory::{FREE_BYTES, Progress, RequestMemory, Share};
 use crate::response::Part;
 
-/// Slices in one vectored write; Linux takes at most 1024.
+/// Maximum number of slices in one vectored write. This is Linux's limit.
 const MAX_SLICES: usize = 1024;
-/// Bytes that one `sendfile` call may move.
+/// Maximum number of bytes per `sendfile` call.
 const MAX_SENDFILE_BYTES: usize = 1 << 20;
 
-/// Parts that wait for the socket, and how far the first of them has been sent.
+/// Response parts waiting to be written to the socket.
 #[derive(Debug, Default)]
 pub(crate) struct PartQueue {
     parts: VecDeque<Part>,
-    /// Bytes of the first part that are already out.
+    /// Bytes of the first part that were already sent.
     sent: usize,
     bytes: usize,
-    /// The memory of the parts.
+    /// The memory reserved for the parts.
     shares: Vec<Share>,
 }
 
@@ -35,7 +35,7 @@ fn part_len(part: &Part) -> usize {
 }
 
 impl PartQueue {
-    /// Puts a response behind what waits. One that came without a share is counted here if it is large.
+    /// Appends a response. A large response without a share is charged to `memory` here.
     pub(crate) fn push(&mut self, parts: Vec<Part>, shares: Vec<Share>, memory: &RequestMemory) {
         let mut own_bytes = 0;
         for part in parts {
@@ -49,26 +49,26 @@ impl PartQueue {
             }
         }
         if shares.is_empty() && own_bytes > FREE_BYTES {
-            self.shares.push(memory.for_made_response(own_bytes));
+            self.shares.push(memory.for_existing_response(own_bytes));
         }
         self.shares.extend(shares);
     }
 
-    /// Bytes that wait.
+    /// Returns the number of unsent bytes.
     pub(crate) fn len(&self) -> usize {
         self.bytes
     }
 
-    /// Sends everything. Errors: the socket's, those of [`ClientPatience`], or a segment file that is
-    /// shorter than its range.
+    /// Sends all parts. Fails on a socket error, a timeout from [`ClientTimeouts`], or a segment
+    /// file that is shorter than its range.
     pub(crate) async fn flush(
         &mut self,
         socket: &TcpStream,
-        patience: &ClientPatience<'_>,
+        timeouts: &ClientTimeouts<'_>,
     ) -> io::Result<()> {
-        // Known from the first wait on.
+        // Tracking starts when the socket first blocks.
         let mut progress: Option<Progress> = None;
-        let mut turn = Turn::default();
+        let mut yields = YieldCounter::default();
         while let Some(first) = self.parts.front() {
             let sent = if let Part::File(slice) = first {
                 let position = slice.position + self.sent as u64;
@@ -95,14 +95,14 @@ impl PartQueue {
                 Ok(n) => {
                     self.advance(n);
                     if let Some(progress) = &mut progress {
-                        progress.moved(n);
+                        progress.record(n);
                     }
-                    turn.moved(n).await;
+                    yields.record(n).await;
                 }
                 Err(e) if e.kind() == io::ErrorKind::WouldBlock => {
-                    let progress = progress.get_or_insert_with(|| patience.progress());
+                    let progress = progress.get_or_insert_with(|| timeouts.progress());
                     let has_share = !self.shares.is_empty();
-                    patience.writable(socket, progress, has_share).await?;
+                    timeouts.writable(socket, progress, has_share).await?;
                 }
                 Err(e) if e.kind() == io::ErrorKind::Interrupted => {}
                 Err(e) => return Err(e),
@@ -112,7 +112,7 @@ impl PartQueue {
         Ok(())
     }
 
-    /// Slices of the parts in memory in front of the next file.
+    /// Collects slices of the in-memory parts before the next file range.
     fn memory_slices<'a>(&'a self, slices: &mut Vec<IoSlice<'a>>) {
         let mut skip = self.sent;
         for part in &self.parts {
@@ -153,7 +153,7 @@ impl PartQueue {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::client_patience::InFlight;
+    use crate::client_timeouts::InFlight;
     use crate::response::FileRange;
     use bytes::Bytes;
     use std::sync::Arc;
@@ -219,8 +219,8 @@ mod tests {
             got
         });
         let clock = Clock::system();
-        let patience = ClientPatience::new(&clock, None, &memory, &in_flight);
-        queue.flush(&server, &patience).await.unwrap();
+        let timeouts = ClientTimeouts::new(&clock, None, &memory, &in_flight);
+        queue.flush(&server, &timeouts).await.unwrap();
         assert_eq!((queue.len(), memory.used_bytes()), (0, 0));
         drop(server);
         assert!(reader.await.unwrap() == expected, "the bytes differ");

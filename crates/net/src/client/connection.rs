@@ -15,19 +15,19 @@ use tokio::sync::{mpsc, oneshot};
 
 use crate::client::error::CallError;
 
-/// Requests that wait to be written. Further calls wait until there is room.
+/// Maximum number of requests waiting to be written. Further calls wait until there is room.
 const QUEUE: usize = 64;
-/// Largest answer, in bytes: a follower fetches batches of any size.
-const MAX_ANSWER: FrameLimit = FrameLimit(1 << 30);
+/// Maximum response size in bytes. It is large because a follower fetches batches of any size.
+const MAX_RESPONSE: FrameLimit = FrameLimit(1 << 30);
 
-type Answer = Result<Bytes, CallError>;
+type CallResult = Result<Bytes, CallError>;
 
 /// A request on its way to the socket.
 #[derive(Debug)]
 struct Outgoing {
     id: i32,
     frame: Bytes,
-    answer: oneshot::Sender<Answer>,
+    response: oneshot::Sender<CallResult>,
 }
 
 /// An open connection. It ends when this is dropped.
@@ -37,8 +37,8 @@ pub(super) struct Connection {
     closing: Shutdown,
 }
 
-/// The calls whose requests were written, in their order: answers come in the same order (W-5).
-type Written = Mutex<VecDeque<(i32, oneshot::Sender<Answer>)>>;
+/// The calls whose requests were written, oldest first. Responses arrive in the same order (W-5).
+type Written = Mutex<VecDeque<(i32, oneshot::Sender<CallResult>)>>;
 
 impl Connection {
     pub(super) fn start(socket: TcpStream, peer: SocketAddr) -> Arc<Self> {
@@ -49,7 +49,7 @@ impl Connection {
             closing: closing.clone(),
         });
         let serving = async move { serve(socket, peer, outgoing, &closing).await };
-        // It ends by itself.
+        // Detach the task. It exits when the connection ends.
         drop(strandline_env::spawn("call a broker", serving));
         connection
     }
@@ -58,36 +58,40 @@ impl Connection {
         self.queue.is_closed() || self.closing.is_cancelled()
     }
 
-    /// Ends the connection soon.
+    /// Signals the connection's task to close the connection.
     pub(super) fn close(&self) {
         self.closing.cancel();
     }
 
-    /// Queues an encoded request when there is room. `None`: the connection has ended.
-    pub(super) async fn send(&self, id: i32, frame: Bytes) -> Option<Waiting> {
-        let (answer, answered) = oneshot::channel();
-        let outgoing = Outgoing { id, frame, answer };
+    /// Queues an encoded request when there is room. Returns `None` if the connection has ended.
+    pub(super) async fn send(&self, id: i32, frame: Bytes) -> Option<PendingResponse> {
+        let (response, receiver) = oneshot::channel();
+        let outgoing = Outgoing {
+            id,
+            frame,
+            response,
+        };
         self.queue.send(outgoing).await.ok()?;
-        Some(Waiting(answered))
+        Some(PendingResponse(receiver))
     }
 }
 
-/// Waits for the answer to a request.
+/// A pending response.
 #[derive(Debug)]
-pub(super) struct Waiting(oneshot::Receiver<Answer>);
+pub(super) struct PendingResponse(oneshot::Receiver<CallResult>);
 
-impl Waiting {
-    pub(super) async fn wait(self) -> Answer {
-        let dropped = |_| Err(lost("the connection was dropped"));
+impl PendingResponse {
+    pub(super) async fn wait(self) -> CallResult {
+        let dropped = |_| Err(maybe_done("the connection was dropped"));
         self.0.await.unwrap_or_else(dropped)
     }
 }
 
-fn lost(why: &str) -> CallError {
+fn maybe_done(why: &str) -> CallError {
     CallError::MaybeDone(why.to_owned())
 }
 
-/// Runs a connection until it fails or is not needed any more, and tells the calls that are left.
+/// Runs a connection until it fails or is no longer needed, then fails the remaining calls.
 async fn serve(
     mut socket: TcpStream,
     peer: SocketAddr,
@@ -97,9 +101,15 @@ async fn serve(
     let written = Written::default();
     let (mut from, mut to) = socket.split();
     let write = async {
-        while let Some(Outgoing { id, frame, answer }) = outgoing.recv().await {
-            // First, since a part of the request may arrive however the write ends.
-            written.lock().push_back((id, answer));
+        while let Some(Outgoing {
+            id,
+            frame,
+            response,
+        }) = outgoing.recv().await
+        {
+            // Record the call before writing, because even a failed write may deliver part of the
+            // request.
+            written.lock().push_back((id, response));
             to.write_all(&frame).await?;
         }
         Ok(())
@@ -115,20 +125,21 @@ async fn serve(
     while let Some(never_written) = outgoing.recv().await {
         let error = CallError::NotSent(why.clone());
         // The caller may have stopped waiting, here and below.
-        let _ = never_written.answer.send(Err(error));
+        let _ = never_written.response.send(Err(error));
     }
-    for (_, answer) in written.into_inner() {
-        let _ = answer.send(Err(lost(&why)));
+    for (_, response) in written.into_inner() {
+        let _ = response.send(Err(maybe_done(&why)));
     }
 }
 
-/// Hands each answer to its call. Memory grows with the bytes that arrive, not with the length that they claim.
+/// Delivers each response to its call. The buffer grows with the bytes received, not with the
+/// announced length.
 async fn read(from: &mut (impl AsyncRead + Unpin), written: &Written) -> io::Result<()> {
     let invalid = |why: String| io::Error::new(io::ErrorKind::InvalidData, why);
     loop {
         let mut length = [0; 4];
         from.read_exact(&mut length).await?;
-        let length = frame_length(&length, MAX_ANSWER);
+        let length = frame_length(&length, MAX_RESPONSE);
         let length = length.map_err(|e| invalid(e.to_string()))?.unwrap_or(0);
         let mut frame = Vec::new();
         let limited = &mut (&mut *from).take(length as u64);
@@ -137,14 +148,20 @@ async fn read(from: &mut (impl AsyncRead + Unpin), written: &Written) -> io::Res
         }
         let call = written.lock().pop_front();
         match call {
-            Some((id, answer)) if correlation_id(&frame) == Some(id) => {
-                let _ = answer.send(Ok(frame.into()));
+            Some((id, response)) if correlation_id(&frame) == Some(id) => {
+                let _ = response.send(Ok(frame.into()));
             }
-            Some((_, answer)) => {
-                let _ = answer.send(Err(lost("an answer to something else came")));
-                return Err(invalid("an answer is out of order".to_owned()));
+            Some((_, response)) => {
+                let _ = response.send(Err(maybe_done(
+                    "received a response with the wrong correlation id",
+                )));
+                return Err(invalid("received a response out of order".to_owned()));
             }
-            None => return Err(invalid("an answer without a request".to_owned())),
+            None => {
+                return Err(invalid(
+                    "received a response without a pending request".to_owned(),
+                ));
+            }
         }
     }
 }

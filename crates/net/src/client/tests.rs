@@ -1,4 +1,4 @@
-//! Against a peer that the test plays itself.
+//! Tests of the broker client against a scripted peer.
 
 use bytes::Bytes;
 use futures::future::join;
@@ -30,7 +30,7 @@ async fn accept(listener: &TcpListener) -> TcpStream {
     listener.accept().await.unwrap().0
 }
 
-/// A request that can be told from others.
+/// Creates a request that is identified by its transactional id.
 fn request(id: &str) -> AddPartitionsToTxnRequest {
     let id = TransactionalId(StrBytes::from_string(id.to_owned()));
     let transaction = AddPartitionsToTxnTransaction::default().with_transactional_id(id);
@@ -44,8 +44,8 @@ async fn read_frame(socket: &mut TcpStream) -> Bytes {
     frame.into()
 }
 
-/// The answer names the length of the request's transactional id.
-fn answer(frame: Bytes) -> Bytes {
+/// Creates a response whose throttle time is the length of the request's transactional id.
+fn response(frame: Bytes) -> Bytes {
     let (header, body) = parse_header(frame).unwrap();
     let request: AddPartitionsToTxnRequest = decode_request(&header, body).unwrap();
     let length = request.transactions[0].transactional_id.len() as i32;
@@ -53,80 +53,80 @@ fn answer(frame: Bytes) -> Bytes {
     encode_response(&header, &response).unwrap()
 }
 
-async fn answer_one(socket: &mut TcpStream) {
-    let frame = answer(read_frame(socket).await);
+async fn respond_once(socket: &mut TcpStream) {
+    let frame = response(read_frame(socket).await);
     socket.write_all(&frame).await.unwrap();
 }
 
-async fn ask(client: &BrokerClient, id: &str) -> Result<i32, CallError> {
-    let answer = client.call(5, &request(id), LONG).await;
-    answer.map(|answer| answer.throttle_time_ms)
+async fn send(client: &BrokerClient, id: &str) -> Result<i32, CallError> {
+    let response = client.call(5, &request(id), LONG).await;
+    response.map(|response| response.throttle_time_ms)
 }
 
 // W-5
 #[tokio::test]
-async fn calls_share_a_connection_and_get_their_own_answers() {
+async fn calls_share_a_connection_and_get_their_own_responses() {
     let (listener, client) = peer().await;
     let serve = async {
         let mut socket = accept(&listener).await;
-        // Both requests are there before the first answer.
+        // Both requests arrive before the first response is sent.
         let (one, two) = (read_frame(&mut socket).await, read_frame(&mut socket).await);
-        socket.write_all(&answer(one)).await.unwrap();
-        socket.write_all(&answer(two)).await.unwrap();
+        socket.write_all(&response(one)).await.unwrap();
+        socket.write_all(&response(two)).await.unwrap();
         socket
     };
-    let calls = join(ask(&client, "1"), ask(&client, "22"));
-    let (answers, _socket) = join(calls, serve).await;
-    assert_eq!(answers, (Ok(1), Ok(2)));
+    let calls = join(send(&client, "1"), send(&client, "22"));
+    let (responses, _socket) = join(calls, serve).await;
+    assert_eq!(responses, (Ok(1), Ok(2)));
 }
 
 #[tokio::test]
-async fn an_unreachable_broker_got_no_request() {
+async fn call_to_an_unreachable_broker_returns_not_sent() {
     let (listener, client) = peer().await;
     drop(listener);
     assert!(matches!(
-        ask(&client, "1").await,
+        send(&client, "1").await,
         Err(CallError::NotSent(_))
     ));
 }
 
 #[tokio::test]
-async fn a_connection_that_ends_after_the_request_leaves_its_fate_open() {
+async fn disconnect_after_the_request_returns_maybe_done() {
     let (listener, client) = peer().await;
     let serve = async {
         let mut socket = accept(&listener).await;
         read_frame(&mut socket).await;
         drop(socket);
         // The next call opens another connection.
-        answer_one(&mut accept(&listener).await).await;
+        respond_once(&mut accept(&listener).await).await;
     };
     let calls = async {
-        let lost = ask(&client, "1").await;
+        let lost = send(&client, "1").await;
         assert!(matches!(lost, Err(CallError::MaybeDone(_))), "{lost:?}");
-        ask(&client, "22").await
+        send(&client, "22").await
     };
     assert_eq!(join(calls, serve).await.0, Ok(2));
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_overdue_answer_ends_the_connection() {
+async fn timeout_closes_the_connection() {
     let (listener, client) = peer().await;
     let serve = async {
         let mut silent = accept(&listener).await;
         read_frame(&mut silent).await;
         assert_eq!(silent.read(&mut [0]).await.unwrap(), 0);
-        answer_one(&mut accept(&listener).await).await;
+        respond_once(&mut accept(&listener).await).await;
     };
     let calls = async {
-        let late = ask(&client, "1").await;
+        let late = send(&client, "1").await;
         assert!(matches!(late, Err(CallError::MaybeDone(_))), "{late:?}");
-        ask(&client, "22").await
+        send(&client, "22").await
     };
     assert_eq!(join(calls, serve).await.0, Ok(2));
 }
 
 #[tokio::test]
-async fn bytes_that_are_no_answer_end_the_connection() {
+async fn invalid_response_closes_the_connection() {
     let (listener, client) = peer().await;
     for bytes in [
         &b"HTTP/1.1 400 Bad Request\r\n"[..],
@@ -138,7 +138,7 @@ async fn bytes_that_are_no_answer_end_the_connection() {
             socket.write_all(bytes).await.unwrap();
             socket
         };
-        let (call, _socket) = join(ask(&client, "1"), serve).await;
+        let (call, _socket) = join(send(&client, "1"), serve).await;
         assert!(matches!(call, Err(CallError::MaybeDone(_))), "{call:?}");
     }
 }

@@ -1,4 +1,4 @@
-//! What a connection has in flight, and how long its client is waited for (W-10).
+//! Tracks a connection's in-flight requests and times out idle or stalled clients (W-10).
 
 use std::io;
 use std::sync::Arc;
@@ -11,10 +11,11 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::request_memory::{FREE_BYTES, Progress, RequestMemory};
 
-/// What the requests in flight of one connection may weigh in memory, in bytes; one alone may weigh more.
+/// Maximum estimated memory of one connection's in-flight requests, in bytes. A single request may
+/// exceed it.
 const MAX_BYTES: usize = 512 << 20;
 
-/// The requests of a connection that are not answered.
+/// The requests of a connection whose responses have not been sent.
 #[derive(Debug)]
 pub(crate) struct InFlight {
     requests: AtomicUsize,
@@ -31,7 +32,8 @@ impl Default for InFlight {
 }
 
 impl InFlight {
-    /// Waits until there is room for one more; `None` never comes, as the room is never closed.
+    /// Waits until there is room for a request that needs `weight` bytes of memory. Never returns
+    /// `None`, because the semaphore is never closed.
     pub(crate) async fn begin(&self, weight: usize) -> Option<OwnedSemaphorePermit> {
         let weight = u32::try_from(weight.min(MAX_BYTES)).ok()?;
         let permit = Arc::clone(&self.room).acquire_many_owned(weight).await;
@@ -39,13 +41,14 @@ impl InFlight {
         permit.ok()
     }
 
-    /// So many have their answers, and the client has taken them.
-    pub(crate) fn answered(&self, requests: usize) {
+    /// Records that the responses to this many requests were sent.
+    pub(crate) fn complete(&self, requests: usize) {
         self.requests.fetch_sub(requests, Ordering::Relaxed);
     }
 
-    /// True when they weigh more than a connection may have without a share of the broker's memory.
-    pub(crate) fn is_heavy(&self) -> bool {
+    /// Returns `true` if the requests exceed [`FREE_BYTES`] and so need a share of the broker's
+    /// request memory.
+    pub(crate) fn needs_share(&self) -> bool {
         MAX_BYTES - self.room.available_permits() > FREE_BYTES
     }
 
@@ -54,38 +57,38 @@ impl InFlight {
     }
 }
 
-/// What a connection moves before others have their turn on the same thread: one whose socket always has more
-/// would keep it otherwise.
-const TURN_BYTES: usize = 256 << 10;
+/// A connection yields after transferring this many bytes. Otherwise a busy socket would starve the
+/// other tasks on its thread.
+const YIELD_BYTES: usize = 256 << 10;
 
-/// What a connection has moved since others had their turn.
+/// Counts the bytes that a connection has transferred since it last yielded.
 #[derive(Debug, Default)]
-pub(crate) struct Turn {
+pub(crate) struct YieldCounter {
     bytes: usize,
 }
 
-impl Turn {
-    /// Counts bytes, and lets others go first after many.
-    pub(crate) async fn moved(&mut self, bytes: usize) {
+impl YieldCounter {
+    /// Counts transferred bytes and yields when they reach `YIELD_BYTES`.
+    pub(crate) async fn record(&mut self, bytes: usize) {
         self.bytes += bytes;
-        if self.bytes >= TURN_BYTES {
+        if self.bytes >= YIELD_BYTES {
             self.bytes = 0;
             tokio::task::yield_now().await;
         }
     }
 }
 
-/// How long a client may stand still.
+/// Applies the idle and stall timeouts while waiting for a client's socket.
 #[derive(Debug)]
-pub(crate) struct ClientPatience<'c> {
+pub(crate) struct ClientTimeouts<'c> {
     clock: &'c Clock,
-    /// `connections.max.idle.ms`; `None` = for ever.
+    /// `connections.max.idle.ms`, or `None` for no limit.
     idle: Option<Duration>,
     memory: &'c RequestMemory,
     in_flight: &'c InFlight,
 }
 
-impl<'c> ClientPatience<'c> {
+impl<'c> ClientTimeouts<'c> {
     pub(crate) fn new(
         clock: &'c Clock,
         idle: Option<Duration>,
@@ -100,13 +103,16 @@ impl<'c> ClientPatience<'c> {
         }
     }
 
-    /// Begins to watch what the client moves.
+    /// Starts tracking the client's progress.
     pub(crate) fn progress(&self) -> Progress {
         Progress::new(self.clock)
     }
 
-    /// Waits until the client takes more. Errors: the socket's; [`io::ErrorKind::TimedOut`] after the idle
-    /// time; [`io::ErrorKind::OutOfMemory`] when others wait for the memory that this connection has.
+    /// Waits until the socket is writable.
+    ///
+    /// Returns socket errors, or [`io::ErrorKind::TimedOut`] after the idle timeout. Returns
+    /// [`io::ErrorKind::OutOfMemory`] if the client stalls while holding memory that other requests
+    /// wait for.
     pub(crate) async fn writable(
         &self,
         socket: &TcpStream,
@@ -119,15 +125,15 @@ impl<'c> ClientPatience<'c> {
                 Some(idle) => self.clock.timeout(idle, socket.writable()).await?,
             }
         };
-        let holds_memory = || has_share || self.in_flight.is_heavy();
+        let holds_memory = || has_share || self.in_flight.needs_share();
         tokio::select! {
             ready = writable => ready,
-            () = self.memory.wanted_from(progress, holds_memory) => Err(io::ErrorKind::OutOfMemory.into()),
+            () = self.memory.wait_for_stall(progress, holds_memory) => Err(io::ErrorKind::OutOfMemory.into()),
         }
     }
 
-    /// Waits until more comes from the client. Errors as for [`ClientPatience::writable`]; while a request is
-    /// in progress no time is too long.
+    /// Waits until the socket is readable. Fails like [`ClientTimeouts::writable`], but the idle
+    /// timeout does not apply while a request is in progress.
     pub(crate) async fn readable(
         &self,
         socket: &TcpStream,
@@ -139,7 +145,7 @@ impl<'c> ClientPatience<'c> {
         }
         tokio::select! {
             ready = self.readable_or_idle(socket) => ready,
-            () = self.memory.wanted_from(progress, || true) => Err(io::ErrorKind::OutOfMemory.into()),
+            () = self.memory.wait_for_stall(progress, || true) => Err(io::ErrorKind::OutOfMemory.into()),
         }
     }
 
