@@ -1,44 +1,45 @@
-//! A bound on the bytes that were accepted and are not written yet, for each partition.
+//! Backpressure for producers: limits the bytes per partition that are accepted but not yet
+//! written.
 //!
-//! While the disk is slow, everything that clients have in flight would wait in memory otherwise: up to
-//! 123 MiB were seen with one librdkafka producer, and there is no end to it with a client that asks
-//! for no acknowledgement.
+//! Without a limit, a slow disk makes all in-flight batches pile up in memory. One librdkafka
+//! producer reached 123 MiB, and with acks=0 the growth is unbounded.
 //!
-//! The partitions of a log directory share its bound equally. A producer that sends little never waits for
-//! one that sends much to another partition. Before one partition, connections wait in the order in which
-//! they came, each with one batch.
+//! The partitions of a log directory share its limit equally, so a light producer never waits for a
+//! heavy producer on another partition. Connections queue for a partition in arrival order, with
+//! one batch each.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use strandline_log::Log;
 use tokio::sync::{Mutex, Notify};
 
-/// About how many bytes may wait for a log directory: 30 ms of what a disk or the page cache takes. Half of
-/// the in-memory tail's largest default, which they count in.
+/// Approximate limit of pending bytes per log directory: about 30 ms of disk or page cache
+/// throughput. These bytes count towards the in-memory tail, so the limit is half of the tail's
+/// largest default size.
 const DIRECTORY_BYTES: usize = 32 << 20;
-/// Most bytes that one partition may have waiting: some ms of work, so that the writer never waits for more,
-/// and a small batch for the same partition is not long behind them.
+/// Limit of pending bytes per partition: a few ms of writing. This keeps the writer busy but adds
+/// little latency for the next batch.
 const PARTITION_BYTES: usize = 8 << 20;
 
-/// The line before one partition.
+/// The queue of requests that wait to append to a partition.
 #[derive(Debug, Default)]
 pub(crate) struct AppendRoom {
-    line: Mutex<()>,
-    /// Those who are in the line, or at its head.
+    queue: Mutex<()>,
+    /// Number of queued requests, including the first.
     waiting: AtomicUsize,
     progress: Notify,
 }
 
 impl AppendRoom {
-    /// Returns when there is room for another batch of this log, or it takes none any more.
+    /// Waits until the log has room for another batch or goes offline.
     pub(crate) async fn wait(&self, log: &Log) {
         if self.waiting.load(Ordering::Relaxed) == 0 && has_room(log) {
             return;
         }
-        let _counted = Counted::new(&self.waiting);
-        let _first = self.line.lock().await;
+        let _counted = WaitingGuard::new(&self.waiting);
+        let _first = self.queue.lock().await;
         loop {
-            // Listen first, then look: what is written in between must not be missed.
+            // Register before checking, so that a write in between is not missed.
             let mut progress = std::pin::pin!(self.progress.notified());
             progress.as_mut().enable();
             if has_room(log) || log.is_offline() {
@@ -48,13 +49,14 @@ impl AppendRoom {
         }
     }
 
-    /// To be called after some of the log was written, or will never be.
-    pub(crate) fn made(&self) {
+    /// Wakes the waiting requests. Call this after a write completes or fails.
+    pub(crate) fn notify_progress(&self) {
         self.progress.notify_waiters();
     }
 }
 
-/// A waiting request has bytes pending in this log, so [`AppendRoom::made`] will be called for it.
+/// Returns `true` if the log can accept another batch. A log without room always has a pending
+/// write, which later triggers [`AppendRoom::notify_progress`].
 fn has_room(log: &Log) -> bool {
     log.dir_backlog_bytes() <= PARTITION_BYTES || {
         let share = DIRECTORY_BYTES / log.dir_pending_logs().max(1);
@@ -63,16 +65,16 @@ fn has_room(log: &Log) -> bool {
 }
 
 /// Counts a waiting request until it is dropped.
-struct Counted<'c>(&'c AtomicUsize);
+struct WaitingGuard<'c>(&'c AtomicUsize);
 
-impl<'c> Counted<'c> {
+impl<'c> WaitingGuard<'c> {
     fn new(count: &'c AtomicUsize) -> Self {
         count.fetch_add(1, Ordering::Relaxed);
         Self(count)
     }
 }
 
-impl Drop for Counted<'_> {
+impl Drop for WaitingGuard<'_> {
     fn drop(&mut self) {
         self.0.fetch_sub(1, Ordering::Relaxed);
     }
@@ -96,7 +98,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn only_the_partition_that_has_much_waiting_waits_until_the_writer_goes_on() {
+    async fn only_the_partition_with_a_backlog_waits_for_the_writer() {
         let folder = tempfile::tempdir().unwrap();
         let options = LogDirOptions::new("a-cluster", BrokerId(1), TailBudget::new(0));
         let dir = LogDir::open(folder.path(), options).unwrap();
@@ -107,12 +109,12 @@ mod tests {
         };
         let (large, small) = (create(0), create(1));
         let rooms = [(); 2].map(|()| Arc::new(AppendRoom::default()));
-        // The writer stays with the first batch until it may go on.
-        let (go_on, wait) = mpsc::channel::<()>();
+        // Block the writer after the first batch.
+        let (resume, wait) = mpsc::channel::<()>();
         let (wait, room) = (parking_lot::Mutex::new(wait), Arc::clone(&rooms[0]));
         large.set_on_written(Box::new(move |_| {
             let _ = wait.lock().recv();
-            room.made();
+            room.notify_progress();
         }));
         for _ in 0..40 {
             large.append_as_leader(megabyte(), 0, 0).unwrap();
@@ -122,10 +124,10 @@ mod tests {
         assert!(first.as_mut().now_or_never().is_none());
         assert!(second.as_mut().now_or_never().is_none());
         assert!(rooms[1].wait(&small).now_or_never().is_some());
-        drop(go_on);
+        drop(resume);
         let both = async { tokio::join!(first, second) };
-        let patience = std::time::Duration::from_secs(30);
-        assert!(tokio::time::timeout(patience, both).await.is_ok());
+        let timeout = std::time::Duration::from_secs(30);
+        assert!(tokio::time::timeout(timeout, both).await.is_ok());
         assert!(large.pending_bytes() <= PARTITION_BYTES);
     }
 }

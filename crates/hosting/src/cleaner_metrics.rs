@@ -1,4 +1,4 @@
-//! What compaction counts.
+//! Metrics of log compaction.
 
 use std::sync::atomic::AtomicU64;
 
@@ -9,7 +9,7 @@ use strandline_telemetry::MetricsRegistry;
 
 type FloatGauge = Gauge<f64, AtomicU64>;
 
-/// Compaction of the hot log, Kafka's `LogCleaner` and `LogCleanerManager`.
+/// Compaction metrics, equivalent to Kafka's `LogCleaner` and `LogCleanerManager` metrics.
 #[derive(Debug, Default)]
 pub struct CleanerMetrics {
     runs: Counter,
@@ -25,28 +25,28 @@ pub struct CleanerMetrics {
 }
 
 impl CleanerMetrics {
-    /// Registers them, all 0.
+    /// Creates and registers the metrics.
     pub fn register(registry: &MetricsRegistry) -> Self {
         let this = Self::default();
         for (name, help, counter) in [
             (
                 "strandline_log_cleaner_runs_total",
-                "Logs that were cleaned to the end of a round",
+                "Completed cleaner runs",
                 &this.runs,
             ),
             (
                 "strandline_log_cleaner_read_bytes_total",
-                "Bytes that cleaning read, the dirty part of a log twice",
+                "Bytes read by the cleaner, which reads the dirty part of a log twice",
                 &this.read_bytes,
             ),
             (
                 "strandline_log_cleaner_written_bytes_total",
-                "Bytes of cleaned segments",
+                "Bytes written to cleaned segments",
                 &this.written_bytes,
             ),
             (
                 "strandline_log_cleaner_replaced_bytes_total",
-                "Bytes of the segments that they replace",
+                "Bytes of the old segments that the cleaner replaced",
                 &this.replaced_bytes,
             ),
         ] {
@@ -55,17 +55,17 @@ impl CleanerMetrics {
         for (name, help, gauge) in [
             (
                 "strandline_log_cleaner_last_run_seconds",
-                "How long the last round took",
+                "Duration of the last cleaner run",
                 &this.last_seconds,
             ),
             (
                 "strandline_log_cleaner_buffer_utilization_ratio",
-                "How full the memory for keys was in the last round, 0 to 1",
+                "Utilization of the deduplication buffer in the last run, 0 to 1",
                 &this.map_utilization,
             ),
             (
                 "strandline_log_cleaner_max_dirty_ratio",
-                "Greatest share of a compacted log that waits for its cleaning, 0 to 1",
+                "Highest dirty ratio of any compacted log, 0 to 1",
                 &this.max_dirty_ratio,
             ),
         ] {
@@ -74,7 +74,7 @@ impl CleanerMetrics {
         for (name, help, gauge) in [
             (
                 "strandline_log_cleaner_max_compaction_delay_seconds",
-                "Longest time that a record waits for compaction beyond max.compaction.lag.ms",
+                "Longest compaction delay beyond max.compaction.lag.ms",
                 &this.max_delay_seconds,
             ),
             (
@@ -84,7 +84,7 @@ impl CleanerMetrics {
             ),
             (
                 "strandline_log_cleaner_uncleanable_bytes",
-                "Bytes of these partitions that wait for their cleaning",
+                "Dirty bytes in partitions whose cleaning failed",
                 &this.uncleanable_bytes,
             ),
         ] {
@@ -93,7 +93,7 @@ impl CleanerMetrics {
         this
     }
 
-    /// A log was cleaned to the end of a round.
+    /// Records a completed cleaner run.
     pub fn cleaned(&self, report: &CleanReport, took_ms: i64) {
         self.runs.inc();
         self.read_bytes.inc_by(report.read_bytes);

@@ -1,4 +1,4 @@
-//! What this broker asks of the cluster's controller. Rules: D-15.
+//! The broker's client for requests to the controller. Rules: D-15.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -12,26 +12,27 @@ use strandline_types::{BrokerId, TopicId};
 use tokio::sync::watch;
 use uuid::Uuid;
 
-/// Longest wait for a change that names no time.
-const PATIENCE: Duration = Duration::from_secs(10);
+/// Timeout for requests that have no timeout parameter.
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
 
 type PerTopic<T> = Vec<Result<T, RequestError>>;
 
-/// The controller, as a broker sees it: a change is done when the partitions of this broker follow it.
+/// The broker's client for the controller. A change completes once this broker has applied it to
+/// its partitions.
 #[derive(Debug)]
 pub struct Controller {
     metadata: Metadata,
     node_id: BrokerId,
     broker_epoch: i64,
     token: Uuid,
-    /// Offset of the newest image that the partitions of this broker follow.
+    /// Offset of the newest image applied to this broker's partitions.
     applied: watch::Receiver<i64>,
     clock: Clock,
 }
 
 impl Controller {
-    /// The broker registered with `token`, and got `broker_epoch`. `applied` is the offset of the newest image that the partitions
-    /// of this broker follow.
+    /// Creates the client of a broker that registered with `token` and received `broker_epoch`.
+    /// `applied` tracks the offset of the newest image applied to the broker's partitions.
     pub fn new(
         metadata: Metadata,
         node_id: BrokerId,
@@ -49,40 +50,43 @@ impl Controller {
         }
     }
 
-    /// Number of this run of the broker.
+    /// Returns the epoch that identifies this run of the broker.
     pub fn broker_epoch(&self) -> i64 {
         self.broker_epoch
     }
 
-    /// What proves to other brokers that a request comes from this one.
+    /// Returns the token that authenticates this broker to other brokers.
     pub fn token(&self) -> Uuid {
         self.token
     }
 
-    /// Tells the controller that this broker runs.
+    /// Sends a heartbeat.
     pub async fn heartbeat(&self) -> Result<(), RequestError> {
         self.metadata
             .heartbeat(self.node_id, self.broker_epoch)
             .await
     }
 
-    /// Tells the controller that this broker is about to stop. When this returns, other brokers lead what they can.
+    /// Starts a controlled shutdown. When this returns, leadership has moved to other brokers where
+    /// possible.
     pub async fn begin_stop(&self, timeout: Duration) -> Result<(), RequestError> {
         let stop = self.metadata.begin_stop(self.node_id, self.broker_epoch);
-        self.follow(timeout, stop).await
+        self.await_applied(timeout, stop).await
     }
 
-    /// Asks for another ISR of partitions that this broker leads. The answer has `false` for each one that was refused.
+    /// Requests ISR changes for partitions that this broker leads. Returns `false` for each
+    /// rejected change.
     pub async fn alter_partitions(
         &self,
         partitions: Vec<AlterPartition>,
     ) -> Result<Vec<bool>, RequestError> {
         let (id, epoch) = (self.node_id, self.broker_epoch);
         let altered = self.metadata.alter_partitions(id, epoch, partitions);
-        self.follow(PATIENCE, altered).await
+        self.await_applied(DEFAULT_TIMEOUT, altered).await
     }
 
-    /// Waits until this broker has applied what the controller knows now. False if the controller does not answer.
+    /// Waits until this broker has applied the controller's current metadata. Returns `false` if
+    /// the controller does not respond.
     pub async fn has_newest_metadata(&self) -> bool {
         self.alter_partitions(Vec::new()).await.is_ok()
     }
@@ -95,7 +99,7 @@ impl Controller {
         timeout: Duration,
     ) -> Result<Vec<(String, i32, Elected)>, RequestError> {
         let elected = self.metadata.elect_leaders(election, partitions);
-        self.follow(timeout, elected).await
+        self.await_applied(timeout, elected).await
     }
 
     /// Begins or cancels reassignments; see [`Metadata::reassign`].
@@ -104,10 +108,12 @@ impl Controller {
         request: Reassign,
         timeout: Duration,
     ) -> Result<Vec<Result<(), RequestError>>, RequestError> {
-        self.follow(timeout, self.metadata.reassign(request)).await
+        self.await_applied(timeout, self.metadata.reassign(request))
+            .await
     }
 
-    /// Says where the logs of partitions without a leader end. Returns the brokers that have not said it yet.
+    /// Reports the log ends of leaderless partitions. Returns the brokers that have not reported
+    /// yet.
     pub(crate) async fn report_log_ends(
         &self,
         ends: Vec<ReplicaEnd>,
@@ -116,14 +122,14 @@ impl Controller {
         self.metadata.report_log_ends(id, epoch, ends).await
     }
 
-    /// Says that replicas of this broker cannot be relied on any more.
+    /// Reports that these replicas on this broker have failed.
     pub(crate) async fn give_up_replicas(
         &self,
         partitions: Vec<(TopicId, i32)>,
     ) -> Result<(), RequestError> {
         let (id, epoch) = (self.node_id, self.broker_epoch);
         let given_up = self.metadata.give_up_replicas(id, epoch, partitions);
-        self.follow(PATIENCE, given_up).await
+        self.await_applied(DEFAULT_TIMEOUT, given_up).await
     }
 
     /// Creates topics; see [`Metadata::create_topics`].
@@ -132,7 +138,7 @@ impl Controller {
         request: CreateTopics,
         timeout: Duration,
     ) -> Result<PerTopic<CreatedTopic>, RequestError> {
-        self.follow(timeout, self.metadata.create_topics(request))
+        self.await_applied(timeout, self.metadata.create_topics(request))
             .await
     }
 
@@ -142,7 +148,7 @@ impl Controller {
         topics: Vec<TopicRef>,
         timeout: Duration,
     ) -> Result<PerTopic<DeletedTopic>, RequestError> {
-        self.follow(timeout, self.metadata.delete_topics(topics))
+        self.await_applied(timeout, self.metadata.delete_topics(topics))
             .await
     }
 
@@ -153,7 +159,7 @@ impl Controller {
         validate_only: bool,
         timeout: Duration,
     ) -> Result<PerTopic<()>, RequestError> {
-        self.follow(
+        self.await_applied(
             timeout,
             self.metadata.create_partitions(topics, validate_only),
         )
@@ -162,7 +168,7 @@ impl Controller {
 
     /// Changes configs; see [`Metadata::alter_configs`].
     pub async fn alter_configs(&self, request: AlterConfigs) -> Result<PerTopic<()>, RequestError> {
-        self.follow(PATIENCE, self.metadata.alter_configs(request))
+        self.await_applied(DEFAULT_TIMEOUT, self.metadata.alter_configs(request))
             .await
     }
 
@@ -171,27 +177,28 @@ impl Controller {
         let raised = self
             .metadata
             .raise_leader_epochs(self.node_id, self.broker_epoch, by);
-        self.follow(PATIENCE, raised).await
+        self.await_applied(DEFAULT_TIMEOUT, raised).await
     }
 
-    /// Waits for a change of the metadata, and until the partitions here follow it: the client's
-    /// next request finds what this one made (D-15). After `timeout` the caller gets an error, and the change is still made.
-    async fn follow<T>(
+    /// Waits until a metadata change is committed and applied to the local partitions, so the
+    /// client's next request sees it (D-15). A timeout returns an error but does not cancel the
+    /// change.
+    async fn await_applied<T>(
         &self,
         timeout: Duration,
         change: impl Future<Output = Result<T, RequestError>>,
     ) -> Result<T, RequestError> {
-        let followed = async {
+        let outcome = async {
             let value = change.await?;
             let target = self.metadata.image().offset();
             let mut applied = self.applied.clone();
-            // An error means that the broker stops.
+            // An error means that the broker is stopping.
             let _ = applied.wait_for(|offset| *offset >= target).await;
             Ok(value)
         };
-        // A timeout of 0 is "do not wait"; what is needed to start the change is waited for.
+        // A timeout of 0 means "do not wait", but the change must still be started.
         let timeout = timeout.max(Duration::from_millis(1));
-        let followed = self.clock.timeout(timeout, followed).await;
-        followed.unwrap_or(Err(RequestError::Timeout))
+        let outcome = self.clock.timeout(timeout, outcome).await;
+        outcome.unwrap_or(Err(RequestError::Timeout))
     }
 }

@@ -1,4 +1,4 @@
-//! What the work on a broker's partitions needs.
+//! [`Host`], the shared context of the background tasks that work on a broker's partitions.
 
 use std::sync::Arc;
 
@@ -9,21 +9,21 @@ use crate::controller::Controller;
 use crate::log_dirs::LogDirs;
 use crate::replica_manager::ReplicaManager;
 
-/// The partitions of this broker, and what works on them by itself has in common. Clones are cheap.
+/// The broker's partitions and the services that their background tasks share. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Host {
     /// The partitions.
     pub replicas: Arc<ReplicaManager>,
-    /// Where their logs lie.
+    /// The log directories.
     pub log_dirs: Arc<LogDirs>,
-    /// Asks the controller to change the metadata.
+    /// Client for metadata changes.
     pub controller: Arc<Controller>,
-    /// The settings in force.
+    /// The current settings.
     pub config: Arc<LiveConfig>,
-    /// The time.
+    /// The clock.
     pub clock: Clock,
-    /// Files: what may wait for a disk.
+    /// Thread pool for blocking disk I/O.
     pub io: Pool,
-    /// Background tasks. If one panics, the broker ends with an error.
+    /// Background tasks. If one panics, the broker exits with an error.
     pub tasks: Tasks,
 }

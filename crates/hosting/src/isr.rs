@@ -1,4 +1,5 @@
-//! Asks the controller to add replicas to the ISR of partitions that this broker leads, or to remove them. Rules: R-6 to R-8.
+//! Background task that expands and shrinks the ISR of the partitions this broker leads. Rules: R-6
+//! to R-8.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -11,21 +12,21 @@ use strandline_telemetry::Throttle;
 use crate::host::Host;
 use crate::partition::Partition;
 
-/// Longest time between two looks at the followers.
-const LOOK: Duration = Duration::from_secs(1);
+/// Maximum time between checks of the followers.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Shortest time between two requests to the controller: followers that catch up at the same time share one.
-const REST: Duration = Duration::from_millis(5);
+/// Minimum time between requests to the controller, so that simultaneous ISR changes are batched.
+const BATCH_DELAY: Duration = Duration::from_millis(5);
 
-/// Reports after which a log line says who is missing.
-const WAITS_BETWEEN_LINES: u32 = 20;
+/// Number of log end reports between warnings about brokers that have not reported.
+const REPORTS_PER_WARNING: u32 = 20;
 
 /// Time between two checks for partitions without a leader.
 const LEADER_CHECK_INTERVAL: Duration = Duration::from_secs(5);
-/// Time between two log lines about them, in ms.
-const NO_LEADER_LINE_INTERVAL_MS: i64 = 30_000;
+/// Time between warnings about partitions without a leader, in ms.
+const NO_LEADER_WARNING_INTERVAL_MS: i64 = 30_000;
 
-/// Works until shutdown.
+/// Starts the task, which runs until shutdown.
 pub fn start(host: &Host, shutdown: &Shutdown) {
     let (host, shutdown) = (host.clone(), shutdown.clone());
     let tasks = host.tasks.clone();
@@ -39,10 +40,11 @@ pub fn start(host: &Host, shutdown: &Shutdown) {
     });
 }
 
-/// Tells the controller where the logs of partitions without a leader end. When all replicas have said it, the one with the longest
-/// log leads. `waits` counts how often others had not.
+/// Reports the log ends of leaderless partitions to the controller. Once all replicas have
+/// reported, the longest log is elected. `waits` counts the consecutive attempts in which reports
+/// from other brokers were missing.
 async fn report_ends(host: &Host, waits: &mut u32) {
-    let ends = host.replicas.ends_without_leader();
+    let ends = host.replicas.leaderless_log_ends();
     let partitions = ends.len();
     if partitions == 0 {
         *waits = 0;
@@ -52,25 +54,25 @@ async fn report_ends(host: &Host, waits: &mut u32) {
         Ok(awaited) if awaited.is_empty() => *waits = 0,
         Ok(awaited) => {
             *waits += 1;
-            if waits.is_multiple_of(WAITS_BETWEEN_LINES) {
+            if waits.is_multiple_of(REPORTS_PER_WARNING) {
                 tracing::warn!(
                     partitions,
                     ?awaited,
-                    "no replica is sure to have all committed records: partitions wait until these brokers say what they have \
+                    "all replicas may have lost records: the partitions have no leader until the awaited brokers report their log ends \
                      (kafka-leader-election --election-type unclean ends the wait)"
                 );
             }
         }
-        Err(error) => tracing::debug!(%error, "the controller did not learn where logs end"),
+        Err(error) => tracing::debug!(%error, "failed to report log ends to the controller"),
     }
 }
 
 /// Tells the operator about partitions that stay without a leader, and how to end the wait.
 async fn log_absent_leaders(host: &Host) {
-    let (lines, mut has_waited) = (Throttle::new(NO_LEADER_LINE_INTERVAL_MS), false);
+    let (lines, mut has_waited) = (Throttle::new(NO_LEADER_WARNING_INTERVAL_MS), false);
     loop {
         host.clock.sleep(LEADER_CHECK_INTERVAL).await;
-        let (partitions, awaited) = host.replicas.waiting_for_brokers();
+        let (partitions, awaited) = host.replicas.leaderless_partitions();
         if has_waited && partitions > 0 && lines.pass(host.clock.monotonic_ms()).is_some() {
             tracing::warn!(
                 partitions,
@@ -83,7 +85,8 @@ async fn log_absent_leaders(host: &Host) {
     }
 }
 
-/// Tells the controller which replicas are on a failed disk or damaged. Other replicas then lead, and no longer wait for these.
+/// Reports replicas that are damaged or on a failed disk. The controller removes them from the ISR
+/// and elects other leaders.
 pub async fn report_failed(host: &Host) {
     let has_damage = host
         .replicas
@@ -97,12 +100,12 @@ pub async fn report_failed(host: &Host) {
     if !failed.is_empty()
         && let Err(error) = host.controller.give_up_replicas(failed).await
     {
-        tracing::debug!(%error, "the controller did not learn of failed replicas");
+        tracing::debug!(%error, "cannot report failed replicas to the controller");
     }
 }
 
-/// Raises the leader epochs if older metadata made this broker a leader with an epoch that its log has passed. Followers take no
-/// records of a later epoch than the leader's.
+/// Raises the leader epochs if outdated metadata made this broker leader with an epoch below the
+/// latest epoch in its log. Followers reject records from a later epoch than the leader's.
 pub async fn raise_missing_epochs(host: &Host) {
     let missing = &host.replicas.neighbours().missing_epochs;
     let by = missing.swap(0, Ordering::Relaxed);
@@ -111,19 +114,19 @@ pub async fn raise_missing_epochs(host: &Host) {
     }
     tracing::warn!(
         by,
-        "the metadata are older than the logs (a restored backup?): raising the leader epochs"
+        "the metadata is older than the logs (a restored backup?): raising the leader epochs"
     );
     if host.controller.raise_leader_epochs(by).await.is_err() {
         missing.fetch_max(by, Ordering::Relaxed);
     }
 }
 
-/// Checks in the background whether a damaged batch holds a follower up.
+/// Checks in the background whether a damaged batch blocks a follower.
 fn check_stuck_follower(host: &Host, partition: &Arc<Partition>) {
     if let Some(offset) = partition.take_stuck_offset() {
         let (io, partition) = (host.io.clone(), Arc::clone(partition));
         host.tasks.spawn("check a batch", async move {
-            // An error means that the broker stops.
+            // An error means that the broker is stopping.
             let _ = io.run(move || partition.check_batch(offset)).await;
         });
     }
@@ -131,18 +134,18 @@ fn check_stuck_follower(host: &Host, partition: &Arc<Partition>) {
 
 async fn work(host: &Host) {
     let neighbours = host.replicas.neighbours();
-    let (mut next_report, mut waits) = (host.clock.after(LOOK), 0);
+    let (mut next_report, mut waits) = (host.clock.after(CHECK_INTERVAL), 0);
     loop {
         let changed = neighbours.isr_may_change.notified();
-        let _ = host.clock.timeout(LOOK, changed).await;
-        // However often followers catch up meanwhile.
+        let _ = host.clock.timeout(CHECK_INTERVAL, changed).await;
+        // Report at a fixed interval, no matter how often followers wake this loop.
         if host.clock.instant() >= next_report {
             report_ends(host, &mut waits).await;
             report_failed(host).await;
             raise_missing_epochs(host).await;
-            next_report = host.clock.after(LOOK);
+            next_report = host.clock.after(CHECK_INTERVAL);
         }
-        host.clock.sleep(REST).await;
+        host.clock.sleep(BATCH_DELAY).await;
         let mut partitions = Vec::new();
         let (mut proposals, mut lagging) = (Vec::new(), BTreeSet::new());
         for partition in host.replicas.led() {
@@ -157,19 +160,19 @@ async fn work(host: &Host) {
             continue;
         }
         if !lagging.is_empty() {
-            tracing::info!(brokers = ?lagging, "followers are more than replica.lag.time.max.ms behind: asking to remove them from the ISR");
+            tracing::info!(brokers = ?lagging, "followers lag by more than replica.lag.time.max.ms: asking the controller to remove them from the ISR");
         }
         let accepted = match host.controller.alter_partitions(proposals).await {
             Ok(accepted) => accepted,
             Err(error) => {
-                tracing::debug!(%error, "the controller did not answer about replicas in sync");
+                tracing::debug!(%error, "ISR change request failed");
                 Vec::new()
             }
         };
         let mut accepted = accepted.into_iter();
         for partition in partitions {
             if accepted.next() != Some(true) {
-                partition.isr_was_refused();
+                partition.on_isr_rejected();
             }
         }
     }

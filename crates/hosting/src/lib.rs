@@ -1,8 +1,9 @@
-//! The partitions that a broker hosts: their logs, their leadership, their part of the bucket.
+//! The partitions that a broker hosts: their logs, leadership and tiered data.
 //!
-//! A [`Partition`] joins a log and its chain in the bucket, and wakes the requests that wait for it. The [`ReplicaManager`] keeps the
-//! partitions equal to the metadata. Beside them works what needs no client: uploads ([`tier_scheduler`]), compaction
-//! ([`CleanerThreads`]), and what brings back records that a disk lost ([`restore`]). Errors are facts, without Kafka's
+//! A [`Partition`] combines a local log with its manifest chain in the bucket, and wakes the
+//! requests that wait for it. The [`ReplicaManager`] keeps the partitions in line with the
+//! metadata. Background tasks handle uploads ([`tier_scheduler`]), compaction ([`CleanerThreads`])
+//! and recovery from the bucket ([`restore`]). Callers map this crate's errors to Kafka error
 //! codes.
 #![cfg_attr(
     test,

@@ -1,17 +1,20 @@
-//! Whether a log and the bucket have the same records: the leader epochs tell.
+//! Compares leader epochs to check that a local log and the bucket have the same records.
 
 use strandline_log::{LeaderEpochs, Log};
 use strandline_tiering::ManifestView;
 use strandline_types::Offset;
 
-/// The leader epochs of the tiered records.
+/// Returns the leader epochs of the tiered records.
 pub(crate) fn epochs_of(view: &ManifestView) -> LeaderEpochs {
     let starts = view.leader_epochs().iter();
     LeaderEpochs::new(starts.map(|start| (start.epoch, start.start_offset)))
 }
 
-/// True if the log has the tiered records, which end at `end` (exclusive), or begins after them. Lengths alone do not
-/// tell: a log that continued without the records of the bucket has others at the same offsets.
+/// Returns `true` if the log contains the tiered records or starts after them. `end` is the offset
+/// after the last tiered record.
+///
+/// Comparing lengths is not enough: a log that lost records and kept growing has different records
+/// at the same offsets.
 pub(crate) fn has_tiered_records(log: &Log, tiered: &LeaderEpochs, end: Offset) -> bool {
     if log.log_end_offset() < end {
         return false;

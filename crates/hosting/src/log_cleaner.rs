@@ -1,4 +1,4 @@
-//! The threads that clean compacted logs, behind everything else (`log.cleaner.…`, L-40).
+//! Low-priority threads that compact logs (`log.cleaner.…`, L-40).
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -12,10 +12,9 @@ use strandline_log::{CleanerOptions, Cleaning, Log, LogCleaner};
 use crate::cleaner_metrics::CleanerMetrics;
 use crate::host::Host;
 
-/// Cleaning stands back for everything that a client waits for.
+/// Gives compaction a lower priority than client requests.
 const NICENESS: i32 = 10;
 
-/// How the cleaner is set up.
 fn options(settings: &BrokerSettings, clock: &Clock) -> CleanerOptions {
     CleanerOptions {
         threads: threads(settings),
@@ -39,18 +38,18 @@ pub struct CleanerThreads {
     cleaner: LogCleaner,
     host: Host,
     metrics: Arc<CleanerMetrics>,
-    /// By number: a thread rests while `log.cleaner.threads` is not above its number.
+    /// Indexed by thread number. Only the first `log.cleaner.threads` threads are active.
     threads: Mutex<Vec<CleanerThread>>,
 }
 
 #[derive(Debug)]
 struct CleanerThread {
     pool: Pool,
-    is_at_work: Arc<AtomicBool>,
+    is_running: Arc<AtomicBool>,
 }
 
 impl CleanerThreads {
-    /// Without any thread yet.
+    /// Creates the cleaner without starting any threads.
     pub fn new(host: Host, metrics: Arc<CleanerMetrics>) -> Arc<Self> {
         Arc::new(Self {
             cleaner: LogCleaner::new(options(&host.config.get().settings, &host.clock)),
@@ -60,12 +59,12 @@ impl CleanerThreads {
         })
     }
 
-    /// Starts as many threads as the settings say, also after these were changed; those that are too many end
-    /// with what they are at. Errors: the system gives no thread.
+    /// Starts the configured number of threads. Call it again after the settings change. Surplus
+    /// threads stop after their current log. Fails if a thread cannot be spawned.
     pub fn start(self: &Arc<Self>) -> std::io::Result<()> {
         let wanted = self.wanted();
         if wanted == 0 {
-            tracing::warn!("log.cleaner.threads=0: compacted topics grow without end");
+            tracing::warn!("log.cleaner.threads=0: compacted topics grow without limit");
         }
         self.cleaner
             .set_options(options(&self.host.config.get().settings, &self.host.clock));
@@ -79,13 +78,13 @@ impl CleanerThreads {
             })?;
             all.push(CleanerThread {
                 pool,
-                is_at_work: Arc::default(),
+                is_running: Arc::default(),
             });
         }
         for (number, thread) in all.iter().enumerate().take(wanted) {
-            if !thread.is_at_work.swap(true, Ordering::AcqRel) {
-                let (pool, is_at_work) = (thread.pool.clone(), Arc::clone(&thread.is_at_work));
-                let work = Arc::clone(self).keep_at_work(pool, number, is_at_work);
+            if !thread.is_running.swap(true, Ordering::AcqRel) {
+                let (pool, is_running) = (thread.pool.clone(), Arc::clone(&thread.is_running));
+                let work = Arc::clone(self).supervise(pool, number, is_running);
                 self.host.tasks.spawn("clean logs", work);
             }
         }
@@ -96,13 +95,15 @@ impl CleanerThreads {
         threads(&self.host.config.get().settings)
     }
 
-    async fn keep_at_work(self: Arc<Self>, pool: Pool, number: usize, is_at_work: Arc<AtomicBool>) {
-        // A panic is logged by the pool; the others go on, and this thread begins again.
+    async fn supervise(self: Arc<Self>, pool: Pool, number: usize, is_running: Arc<AtomicBool>) {
+        // After a panic, which the pool logs, this loop restarts the work. Other threads are not
+        // affected.
         while !self.cleaner.is_stopped() {
             if number >= self.wanted() {
-                is_at_work.store(false, Ordering::Release);
-                // It may be wanted again since the look, and have been left to this task.
-                if number >= self.wanted() || is_at_work.swap(true, Ordering::AcqRel) {
+                is_running.store(false, Ordering::Release);
+                // `start` may have re-enabled this thread since the check and seen it as still
+                // running.
+                if number >= self.wanted() || is_running.swap(true, Ordering::AcqRel) {
                     return;
                 }
             }
@@ -120,8 +121,8 @@ impl CleanerThreads {
                     self.metrics
                         .cleaned(&report, clock.monotonic_ms() - began_ms);
                 }
-                // The next one may be due. It is not the same one at once: that one is closed, was changed
-                // by others, or waits for its next try.
+                // Another log may be due. This log is not picked again immediately: it is closed,
+                // was modified concurrently, or is waiting for a retry.
                 Cleaning::CutShort => {}
                 Cleaning::NothingDue => {
                     let backoff = self.host.config.get().settings.log_cleaner_backoff_ms;
@@ -132,23 +133,23 @@ impl CleanerThreads {
         }
     }
 
-    /// Those that are compacted. Each replica cleans its own.
+    /// Returns the compacted logs, including follower logs. Each replica compacts its own log.
     fn logs(&self) -> Vec<Arc<Log>> {
         let is_compacted = |config: &TopicConfig| config.cleanup_policy.compact;
-        let led = self.host.replicas.of_topics(is_compacted);
+        let led = self.host.replicas.led_matching(is_compacted);
         let followed = self.host.replicas.followed().into_iter();
         let followed = followed.filter(|partition| is_compacted(&partition.config()));
         let all = led.into_iter().chain(followed);
         all.map(|partition| Arc::clone(&partition.log)).collect()
     }
 
-    /// Brings the gauges of the cleaner up to date.
+    /// Updates the cleaner's gauges.
     pub fn refresh(&self) {
         let status = self.cleaner.status(&self.logs(), self.host.clock.now_ms());
         self.metrics.set_status(&status);
     }
 
-    /// Ends the threads, and waits for them: the logs are about to be closed. Blocks.
+    /// Stops the threads and blocks until they exit. Call this before closing the logs.
     pub fn stop(&self) {
         self.cleaner.stop();
         let threads = std::mem::take(&mut *self.threads.lock());

@@ -1,9 +1,10 @@
-//! The log directories of a broker: where each partition lies, where a new one goes, and what is left
-//! when one fails (`log.dirs`, L-27).
+//! A broker's log directories: partition placement and handling of failed directories (`log.dirs`,
+//! L-27).
 //!
-//! A directory that cannot be opened, or fails later, is offline as a whole; the others serve on. What
-//! lies in it stays there: its partitions are never made anew in another one. A new topic of an old one's name
-//! is made where there is room; what is left of the old one is removed when its directory comes back.
+//! A directory that fails or cannot be opened goes offline as a whole, and the other directories
+//! stay available. Partitions in an offline directory are never recreated elsewhere. However, a new
+//! topic that reuses a name can be placed in another directory. The old topic's files are removed
+//! when their directory is back online.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -14,20 +15,21 @@ use strandline_log::{
 use strandline_types::{TopicId, TopicPartition};
 use tokio::sync::Notify;
 
-/// Why none of the directories can be used.
+/// An error that prevents the broker from using its log directories.
 #[derive(Debug, thiserror::Error)]
 pub enum LogDirsError {
-    /// A directory is another broker's, or in use; or all of them failed, and this is the first's error.
+    /// A directory is in use or belongs to another broker. If all directories failed, this is the
+    /// first error.
     #[error(transparent)]
     Log(#[from] LogError),
-    #[error("partition {partition} lies in two log directories, {} and {}: move one of them away", .one.display(), .other.display())]
+    #[error("partition {partition} exists in two log directories, {} and {}: move one of them away", .one.display(), .other.display())]
     /// A partition has two logs.
-    Twice {
+    DuplicatePartition {
         /// The partition.
         partition: TopicPartition,
-        /// One of its directories.
+        /// The first directory that contains it.
         one: PathBuf,
-        /// The other one.
+        /// The second directory that contains it.
         other: PathBuf,
     },
 }
@@ -42,13 +44,13 @@ pub(crate) struct LostDir {
 /// All log directories.
 #[derive(Debug)]
 pub struct LogDirs {
-    /// Those that were opened; some may have failed since.
+    /// Directories that were opened. Some may have failed since.
     open: Vec<Arc<LogDir>>,
     lost: Vec<LostDir>,
 }
 
 impl LogDirs {
-    /// Opens all directories. Errors: one belongs to somebody else, or none can be opened.
+    /// Opens all directories. Fails if one belongs to another broker or if none can be opened.
     pub fn open(paths: &[PathBuf], options: &LogDirOptions) -> Result<Self, LogDirsError> {
         let mut dirs = Self {
             open: Vec::new(),
@@ -61,15 +63,16 @@ impl LogDirs {
                     let path = path.clone();
                     dirs.lost.push(LostDir { path, error });
                 }
-                // Whoever set this up must know: going on would leave data behind.
+                // This is a configuration error. Continuing would silently ignore data.
                 Err(error) => return Err(error.into()),
             }
         }
-        dirs.check_some_left()?;
+        dirs.check_any_open()?;
         Ok(dirs)
     }
 
-    /// Loads what is in them; see [`LogDir::load_logs`]. A directory that fails meanwhile is lost.
+    /// Loads the logs of all directories; see [`LogDir::load_logs`]. A directory that fails to load
+    /// goes offline.
     pub fn load(
         &mut self,
         config_of: &(dyn Fn(&TopicPartition, TopicId) -> Option<LogConfig> + Sync),
@@ -89,47 +92,47 @@ impl LogDirs {
                 }
             }
         }
-        self.check_some_left()?;
-        check_once(&all)?;
+        self.check_any_open()?;
+        check_no_duplicates(&all)?;
         for LostDir { path, error } in &self.lost {
             tracing::error!(dir = %path.display(), %error, "a log directory is offline");
         }
         Ok(all)
     }
 
-    fn check_some_left(&self) -> Result<(), LogDirsError> {
+    fn check_any_open(&self) -> Result<(), LogDirsError> {
         match self.lost.first() {
             Some(lost) if self.open.is_empty() => Err(lost.error.clone().into()),
             _ => Ok(()),
         }
     }
 
-    /// Those that were opened at start.
+    /// Returns the directories that were opened at startup.
     pub fn all(&self) -> &[Arc<LogDir>] {
         &self.open
     }
 
-    /// Those that were not, by path.
+    /// Returns the paths of the directories that could not be opened at startup.
     pub fn lost(&self) -> impl Iterator<Item = &Path> {
         self.lost.iter().map(|lost| lost.path.as_path())
     }
 
-    /// Directories that are offline now.
+    /// Returns the number of offline directories.
     pub fn offline_count(&self) -> usize {
         self.lost.len() + self.open.iter().filter(|dir| dir.is_offline()).count()
     }
 
-    /// Removes the partitions of deleted topics that were set aside, and counts the others; see
+    /// Removes stray partitions of deleted topics and counts the remaining strays; see
     /// [`LogDir::remove_strays`].
     pub fn remove_strays(&self, was_deleted: &dyn Fn(TopicId) -> bool) {
         for dir in self.open.iter().filter(|dir| !dir.is_offline()) {
             if let Err(error) = dir.remove_strays(was_deleted) {
-                tracing::warn!(%error, "partitions of deleted topics stay for now");
+                tracing::warn!(%error, "cannot remove partitions of deleted topics: they stay on disk for now");
             }
         }
     }
 
-    /// Partitions that the metadata does not know, in all directories.
+    /// Returns the total number and size of partitions that the metadata does not know.
     pub fn strays(&self) -> Strays {
         let all = self.open.iter().map(|dir| dir.strays());
         all.fold(Strays::default(), |sum, strays| Strays {
@@ -138,23 +141,24 @@ impl LogDirs {
         })
     }
 
-    /// Directories whose disk is full now.
+    /// Returns the number of directories whose disk is full.
     pub fn full_count(&self) -> usize {
         self.open.iter().filter(|dir| dir.is_full()).count()
     }
 
-    /// Looks at the free space of all that work; true when one is full. See [`LogDir::look_at_space`].
+    /// Checks the free space of all online directories and returns `true` if any is full. See
+    /// [`LogDir::look_at_space`].
     pub fn look_at_space(&self) -> bool {
         let online = self.open.iter().filter(|dir| !dir.is_offline());
         online.filter(|dir| dir.look_at_space()).count() > 0
     }
 
-    /// True when nothing can be served.
+    /// Returns `true` if all directories are offline.
     pub fn is_offline(&self) -> bool {
         self.open.iter().all(|dir| dir.is_offline())
     }
 
-    /// Completes when all directories have failed; why the first one did.
+    /// Waits until all directories have failed, and returns the first directory's error.
     pub async fn all_failed(&self) -> LogError {
         let failed = Arc::new(Notify::new());
         for dir in &self.open {
@@ -168,21 +172,24 @@ impl LogDirs {
         fault.map_or(LogError::Closed, LogError::Storage)
     }
 
-    /// The log of a partition of this topic, in whichever directory it is; never of an older topic of
-    /// the name.
+    /// Finds a partition's log in any directory. Never returns the log of an older topic with the
+    /// same name.
     pub fn log(&self, partition: &TopicPartition, topic_id: TopicId) -> Option<Arc<Log>> {
         let mut logs = self.open.iter().filter_map(|dir| dir.log(partition));
         logs.find(|log| log.topic_id() == topic_id)
     }
 
-    /// The directory where the partition of this topic lies, or where it would be made: of those that work
-    /// the one with the fewest partitions, and a full one only if all are. Errors: none works.
-    pub fn home(
+    /// Returns the directory that holds the partition, or else the directory to create it in.
+    ///
+    /// A new partition goes to the online directory with the fewest partitions. Full directories
+    /// are the last resort. Fails if all directories are offline.
+    pub fn dir_for(
         &self,
         partition: &TopicPartition,
         topic_id: TopicId,
     ) -> Result<&Arc<LogDir>, LogError> {
-        // Where an older topic's log is being deleted it is in the way; in a directory that failed it stays.
+        // An older topic's log blocks the name until it is deleted. Ignore such a log in a failed
+        // directory, where it cannot be deleted.
         let holds = |dir: &LogDir| {
             let log = dir.log(partition);
             log.is_some_and(|log| log.topic_id() == topic_id || !dir.is_offline())
@@ -198,57 +205,59 @@ impl LogDirs {
         })
     }
 
-    /// Deletes the folder of a partition that is not loaded, wherever it is.
+    /// Deletes the files of a partition that is not loaded from all online directories.
     pub(crate) fn delete_unloaded(&self, partition: &TopicPartition) -> Result<(), LogError> {
         let mut online = self.open.iter().filter(|dir| !dir.is_offline());
         online.try_for_each(|dir| dir.delete_unloaded(partition))
     }
 
-    /// Writes the checkpoints of all that work; what fails is logged, and takes its directory offline.
+    /// Writes the checkpoints of all online directories. A failure is logged and takes the
+    /// directory offline.
     pub fn checkpoint(&self) {
         for dir in self.open.iter().filter(|dir| !dir.is_offline()) {
             match dir.checkpoint() {
                 Ok(()) | Err(LogError::Closed) => {} // the broker is being stopped
                 Err(error) => {
-                    tracing::error!(dir = %dir.path().display(), %error, "write checkpoints");
+                    tracing::error!(dir = %dir.path().display(), %error, "failed to write checkpoints");
                 }
             }
         }
     }
 
-    /// The greatest broker epoch that a directory remembers, -1 for none.
+    /// Returns the highest broker epoch stored in any directory, or -1.
     pub fn last_broker_epoch(&self) -> i64 {
         let epochs = self.open.iter().map(|dir| dir.last_broker_epoch());
         epochs.max().unwrap_or(-1)
     }
 
-    /// The first producer id that no directory has seen in use.
+    /// Returns the first producer id that no directory has seen in use.
     pub fn next_producer_id(&self, known: i64) -> i64 {
         let ids = self.open.iter().map(|dir| dir.next_producer_id(known));
         ids.max().unwrap_or(known)
     }
 
-    /// Has every directory remember which producer ids are given away.
+    /// Records in every online directory that the producer ids below `next` are allocated.
     pub(crate) fn note_next_producer_id(&self, next: i64) {
         for dir in self.open.iter().filter(|dir| !dir.is_offline()) {
             if let Err(error) = dir.note_next_producer_id(next) {
-                tracing::warn!(dir = %dir.path().display(), %error, "cannot note the producer ids in use");
+                tracing::warn!(dir = %dir.path().display(), %error, "cannot save the producer ids in use");
             }
         }
     }
 
-    /// Closes all; what fails is logged.
+    /// Closes all directories and logs any errors.
     pub fn close(&self) {
         for dir in &self.open {
             if let Err(error) = dir.close() {
-                tracing::error!(dir = %dir.path().display(), %error, "close the log directory");
+                tracing::error!(dir = %dir.path().display(), %error, "failed to close the log directory");
             }
         }
     }
 }
 
-/// A copy of a partition in a second directory: nobody can tell which one is right.
-fn check_once(loaded: &LoadedLogs) -> Result<(), LogDirsError> {
+/// Fails if a partition exists in two directories, because the broker cannot tell which copy is
+/// correct.
+fn check_no_duplicates(loaded: &LoadedLogs) -> Result<(), LogDirsError> {
     let mut places: Vec<(&TopicPartition, &Path)> = Vec::new();
     places.extend(
         loaded
@@ -261,7 +270,7 @@ fn check_once(loaded: &LoadedLogs) -> Result<(), LogDirsError> {
     places.sort_unstable();
     let twice = places.windows(2).find(|pair| pair[0].0 == pair[1].0);
     match twice {
-        Some([(partition, one), (_, other)]) => Err(LogDirsError::Twice {
+        Some([(partition, one), (_, other)]) => Err(LogDirsError::DuplicatePartition {
             partition: (*partition).clone(),
             one: one.to_path_buf(),
             other: other.to_path_buf(),
@@ -290,7 +299,7 @@ mod tests {
     }
 
     fn create(dirs: &LogDirs, index: i32) -> PathBuf {
-        let home = dirs.home(&id(index), topic()).unwrap();
+        let home = dirs.dir_for(&id(index), topic()).unwrap();
         home.create_log(id(index), topic(), LogConfig::default())
             .unwrap();
         home.path().to_path_buf()
@@ -314,13 +323,13 @@ mod tests {
         let mut dirs = LogDirs::open(&paths, &options()).unwrap();
         assert_eq!(load(&mut dirs).unwrap().logs.len(), 6);
         for (index, home) in (0..).zip(&homes) {
-            assert_eq!(dirs.home(&id(index), topic()).unwrap().path(), home);
+            assert_eq!(dirs.dir_for(&id(index), topic()).unwrap().path(), home);
             assert_eq!(dirs.log(&id(index), topic()).unwrap().log_dir(), home);
         }
     }
 
     #[test]
-    fn one_that_cannot_be_opened_is_lost_and_the_others_serve() {
+    fn a_directory_that_cannot_be_opened_does_not_affect_other_directories() {
         let folder = tempfile::tempdir().unwrap();
         let paths = ["a", "file/b"].map(|name| folder.path().join(name));
         std::fs::write(folder.path().join("file"), "not a directory").unwrap();
@@ -329,7 +338,8 @@ mod tests {
         assert_eq!((dirs.offline_count(), dirs.is_offline()), (1, false));
         assert_eq!(dirs.lost().collect::<Vec<_>>(), [&paths[1]]);
         assert_eq!(create(&dirs, 0), paths[0]);
-        // Alone it is a reason not to start; so is one that is somebody else's, whatever the others are.
+        // Startup fails if this is the only directory, or if any directory belongs to another
+        // cluster.
         assert!(LogDirs::open(&paths[1..], &options()).is_err());
         let other = LogDirOptions::new("another", BrokerId(1), TailBudget::new(0));
         drop(dirs);
@@ -342,29 +352,29 @@ mod tests {
 
     // L-27, X-58
     #[test]
-    fn a_new_topic_of_the_name_does_not_need_the_directory_that_failed() {
+    fn a_recreated_topic_avoids_the_failed_directory() {
         let folder = tempfile::tempdir().unwrap();
         let paths = ["a", "b"].map(|name| folder.path().join(name));
         let dirs = LogDirs::open(&paths, &options()).unwrap();
         let (old, new) = (create(&dirs, 0), TopicId::random());
-        // While its directory works, the old one is in the way until it is deleted.
-        assert_eq!(dirs.home(&id(0), new).unwrap().path(), old);
+        // While its directory is online, the old log blocks the name until it is deleted.
+        assert_eq!(dirs.dir_for(&id(0), new).unwrap().path(), old);
         let obstacle = old.join("recovery-point-offset-checkpoint.tmp");
         std::fs::create_dir(&obstacle).unwrap();
         dirs.checkpoint();
         assert_eq!((dirs.offline_count(), dirs.is_offline()), (1, false));
-        assert_eq!(dirs.home(&id(0), topic()).unwrap().path(), old);
-        let home = dirs.home(&id(0), new).unwrap().path().to_path_buf();
+        assert_eq!(dirs.dir_for(&id(0), topic()).unwrap().path(), old);
+        let home = dirs.dir_for(&id(0), new).unwrap().path().to_path_buf();
         assert_ne!(home, old);
         assert!(dirs.log(&id(0), new).is_none());
-        let dir = dirs.home(&id(0), new).unwrap();
+        let dir = dirs.dir_for(&id(0), new).unwrap();
         dir.create_log(id(0), new, LogConfig::default()).unwrap();
-        assert_eq!(dirs.home(&id(0), new).unwrap().path(), home);
+        assert_eq!(dirs.dir_for(&id(0), new).unwrap().path(), home);
         assert_eq!(dirs.log(&id(0), new).unwrap().log_dir(), home);
         dirs.close();
         drop(dirs);
         std::fs::remove_dir(obstacle).unwrap();
-        // The old one is a stray at the next start.
+        // The old log is a stray at the next start.
         let mut dirs = LogDirs::open(&paths, &options()).unwrap();
         let known = |_: &TopicPartition, id: TopicId| (id == new).then(LogConfig::default);
         let loaded = dirs.load(&known).unwrap();
@@ -374,7 +384,7 @@ mod tests {
 
     // L-27
     #[tokio::test]
-    async fn last_directory_that_fails_is_reported() {
+    async fn all_failed_completes_when_the_last_directory_fails() {
         let folder = tempfile::tempdir().unwrap();
         let paths = ["a", "b"].map(|name| folder.path().join(name));
         let dirs = LogDirs::open(&paths, &options()).unwrap();
@@ -398,6 +408,9 @@ mod tests {
             dirs.close();
         }
         let mut dirs = LogDirs::open(&paths, &options()).unwrap();
-        assert!(matches!(load(&mut dirs), Err(LogDirsError::Twice { .. })));
+        assert!(matches!(
+            load(&mut dirs),
+            Err(LogDirsError::DuplicatePartition { .. })
+        ));
     }
 }

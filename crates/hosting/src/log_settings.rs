@@ -1,4 +1,4 @@
-//! The settings of a topic, as its log and the checks of its batches need them.
+//! Converts topic settings into log settings and batch validation options.
 
 use strandline_config::{CompressionType, TopicConfig};
 use strandline_log::LogConfig;
@@ -8,7 +8,7 @@ fn size(n: i32) -> usize {
     usize::try_from(n).unwrap_or(0)
 }
 
-/// What the log needs to know of a topic's settings.
+/// Returns the log settings for a topic.
 pub fn log_config(topic: &TopicConfig, producer_id_expiration_ms: i64) -> LogConfig {
     let unsigned = |n: i32| u32::try_from(n).unwrap_or(0);
     LogConfig {
@@ -37,7 +37,7 @@ pub fn log_config(topic: &TopicConfig, producer_id_expiration_ms: i64) -> LogCon
     }
 }
 
-/// What a produced batch of a topic is checked against.
+/// Returns the options for validating batches produced to a topic.
 pub(crate) fn validate_options(topic: &TopicConfig, full_check: bool) -> ValidateOptions {
     let codec = |compression, level| TargetCompression::Codec { compression, level };
     ValidateOptions {

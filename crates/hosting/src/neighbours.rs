@@ -1,4 +1,5 @@
-//! What the partitions of this broker know of the other brokers.
+//! The view of the cluster that all partitions of this broker share, and their signals to the ISR
+//! task.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32};
@@ -9,18 +10,18 @@ use strandline_metadata::ClusterImage;
 use strandline_types::BrokerId;
 use tokio::sync::Notify;
 
-/// The cluster, as of the metadata that the partitions here follow.
+/// The state of the cluster in the metadata that was last applied to the partitions.
 #[derive(Debug)]
 pub(crate) struct Neighbours {
     /// This broker.
     pub(crate) node_id: BrokerId,
     cluster: ArcSwap<ClusterImage>,
     config: Arc<LiveConfig>,
-    /// Told when a leader here may want another ISR.
+    /// Notified when a local leader may need an ISR change.
     pub(crate) isr_may_change: Notify,
-    /// A leader here lost records that other replicas have.
+    /// Whether a local replica has lost records that other replicas have.
     pub(crate) has_damage: AtomicBool,
-    /// By how much the leader epochs must rise to be above those in the logs of new leaders.
+    /// How much the leader epochs must be raised to exceed the epochs in the local logs, or 0.
     pub(crate) missing_epochs: AtomicU32,
 }
 
@@ -40,7 +41,7 @@ impl Neighbours {
         self.cluster.store(Arc::new(cluster.clone()));
     }
 
-    /// True if a broker with this epoch is part of the cluster, and is not about to stop.
+    /// Returns `true` if the broker is alive with this epoch and is not shutting down.
     pub(crate) fn may_join(&self, id: BrokerId, epoch: i64) -> bool {
         let cluster = self.cluster.load();
         let broker = cluster.broker(id);
@@ -51,14 +52,14 @@ impl Neighbours {
         self.cluster.load().is_alive(id)
     }
 
-    /// True if a broker is part of the cluster and in this rack.
+    /// Returns `true` if the broker is alive and in this rack.
     pub(crate) fn is_in_rack(&self, id: BrokerId, rack: &str) -> bool {
         let cluster = self.cluster.load();
         let broker = cluster.broker(id);
         broker.is_some_and(|broker| broker.is_alive() && broker.rack.as_deref() == Some(rack))
     }
 
-    /// `replica.lag.time.max.ms`.
+    /// Returns `replica.lag.time.max.ms`.
     pub(crate) fn max_lag_ms(&self) -> i64 {
         self.config.replica_lag_time_max_ms()
     }

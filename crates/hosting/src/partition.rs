@@ -1,7 +1,7 @@
-//! One partition on this broker: its log, its leadership, its waiters, its remote half.
+//! A partition on this broker: its log, leadership, waiting requests and tiered data.
 //!
-//! The log knows bytes and offsets; this type knows who may append, what is committed and who waits
-//! for it. Rules: P-9, P-10, P-80 … P-84, F-6, F-20, F-22.
+//! The log handles bytes and offsets. [`Partition`] decides whether appends are allowed, tracks the
+//! committed offset and completes waiting requests. Rules: P-9, P-10, P-80 … P-84, F-6, F-20, F-22.
 
 pub(crate) mod aborted;
 mod commit;
@@ -41,14 +41,14 @@ use crate::partition::waiters::Waiters;
 
 pub use error::{CommitError, PartitionError};
 
-/// How many replicas a partition has, by the metadata.
+/// The replicas of a partition according to the metadata.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Replicas {
-    /// With the leader.
+    /// The ISR, including the leader.
     in_sync: BrokerList,
     eligible: BrokerList,
     assigned: usize,
-    /// Without the replicas that a reassignment is adding.
+    /// The replication factor. It excludes replicas that a reassignment is adding.
     factor: usize,
 }
 
@@ -63,29 +63,31 @@ impl Replicas {
     }
 }
 
-/// A partition that this broker leads, or led and still has.
+/// A partition that this broker leads or follows.
 #[derive(Debug)]
 pub struct Partition {
-    /// Topic and number.
+    /// Topic and partition index.
     pub id: TopicPartition,
-    /// The part on a disk of this broker.
+    /// The local log.
     pub log: Arc<Log>,
-    /// The part in the bucket.
+    /// The partition's state in the bucket.
     pub remote: Arc<RemoteHalf>,
     leader_epoch: AtomicI32,
-    /// The epoch with which this broker began to lead without a break.
+    /// The epoch since which this broker has been leader without interruption.
     leads_since: AtomicI32,
     config: ArcSwap<TopicConfig>,
     replicas: ArcSwap<Replicas>,
-    /// What the leader knows of its followers.
+    /// Progress of the followers, while this broker leads.
     leader: Mutex<Option<LeaderState>>,
-    /// The leadership in which this broker found that its disk had lost records that other replicas have; -1 for none.
+    /// The leader epoch in which this broker found damaged local records that other replicas have,
+    /// or -1.
     damaged_in: AtomicI32,
-    /// The damage keeps this replica from following its leader.
+    /// Whether damage prevents this replica from truncating its log to follow the leader.
     cannot_truncate: AtomicBool,
-    /// The leader that this broker follows. Locked while something is done for it.
+    /// The leader that this broker follows. Every follower operation holds this lock.
     following: Mutex<FollowedLeader>,
-    /// The epoch of the leader whose last answer confirmed the log of this follower; -1 for none.
+    /// The leader epoch in which a fetch response confirmed that this follower's log does not
+    /// diverge, or -1.
     confirmed_in: AtomicI32,
     neighbours: Arc<Neighbours>,
     waiters: Waiters,
@@ -94,7 +96,7 @@ pub struct Partition {
 }
 
 impl Partition {
-    /// Takes over a log, as its leader or as a follower.
+    /// Creates a leader or follower partition for a log.
     pub(crate) fn new(
         log: Arc<Log>,
         id: TopicPartition,
@@ -135,10 +137,10 @@ impl Partition {
         partition
     }
 
-    /// Starts, or goes on, as the leader that the metadata says.
+    /// Becomes or remains leader for the epoch in `image`.
     pub(crate) fn become_leader(&self, image: &PartitionImage) {
         let epoch = image.leader_epoch;
-        // What is done for the last leader ends first.
+        // Let follower operations for the previous leader finish first.
         self.stop_following();
         let is_new = self.leader_epoch() != epoch;
         self.replicas.store(Arc::new(Replicas::of(image)));
@@ -147,9 +149,10 @@ impl Partition {
                 .missing_epochs
                 .fetch_max(seen.abs_diff(epoch) + 1, Ordering::Relaxed);
         }
-        // The log first: an append with the old epoch must not follow one with the new.
+        // Update the log first, so that no append with the old epoch follows an append with the new
+        // epoch.
         if is_new && let Err(e) = self.log.begin_leadership(epoch) {
-            tracing::error!(partition = %self.id, error = %e, "leader epoch is not recorded");
+            tracing::error!(partition = %self.id, error = %e, "failed to record the leader epoch");
         }
         if self.remote.leadership.epoch().is_none() {
             self.leads_since.store(epoch, Ordering::Release);
@@ -160,8 +163,10 @@ impl Partition {
         self.commit_written();
     }
 
-    /// Another broker leads now, or none: nothing is appended or uploaded any more, and waiting requests fail with
-    /// NOT_LEADER_OR_FOLLOWER. The order matters: after the log refuses appends, no request can begin to wait.
+    /// Steps down as leader. Appends and uploads stop, and waiting requests fail with
+    /// NOT_LEADER_OR_FOLLOWER.
+    ///
+    /// The order matters: once the log rejects appends, no new request can start waiting.
     pub(crate) fn end_leadership(&self) {
         self.log.end_leadership(self.leader_epoch());
         *self.leader.lock() = None;
@@ -169,36 +174,36 @@ impl Partition {
         self.waiters.fail(CommitError::NotLeader);
     }
 
-    /// True if this broker has led the partition since this epoch without a break.
+    /// Returns `true` if this broker has been leader without interruption since `epoch`.
     fn has_led_since(&self, epoch: LeaderEpoch) -> bool {
         let is_leader = self.remote.leadership.epoch().is_some();
         is_leader && self.leads_since.load(Ordering::Acquire) <= epoch
     }
 
-    /// The epoch of this leadership.
+    /// Returns the epoch of this broker's current or last leadership.
     pub fn leader_epoch(&self) -> LeaderEpoch {
         self.leader_epoch.load(Ordering::Acquire)
     }
 
-    /// The settings in force.
+    /// Returns the current topic settings.
     pub fn config(&self) -> Arc<TopicConfig> {
         self.config.load_full()
     }
 
-    /// Puts new settings in force.
+    /// Applies new settings.
     pub fn set_config(&self, config: Arc<TopicConfig>, log: LogConfig) {
         self.log.update_config(log);
         self.config.store(config);
-        // Fewer replicas may be enough now.
+        // `min.insync.replicas` may have been lowered.
         self.commit_written();
     }
 
-    /// What a produced batch is checked against.
+    /// Returns the options for validating produced batches.
     pub fn validate_options(&self, full_check: bool) -> ValidateOptions {
         log_settings::validate_options(&self.config.load(), full_check)
     }
 
-    /// Compares the epoch that a client knows with ours; -1 is no epoch (F-22). Errors: also if this broker does not lead.
+    /// Checks that this broker is leader with the client's epoch. -1 matches any epoch (F-22).
     pub fn check_epoch(&self, client_epoch: LeaderEpoch) -> Result<(), PartitionError> {
         let ours = self.leader_epoch();
         if self.remote.leadership.epoch().is_none() {
@@ -207,12 +212,13 @@ impl Partition {
         compare_epochs(client_epoch, ours)
     }
 
-    /// Returns when another batch may be appended: what is accepted and not written yet is bounded.
+    /// Waits until another batch may be appended. This limits the bytes that are accepted but not
+    /// yet written.
     pub async fn wait_for_room(&self) {
         self.room.wait(&self.log).await;
     }
 
-    /// Appends a validated batch. It is readable, and acknowledged, once it is written.
+    /// Appends a validated batch without waiting for the write. See [`Partition::acknowledged`].
     pub fn append(&self, batch: Batch, now_ms: i64) -> Result<Appended, AppendError> {
         self.append_checked(batch, AppendChecks::default(), now_ms)
     }
@@ -226,23 +232,23 @@ impl Partition {
         let epoch = self.leader_epoch();
         let appended = self.log.append_checked(batch, epoch, checks, now_ms)?;
         if self.replicas.load().assigned > 1 {
-            // Followers write it at the same time as the leader.
+            // Followers fetch the batch while the leader is still writing it.
             self.waiters.wake_readers();
         }
         Ok(appended)
     }
 
-    /// Wakes `notify` at each change of what can be read here (F-6).
+    /// Wakes `notify` at the next change that readers can see (F-6).
     pub fn watch(&self, notify: &Arc<Notify>) {
         self.waiters.watch(notify);
     }
 
-    /// Leaves this broker: nobody waits here any longer.
+    /// Fails all waiting requests because this broker stops serving the partition.
     pub fn resign(&self) {
         self.waiters.fail(CommitError::NotLeader);
     }
 
-    /// Deletes the partition here; those who wait are told before.
+    /// Fails all waiting requests and then deletes the local log.
     pub fn delete(&self) -> Result<(), LogError> {
         self.waiters.fail(CommitError::Deleted);
         self.log.delete()
@@ -258,8 +264,8 @@ impl Partition {
         let is_new = target > self.log.log_start_offset();
         self.log
             .delete_records_to(target)
-            // What is deleted stays deleted, also over a kill. Also where it was deleted before: that
-            // request may have failed, or be at it still.
+            // The deletion must survive a crash. Persist even if the log start did not move: the
+            // earlier request may have failed or may still be running.
             .and_then(|_| self.log.persist_log_start())?;
         if is_new {
             self.waiters.wake_readers();
@@ -268,7 +274,7 @@ impl Partition {
     }
 }
 
-/// F-22.
+/// Checks a client's leader epoch against the current epoch (F-22).
 fn compare_epochs(client_epoch: LeaderEpoch, ours: LeaderEpoch) -> Result<(), PartitionError> {
     match client_epoch {
         e if e < 0 || e == ours => Ok(()),

@@ -1,4 +1,4 @@
-//! Ids for idempotent producers, which no producer had before. Rules: T-5.
+//! Allocates unique ids for idempotent producers. Rules: T-5.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
@@ -12,14 +12,14 @@ use strandline_types::BrokerId;
 use crate::host::Host;
 use crate::log_dirs::LogDirs;
 
-/// Producer ids of the block that this broker was given (T-5).
+/// Hands out producer ids from the block allocated to this broker (T-5).
 #[derive(Debug)]
 pub struct ProducerIds {
     broker_epoch: i64,
     node_id: BrokerId,
-    /// They remember which ids were given away, also after older metadata were restored.
+    /// The log directories record the allocated ids, in case older metadata is restored.
     log_dirs: Arc<LogDirs>,
-    /// Blocks begin at this id, or above it.
+    /// Lower bound for new blocks.
     lowest: AtomicI64,
     block: Mutex<Option<ProducerIdBlock>>,
     fetching: tokio::sync::Mutex<()>,
@@ -30,13 +30,13 @@ fn stopping() -> RequestError {
     RequestError::Unavailable("the broker is stopping".to_owned())
 }
 
-/// More ids than a run of the broker gives away: a thousand a second, for fifty days.
-const IDS_OF_A_RUN: i64 = 1 << 32;
-/// Longest wait for a block of ids, those who wait before included.
-const BLOCK_PATIENCE: Duration = Duration::from_secs(30);
+/// Upper bound of the ids that a broker allocates between restarts: 1,000 per second for 50 days.
+const IDS_PER_RUN: i64 = 1 << 32;
+/// Timeout for getting a block of ids, including time spent in the queue.
+const BLOCK_TIMEOUT: Duration = Duration::from_secs(30);
 
 impl ProducerIds {
-    /// For this run of the broker.
+    /// Creates the allocator for this run of the broker.
     pub fn new(node_id: BrokerId, host: &Host) -> Self {
         Self {
             broker_epoch: host.controller.broker_epoch(),
@@ -49,21 +49,24 @@ impl ProducerIds {
         }
     }
 
-    /// Leaves out what earlier runs may have given away without restored metadata knowing of it. Otherwise the first batches
-    /// of a new producer could look like those of an older one, of which only the bucket knows, and be dropped. The
-    /// broker epoch is above those of all earlier runs.
+    /// Skips all ids that earlier runs may have allocated but that are missing from restored
+    /// metadata.
+    ///
+    /// Otherwise a new producer could reuse an id that only the bucket knows, and its first batches
+    /// could be dropped as duplicates. This relies on the broker epoch being higher than in all
+    /// earlier runs.
     pub fn skip_lost(&self) {
-        let lowest = self.broker_epoch.saturating_mul(IDS_OF_A_RUN);
+        let lowest = self.broker_epoch.saturating_mul(IDS_PER_RUN);
         self.lowest.store(lowest, Ordering::Relaxed);
     }
 
-    /// An id that was never given before, in the whole cluster.
+    /// Returns an id that has never been used in the cluster.
     ///
     /// # Errors
-    /// Those of the allocation of a block; a request waits no longer than one allocation may take.
+    /// Fails if the allocation of a new block fails or times out.
     pub async fn next(&self, metadata: &Metadata) -> Result<i64, RequestError> {
         let next = self.wait_for_next(metadata);
-        let next = self.clock.timeout(BLOCK_PATIENCE, next).await;
+        let next = self.clock.timeout(BLOCK_TIMEOUT, next).await;
         next.unwrap_or(Err(RequestError::Timeout))
     }
 
@@ -72,7 +75,7 @@ impl ProducerIds {
             if let Some(id) = self.take() {
                 return Ok(id);
             }
-            // One block is fetched for all who wait.
+            // All waiting requests share one allocation.
             let _fetching = self.fetching.lock().await;
             if let Some(id) = self.take() {
                 return Ok(id);

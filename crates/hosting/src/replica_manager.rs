@@ -1,4 +1,4 @@
-//! The partitions of this broker, kept equal to the metadata. Rules: A-23, G-61, R-9, X-58.
+//! Keeps this broker's partitions in line with the metadata. Rules: A-23, G-61, R-9, X-58.
 
 mod reports;
 mod restoring;
@@ -26,19 +26,19 @@ use crate::partition::remote_half::RemoteHalf;
 use crate::partition::{Partition, PartitionError};
 use crate::throttles::Throttles;
 
-/// Between two log lines about logs that cannot be made, in ms.
+/// Time between log lines about logs that cannot be created, in ms.
 const REPEATED_LINE_INTERVAL_MS: i64 = 10_000;
 
-/// A topic as this broker holds it.
+/// A topic's partitions on this broker.
 #[derive(Debug, Clone)]
 struct HostedTopic {
     image: Arc<TopicImage>,
     overrides: Arc<BTreeMap<String, String>>,
-    /// By index; `Err` for a partition that is here but cannot be served.
+    /// Partitions that this broker leads, by index. `Err` if the partition cannot be served.
     partitions: HashMap<i32, Result<Arc<Partition>, PartitionError>>,
-    /// Partitions that are here and that another broker leads, or none.
+    /// Partitions that have another leader or no leader.
     followed: HashMap<i32, Arc<Partition>>,
-    /// Partitions that should be followed, and whose logs cannot be opened or made.
+    /// Follower partitions whose logs cannot be opened or created.
     unopened: HashSet<i32>,
 }
 
@@ -48,39 +48,39 @@ struct Index {
     names: HashMap<TopicId, TopicName>,
 }
 
-/// What a change of the metadata did here.
+/// The local effects of a metadata change.
 #[derive(Debug, Default)]
 pub struct Applied {
     /// Partitions that this broker leads from now on.
     pub started: Vec<Arc<Partition>>,
-    /// Partitions that this broker led before, with a new leader epoch. Another one may have led between the two.
+    /// Partitions that this broker still leads, in a new epoch. Another broker may have led in between.
     pub leads_anew: Vec<Arc<Partition>>,
-    /// Partitions that this broker leads no longer.
+    /// Partitions that this broker no longer leads.
     pub resigned: Vec<Arc<Partition>>,
-    /// Topics that are gone.
+    /// Deleted topics.
     pub deleted: Vec<TopicName>,
-    /// Their partitions, served or not.
+    /// Partitions of the deleted topics, even if they were not being served.
     pub stopped: Vec<Stopped>,
-    /// Partitions that are to be led here once the bucket has answered.
+    /// Partitions to compare with the bucket before this broker leads them.
     to_compare: Vec<TopicPartition>,
 }
 
-/// A partition that is gone from this broker; what it has in the bucket is still there (S-24).
+/// A partition that was deleted locally. Its objects are still in the bucket (S-24).
 #[derive(Debug)]
 pub struct Stopped {
-    /// Topic and number.
+    /// Topic and partition index.
     pub id: TopicPartition,
-    /// The last one.
+    /// The partition's last leader epoch.
     pub leader_epoch: LeaderEpoch,
-    /// What it has in the bucket.
+    /// The partition's state in the bucket.
     pub remote: Arc<RemoteHalf>,
 }
 
-/// Partitions that must be compared with the bucket before they may take anything: their folder is gone, their log
-/// directory does not vouch for its records, or this broker leads although it was not in sync.
+/// Partitions that must be compared with the bucket before they accept appends. Their log is
+/// missing, their log directory may lack records, or their election was unclean.
 #[derive(Debug, Default)]
 struct Restoring {
-    /// The metadata is applied for the first time: what it names existed before.
+    /// Whether this is the first image, whose partitions all existed before this run.
     is_first_time: bool,
     doubtful_dirs: Vec<PathBuf>,
     waiting: HashSet<TopicPartition>,
@@ -93,25 +93,25 @@ pub struct ReplicaManager {
     config: Arc<LiveConfig>,
     log_dirs: Arc<LogDirs>,
     tier: Option<Arc<RemoteTier>>,
-    /// The bucket, if it is a directory.
+    /// Path of the bucket, if it is a local directory.
     store_folder: Option<Arc<Path>>,
     index: ArcSwap<Index>,
-    /// One change of `index` at a time.
+    /// Serializes changes of `index`.
     changing: Mutex<()>,
-    /// Partitions whose local copy may not be all there is.
+    /// Partitions whose local log may be incomplete.
     restoring: Mutex<Restoring>,
-    restores_more: Notify,
-    /// Folders that could not be opened; their partitions answer with an error.
+    restore_queued: Notify,
+    /// Partitions whose logs could not be opened. Requests for them fail.
     broken: Mutex<HashSet<TopicPartition>>,
     neighbours: Arc<Neighbours>,
     throttles: Throttles,
-    uncreated: Throttle,
+    create_errors: Throttle,
     clock: Clock,
 }
 
 impl ReplicaManager {
-    /// Without any partition yet. `broken` are those whose logs cannot be opened; `doubtful_dirs` are the log
-    /// directories that may lack records.
+    /// Creates an empty manager. `broken` lists the partitions whose logs cannot be opened.
+    /// `doubtful_dirs` lists the log directories that may lack records.
     pub fn new(
         node_id: BrokerId,
         config: Arc<LiveConfig>,
@@ -139,9 +139,9 @@ impl ReplicaManager {
             index: ArcSwap::default(),
             changing: Mutex::new(()),
             restoring: Mutex::new(restoring),
-            restores_more: Notify::new(),
+            restore_queued: Notify::new(),
             broken: Mutex::new(broken),
-            uncreated: Throttle::new(REPEATED_LINE_INTERVAL_MS),
+            create_errors: Throttle::new(REPEATED_LINE_INTERVAL_MS),
             clock,
         }
     }
@@ -167,19 +167,19 @@ impl ReplicaManager {
         topic.find(index)
     }
 
-    /// Finds a partition that this broker follows: by the id of its topic, or by the name if no topic has that id.
+    /// Finds a follower partition by topic id, or by name if the id is unknown.
     pub fn follower(&self, topic: &str, id: TopicId, index: i32) -> Option<Arc<Partition>> {
         let topics = self.index.load();
         let name = topics.names.get(&id).map_or(topic, TopicName::as_str);
         topics.by_name.get(name)?.followed.get(&index).cloned()
     }
 
-    /// The cold tier of this broker, if it has one.
+    /// Returns the cold tier, if it is enabled.
     pub fn tier(&self) -> Option<&Arc<RemoteTier>> {
         self.tier.as_ref()
     }
 
-    /// Limits how fast replicas catch up.
+    /// Returns the replication throttles.
     pub fn throttles(&self) -> &Throttles {
         &self.throttles
     }
@@ -188,17 +188,17 @@ impl ReplicaManager {
         &self.neighbours
     }
 
-    /// The partitions that this broker leads and serves.
+    /// Returns the partitions that this broker leads and serves.
     pub fn led(&self) -> Vec<Arc<Partition>> {
-        self.of_topics(|_| true)
+        self.led_matching(|_| true)
     }
 
-    /// All partitions that have an open log on this broker.
+    /// Returns all partitions that have an open log on this broker.
     pub fn led_and_followed(&self) -> Vec<Arc<Partition>> {
         [self.led(), self.followed()].concat()
     }
 
-    /// The partitions here that other brokers lead.
+    /// Returns the partitions that this broker follows.
     pub fn followed(&self) -> Vec<Arc<Partition>> {
         let topics = self.index.load();
         let topics = topics.by_name.values();
@@ -207,9 +207,12 @@ impl ReplicaManager {
             .collect()
     }
 
-    /// The partitions of the topics whose settings are `wanted`. Of the others one partition is
-    /// looked at each: there may be thousands that nobody uses, whose memory is cold.
-    pub(crate) fn of_topics(&self, wanted: impl Fn(&TopicConfig) -> bool) -> Vec<Arc<Partition>> {
+    /// Returns the leader partitions of topics whose settings match `wanted`. Checks only one
+    /// partition per topic, to avoid touching the memory of thousands of idle partitions.
+    pub(crate) fn led_matching(
+        &self,
+        wanted: impl Fn(&TopicConfig) -> bool,
+    ) -> Vec<Arc<Partition>> {
         let topics = self.index.load();
         let mut found = Vec::new();
         for topic in topics.by_name.values() {
@@ -221,7 +224,7 @@ impl ReplicaManager {
         found
     }
 
-    /// Makes this broker what the image says. Blocks on the disk; one call at a time.
+    /// Applies a metadata image to the partitions. Blocks on the disk. Calls are serialized.
     pub fn apply(&self, image: &Image) -> Applied {
         let _changing = self.changing.lock();
         self.neighbours.set_cluster(image.cluster());
@@ -257,17 +260,17 @@ impl ReplicaManager {
         }
         self.index.store(Arc::new(next));
         self.restoring.lock().is_first_time = false;
-        // What restores them looks into the index.
-        self.ask_bucket(std::mem::take(&mut applied.to_compare));
+        // Do this last, because the restore task reads the new index.
+        self.queue_restores(std::mem::take(&mut applied.to_compare));
         applied
     }
 
-    /// True when a partition of this start could not be opened.
+    /// Returns `true` if a partition could not be opened at startup.
     pub(crate) fn has_broken(&self) -> bool {
         !self.broken.lock().is_empty()
     }
 
-    /// True when [`ReplicaManager::apply`] may start a partition that it could not start before.
+    /// Returns `true` if [`ReplicaManager::apply`] should retry partitions that failed to start.
     pub fn has_failed(&self) -> bool {
         self.index.load().by_name.values().any(|t| t.has_failed())
     }
@@ -283,8 +286,8 @@ impl ReplicaManager {
         RemoteHalf::new(self.tier.clone(), store, id, interval_ms)
     }
 
-    /// Settings of all partitions anew, after those of the broker have changed. Blocks as
-    /// [`ReplicaManager::apply`]: a partition that is being started may have looked at the old ones.
+    /// Reapplies topic settings after the broker's settings changed. Waits for a concurrent
+    /// [`ReplicaManager::apply`], which may start partitions with the old settings.
     pub fn refresh_configs(&self) {
         let _changing = self.changing.lock();
         let topics = self.index.load();
@@ -306,14 +309,14 @@ impl ReplicaManager {
         let kind = TopicKind::of(name);
         let (config, errors) = TopicConfig::resolve_stored(overrides, &broker, kind);
         for error in errors.iter() {
-            tracing::warn!(topic = %name, %error, "a stored topic setting is not applied");
+            tracing::warn!(topic = %name, %error, "ignoring an invalid stored topic setting");
         }
         Arc::new(config)
     }
 
     fn configure(&self, partition: &Partition, config: &Arc<TopicConfig>) {
         let mut log = log_config(config, self.config.producer_id_expiration_ms());
-        // Their coordinators read all of it at each start.
+        // Keep internal topics small: coordinators read them in full at each start.
         log.rolls_early = partition.id.topic.is_internal();
         partition.set_config(Arc::clone(config), log);
     }
@@ -360,7 +363,7 @@ impl ReplicaManager {
             }
             let hosted = match known {
                 Some(partition) if self.may_lack_tiered(Some(&partition.log), p, &config) => {
-                    // It may have been deposed and elected again between two images.
+                    // This broker may have lost and regained leadership between two images.
                     partition.end_leadership();
                     partition.stop_following();
                     applied.to_compare.push(partition.id.clone());
@@ -400,9 +403,9 @@ impl ReplicaManager {
     ) -> Result<Arc<Partition>, PartitionError> {
         let id = TopicPartition::new(topic.name().clone(), index);
         let local = self.local_log(&id, topic.id())?;
-        if self.must_ask_bucket(&id, local.as_deref(), image, config) {
+        if self.needs_restore(&id, local.as_deref(), image, config) {
             applied.to_compare.push(id);
-            // Retriable: clients come back until the bucket has answered (F-21).
+            // Clients retry until the comparison with the bucket is done (F-21).
             return Err(PartitionError::NotLeader);
         }
         let partition = self.open(topic, index, image, config)?;
@@ -410,7 +413,7 @@ impl ReplicaManager {
         Ok(partition)
     }
 
-    /// The log that was loaded at start, or left by what this broker hosted before. Errors: there may be one that cannot be opened.
+    /// Returns the existing local log. Fails if a log may exist but cannot be opened.
     fn local_log(
         &self,
         id: &TopicPartition,
@@ -420,15 +423,15 @@ impl ReplicaManager {
             return Err(PartitionError::Storage);
         }
         let local = self.log_dirs.log(id, topic_id);
-        if local.is_none() && self.may_lie_in_lost_dir() {
-            tracing::error!(partition = %id, "not found, and a log directory is offline: offline too");
+        if local.is_none() && self.may_be_in_lost_dir() {
+            tracing::error!(partition = %id, "log not found while a log directory is offline: the partition stays offline");
             self.broken.lock().insert(id.clone());
             return Err(PartitionError::Storage);
         }
         Ok(local)
     }
 
-    /// Opens a partition with the log that is here, or with a new one.
+    /// Opens a partition, creating its log if needed.
     fn open(
         &self,
         topic: &Arc<TopicImage>,
@@ -443,12 +446,12 @@ impl ReplicaManager {
             Some(log) => log,
             None => self
                 .log_dirs
-                .home(&id, topic.id())
+                .dir_for(&id, topic.id())
                 .and_then(|dir| dir.create_log(id.clone(), topic.id(), log_config))
                 .map_err(|e| {
-                    // It is tried again with each change of the metadata.
-                    if let Some(more) = self.uncreated.pass(self.clock.monotonic_ms()) {
-                        tracing::error!(partition = %id, error = %e, more, "create log");
+                    // Every metadata change retries this, so limit the log lines.
+                    if let Some(suppressed) = self.create_errors.pass(self.clock.monotonic_ms()) {
+                        tracing::error!(partition = %id, error = %e, suppressed, "failed to create log");
                     }
                     PartitionError::Storage
                 })?,
@@ -462,19 +465,19 @@ impl ReplicaManager {
             remote,
             (&self.neighbours, &self.clock),
         );
-        self.configure(&partition, config); // as above
+        self.configure(&partition, config);
         Ok(partition)
     }
 
-    /// What is not found at start may be in a directory that could not be opened; made anew it would
-    /// have two logs when that one comes back.
-    fn may_lie_in_lost_dir(&self) -> bool {
+    /// Returns `true` if a log that is missing at startup may be in an offline directory.
+    /// Recreating it would leave two logs once that directory is back.
+    fn may_be_in_lost_dir(&self) -> bool {
         self.restoring.lock().is_first_time && self.log_dirs.lost().next().is_some()
     }
 }
 
 impl HostedTopic {
-    /// A log could not be made; perhaps it can now.
+    /// Returns `true` if a log could not be opened or created and should be retried.
     fn has_failed(&self) -> bool {
         let mut led = self.partitions.values();
         !self.unopened.is_empty() || led.any(|p| matches!(p, Err(PartitionError::Storage)))

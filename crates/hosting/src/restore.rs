@@ -1,4 +1,5 @@
-//! Partitions whose local copy is lost, or may lack records, come back from the bucket.
+//! Background task that restores partitions from the bucket if their local log is lost or may lack
+//! records.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -11,7 +12,7 @@ use crate::host::Host;
 use crate::restored_log::RestoreError;
 use crate::vouching::vouch_again;
 
-/// Partitions that are asked for at the same time.
+/// Number of partitions that are restored concurrently.
 const PARALLEL: usize = 16;
 const BACKOFF: BackoffOptions = BackoffOptions {
     base: Duration::from_millis(200),
@@ -19,7 +20,7 @@ const BACKOFF: BackoffOptions = BackoffOptions {
     jitter: 0.2,
 };
 
-/// Restores what waits for it, until shutdown.
+/// Starts the task, which restores queued partitions until shutdown.
 pub fn start(host: &Host, shutdown: &Shutdown) {
     let (host, shutdown) = (host.clone(), shutdown.clone());
     host.tasks
@@ -36,14 +37,14 @@ pub fn start(host: &Host, shutdown: &Shutdown) {
                 vouch_again(&host).await;
                 tokio::select! {
                     () = shutdown.cancelled() => return,
-                    () = host.replicas.restores_more() => {}
+                    () = host.replicas.restore_queued() => {}
                 }
             }
         });
 }
 
-/// Tries once to restore each partition that waits for the bucket. How long to wait before the next try; `None` if none
-/// was waiting.
+/// Tries once to restore each queued partition. Returns the delay before the next attempt, or
+/// `None` if the queue was empty.
 pub async fn restore_waiting(
     host: &Host,
     backoffs: &mut HashMap<TopicPartition, Backoff>,
@@ -67,11 +68,11 @@ pub async fn restore_waiting(
             wait = wait.max(backoff.next_delay());
             // The logs are closed because this node is stopping. The next start restores the partition.
             if !matches!(error, RestoreError::Local(LogError::Closed)) {
-                tracing::warn!(partition = %id, %error, "not restored from the bucket yet");
+                tracing::warn!(partition = %id, %error, "the partition is not restored from the bucket yet, will try again");
             }
         }
     }
-    // Another broker may lead some of them by now.
+    // Another broker may lead some of these partitions by now.
     if !missing_epochs.is_empty() && host.controller.has_newest_metadata().await {
         let still_here = host.replicas.to_restore();
         missing_epochs.retain(|(id, _)| still_here.contains(id));
@@ -80,10 +81,10 @@ pub async fn restore_waiting(
     if let Ok(by @ 1..) = u32::try_from(by.unwrap_or(0)) {
         tracing::warn!(
             by,
-            "the metadata are older than the bucket (a restored backup?): raising the leader epochs"
+            "the metadata is older than the bucket (a restored backup?): raising the leader epochs"
         );
         if let Err(error) = host.controller.raise_leader_epochs(by).await {
-            tracing::warn!(%error, "leader epochs are not raised yet");
+            tracing::warn!(%error, "failed to raise the leader epochs, will try again");
             wait = wait.max(BACKOFF.base);
         }
     }

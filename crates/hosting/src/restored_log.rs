@@ -1,4 +1,4 @@
-//! A partition's local log, compared with the bucket, or made anew where its tiered records end.
+//! Compares a partition's local log with the bucket, and recreates it at the tiered end if needed.
 
 use std::sync::Arc;
 
@@ -12,32 +12,32 @@ use crate::lineage::{epochs_of, has_tiered_records};
 use crate::log_dirs::LogDirs;
 use crate::partition::remote_half::RemoteHalf;
 
-/// Why a partition is not restored yet; the next try may succeed.
+/// An error from restoring a partition. A retry may succeed.
 #[derive(Debug, thiserror::Error)]
 pub enum RestoreError {
-    /// The store does not say what it has.
+    /// A request to the store failed.
     #[error(transparent)]
     Remote(#[from] TieringError),
-    /// The bucket has seen greater leader epochs than the metadata.
+    /// The bucket has higher leader epochs than the metadata.
     #[error(
-        "the metadata are older than the bucket, which has seen leader epoch {bucket} and not {ours}"
+        "the metadata is older than the bucket: the leader epoch is {bucket} in the bucket and {ours} in the metadata"
     )]
     OlderMetadata {
-        /// The greatest epoch in the bucket.
+        /// The highest epoch in the bucket.
         bucket: LeaderEpoch,
-        /// The epoch of this leadership.
+        /// The leader epoch in the metadata.
         ours: LeaderEpoch,
     },
-    /// The local log cannot be made.
-    #[error("the local log cannot be made: {0}")]
+    /// The local log cannot be created.
+    #[error("the local log cannot be created: {0}")]
     Local(#[from] LogError),
-    /// It panicked.
+    /// The restore job panicked.
     #[error(transparent)]
     Panicked(#[from] PoolError),
 }
 
-/// Keeps earlier leaders from the bucket, so that they add nothing after it was compared with the log. A replica that was frozen
-/// may still believe that it leads.
+/// Fences earlier leaders so that they cannot upload after the bucket was compared with the log. A
+/// replica that was paused may still believe it is the leader.
 pub(crate) async fn take_over(
     remote: &RemoteHalf,
     image: &PartitionImage,
@@ -46,7 +46,7 @@ pub(crate) async fn take_over(
     let (chain, ours) = (remote.open().await?, image.leader_epoch);
     let bucket = chain.view().manifest().leader_epoch;
     if !image.had_other_replicas() {
-        // Nobody else led it.
+        // No other broker has led this partition.
         return match bucket < ours {
             true => Ok(()),
             false => Err(RestoreError::OlderMetadata { bucket, ours }),
@@ -60,17 +60,17 @@ pub(crate) async fn take_over(
             bucket: by_epoch,
             ours,
         }),
-        // What is left there is removed once the partition is served.
+        // The remaining objects are deleted once the partition is served.
         Err(TieringError::Deleted) => Ok(()),
         taken => Ok(taken?),
     }
 }
 
-/// What the bucket has of a partition; `None` when it has nothing.
+/// Returns the state needed to start a log at the tiered end, or `None` if nothing was tiered.
 pub(crate) async fn remote_start(remote: &RemoteHalf) -> Result<Option<RemoteStart>, RestoreError> {
     let remote = remote.open().await?;
     let view = remote.view();
-    // Everything may have expired; the offsets below the log start were used all the same.
+    // Even if all segments have expired, offsets below the log start must not be reused.
     let next_offset = view.end_offset().unwrap_or(view.log_start_offset());
     if next_offset == 0 {
         return Ok(None);
@@ -81,7 +81,7 @@ pub(crate) async fn remote_start(remote: &RemoteHalf) -> Result<Option<RemoteSta
             let (topic, partition) = (&remote.id().topic, remote.id().partition);
             tracing::error!(
                 %topic, partition, %error,
-                "the state of the producers is lost: batches that idempotent producers repeat now may be stored twice"
+                "the state of the producers is lost: batches that idempotent producers retry now may be stored twice"
             );
             None
         }
@@ -95,8 +95,9 @@ pub(crate) async fn remote_start(remote: &RemoteHalf) -> Result<Option<RemoteSta
     }))
 }
 
-/// Makes way for a log that begins at the tiered end. Records that the bucket does not have are set aside, not deleted.
-fn make_way(log: &Log, start: &RemoteStart) -> Result<(), LogError> {
+/// Removes the local log so that a new log can start at the tiered end. If it has records that are
+/// not in the bucket, it is set aside instead of deleted.
+fn discard_local_log(log: &Log, start: &RemoteStart) -> Result<(), LogError> {
     let (partition, local, tiered) = (log.partition(), log.log_end_offset(), start.next_offset);
     let is_in_bucket = |epoch| {
         let there = start.leader_epochs.end_offset_for(epoch, tiered);
@@ -116,7 +117,7 @@ fn make_way(log: &Log, start: &RemoteStart) -> Result<(), LogError> {
     Ok(())
 }
 
-/// Opens the local log, or makes it anew at the end of what is tiered; blocks on the disk.
+/// Opens the local log, or recreates it at the tiered end. Blocks on the disk.
 pub(crate) fn open_log(
     dirs: &LogDirs,
     id: &TopicPartition,
@@ -124,32 +125,33 @@ pub(crate) fn open_log(
     config: LogConfig,
     start: Option<RemoteStart>,
 ) -> Result<Arc<Log>, LogError> {
-    let dir = dirs.home(id, topic_id)?;
+    let dir = dirs.dir_for(id, topic_id)?;
     match (dirs.log(id, topic_id), start) {
         (Some(log), Some(mut start))
             if !has_tiered_records(&log, &start.leader_epochs, start.next_offset) =>
         {
             if log.is_log_start_known() {
-                // 6.6: the bucket learns later what DeleteRecords took here.
+                // 6.6: the bucket may not reflect the latest DeleteRecords yet.
                 let known = log.log_start_offset().min(start.next_offset);
                 start.log_start_offset = start.log_start_offset.max(known);
             }
-            make_way(&log, &start)?;
+            discard_local_log(&log, &start)?;
             let log = dir.create_log_at(id.clone(), topic_id, config, &start)?;
             log.persist_log_start()?;
             Ok(log)
         }
         (Some(log), Some(start)) => {
             if !log.is_log_start_known() {
-                // S-20: where the bucket ends before the disk begins, what lies between was deleted while the tier
-                // was switched off, and the history below it is no part of the log any more.
+                // S-20: if the bucket ends before the local log starts, the records in between were
+                // deleted while tiering was disabled. The tiered records are then no longer part of
+                // the log.
                 let local_start = log.local_log_start_offset();
                 let is_joined = start.next_offset >= local_start;
                 let log_start = if is_joined {
                     start.log_start_offset
                 } else {
                     let tiered = start.next_offset;
-                    tracing::warn!(partition = %id, tiered, local_start, "the bucket ends before the disk begins");
+                    tracing::warn!(partition = %id, tiered, local_start, "the tiered records end before the local log starts: only the local records stay readable");
                     local_start
                 };
                 log.restore_log_start_offset(log_start)?;
@@ -190,15 +192,15 @@ mod tests {
         }
     }
 
-    /// A folder for the log of one partition.
-    struct Place {
+    /// A log directory with one partition.
+    struct Fixture {
         folder: tempfile::TempDir,
         id: TopicPartition,
         topic_id: TopicId,
         config: LogConfig,
     }
 
-    impl Place {
+    impl Fixture {
         fn new() -> Self {
             Self {
                 folder: tempfile::tempdir().unwrap(),
@@ -218,9 +220,12 @@ mod tests {
             dirs
         }
 
-        /// A log of what begins at 1000, with the history from 40 on in the bucket.
+        /// Creates a local log that starts at offset 1000, with tiered records from offset 40.
         fn make(&self, dirs: &LogDirs) -> Arc<Log> {
-            let (dir, id) = (dirs.home(&self.id, self.topic_id).unwrap(), self.id.clone());
+            let (dir, id) = (
+                dirs.dir_for(&self.id, self.topic_id).unwrap(),
+                self.id.clone(),
+            );
             dir.create_log_at(id, self.topic_id, self.config.clone(), &start(40, 1000))
                 .unwrap()
         }
@@ -231,36 +236,37 @@ mod tests {
         }
     }
 
-    // S-20: a history that does not reach the disk is no part of the log
+    // S-20: tiered records before a gap are not part of the log.
     #[test]
-    fn a_start_that_is_not_known_is_the_buckets_if_it_reaches_the_disk() {
+    fn unknown_log_start_is_taken_from_the_bucket_unless_there_is_a_gap() {
         for (tiered_end, log_start) in [(1000, 40), (1200, 40), (900, 1000)] {
-            let place = Place::new();
-            let dirs = place.open();
-            place.make(&dirs);
+            let fixture = Fixture::new();
+            let dirs = fixture.open();
+            fixture.make(&dirs);
             dirs.close();
             drop(dirs);
-            std::fs::remove_file(place.folder.path().join("log-start-offset-checkpoint")).unwrap();
-            let dirs = place.open();
-            let log = place.restore(&dirs, start(40, tiered_end));
+            std::fs::remove_file(fixture.folder.path().join("log-start-offset-checkpoint"))
+                .unwrap();
+            let dirs = fixture.open();
+            let log = fixture.restore(&dirs, start(40, tiered_end));
             assert_eq!(log.log_start_offset(), log_start, "tiered to {tiered_end}");
             assert!(log.is_log_start_known());
             assert_eq!(log.log_end_offset(), tiered_end.max(1000));
         }
     }
 
-    // 6.6: what DeleteRecords took stays away, though the bucket was not told yet
+    // 6.6: deleted records stay deleted even if the bucket does not reflect the deletion yet.
     #[test]
-    fn a_log_that_is_made_anew_keeps_a_start_that_was_moved_here() {
-        let place = Place::new();
-        let dirs = place.open();
-        place.make(&dirs).delete_records_to(700).unwrap();
-        let log = place.restore(&dirs, start(40, 1200));
+    fn a_recreated_log_keeps_its_advanced_log_start() {
+        let fixture = Fixture::new();
+        let dirs = fixture.open();
+        fixture.make(&dirs).delete_records_to(700).unwrap();
+        let log = fixture.restore(&dirs, start(40, 1200));
         assert_eq!((log.log_start_offset(), log.log_end_offset()), (700, 1200));
-        // As a kill ends.
+        // Drop without closing, as in a crash.
         drop((log, dirs));
-        let dirs = place.open();
-        let log = place.restore(&dirs, start(40, 1200));
+        let dirs = fixture.open();
+        let log = fixture.restore(&dirs, start(40, 1200));
         assert_eq!((log.log_start_offset(), log.log_end_offset()), (700, 1200));
     }
 
@@ -281,12 +287,12 @@ mod tests {
         }
     }
 
-    // The same records in both tiers: the log stays, with what is not tiered yet.
+    // Both tiers match, so the log and its un-tiered records are kept.
     #[test]
     fn a_log_that_has_the_tiered_records_stays() {
-        let place = Place::new();
-        let dirs = place.open();
-        let log = place.make(&dirs);
+        let fixture = Fixture::new();
+        let dirs = fixture.open();
+        let log = fixture.make(&dirs);
         append(&log, 4);
         append(&log, 5);
         for (epochs, end) in [
@@ -294,54 +300,54 @@ mod tests {
             (&[(4, 1000), (5, 1003)], 1005),
             (&[(4, 1000), (5, 1003), (6, 1006)], 1006),
         ] {
-            let log = place.restore(&dirs, tiered(epochs, end));
+            let log = fixture.restore(&dirs, tiered(epochs, end));
             assert_eq!(log.log_end_offset(), 1006);
         }
     }
 
-    // A restored backup to which records were appended: its length says nothing.
+    // Records were appended to a restored backup, so its length is misleading.
     #[test]
-    fn a_log_with_other_records_is_set_aside_and_the_bucket_continues() {
+    fn a_diverging_log_is_set_aside_and_recreated_at_the_tiered_end() {
         for (epochs, end) in [
             (&[(4, 1000), (5, 1003)][..], 1005),
             (&[(4, 1000), (5, 1003)], 2000),
             (&[(3, 900)], 1005),
         ] {
-            let place = Place::new();
-            let dirs = place.open();
-            let log = place.make(&dirs);
+            let fixture = Fixture::new();
+            let dirs = fixture.open();
+            let log = fixture.make(&dirs);
             append(&log, 4);
             append(&log, 6);
-            let log = place.restore(&dirs, tiered(epochs, end));
+            let log = fixture.restore(&dirs, tiered(epochs, end));
             let offsets = log.offsets();
             assert_eq!((offsets.local_log_start, offsets.log_end), (end, end));
-            let names = std::fs::read_dir(place.folder.path()).unwrap();
+            let names = std::fs::read_dir(fixture.folder.path()).unwrap();
             let names = names.map(|entry| entry.unwrap().file_name().into_string().unwrap());
             assert_eq!(names.filter(|name| name.ends_with("-stray")).count(), 1);
         }
     }
 
-    // A restored backup: all that it has is in the bucket, too.
+    // The log is a restored backup, and all its records are also in the bucket.
     #[test]
-    fn a_log_that_lacks_the_newest_records_makes_way_for_them() {
-        let place = Place::new();
-        let dirs = place.open();
-        append(&place.make(&dirs), 4);
-        let log = place.restore(&dirs, tiered(&[(4, 1000), (5, 1005)], 1010));
+    fn a_log_that_lacks_the_newest_tiered_records_is_replaced() {
+        let fixture = Fixture::new();
+        let dirs = fixture.open();
+        append(&fixture.make(&dirs), 4);
+        let log = fixture.restore(&dirs, tiered(&[(4, 1000), (5, 1005)], 1010));
         assert_eq!(log.log_end_offset(), 1010);
-        let names = std::fs::read_dir(place.folder.path()).unwrap();
+        let names = std::fs::read_dir(fixture.folder.path()).unwrap();
         let names = names.map(|entry| entry.unwrap().file_name().into_string().unwrap());
         assert_eq!(names.filter(|name| name.ends_with("-stray")).count(), 0);
     }
 
-    // L-23, O-22: nothing comes back that lies below the log start
+    // L-23, O-22: epochs below the log start are not restored.
     #[test]
-    fn epochs_come_back_from_the_log_start_on() {
-        let place = Place::new();
-        let dirs = place.open();
-        place.make(&dirs).delete_records_to(700).unwrap();
+    fn epochs_are_restored_from_the_log_start() {
+        let fixture = Fixture::new();
+        let dirs = fixture.open();
+        fixture.make(&dirs).delete_records_to(700).unwrap();
         let epochs = LeaderEpochs::decode("0\n3\n0 40\n2 500\n3 800\n").unwrap();
-        let log = place.restore(
+        let log = fixture.restore(
             &dirs,
             RemoteStart {
                 leader_epochs: epochs,

@@ -1,4 +1,4 @@
-//! The two rates at which this broker sends and fetches the records of throttled replicas. Rules: R-19.
+//! The broker's leader-side and follower-side replication throttles. Rules: R-19.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use strandline_config::LiveConfig;
 use strandline_env::Clock;
 use strandline_replication::CopyQuota;
 
-/// The end of a copy at which a throttle applies.
+/// The side of replication that a throttle applies to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Side {
     /// `leader.replication.throttled.rate`.
@@ -17,7 +17,7 @@ pub enum Side {
     Follower,
 }
 
-/// One quota for each side. All throttled partitions of the broker share it.
+/// One quota per side, shared by all throttled partitions of the broker.
 #[derive(Debug)]
 pub struct Throttles {
     leader: Mutex<CopyQuota>,
@@ -27,7 +27,7 @@ pub struct Throttles {
 }
 
 impl Throttles {
-    /// How long a throttled fetch waits before it checks for room again.
+    /// How long a throttled fetch waits before it checks the quota again.
     pub const RETRY: Duration = Duration::from_millis(50);
 
     pub(crate) fn new(config: Arc<LiveConfig>, clock: Clock) -> Self {
@@ -39,7 +39,7 @@ impl Throttles {
         }
     }
 
-    /// True if throttled replicas may copy more records now.
+    /// Returns `true` if throttled replicas may copy more records now.
     pub fn has_room(&self, side: Side) -> bool {
         let settings = &self.config.get().settings;
         let rate = match side {

@@ -1,8 +1,8 @@
-//! When the partitions of this broker are tiered, and how many at a time.
+//! Schedules uploads, retention and deletions in the bucket, and limits their concurrency.
 //!
-//! Each partition is looked at every `remote.log.manager.task.interval.ms`, at the least once a
-//! second, or less often where there are so many that looking takes time, and works alone: a store
-//! that fails or hangs for one does not hold up the others.
+//! The scheduler scans all partitions every `remote.log.manager.task.interval.ms`, but at least
+//! once per second. With very many partitions it scans less often to save CPU. Each partition is
+//! tiered in its own task, so a failing or hanging request does not block other partitions.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -19,50 +19,50 @@ use crate::host::Host;
 use crate::partition::Partition;
 use crate::replica_manager::Stopped;
 
-/// Longest time between two looks at a partition; a look costs next to nothing.
+/// Upper limit of the configured scan interval. Checking a partition is very cheap.
 const MAX_INTERVAL: Duration = Duration::from_secs(1);
-/// Looking takes at most one part of this many of a processor's time…
-const LOOK_PART: u32 = 1000;
-/// … as long as each partition is looked at this often, which is Kafka's default of the interval. A
-/// look at 10,000 takes 2 ms, or 40 where the machine under a virtual one has their memory elsewhere.
+/// Ratio of pause time to scan time. It limits scanning to 0.1% of a CPU.
+const PAUSE_TO_SCAN_RATIO: u32 = 1000;
+/// Maximum pause between scans, equal to Kafka's default interval. Scanning 10,000 partitions takes
+/// 2 ms, or 40 ms if a hypervisor has paged out their memory.
 const MAX_PAUSE: Duration = Duration::from_secs(30);
-/// Longest time to wait for the sake of one partition more: a look at a few takes long only when
-/// the thread was kept from running.
-const MAX_PAUSE_EACH: Duration = Duration::from_millis(3);
-/// Waits after failures of a partition (S-5, `remote.log.manager.task.retry.backoff.*`).
+/// Maximum pause per partition. A slow scan of a few partitions only means that the thread was
+/// stalled.
+const MAX_PAUSE_PER_PARTITION: Duration = Duration::from_millis(3);
+/// Backoff after a partition fails (S-5, `remote.log.manager.task.retry.backoff.*`).
 const BACKOFF: BackoffOptions = BackoffOptions {
     base: Duration::from_millis(500),
     max: Duration::from_secs(30),
     jitter: 0.2,
 };
 
-/// Partitions of deleted topics whose objects are deleted at the same time.
+/// Number of deleted partitions whose objects are removed concurrently.
 const DELETIONS: usize = 16;
 
-/// A partition; a new topic of an old one's name has others.
+/// Identifies a partition. A recreated topic has different keys.
 type Key = (TopicId, i32);
 
-/// Partitions that are being worked on, or that wait after a failure.
+/// Partitions that are being tiered or are backing off after a failure.
 #[derive(Debug, Default)]
-struct InHand {
+struct Jobs {
     busy: Mutex<HashSet<Key>>,
-    /// With the time, by a clock that nobody sets, in ms until which it waits.
+    /// The backoff of each failed partition and the monotonic time of its next attempt, in ms.
     failures: Mutex<HashMap<Key, (Backoff, i64)>>,
 }
 
-/// A partition in hand, until it is dropped.
-struct Hold {
-    in_hand: Arc<InHand>,
+/// Marks a partition as busy until dropped.
+struct JobGuard {
+    jobs: Arc<Jobs>,
     key: Key,
 }
 
-impl Drop for Hold {
+impl Drop for JobGuard {
     fn drop(&mut self) {
-        self.in_hand.busy.lock().remove(&self.key);
+        self.jobs.busy.lock().remove(&self.key);
     }
 }
 
-/// Starts the work of the cold tier, if there is one.
+/// Starts the scheduler if the cold tier is enabled.
 pub fn start(host: &Host, shutdown: &Shutdown) {
     let config = host.config.get();
     if !config.settings.remote_log_storage_system_enable {
@@ -73,7 +73,7 @@ pub fn start(host: &Host, shutdown: &Shutdown) {
     let permits = Arc::new(Semaphore::new(0));
     let (host, shutdown) = (host.clone(), shutdown.clone());
     host.tasks.clone().spawn("tiering", async move {
-        let in_hand = Arc::new(InHand::default());
+        let jobs = Arc::new(Jobs::default());
         let (mut wait, mut copiers) = (interval, 0);
         loop {
             resize(&permits, &mut copiers, host.config.copiers());
@@ -81,25 +81,25 @@ pub fn start(host: &Host, shutdown: &Shutdown) {
                 () = shutdown.cancelled() => return,
                 () = host.clock.sleep(wait) => {}
             }
-            let began = processor_time();
+            let began = thread_cpu_time();
             let now_ms = host.clock.now_ms();
             let all = host.replicas.led();
             let partitions = all.len();
-            in_hand.keep_only(&all);
+            jobs.keep_only(&all);
             let due: Vec<_> = all
                 .into_iter()
                 .filter(|p| p.needs_tiering(now_ms))
                 .collect();
-            let took = processor_time().saturating_sub(began);
+            let took = thread_cpu_time().saturating_sub(began);
             for partition in due {
-                start_work(&host, partition, &in_hand, &permits, &shutdown);
+                start_work(&host, partition, &jobs, &permits, &shutdown);
             }
             wait = pause(interval, took, partitions);
         }
     });
 }
 
-/// Makes room for `wanted` uploads at a time; for fewer as soon as enough of them have ended.
+/// Sets the upload concurrency to `wanted`. A reduction takes effect as running uploads finish.
 fn resize(permits: &Semaphore, now: &mut usize, wanted: usize) {
     if let Some(more) = wanted.checked_sub(*now) {
         permits.add_permits(more);
@@ -109,50 +109,54 @@ fn resize(permits: &Semaphore, now: &mut usize, wanted: usize) {
     }
 }
 
-/// What this thread has used: others that were given the processor meanwhile do not count.
-fn processor_time() -> Duration {
+/// Returns the CPU time that this thread has used.
+fn thread_cpu_time() -> Duration {
     let used = rustix::time::clock_gettime(rustix::time::ClockId::ThreadCPUTime);
     Duration::try_from(used).unwrap_or_default()
 }
 
-/// How long to wait after a look at so many partitions that took `took`.
+/// Returns how long to pause after a scan, given its CPU time and the number of partitions.
 fn pause(interval: Duration, took: Duration, partitions: usize) -> Duration {
-    let most = MAX_PAUSE_EACH.saturating_mul(u32::try_from(partitions).unwrap_or(u32::MAX));
-    (took * LOOK_PART).min(most).min(MAX_PAUSE).max(interval)
+    let most =
+        MAX_PAUSE_PER_PARTITION.saturating_mul(u32::try_from(partitions).unwrap_or(u32::MAX));
+    (took * PAUSE_TO_SCAN_RATIO)
+        .min(most)
+        .min(MAX_PAUSE)
+        .max(interval)
 }
 
-/// Starts work on a partition that needs some, unless it is in hand or has just failed.
+/// Starts tiering a partition, unless it is busy or backing off.
 fn start_work(
     host: &Host,
     partition: Arc<Partition>,
-    in_hand: &Arc<InHand>,
+    jobs: &Arc<Jobs>,
     permits: &Arc<Semaphore>,
     shutdown: &Shutdown,
 ) {
     let key = partition.remote.identity();
-    let Some(hold) = in_hand.take(key, host.clock.monotonic_ms()) else {
+    let Some(guard) = jobs.take(key, host.clock.monotonic_ms()) else {
         return;
     };
     let host = host.clone();
     let (permits, shutdown) = (Arc::clone(permits), shutdown.clone());
-    // A panic is logged, and the partition has its turn again.
+    // A panic is logged, and the partition is scheduled again.
     strandline_env::spawn("tier a partition", async move {
-        // Stopping cuts an upload off like a crash: nothing is half done afterwards.
+        // Shutdown cancels an upload. As after a crash, nothing is partially committed.
         tokio::select! {
             () = shutdown.cancelled() => {}
-            () = work(&host, &partition, &hold, &permits) => {}
+            () = work(&host, &partition, &guard, &permits) => {}
         }
     });
 }
 
-async fn work(host: &Host, partition: &Arc<Partition>, hold: &Hold, permits: &Semaphore) {
+async fn work(host: &Host, partition: &Arc<Partition>, guard: &JobGuard, permits: &Semaphore) {
     let tiered = in_turns(permits, async || {
         partition.tier(&host.io, &host.clock).await
     })
     .await;
     match tiered {
         Ok(()) => {
-            hold.in_hand.failures.lock().remove(&hold.key);
+            guard.jobs.failures.lock().remove(&guard.key);
         }
         // The topic was deleted, or another broker leads: there is nothing left to do here.
         Err(TieringError::LeadershipOver { .. }) => {}
@@ -162,7 +166,7 @@ async fn work(host: &Host, partition: &Arc<Partition>, hold: &Hold, permits: &Se
         }
         Err(error) => {
             let now_ms = host.clock.monotonic_ms();
-            let (attempts, wait) = hold.in_hand.failed(hold.key, now_ms);
+            let (attempts, wait) = guard.jobs.failed(guard.key, now_ms);
             let partition = &partition.id;
             if attempts.is_power_of_two() {
                 tracing::warn!(%partition, %error, attempts, ?wait, "tiering failed, will try again");
@@ -171,13 +175,17 @@ async fn work(host: &Host, partition: &Arc<Partition>, hold: &Hold, permits: &Se
     }
 }
 
-/// The chain of a partition has an epoch that is not below ours. Either the metadata are older than the bucket, as after
-/// the restore of a backup: then our epoch rises above it. Or another cluster writes to the same place: then this broker
-/// stops its uploads, as two histories cannot share a chain.
+/// Handles an upload that was fenced by a manifest with the same or a higher epoch. Apart from a
+/// leader change, there are two causes:
+///
+/// - The metadata is older than the bucket, for example after restoring a backup. The broker raises
+///   its leader epochs.
+/// - Another cluster writes to the same location. The broker stops uploading, because two histories
+///   cannot share a chain.
 pub async fn on_fenced(host: &Host, partition: &Arc<Partition>, by_epoch: LeaderEpoch) {
     let (id, epoch) = (&partition.id, partition.leader_epoch());
     let has_written = partition.remote.get().is_some_and(|r| r.has_written());
-    // Another broker of this cluster may lead.
+    // First rule out that another broker of this cluster has become leader.
     let is_newest = host.controller.has_newest_metadata().await;
     if !is_newest || partition.remote.leadership.epoch() != Some(epoch) {
         return;
@@ -188,21 +196,21 @@ pub async fn on_fenced(host: &Host, partition: &Arc<Partition>, by_epoch: Leader
             "another cluster uses the same bucket and cluster id: uploads of this partition stop until a restart. \
              Give each cluster a bucket or prefix of its own"
         );
-        partition.remote.contest();
+        partition.remote.mark_contested();
         return;
     }
     let by = by_epoch.saturating_sub(epoch).saturating_add(1);
     let Ok(by @ 1..) = u32::try_from(by) else {
         return; // a newer leadership has begun in the meantime
     };
-    tracing::warn!(partition = %id, by, "the metadata are older than the bucket (a restored backup?): raising the leader epochs");
+    tracing::warn!(partition = %id, by, "the metadata is older than the bucket (a restored backup?): raising the leader epochs");
     if let Err(error) = host.controller.raise_leader_epochs(by).await {
-        tracing::warn!(partition = %id, %error, "leader epochs are not raised yet");
+        tracing::warn!(partition = %id, %error, "failed to raise the leader epochs, will try again");
     }
 }
 
-/// Does one piece of work after the other until `step` says that there is no more, and takes its place at the end of
-/// those who wait for a permit before each: a partition with a lot to upload does not hold up the others.
+/// Runs `step` until it returns `false`. Queues for a new permit before each step, so a partition
+/// with a large backlog does not block other partitions.
 async fn in_turns<E, F: Future<Output = Result<bool, E>>>(
     permits: &Semaphore,
     mut step: impl FnMut() -> F,
@@ -217,8 +225,8 @@ async fn in_turns<E, F: Future<Output = Result<bool, E>>>(
     }
 }
 
-/// Deletes what partitions of deleted topics have in the bucket; tries until it is done. A broker
-/// that stops before leaves objects behind that no manifest of a live topic names.
+/// Deletes the objects of deleted topics from the bucket, retrying until it succeeds. If the broker
+/// stops first, unreferenced objects remain.
 pub fn delete_remote(host: &Host, partitions: Vec<Stopped>) {
     let host = host.clone();
     host.tasks
@@ -227,7 +235,7 @@ pub fn delete_remote(host: &Host, partitions: Vec<Stopped>) {
             let mut left = partitions;
             let mut backoff = Backoff::new(BACKOFF);
             loop {
-                // All of them in each round: one that cannot be deleted keeps no other.
+                // Try every partition in each round, so one failure does not block the rest.
                 left = stream::iter(left)
                     .map(|stopped| delete_one(&host, stopped))
                     .buffer_unordered(DELETIONS)
@@ -242,25 +250,25 @@ pub fn delete_remote(host: &Host, partitions: Vec<Stopped>) {
         });
 }
 
-/// Gives back what could not be deleted.
+/// Returns the partition if its deletion failed.
 async fn delete_one(host: &Host, stopped: Stopped) -> Option<Stopped> {
     let (remote, epoch) = (&stopped.remote, stopped.leader_epoch);
     let error = remote.delete_all(epoch, &host.clock).await.err()?;
     let partition = &stopped.id;
-    tracing::warn!(%partition, %error, "a deleted partition is still in the bucket");
+    tracing::warn!(%partition, %error, "a deleted partition is still in the bucket, will retry the deletion");
     Some(stopped)
 }
 
-impl InHand {
-    /// Takes a partition, unless it is being worked on or has just failed.
-    fn take(self: &Arc<Self>, key: Key, now_ms: i64) -> Option<Hold> {
+impl Jobs {
+    /// Marks a partition as busy. Returns `None` if it is already busy or backing off.
+    fn take(self: &Arc<Self>, key: Key, now_ms: i64) -> Option<JobGuard> {
         let is_waiting = |(_, until): &(Backoff, i64)| now_ms < *until;
         if self.failures.lock().get(&key).is_some_and(is_waiting) {
             return None;
         }
         let is_free = self.busy.lock().insert(key);
-        is_free.then(|| Hold {
-            in_hand: Arc::clone(self),
+        is_free.then(|| JobGuard {
+            jobs: Arc::clone(self),
             key,
         })
     }
@@ -275,7 +283,7 @@ impl InHand {
         (backoff.attempts(), wait)
     }
 
-    /// Forgets the failures of partitions that are not here any more.
+    /// Drops the failure state of partitions that this broker no longer leads.
     fn keep_only(&self, partitions: &[Arc<Partition>]) {
         let mut failures = self.failures.lock();
         if !failures.is_empty() {
@@ -290,7 +298,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn who_has_a_lot_to_do_lets_others_in_between() {
+    async fn long_jobs_take_turns_with_other_jobs() {
         let permits = Semaphore::new(1);
         let order = Mutex::new(Vec::new());
         let job = |name: char, steps: usize| {
@@ -310,22 +318,22 @@ mod tests {
     }
 
     #[test]
-    fn a_failure_holds_up_neither_another_topic_nor_one_of_the_same_name() {
-        let in_hand = Arc::new(InHand::default());
+    fn backoff_only_delays_the_partition_that_failed() {
+        let jobs = Arc::new(Jobs::default());
         let key = |id: u128| (TopicId(uuid::Uuid::from_u128(id)), 0);
-        let hold = in_hand.take(key(1), 0).unwrap();
-        assert!(in_hand.take(key(1), 0).is_none());
-        in_hand.failed(key(1), 0);
-        drop(hold);
-        assert!(in_hand.take(key(1), 1).is_none());
-        assert!(in_hand.take(key(2), 1).is_some());
-        assert!(in_hand.take(key(1), 60_000).is_some());
-        in_hand.keep_only(&[]);
-        assert!(in_hand.take(key(1), 1).is_some());
+        let guard = jobs.take(key(1), 0).unwrap();
+        assert!(jobs.take(key(1), 0).is_none());
+        jobs.failed(key(1), 0);
+        drop(guard);
+        assert!(jobs.take(key(1), 1).is_none());
+        assert!(jobs.take(key(2), 1).is_some());
+        assert!(jobs.take(key(1), 60_000).is_some());
+        jobs.keep_only(&[]);
+        assert!(jobs.take(key(1), 1).is_some());
     }
 
     #[test]
-    fn looking_takes_a_thousandth_of_the_time_and_never_waits_for_long() {
+    fn pause_grows_with_scan_time_up_to_a_limit() {
         let ms = Duration::from_millis;
         assert_eq!(pause(ms(30), Duration::from_micros(20), 100), ms(30));
         assert_eq!(pause(ms(1000), ms(2), 10_000), ms(2000));
@@ -333,7 +341,7 @@ mod tests {
         assert_eq!(
             pause(ms(100), ms(300), 2),
             ms(100),
-            "it was not the looking that took long"
+            "a stalled thread must not lengthen the pause"
         );
     }
 }

@@ -1,9 +1,10 @@
-//! Whether the log directories vouch for their records, at a start and after the bucket was asked.
+//! Detects log directories that may have lost records since the broker's last run. A directory
+//! *vouches* for its records if it cannot have lost any.
 //!
-//! A process that is killed loses nothing that it acknowledged: the page cache stays. A machine that goes down loses
-//! what was not flushed. A restored backup or a copied disk lacks everything since the copy. In these cases the bucket
-//! may have newer records than the disk, and appending without them would give their offsets to other records. So a
-//! log directory that cannot vouch for its records is compared with the bucket before it takes any.
+//! A killed process loses no acknowledged records, because the page cache survives. A machine crash
+//! loses unflushed records. A restored backup or a copied disk lacks all records written after the
+//! copy. In these cases the bucket may have newer records than the disk, and appending would reuse
+//! their offsets. Such a directory is therefore compared with the bucket before it accepts appends.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -17,17 +18,19 @@ use strandline_types::{BrokerId, TopicId};
 use crate::host::Host;
 use crate::log_dirs::LogDirs;
 
-/// The replicas that have all that they had, by topic: they may go on in sync. The arguments are those of [`begin_run`], which has
-/// to come after it. What was on a disk that is lost, replaced or no longer named is not among them.
+/// Returns the replicas that have lost no records and may stay in the ISR, grouped by topic.
+/// Replicas on lost, replaced or unconfigured disks are not included.
+///
+/// Call this before [`begin_run`], with the same arguments.
 pub fn vouched(
     dirs: &LogDirs,
     last_epoch: Option<i64>,
     has_ended: bool,
 ) -> Vec<(TopicId, Vec<i32>)> {
     let mut vouched: BTreeMap<TopicId, Vec<i32>> = BTreeMap::new();
-    let sound = dirs.all().iter();
-    let sound = sound.filter(|dir| vouches(dir, last_epoch, has_ended));
-    for log in sound.flat_map(|dir| dir.logs()) {
+    let intact = dirs.all().iter();
+    let intact = intact.filter(|dir| vouches(dir, last_epoch, has_ended));
+    for log in intact.flat_map(|dir| dir.logs()) {
         let indexes = vouched.entry(log.topic_id()).or_default();
         indexes.push(log.partition().partition);
     }
@@ -35,13 +38,16 @@ pub fn vouched(
 }
 
 fn vouches(dir: &LogDir, last_epoch: Option<i64>, has_ended: bool) -> bool {
-    // A snapshot of the run does not know its end.
+    // If the last run shut down cleanly but the directory does not show that, the directory is a
+    // snapshot taken during that run.
     let knows_end = !has_ended || dir.was_closed_cleanly();
     dir.vouches(last_epoch) && knows_end
 }
 
-/// Begins a run of the broker in its log directories. `last_epoch` is the epoch of the run before, which `has_ended`
-/// cleanly or not. Returns those that do not vouch for their records: the bucket must be asked about their logs first.
+/// Records a new run of the broker in its log directories. `last_epoch` is the broker epoch of the
+/// previous run, and `has_ended` is whether that run shut down cleanly.
+///
+/// Returns the directories that may lack records. Their logs must be compared with the bucket.
 pub fn begin_run(
     dirs: &LogDirs,
     last_epoch: Option<i64>,
@@ -59,14 +65,15 @@ pub fn begin_run(
         }
         if let Err(error) = dir.begin_run(broker_epoch, vouches) {
             let dir = dir.path().display();
-            tracing::warn!(%dir, %error, "the next start compares the log directory with the bucket");
+            tracing::warn!(%dir, %error, "failed to record the broker epoch: the next start compares the log directory with the bucket");
         }
     }
     doubtful
 }
 
-/// Compares the log directories with the last run that the bucket knows, after a start without the bucket. Returns false if one was
-/// rolled back to a snapshot. That one no longer vouches for its records.
+/// After a start without the bucket, compares the log directories with the last run recorded in the
+/// bucket. Returns `false` if a directory was rolled back to a snapshot. That directory no longer
+/// vouches for its records.
 pub async fn confirm(host: &Host, run: LastRun) -> bool {
     let (dirs, broker_epoch) = (Arc::clone(&host.log_dirs), host.controller.broker_epoch());
     let compare = move || {
@@ -82,8 +89,8 @@ pub async fn confirm(host: &Host, run: LastRun) -> bool {
     host.io.run(compare).await.unwrap_or(false)
 }
 
-/// Raises the leader epochs above those that the local logs have seen: otherwise, after older metadata were restored,
-/// new records would look like old ones.
+/// Raises the leader epochs above the epochs in the local logs. Otherwise new records would reuse
+/// old epochs after older metadata was restored.
 pub async fn outrank_logs(
     metadata: &Metadata,
     dirs: &LogDirs,
@@ -91,7 +98,7 @@ pub async fn outrank_logs(
     broker_epoch: i64,
 ) -> Result<(), RequestError> {
     let image = metadata.image();
-    let behind = |log: &Arc<Log>| {
+    let missing_epochs = |log: &Arc<Log>| {
         let topic = image.topics().by_name(&log.partition().topic)?;
         let partition = topic.partition(log.partition().partition)?;
         let is_led_here = topic.id() == log.topic_id() && partition.leader == Some(node_id);
@@ -99,12 +106,15 @@ pub async fn outrank_logs(
         is_led_here.then_some(missing.saturating_add(1))
     };
     let logs = dirs.all().iter().flat_map(|dir| dir.logs());
-    let most = logs.filter_map(|log| behind(&log)).max().unwrap_or(0);
+    let most = logs
+        .filter_map(|log| missing_epochs(&log))
+        .max()
+        .unwrap_or(0);
     let by = u32::try_from(most).unwrap_or(0);
     if by > 0 {
         tracing::warn!(
             by,
-            "the metadata are older than the logs (a restored backup?): raising the leader epochs"
+            "the metadata is older than the logs (a restored backup?): raising the leader epochs"
         );
         metadata
             .raise_leader_epochs(node_id, broker_epoch, by)
@@ -113,10 +123,11 @@ pub async fn outrank_logs(
     Ok(())
 }
 
-/// Raises the leader epochs of a single node that starts without its bucket by a random number.
+/// Raises the leader epochs by a random amount when a standalone node starts without its bucket.
 ///
-/// Its file system may have been rolled back, metadata included. With the next epochs, its new records would then pass for those that
-/// the lost run uploaded, and their local copies would be deleted.
+/// The file system may have been rolled back, including the metadata. With consecutive epochs, new
+/// records could be mistaken for records that the lost run uploaded, and their local copies would
+/// be deleted.
 pub async fn leave_lost_epochs(
     metadata: &Metadata,
     node_id: BrokerId,
@@ -128,9 +139,10 @@ pub async fn leave_lost_epochs(
         .await
 }
 
-/// The bucket was asked about everything that it has, so all log directories vouch for their records again.
+/// Marks all log directories as complete after their logs were compared with the bucket.
 pub(super) async fn vouch_again(host: &Host) {
-    // In a cluster the controller knows of the doubts, and others lead until this broker has everything.
+    // In a cluster, the controller knows which replicas may lack records. It does not elect them
+    // until they have caught up.
     let is_settled = host.replicas.tier().is_some() || host.config.get().is_in_cluster();
     // A partition that cannot be opened was not compared with the bucket.
     if !is_settled || host.replicas.has_broken() {
@@ -141,11 +153,11 @@ pub(super) async fn vouch_again(host: &Host) {
         for dir in log_dirs.all() {
             if let Err(error) = dir.begin_run(broker_epoch, true) {
                 let dir = dir.path().display();
-                tracing::warn!(%dir, %error, "the next start compares the log directory with the bucket");
+                tracing::warn!(%dir, %error, "failed to record the broker epoch: the next start compares the log directory with the bucket");
             }
         }
     };
-    // Errors: the pool is closed, as at the end; the next start asks again.
+    // This fails if the broker is stopping. The next start then compares again.
     let _ = host.io.run(begin).await;
 }
 
@@ -162,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn a_broker_vouches_for_what_is_on_its_sound_disks() {
+    fn a_broker_vouches_only_for_replicas_on_intact_disks() {
         let folder = tempfile::tempdir().unwrap();
         let paths = ["a", "b"].map(|name| folder.path().join(name));
         let (topic_id, topic) = (TopicId::random(), TopicName::new("t").unwrap());
@@ -181,11 +193,11 @@ mod tests {
             vouched(&dirs, Some(last_epoch), false)
         };
         assert_eq!(vouched_in(&paths, 5), [(topic_id, vec![0, 1])]);
-        // Other directories were used since.
+        // A later run used different directories.
         assert_eq!(vouched_in(&paths, 6), []);
-        // One was taken out of the settings.
+        // The first directory was removed from the settings.
         assert_eq!(vouched_in(&paths[1..], 5), [(topic_id, vec![1])]);
-        // A new disk is in the place of the other.
+        // The first directory was replaced by an empty disk.
         std::fs::remove_dir_all(&paths[0]).unwrap();
         assert_eq!(vouched_in(&paths, 5), [(topic_id, vec![1])]);
     }

@@ -1,4 +1,4 @@
-//! Which aborted transactions a committed reader must leave out, over both tiers.
+//! Lists the aborted transactions in both tiers that a `read_committed` consumer must skip.
 //!
 //! Rules: F-31, F-33, F-34, 5.8.
 
@@ -10,19 +10,20 @@ use strandline_types::{Offset, ProducerId};
 
 use crate::partition::{Partition, PartitionError};
 
-/// A transaction whose records must be left out from `first_offset` on, until its marker.
+/// An aborted transaction. Consumers skip its records from `first_offset` to its marker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Aborted {
-    /// Its first record.
+    /// Offset of the transaction's first record.
     pub first_offset: Offset,
-    /// Its producer.
+    /// The transaction's producer.
     pub producer_id: ProducerId,
 }
 
 impl Partition {
-    /// The aborted transactions that overlap `[from, to)`, by first offset. `to` must not be above
-    /// the last stable offset: what is below it is decided, and noted. Errors: retention took a part
-    /// of the range away meanwhile, or one of the tiers cannot be read.
+    /// Returns the aborted transactions that overlap `[from, to)`, sorted by first offset.
+    ///
+    /// `to` must not exceed the last stable offset, because later transactions may still be open.
+    /// Fails if retention has deleted part of the range or if a tier cannot be read.
     pub async fn aborted(
         self: &Arc<Self>,
         io: &Pool,
@@ -33,7 +34,8 @@ impl Partition {
             // The bucket is ahead of this follower, and only the leader may know how the transactions there ended.
             return Err(PartitionError::NotLeader);
         }
-        // This tier first: what leaves it is in the other one before.
+        // Check the local log first. Segments reach the bucket before they leave the disk, so this
+        // order misses none.
         let mut found = if self.log.may_have_aborted_from(from) {
             let partition = Arc::clone(self);
             let listed = io.run(move || partition.log.aborted_transactions(from, to));
@@ -61,7 +63,8 @@ impl Partition {
         to: Offset,
     ) -> Result<Vec<(Offset, ProducerId)>, PartitionError> {
         if !self.remote.exists() || from < self.log.log_start_offset() {
-            // It was read, and then expired: the client asks again and gets the right answer (F-21).
+            // The range expired after it was read. The client retries and gets the correct response
+            // (F-21).
             return Err(PartitionError::Moved);
         }
         let offset = self.log.local_log_start_offset();
@@ -79,7 +82,7 @@ impl Partition {
             }
             remote.aborted_transactions(from, to).await
         });
-        let (listed, _) = listed.await.map_err(|e| self.fault(&e))?;
+        let (listed, _) = listed.await.map_err(|e| self.remote_error(&e))?;
         let listed = listed.into_iter();
         Ok(listed.map(|a| (a.first_offset, a.producer_id)).collect())
     }

@@ -1,4 +1,4 @@
-//! When an append counts: it is written here, or on all replicas in sync. And the requests that wait for that.
+//! Completes waiting requests once an append is written locally or by all in-sync replicas.
 //!
 //! Rules: P-10, P-80 … P-82, P-84.
 
@@ -11,23 +11,25 @@ use crate::partition::Partition;
 use crate::partition::error::CommitError;
 use crate::partition::waiters::Goal;
 
-/// Between two looks at whether enough replicas are in sync.
-const SETTLE_LOOK: Duration = Duration::from_secs(1);
+/// Time between checks that enough replicas are in sync.
+const ISR_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 impl Partition {
-    /// True if acks=all can be kept: `min.insync.replicas` are in sync, or all that there are (P-10).
+    /// Returns `true` if the ISR is large enough for acks=all: it has `min.insync.replicas` members
+    /// or all replicas (P-10).
     pub fn has_enough_in_sync(&self) -> bool {
         let replicas = self.replicas.load();
         replicas.in_sync.len() >= self.min_in_sync().min(replicas.factor)
     }
 
-    /// `min.insync.replicas`.
+    /// Returns `min.insync.replicas`.
     pub(super) fn min_in_sync(&self) -> usize {
         usize::try_from(self.config.load().min_insync_replicas).unwrap_or(1)
     }
 
-    /// Waits until an append is acknowledged, for at most `timeout`. Errors: also if the leadership of the append has
-    /// ended, as the next leader may have other records at its offsets.
+    /// Waits up to `timeout` until an append can be acknowledged. Also fails if this broker lost
+    /// leadership since the append, because the next leader may have different records at these
+    /// offsets.
     pub async fn acknowledged(
         &self,
         appended: &Appended,
@@ -52,14 +54,15 @@ impl Partition {
         timeout: Duration,
     ) -> Result<(), CommitError> {
         let end_offset = appended.last_offset + 1;
-        // In this order: what was reached while this broker led stays so.
+        // Check the offset first. If this broker is still leader afterwards, it reached the offset
+        // as leader.
         if self.end_of(goal) >= end_offset && self.has_led_since(appended.leader_epoch) {
             return Ok(());
         }
         let done = self
             .waiters
             .wait_for(goal, end_offset, appended.leader_epoch);
-        self.look_again(appended.leader_epoch);
+        self.recheck(appended.leader_epoch);
         match self.clock.timeout(timeout, done).await {
             Ok(Ok(result)) => result,
             Ok(Err(_)) => Err(CommitError::NotLeader),
@@ -67,27 +70,27 @@ impl Partition {
         }
     }
 
-    /// Calls when an append is committed, or will never be: here and now, or by the thread that commits it. The call
-    /// must not block.
+    /// Registers a callback for when an append is committed or has failed permanently. The callback
+    /// runs immediately or on the committing thread, and must not block.
     pub fn on_committed(
         &self,
         appended: &Appended,
-        call: impl FnOnce(Result<(), CommitError>) + Send + 'static,
+        callback: impl FnOnce(Result<(), CommitError>) + Send + 'static,
     ) {
         let (end_offset, epoch) = (appended.last_offset + 1, appended.leader_epoch);
-        self.waiters.call_at(end_offset, epoch, call);
-        self.look_again(appended.leader_epoch);
+        self.waiters.add_callback(end_offset, epoch, callback);
+        self.recheck(appended.leader_epoch);
     }
 
-    /// Waits until everything below `end` is committed, as long as enough replicas are in sync for that; or until another
-    /// broker leads.
+    /// Waits until all records below `end` are committed. Returns early if too few replicas are in
+    /// sync or this broker loses leadership.
     pub async fn settled(&self, end: Offset) {
         while self.log.high_watermark() < end && self.has_enough_in_sync() {
             let epoch = self.leader_epoch();
             let done = self.waiters.wait_for(Goal::Committed, end, epoch);
-            self.look_again(epoch);
+            self.recheck(epoch);
             if matches!(
-                self.clock.timeout(SETTLE_LOOK, done).await,
+                self.clock.timeout(ISR_CHECK_INTERVAL, done).await,
                 Ok(Ok(Err(_)) | Err(_))
             ) {
                 return;
@@ -102,46 +105,47 @@ impl Partition {
         }
     }
 
-    /// After a wait has entered its list: what it waits for, or what makes it hopeless, may have happened before.
-    fn look_again(&self, epoch: LeaderEpoch) {
+    /// Rechecks the state after a waiter was registered, because the append may have completed or
+    /// failed just before.
+    fn recheck(&self, epoch: LeaderEpoch) {
         if !self.has_led_since(epoch) {
-            let why = self.ended().unwrap_or(CommitError::NotLeader);
-            return self.waiters.fail_appends_of(epoch, why);
+            let error = self.terminal_error().unwrap_or(CommitError::NotLeader);
+            return self.waiters.fail_appends_of(epoch, error);
         }
-        self.tell_waiting();
-        if let Some(why) = self.ended() {
-            self.waiters.fail(why);
+        self.notify_waiters();
+        if let Some(error) = self.terminal_error() {
+            self.waiters.fail(error);
         }
     }
 
-    /// Why nothing will be committed here any more.
-    fn ended(&self) -> Option<CommitError> {
+    /// Returns an error if this log can never commit again.
+    fn terminal_error(&self) -> Option<CommitError> {
         if self.log.is_deleted() {
             return Some(CommitError::Deleted);
         }
         self.log.is_offline().then_some(CommitError::Storage)
     }
 
-    /// The directory's writer has written more, or cannot.
+    /// Handles the result of a write by the log directory's writer.
     pub(super) fn on_written(&self, written: Result<Offset, LogError>) {
         match written {
             Ok(_) => self.commit_written(),
-            // It is written when there is space: the coordinators must learn of that.
+            // The records are written once there is space, so keep the coordinators' callbacks.
             Err(LogError::DiskFull(_)) => self.waiters.fail_requests(CommitError::Storage),
             Err(LogError::Deleted(_)) => self.waiters.fail(CommitError::Deleted),
             Err(_) => self.waiters.fail(CommitError::Storage),
         }
-        self.room.made();
+        self.room.notify_progress();
     }
 
-    /// Commits what is written, if this broker leads: by all replicas that are in sync. With fewer than
-    /// `min.insync.replicas` nothing is committed (P-82).
+    /// On the leader, commits the records that all in-sync replicas have written. Commits nothing
+    /// while fewer than `min.insync.replicas` are in sync (P-82).
     pub fn commit_written(&self) {
         self.raise_high_watermark();
-        self.tell_waiting();
+        self.notify_waiters();
     }
 
-    pub(super) fn tell_waiting(&self) {
+    pub(super) fn notify_waiters(&self) {
         let (written_end, high_watermark) =
             (self.log.written_end_offset(), self.log.high_watermark());
         self.waiters.advance(written_end, high_watermark);

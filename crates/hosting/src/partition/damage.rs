@@ -1,7 +1,9 @@
-//! A replica whose disk damaged a batch hands the leadership over, and copies the log from the next leader.
+//! Repairs a replica with a damaged batch: it hands over leadership and copies the log from the
+//! next leader.
 //!
-//! **Consistency**: the replica deletes its log only when no leader counts on it. It stops fetching and tells the controller, which
-//! removes it from the ISR and begins a new leader epoch. Fetches and ISR proposals of earlier epochs no longer count.
+//! **Consistency**: the replica deletes its log only when no leader relies on it. It stops fetching
+//! and notifies the controller, which removes it from the ISR and starts a new leader epoch. This
+//! invalidates fetches and ISR proposals from earlier epochs.
 
 use std::sync::atomic::Ordering;
 
@@ -12,8 +14,8 @@ use crate::partition::Partition;
 use crate::partition::followed_leader::FollowedLeader;
 
 impl Partition {
-    /// A batch on the disk of this leader is damaged. Returns true if other replicas have it: the controller hears of it, one of them
-    /// leads, and this one copies the log anew.
+    /// Handles a damaged batch on this leader's disk. Returns `true` if another in-sync replica has
+    /// the batch. The controller then elects a new leader, and this replica copies the log again.
     pub fn leave_damage_to_others(&self) -> bool {
         let has_others = self.replicas.load().in_sync.len() > 1;
         if has_others {
@@ -22,7 +24,7 @@ impl Partition {
         has_others
     }
 
-    /// An offset that a follower keeps asking for, if there is one.
+    /// Returns an offset that a follower keeps fetching without progress, if any.
     pub(crate) fn take_stuck_offset(&self) -> Option<Offset> {
         if self.replicas.load().assigned < 2 {
             return None;
@@ -36,19 +38,21 @@ impl Partition {
             let hands_over = self.leave_damage_to_others();
             tracing::error!(
                 partition = %self.id, offset, hands_over,
-                "a follower cannot copy a batch that is damaged on this disk: if another replica is in sync, it will lead"
+                "a follower cannot copy a batch that is damaged on this disk: leadership moves to another in-sync replica if there is one"
             );
         }
     }
 
-    /// True if this broker left the damage to others in an earlier leadership, and leads again: they may be damaged, too.
+    /// Returns `true` if this broker handed over leadership because of damage and is now leader
+    /// again. The other replicas may be damaged too.
     pub(super) fn has_damage_returned(&self) -> bool {
         let damaged_in = self.damaged_in.load(Ordering::Relaxed);
         damaged_in >= 0 && !self.has_led_since(damaged_in)
     }
 
-    /// True if the log here has failed or is damaged, and the controller could let another replica take its place.
-    pub(crate) fn has_failed_and_counts(&self, image: &PartitionImage) -> bool {
+    /// Returns `true` if the local log is offline or damaged, and the controller can replace this
+    /// replica.
+    pub(crate) fn must_report_failure(&self, image: &PartitionImage) -> bool {
         let me = &self.neighbours.node_id;
         let members = image.isr.iter().chain(image.eligible());
         let counts = image.isr.contains(me) || image.eligible().contains(me);
@@ -63,12 +67,14 @@ impl Partition {
         self.neighbours.has_damage.store(true, Ordering::Relaxed);
     }
 
-    /// True if the log here lacks records that other replicas had.
+    /// Returns `true` if the local log has lost records that other replicas had.
     pub(crate) fn is_damaged(&self) -> bool {
         self.damaged_in.load(Ordering::Relaxed) >= 0
     }
 
-    /// True if the log here is damaged and of no more use. It is of use while it can follow and few other replicas are in sync.
+    /// Returns `true` if the local log is damaged and should be copied again from the leader. The
+    /// copy waits until two other replicas are in sync (one if there are only two replicas), unless
+    /// the damage prevents truncation.
     pub(super) fn needs_copy(&self) -> bool {
         if !self.is_damaged() {
             return false;
@@ -79,17 +85,18 @@ impl Partition {
             || self.cannot_truncate.load(Ordering::Relaxed)
     }
 
-    /// True if this replica may be elected, or may be on its way into the ISR.
-    pub(super) fn is_counted_on(&self, following: &FollowedLeader) -> bool {
+    /// Returns `true` if this replica can be elected or may be about to join the ISR.
+    pub(super) fn may_be_elected(&self, following: &FollowedLeader) -> bool {
         let (me, replicas) = (&self.neighbours.node_id, self.replicas.load());
         following.has_fetched || replicas.in_sync.contains(me) || replicas.eligible.contains(me)
     }
 
-    /// True if the controller must release this follower before it can delete its damaged log.
+    /// Returns `true` if this follower must report its damage to the controller before it can
+    /// delete its log.
     pub fn must_leave_before_copy(&self) -> bool {
         self.needs_copy() && {
             let following = self.following.lock();
-            following.leader.is_some() && self.is_counted_on(&following)
+            following.leader.is_some() && self.may_be_elected(&following)
         }
     }
 }

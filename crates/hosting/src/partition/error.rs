@@ -1,35 +1,36 @@
-//! Why a partition does not do what it was asked: facts, without Kafka's codes for them.
+//! Errors of partition operations. Callers map them to Kafka error codes.
 
 use strandline_log::LogError;
 
-/// Why a partition, or its absence, refused.
+/// An error from looking up or using a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum PartitionError {
-    /// It does not exist, or not any more.
+    /// The partition does not exist.
     #[error("the partition does not exist")]
     Unknown,
     /// No topic has this id.
     #[error("no topic has this id")]
     UnknownTopicId,
-    /// This broker does not lead it, or not yet.
+    /// This broker is not the leader, or is not ready to lead yet.
     #[error("this broker does not lead the partition")]
     NotLeader,
-    /// The client knows an older leader epoch.
-    #[error("the leader epoch of the request is over")]
+    /// The client's leader epoch is older than the broker's.
+    #[error("the leader epoch of the request is outdated")]
     OldEpoch,
-    /// The client knows a leader epoch that has not begun here.
-    #[error("the leader epoch of the request is not known here")]
+    /// The client's leader epoch is newer than the broker's.
+    #[error("the leader epoch of the request is newer than the broker's")]
     UnknownEpoch,
     /// The log does not have this offset.
     #[error("the offset is not in the log")]
     OffsetOutOfRange,
-    /// The records moved while they were looked for, or the broker stops: the next request gets an answer (F-21).
-    #[error("the records moved while they were looked for")]
+    /// The records moved during the lookup, or the broker is stopping. The client should retry
+    /// (F-21).
+    #[error("the records moved during the lookup")]
     Moved,
     /// A follower asks for records that are no longer on the leader's disk (S-30).
     #[error("the records are not on the leader's disk")]
     NotLocal,
-    /// A disk or the bucket does not do its part.
+    /// A disk or the bucket failed.
     #[error("a disk or the bucket failed")]
     Storage,
     /// The records are damaged.
@@ -42,7 +43,7 @@ impl From<LogError> for PartitionError {
         match error {
             LogError::OffsetOutOfRange { .. } => Self::OffsetOutOfRange,
             LogError::Corrupt { .. } => Self::Corrupt,
-            // As with a request that comes after the deletion.
+            // Return the same error as for a request that arrives after the deletion.
             LogError::Deleted(_) => Self::Unknown,
             LogError::Closed => Self::Moved,
             LogError::Storage(_)
@@ -57,17 +58,19 @@ impl From<LogError> for PartitionError {
     }
 }
 
-/// Why a wait for an append ended without it.
+/// The reason why an append was not acknowledged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CommitError {
-    /// The time that the request gives is over; the data stays (P-80).
+    /// The request timed out. The records stay in the log (P-80).
     TimedOut,
-    /// The log directory failed, or its disk is full; then the data may be written later.
+    /// The log directory failed or its disk is full. If it is full, the records may still be
+    /// written later.
     Storage,
-    /// The partition is gone from this broker (P-81).
+    /// This broker no longer leads the partition (P-81).
     NotLeader,
-    /// The partition is gone.
+    /// The partition was deleted.
     Deleted,
-    /// All replicas in sync have it, but there are fewer of them than `min.insync.replicas` by now (P-81).
+    /// All in-sync replicas have the records, but the ISR has shrunk below `min.insync.replicas`
+    /// (P-81).
     NotEnoughReplicas,
 }

@@ -1,15 +1,16 @@
-//! What a follower knows of the leader of its partition.
+//! A follower's state for its current leader.
 
 use strandline_types::{BrokerId, LeaderEpoch, Offset};
 
 /// The leader that this broker follows, if any.
 #[derive(Debug, Default)]
 pub(super) struct FollowedLeader {
-    /// With the epoch of its leadership.
+    /// The leader and its epoch.
     pub(super) leader: Option<(BrokerId, LeaderEpoch)>,
-    /// Everything below is committed, as the leader said. The high watermark here stays within the written part of the
-    /// local log, because a newly elected leader starts from it.
+    /// The leader's high watermark. The local high watermark is capped at the written end offset,
+    /// because a newly elected leader starts from it.
     pub(super) committed: Offset,
-    /// The leader may know where the log here ends, and may add this replica to the ISR at any time.
+    /// Whether a fetch may have reached the leader. If so, the leader can add this replica to the
+    /// ISR at any time.
     pub(super) has_fetched: bool,
 }

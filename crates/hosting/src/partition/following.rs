@@ -1,8 +1,8 @@
-//! The follower's side of replication: it appends what the leader sends, and removes what the leader does not have.
+//! The follower's side of replication: appends fetched records and truncates diverging records.
 //! Rules, S-20.
 //!
-//! **A follower that is elected** has to stop following first: [`Partition::become_leader`] takes the lock that each step here
-//! holds, and a step with the epoch of an earlier leadership does nothing.
+//! **An elected follower** must stop following first. [`Partition::become_leader`] takes the lock
+//! that every operation here holds, and operations for an earlier leader epoch do nothing.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -18,53 +18,54 @@ use crate::partition::followed_leader::FollowedLeader;
 use crate::partition::waiters::Goal;
 use crate::partition::{Partition, Replicas};
 
-/// What a follower asks of its leader.
+/// The parameters of a follower's next fetch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FollowerPosition {
     /// The leader.
     pub leader: BrokerId,
-    /// The epoch with which it leads.
+    /// The leader's epoch.
     pub leader_epoch: LeaderEpoch,
-    /// Everything below is written here.
+    /// The fetch offset. All records below it are written locally.
     pub offset: Offset,
-    /// Epoch of the last record here, -1 for none.
+    /// Epoch of the last local record, or -1.
     pub last_epoch: LeaderEpoch,
     /// First offset that this replica can serve.
     pub log_start: Offset,
-    /// The log here is damaged: the follower must not fetch, and begins a new log.
+    /// Whether the local log is damaged. If so, the follower must start a new log instead of
+    /// fetching.
     pub needs_copy: bool,
 }
 
-/// What the leader says of a partition beside its records.
+/// The offsets that the leader sends with the records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LeaderOffsets {
-    /// Everything below is committed.
+    /// The leader's high watermark.
     pub high_watermark: Offset,
     /// First offset of the partition.
     pub log_start: Offset,
-    /// Offset after the last record in the bucket, if the leader said it.
+    /// Offset after the last tiered record, if the leader sent it.
     pub tiered_end: Option<Offset>,
 }
 
-/// What a follower does with an answer.
+/// The result of applying a fetch response on a follower.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Followed {
-    /// It has the records. They are written when the log is written up to here.
+    /// The records were appended up to this offset. They may not be written yet.
     Appended(Offset),
-    /// The answer is of an earlier leadership, or asked for at another offset.
+    /// The response is stale: it is for an earlier leader epoch or a different offset.
     TooLate,
-    /// The log is empty, and the leader's first batch also has records from before its start, which were deleted. A log must
-    /// begin with a batch.
+    /// The local log is empty, and DeleteRecords left its start in the middle of the leader's first
+    /// batch. The log must be recreated at the start of that batch.
     MustBeginAt {
         /// First offset of the batch.
         offset: Offset,
-        /// Its epoch.
+        /// Leader epoch of the batch.
         epoch: LeaderEpoch,
     },
 }
 
 impl Partition {
-    /// Another broker leads this partition, or none.
+    /// Becomes or remains a follower. The partition may have no leader.
     pub(crate) fn follow(&self, image: &PartitionImage) {
         self.replicas.store(Arc::new(Replicas::of(image)));
         let mut following = self.following.lock();
@@ -73,7 +74,7 @@ impl Partition {
             return;
         }
         self.stop_serving_consumers();
-        // Epochs that began here without a record are no part of the leader's history.
+        // Local epochs without records are not part of the leader's history.
         self.log.forget_empty_epochs();
         self.remote.set_followed_end(0);
         *following = FollowedLeader {
@@ -82,13 +83,13 @@ impl Partition {
         };
     }
 
-    /// Stops following. Answers that are still on their way change nothing.
+    /// Stops following. Responses that are still in flight are ignored.
     pub(crate) fn stop_following(&self) {
         *self.following.lock() = FollowedLeader::default();
         self.stop_serving_consumers();
     }
 
-    /// True if this follower should continue at the end of the tiered records instead of copying them (S-33).
+    /// Returns `true` if this follower should continue at the end of the tiered records instead of copying them (S-33).
     pub fn should_skip_tiered(&self) -> bool {
         self.remote.highest_offset().is_some_and(|highest| {
             let local = self.log.local_log_start_offset()..self.log.log_end_offset();
@@ -96,17 +97,18 @@ impl Partition {
         })
     }
 
-    /// The leader to follow, and its epoch.
+    /// Returns the leader to follow and its epoch.
     pub fn leader_to_follow(&self) -> Option<(BrokerId, LeaderEpoch)> {
         self.following.lock().leader
     }
 
-    /// What to ask of the leader; `None` if this broker leads, or nobody does.
+    /// Returns the position to fetch from. Returns `None` if there is no leader to follow or the
+    /// log is not ready.
     pub fn follower_position(&self) -> Option<FollowerPosition> {
         let mut following = self.following.lock();
         let (leader, leader_epoch) = following.leader?;
         let offset = self.log.written_end_offset();
-        // The rest is not written yet: the disk may be full.
+        // Some appended records may not be written yet, for example because the disk is full.
         if self.log.is_offline() || offset != self.log.log_end_offset() {
             return None;
         }
@@ -124,7 +126,7 @@ impl Partition {
         })
     }
 
-    /// Where the written records end, for a state of the partition.
+    /// Returns the written end of the log, to report to the controller for this partition epoch.
     pub(crate) fn end(&self, partition_epoch: i32) -> ReplicaEnd {
         let offset = self.log.written_end_offset();
         let epoch = self.log.leader_epochs().latest_before(offset);
@@ -137,7 +139,8 @@ impl Partition {
         }
     }
 
-    /// Appends what the leader sent for `position`. Errors: a batch is damaged, or the log cannot take it.
+    /// Appends the records fetched at `position`. Fails if a batch is damaged or the log rejects
+    /// it.
     pub fn take_fetched(
         &self,
         position: &FollowerPosition,
@@ -184,19 +187,21 @@ impl Partition {
         Ok(Followed::Appended(self.log.log_end_offset()))
     }
 
-    /// Waits until the log is written up to `end`, or until it cannot be.
+    /// Waits until the log is written up to `end` or the write fails.
     pub async fn written_up_to(&self, end: Offset) {
         if self.log.written_end_offset() >= end {
             return;
         }
         let written = self.waiters.wait_for(Goal::Written, end, -1);
-        self.tell_waiting();
-        // An error ends the wait, too: the next position says how far it got.
+        self.notify_waiters();
+        // Errors can be ignored, because the next fetch position shows how much was written.
         let _ = written.await;
     }
 
-    /// Deletes the log to make room for one that begins at `start`. Returns false and keeps the log if the follower has
-    /// moved on since `position`: its leader may count on the records by now. Blocks on the device.
+    /// Deletes the log so that a new log can begin at `start`. Blocks on the disk.
+    ///
+    /// Keeps the log and returns `false` if the follower has advanced since `position`, because the
+    /// leader may now rely on its records.
     pub(crate) fn delete_for_restart(
         &self,
         position: &FollowerPosition,
@@ -205,7 +210,7 @@ impl Partition {
         let following = self.following.lock();
         let end = self.log.log_end_offset();
         let is_safe = match position.needs_copy {
-            true => !self.is_counted_on(&following),
+            true => !self.may_be_elected(&following),
             false => end == position.offset || end < start.next_offset,
         };
         let is_known = start
@@ -221,7 +226,8 @@ impl Partition {
         self.delete().map(|()| true)
     }
 
-    /// Removes what the leader does not have. `leader_end` is what it said about the last epoch here. Blocks on the device.
+    /// Truncates the records that the leader does not have. `leader_end` is the leader's response
+    /// for the last local epoch. Blocks on the disk.
     pub fn cut(&self, position: &FollowerPosition, leader_end: EpochEnd) -> Result<(), LogError> {
         let following = self.following.lock();
         if following.leader != Some((position.leader, position.leader_epoch)) {
@@ -244,7 +250,7 @@ impl Partition {
         let before = self.log.log_end_offset();
         let truncated = self.log.truncate_to(to.max(start));
         if matches!(truncated, Err(LogError::Corrupt { .. })) {
-            // The leader has it.
+            // The damaged records can be copied from the leader.
             self.cannot_truncate.store(true, Ordering::Relaxed);
             self.note_damage(position.leader_epoch);
         }
@@ -258,7 +264,7 @@ impl Partition {
     }
 }
 
-/// Size of the first batch; `None` if there is none, or only a part of one (F-4).
+/// Returns the size of the first batch, or `None` if there is no complete batch (F-4).
 fn batch_size(records: &[u8]) -> Option<usize> {
     let header = BatchHeader::parse(records).ok()?;
     let size = usize::try_from(header.batch_length).ok()? + LOG_OVERHEAD_BYTES;

@@ -1,5 +1,5 @@
-//! The leader's side of replication: what followers have, and who is in sync. The decisions are those of
-//! `strandline_replication`. Rules.
+//! The leader's side of replication: tracks follower progress and the ISR. `strandline_replication`
+//! makes the decisions. Rules.
 
 use std::time::Duration;
 
@@ -9,11 +9,11 @@ use strandline_types::{BrokerId, Offset};
 
 use crate::partition::{Partition, PartitionError};
 
-/// How often a deletion of records checks whether the followers know of it.
+/// How often DeleteRecords checks whether the followers have moved their log start.
 const DELETION_CHECK_INTERVAL: Duration = Duration::from_millis(5);
 
 impl Partition {
-    /// Begins a leadership, or continues it with what the controller decided.
+    /// Creates the leader state for a new epoch, or updates it from the metadata.
     pub(super) fn lead_followers(&self, image: &PartitionImage, is_new: bool) {
         let now_ms = self.clock.monotonic_ms();
         let (state, epoch) = (image.state(), image.partition_epoch);
@@ -27,8 +27,10 @@ impl Partition {
         }
     }
 
-    /// A follower has written everything below `offset`, where its log and this one do not part ways. It wants what follows.
-    /// Errors: this broker does not lead the partition, or the fetch is from an earlier run of the follower.
+    /// Records a follower's fetch. The follower has written all records below `offset`, and its log
+    /// does not diverge.
+    ///
+    /// Fails if this broker is not the leader or the follower's broker epoch is stale.
     pub fn fetched_by(
         &self,
         from: BrokerId,
@@ -52,9 +54,9 @@ impl Partition {
         if !is_known {
             return Err(PartitionError::NotLeader);
         }
-        // Waking those who wait for nothing would cost more than the fetch.
+        // Wake waiters only on progress. Needless wake-ups would cost more than the fetch.
         if self.raise_high_watermark() {
-            self.tell_waiting();
+            self.notify_waiters();
         }
         if offset >= self.log.high_watermark() && !self.is_in_sync(from) {
             self.neighbours.isr_may_change.notify_one();
@@ -66,23 +68,25 @@ impl Partition {
         self.replicas.load().in_sync.contains(&id)
     }
 
-    /// False for a new leader until everything is committed that it had at its election: earlier leaders may have told readers of
-    /// more than it knows of (O-4, R-4).
+    /// Returns `true` once the leader has committed all records it had when it was elected. Until
+    /// then, consumers may have seen a higher high watermark from an earlier leader (O-4, R-4).
     pub fn knows_committed(&self) -> bool {
         let leader = self.leader.lock();
         let start = leader.as_ref().map_or(0, LeaderState::start_offset);
         self.replicas.load().assigned < 2 || self.log.high_watermark() >= start
     }
 
-    /// True if a replica is not in sync.
+    /// Returns `true` if a replica is not in sync.
     pub fn is_under_replicated(&self) -> bool {
         let replicas = self.replicas.load();
         replicas.in_sync.len() < replicas.factor
     }
 
-    /// Commits what all replicas in sync have written. Returns true if the high watermark rose.
+    /// Commits the records that all in-sync replicas have written. Returns `true` if the high
+    /// watermark advanced.
     ///
-    /// It rises only under the leader's lock. Otherwise it could pass a follower that is being proposed for the ISR.
+    /// Holds the leader lock. Otherwise the high watermark could pass a follower that is being
+    /// proposed for the ISR.
     pub(super) fn raise_high_watermark(&self) -> bool {
         let leader = self.leader.lock();
         let Some(leader) = leader.as_ref() else {
@@ -91,12 +95,13 @@ impl Partition {
         let (written, current) = (self.log.written_end_offset(), self.log.high_watermark());
         let end = match self.replicas.load().assigned {
             0 | 1 => written,
-            _ => self.surrounded(|around| leader.high_watermark(written, current, around)),
+            _ => self.with_context(|context| leader.high_watermark(written, current, context)),
         };
         self.log.set_high_watermark(end) > current
     }
 
-    /// Waits until no replica in sync has records below `offset`, so that the next leader does not bring them back (6.6).
+    /// Waits until all in-sync replicas have deleted the records below `offset`, so they cannot
+    /// reappear under the next leader (6.6).
     pub async fn deleted_everywhere(&self, offset: Offset) -> Result<(), PartitionError> {
         loop {
             self.check_here()?;
@@ -112,17 +117,19 @@ impl Partition {
         }
     }
 
-    /// What to ask of the controller about the replicas in sync, if anything.
+    /// Returns the ISR change to request from the controller, if any.
     pub(crate) fn propose_isr(&self) -> Option<AlterPartition> {
         if self.replicas.load().assigned < 2 {
             return None;
         }
-        // The time alone may let it go on.
+        // The high watermark can advance without a fetch, once the leader stops waiting for a
+        // lagging follower outside the ISR.
         self.commit_written();
         let mut leader = self.leader.lock();
         let leader = leader.as_mut()?;
         let (log_end, high_watermark) = (self.log.log_end_offset(), self.log.high_watermark());
-        let proposal = self.surrounded(|around| leader.propose(log_end, high_watermark, around))?;
+        let proposal =
+            self.with_context(|context| leader.propose(log_end, high_watermark, context))?;
         Some(AlterPartition {
             topic_id: self.log.topic_id(),
             partition: self.id.partition,
@@ -133,7 +140,7 @@ impl Partition {
         })
     }
 
-    /// The followers that a proposal removes from the ISR.
+    /// Returns the followers that a proposal removes from the ISR.
     pub(crate) fn leaving(&self, proposal: &AlterPartition) -> Vec<BrokerId> {
         let leaves = |id: &BrokerId| proposal.members.iter().all(|(member, _)| member != id);
         self.replicas
@@ -145,14 +152,14 @@ impl Partition {
             .collect()
     }
 
-    /// The controller did not take the last proposal.
-    pub(crate) fn isr_was_refused(&self) {
+    /// Records that the controller did not accept the last proposal.
+    pub(crate) fn on_isr_rejected(&self) {
         if let Some(leader) = &mut *self.leader.lock() {
             leader.refused();
         }
     }
 
-    fn surrounded<T>(&self, decide: impl FnOnce(&Surroundings<'_>) -> T) -> T {
+    fn with_context<T>(&self, decide: impl FnOnce(&Surroundings<'_>) -> T) -> T {
         decide(&Surroundings {
             min_isr: self.min_in_sync(),
             max_lag_ms: self.neighbours.max_lag_ms(),

@@ -1,7 +1,7 @@
 //! Lets consumers read from a follower in their own rack (KIP-392). Rules: F-21, F-25, F-26.
 //!
 //! **Consistency**: a follower serves only records below the high watermark that its leader reported, and only after that leader has
-//! confirmed its log. A stale follower serves fewer records, but never other ones.
+//! confirmed its log. A stale follower serves fewer records, but never wrong records.
 
 use std::sync::atomic::Ordering;
 
@@ -10,7 +10,8 @@ use strandline_types::{BrokerId, LeaderEpoch, Offset};
 use crate::partition::Partition;
 
 impl Partition {
-    /// The follower to which this leader sends a consumer of a rack. `None` if the consumer should read here.
+    /// Returns the follower that a consumer in `rack` should read from, or `None` if it should read
+    /// from this leader.
     pub fn read_replica(&self, rack: &str, offset: Offset) -> Option<BrokerId> {
         let is_near = |id| self.neighbours.is_in_rack(id, rack);
         if is_near(self.neighbours.node_id) {
@@ -19,14 +20,15 @@ impl Partition {
         self.leader.lock().as_ref()?.read_replica(offset, is_near)
     }
 
-    /// The epoch of the leader, if this follower may serve consumers now.
+    /// Returns the leader's epoch if this follower may serve consumers now.
     pub(super) fn epoch_for_consumers(&self) -> Option<LeaderEpoch> {
         let epoch = self.confirmed_in.load(Ordering::Acquire);
         (epoch >= 0 && self.is_in_sync(self.neighbours.node_id) && !self.is_damaged())
             .then_some(epoch)
     }
 
-    /// The log start that this follower reports. Its leader sends it no consumer that needs an earlier offset.
+    /// Returns the log start that this follower reports. The leader does not redirect consumers
+    /// here for earlier offsets.
     pub(super) fn first_servable_offset(&self) -> Offset {
         if self.is_damaged() {
             Offset::MAX
@@ -37,14 +39,14 @@ impl Partition {
         }
     }
 
-    /// Sends consumers back to the leader until it answers this follower again.
+    /// Redirects consumers to the leader until this follower's next successful fetch.
     pub fn stop_serving_consumers(&self) {
         if self.confirmed_in.swap(-1, Ordering::AcqRel) >= 0 {
             self.waiters.wake_readers();
         }
     }
 
-    /// Takes over the leader's high watermark, as far as the log here is written.
+    /// Adopts the leader's high watermark, capped at the local written end offset.
     pub(super) fn follow_high_watermark(&self, committed: Offset) {
         let before = self.log.high_watermark();
         if self

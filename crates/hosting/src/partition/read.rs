@@ -1,4 +1,5 @@
-//! Which tier a read is served from is decided here, and only here.
+//! Chooses the tier that serves a read, and reads from the local log. No other code makes this
+//! choice.
 //!
 //! Rules: F-9, F-10, F-20 … F-23, F-60, F-65.
 
@@ -7,51 +8,52 @@ use strandline_types::{IsolationLevel, LeaderEpoch, Offset};
 
 use crate::partition::{Partition, PartitionError, compare_epochs};
 
-/// What a reader may know of a partition, taken before anything is read (F-9).
+/// A snapshot of the offsets that a reader can see, taken before the read (F-9).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Visible {
-    /// End of what is committed (exclusive).
+    /// End of the committed records (exclusive).
     pub high_watermark: Offset,
-    /// End of what is decided (exclusive).
+    /// Offset below which no transaction is open.
     pub last_stable_offset: Offset,
     /// The first offset that can be read, in either tier.
     pub log_start_offset: Offset,
-    /// End of what the reader may get (exclusive), by its isolation level (F-10).
+    /// End of the readable records (exclusive) for the reader's isolation level (F-10).
     pub upper: Offset,
 }
 
-/// Where a fetch offset leads.
+/// How to serve a fetch offset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ReadPlan {
-    /// The memory or the disk of this broker.
+    /// Read from this broker's memory or disk.
     Local,
-    /// The bucket: the offset lies below the local log start.
+    /// Read from the bucket, because the offset is below the local log start.
     Remote,
-    /// There is nothing that the reader may see yet.
+    /// No records are visible to the reader yet.
     AtEnd,
-    /// The reader's log and ours part ways (F-23).
+    /// The reader's log diverges from this log (F-23).
     Diverging(EpochEnd),
 }
 
-/// What a client asks of a partition.
+/// A request to read from a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ReadRequest {
-    /// The first one wanted.
+    /// The first offset to read.
     pub offset: Offset,
-    /// As the client knows it; -1 for none.
+    /// The leader epoch that the client knows, or -1.
     pub current_leader_epoch: LeaderEpoch,
-    /// -1 for none.
+    /// The epoch of the last record that the client fetched, or -1.
     pub last_fetched_epoch: LeaderEpoch,
     /// Whether records of open transactions may be seen.
     pub isolation: IsolationLevel,
-    /// A follower reads everything that the leader has on its disk, and nothing else.
+    /// Whether the reader is a follower. A follower can read the whole local log, but not the
+    /// bucket.
     pub is_follower: bool,
-    /// The consumer names its rack, so a follower may serve it (F-26).
+    /// Whether the consumer sent its rack, which allows a follower to serve it (F-26).
     pub has_rack: bool,
 }
 
 impl Partition {
-    /// The offsets as readers see them now.
+    /// Returns the offsets that readers currently see.
     pub fn visible(&self, isolation: IsolationLevel) -> Visible {
         let offsets = self.log.offsets();
         let upper = match isolation {
@@ -66,7 +68,7 @@ impl Partition {
         }
     }
 
-    /// Fails when nothing can be read here any more.
+    /// Fails if the log is offline or deleted.
     pub fn check_here(&self) -> Result<(), PartitionError> {
         if self.log.is_offline() {
             return Err(self.after(PartitionError::Storage));
@@ -74,7 +76,7 @@ impl Partition {
         Ok(())
     }
 
-    /// What a request is told that met an error: that the partition is deleted, if it was meanwhile.
+    /// Returns `error`, or `Unknown` if the partition has been deleted.
     pub fn after(&self, error: PartitionError) -> PartitionError {
         if self.log.is_deleted() {
             PartitionError::Unknown
@@ -83,13 +85,14 @@ impl Partition {
         }
     }
 
-    /// Decides where an offset is read.
+    /// Validates a read request and chooses the tier that serves it.
     pub fn plan_read(&self, request: &ReadRequest) -> Result<(Visible, ReadPlan), PartitionError> {
         if request.has_rack
             && let Some(epoch) = self.epoch_for_consumers()
         {
             compare_epochs(request.current_leader_epoch, epoch)?;
-            // The log here may be behind. Only the leader may make a consumer reset or truncate its offset.
+            // This follower may lag, so only the leader may report an out-of-range offset or a
+            // diverging log.
             return match self.plan_in_log(request) {
                 Ok((_, ReadPlan::Diverging(_))) | Err(_) => Err(PartitionError::NotLeader),
                 plan => plan,
@@ -117,7 +120,8 @@ impl Partition {
         {
             return Ok((visible, ReadPlan::Diverging(diverging)));
         }
-        // After the epochs: a reader that is ahead on another branch must learn where it left ours.
+        // Check this after the epochs: a reader with a longer, diverging log must learn where the
+        // logs diverge.
         if offset > self.log.log_end_offset() {
             return Err(PartitionError::OffsetOutOfRange);
         }
@@ -131,7 +135,7 @@ impl Partition {
         Ok((visible, plan))
     }
 
-    /// F-23.
+    /// Returns where the reader's log diverges from this log, if it does (F-23).
     fn divergence(&self, request: &ReadRequest) -> Result<Option<EpochEnd>, PartitionError> {
         let end = self.log.end_offset_for_epoch(request.last_fetched_epoch);
         if end.epoch < 0 || end.end_offset < 0 {
@@ -141,7 +145,7 @@ impl Partition {
         Ok(diverges.then_some(end))
     }
 
-    /// Reads from memory only; `None` when the disk is needed.
+    /// Reads from memory only. Returns `None` if the records must be read from disk.
     pub fn read_from_memory(
         &self,
         offset: Offset,
@@ -155,7 +159,8 @@ impl Partition {
         Some(read.map_err(read_error))
     }
 
-    /// Reads from disk, or from memory where it `may_hold` that; blocks on the disk.
+    /// Reads from the local log. Uses in-memory batches only if `may_hold` is set. Blocks on the
+    /// disk.
     pub fn read_local(
         &self,
         offset: Offset,
@@ -175,8 +180,8 @@ impl Partition {
 
 fn read_error(error: LogError) -> PartitionError {
     match error {
-        // The range moved to the bucket, or away, since the plan was made; the client asks again
-        // and gets the right answer (F-21).
+        // The range left the disk after the read was planned. The client retries and gets the
+        // correct response (F-21).
         LogError::OffsetOutOfRange { .. } => PartitionError::Moved,
         other => other.into(),
     }

@@ -1,4 +1,4 @@
-//! The bucket's side of a partition: its chain, opened when it is first needed, and what is known of it.
+//! A partition's state in the bucket: its lazily opened manifest chain and its tiering progress.
 
 use std::fmt;
 use std::path::Path;
@@ -17,46 +17,49 @@ use tokio::sync::Mutex as AsyncMutex;
 
 use crate::lineage;
 
-/// Value of `waiting_since_ms` before the first look.
+/// Value of `waiting_since_ms` before the first check.
 const UNKNOWN: i64 = i64::MIN;
 /// Value of `waiting_since_ms` while everything is tiered.
 const NO_RECORD: i64 = i64::MAX;
 
-/// Value of `followed_end` unless this broker follows.
+/// Value of `followed_end` while this broker is not a follower.
 const NOT_FOLLOWING: Offset = -1;
 
-/// The bucket's side of a partition; its chain is read when it is first needed.
+/// A partition's state in the bucket. The manifest chain is opened on first use.
 pub struct RemoteHalf {
     tier: Option<Arc<RemoteTier>>,
-    /// The bucket, if it is a directory.
+    /// Path of the bucket, if it is a local directory.
     pub(super) store_folder: Option<Arc<Path>>,
     id: RemotePartitionId,
     chain: Arc<Chain>,
-    /// What the broker may write to the bucket.
+    /// The leadership that allows this broker to write to the bucket.
     pub leadership: Leadership,
     /// Where the tiered records end in the local log.
     pub(super) tiered_to: Mutex<Option<LogPlace>>,
-    /// When the first record after them was seen, in ms; [`NO_RECORD`] without one.
+    /// When the first un-tiered record was seen, in ms, or [`NO_RECORD`].
     waiting_since_ms: AtomicI64,
-    /// Between two looks of retention, in ms (`log.retention.check.interval.ms`).
+    /// Time between retention checks, in ms (`log.retention.check.interval.ms`).
     pub(super) expiry_interval_ms: i64,
     pub(super) next_expiry_ms: AtomicI64,
-    /// The last look of retention failed: until the next one it holds up nothing that it need not.
+    /// Whether the last retention check failed. If so, retention waits for the next check unless an
+    /// upload depends on it.
     pub(super) has_expiry_failed: AtomicBool,
-    /// Nothing is left in the bucket after tiering was switched off (8.1).
+    /// Whether the tiered data has been deleted after tiering was disabled (8.1).
     pub(super) is_purged: AtomicBool,
-    /// The local log does not have the tiered records: nothing may be taken from it or added to the chain.
+    /// Whether the local log lacks the tiered records. If so, local segments must be neither
+    /// deleted nor uploaded.
     is_ahead: AtomicBool,
     is_contested: AtomicBool,
-    /// Offset after the last record in the bucket, as the leader says it to this follower; 0 if it did not.
+    /// On a follower, the offset after the last tiered record as reported by the leader, or 0 if
+    /// unknown.
     followed_end: AtomicI64,
 }
 
-/// The chain of a partition, once it was read.
+/// The cached manifest chain of a partition.
 #[derive(Debug, Default)]
 struct Chain {
     opened: ArcSwapOption<RemotePartition>,
-    /// One opening at a time.
+    /// Serializes opening and refreshing.
     opening: Arc<AsyncMutex<()>>,
 }
 
@@ -69,7 +72,8 @@ impl fmt::Debug for RemoteHalf {
 }
 
 impl RemoteHalf {
-    /// `tier` is none without a cold tier. `expiry_interval_ms` lies between two looks of retention.
+    /// Creates the state without accessing the bucket. `tier` is `None` if the cold tier is
+    /// disabled. `expiry_interval_ms` is the time between retention checks.
     pub fn new(
         tier: Option<Arc<RemoteTier>>,
         store_folder: Option<Arc<Path>>,
@@ -95,7 +99,8 @@ impl RemoteHalf {
         }
     }
 
-    /// Opens the chain, or returns it. Errors: the store's; without a cold tier, that it is off.
+    /// Returns the chain, opening it if needed. Fails if the store fails or the cold tier is
+    /// disabled.
     pub async fn open(&self) -> Result<Arc<RemotePartition>, TieringError> {
         if let Some(remote) = self.get() {
             return Ok(remote);
@@ -107,19 +112,20 @@ impl RemoteHalf {
         let tier = self.tier.as_ref().ok_or(TieringError::Deleted)?;
         let (tier, chain, id) = (Arc::clone(tier), Arc::clone(&self.chain), self.id.clone());
         let leadership = self.leadership.clone();
-        // A task of its own: it takes several requests, and a fetch that does not wait for so long (F-60) would
-        // begin them anew each time.
+        // Opening takes several requests, so run it in its own task. Otherwise fetches that time
+        // out (F-60) would restart it each time.
         let opened = strandline_env::spawn("open a chain", async move {
             let _opening = opening;
             let epoch = leadership.epoch();
             let remote = tier.open_partition(id, leadership.clone()).await?;
-            // After a change of the leader it may be too old.
+            // Do not cache the chain after a leader change, because it may be stale.
             if leadership.epoch() == epoch {
                 chain.opened.store(Some(Arc::clone(&remote)));
             }
             Ok(remote)
         });
-        // Without a result it panicked, which is logged, or the runtime ends.
+        // There is no result if the task panicked (which is logged) or the runtime is shutting
+        // down.
         opened
             .join()
             .await
@@ -127,8 +133,8 @@ impl RemoteHalf {
             .unwrap_or(Err(TieringError::Cancelled))
     }
 
-    /// Reads from the chain. If the records are not where the known manifest says, a follower reads the newest manifest and tries
-    /// again: its leader uploads and deletes without telling it.
+    /// Reads from the chain. If the records are missing, a follower refreshes the manifest and
+    /// retries, because the leader uploads and deletes without notifying it.
     pub async fn read<T, F: Future<Output = Result<T, TieringError>>>(
         &self,
         read: impl Fn(Arc<RemotePartition>) -> F,
@@ -150,7 +156,7 @@ impl RemoteHalf {
         if remote.view().manifest().number != known {
             return Ok(());
         }
-        // A task of its own, as in `open`.
+        // Use a separate task, as in `open`.
         let refreshed = strandline_env::spawn("refresh a chain", async move {
             let _opening = opening;
             remote.refresh().await
@@ -162,13 +168,14 @@ impl RemoteHalf {
             .unwrap_or(Err(TieringError::Cancelled))
     }
 
-    /// Another broker leads now. What was known of the bucket is forgotten, as that one uploads and deletes.
+    /// Ends the leadership and clears the cached state, because the next leader will change the
+    /// bucket.
     pub(crate) fn end_leadership(&self) {
         self.leadership.end();
         self.reset();
     }
 
-    /// This broker leads with this epoch. What it read from the bucket as a follower may be out of date.
+    /// Starts a leadership. Clears state cached as a follower, which may be stale.
     pub(super) fn begin_leadership(&self, epoch: LeaderEpoch) {
         let has_followed = self.followed_end.swap(NOT_FOLLOWING, Ordering::AcqRel) != NOT_FOLLOWING;
         if has_followed {
@@ -186,32 +193,35 @@ impl RemoteHalf {
         }
     }
 
-    /// What tells this partition from others, also from earlier ones of its name.
+    /// Returns the topic id and partition index. Unlike the name, they differ after a topic is
+    /// recreated.
     pub fn identity(&self) -> (TopicId, i32) {
         (self.id.topic_id, self.id.partition)
     }
 
-    /// The chain, if it was opened.
+    /// Returns the chain if it is open.
     pub fn get(&self) -> Option<Arc<RemotePartition>> {
         self.chain.opened.load_full()
     }
 
-    /// Forgets the chain, which was deleted: the next one begins anew.
+    /// Drops the cached chain, so the next use opens it again.
     pub(super) fn forget(&self) {
         self.chain.opened.store(None);
     }
 
-    /// True when this broker has a cold tier.
+    /// Returns `true` if this broker has a cold tier.
     pub fn exists(&self) -> bool {
         self.tier.is_some()
     }
 
-    /// True until a broker that started without its bucket has checked it.
+    /// Returns `true` if the broker started without access to the bucket and has not validated the
+    /// bucket yet.
     pub(super) fn is_locked(&self) -> bool {
         self.tier.as_ref().is_some_and(|tier| tier.is_locked())
     }
 
-    /// Last offset in the bucket (inclusive), as far as it is known and is of this log.
+    /// Returns the last tiered offset (inclusive), if it is known and the bucket matches the local
+    /// log.
     pub fn highest_offset(&self) -> Option<Offset> {
         if self.leadership.epoch().is_none() {
             let end = self.followed_end.load(Ordering::Acquire);
@@ -222,19 +232,19 @@ impl RemoteHalf {
         remote.highest_offset().filter(|_| is_of_this_log)
     }
 
-    /// The leader says where the records in the bucket end.
+    /// Stores the end of the tiered records as reported by the leader.
     pub(super) fn set_followed_end(&self, end: Offset) {
         self.followed_end.store(end, Ordering::Release);
     }
 
-    /// True for a segment object that is not in the bucket although retention has not removed it.
-    pub(super) fn lists_what_is_missing(&self, error: &TieringError) -> bool {
+    /// Returns `true` if the error is about a missing segment object that the manifest still lists.
+    pub(super) fn lists_missing_segment(&self, error: &TieringError) -> bool {
         let (last, remote) = (error.missing_segment(), self.get());
         last.zip(remote)
             .is_some_and(|(last, remote)| remote.view().contains(last))
     }
 
-    /// Deletes everything of the partition in the bucket, if there is one (S-24).
+    /// Deletes all of the partition's objects, if the cold tier is enabled (S-24).
     pub async fn delete_all(
         &self,
         leader_epoch: LeaderEpoch,
@@ -247,8 +257,9 @@ impl RemoteHalf {
         remote.delete_all(leader_epoch, clock.now_ms()).await
     }
 
-    /// Errors: the log does not have the tiered records, now or earlier in this run.
-    pub(super) fn check_joins(
+    /// Fails if the log does not contain the tiered records. After one failure, later checks fail
+    /// too.
+    pub(super) fn check_matches_log(
         &self,
         remote: &RemotePartition,
         log: &Log,
@@ -267,18 +278,21 @@ impl RemoteHalf {
         Ok(())
     }
 
-    /// Another cluster writes to this partition's part of the bucket: nothing more is uploaded until a restart.
-    pub(crate) fn contest(&self) {
+    /// Records that another cluster writes to this partition's chain. Uploads stop until a restart.
+    pub(crate) fn mark_contested(&self) {
         self.is_contested.store(true, Ordering::Release);
     }
 
-    /// True if another cluster writes here, too.
+    /// Returns `true` if another cluster writes to this partition's chain.
     pub fn is_contested(&self) -> bool {
         self.is_contested.load(Ordering::Acquire)
     }
 
-    /// Since when the first record that is not tiered waits, in ms; `None` without one. `first_append_ms` is when its
-    /// segment got its first record, which is all that is known after a start.
+    /// Returns the time in ms since which the oldest un-tiered record has been waiting, or `None`
+    /// if there is none.
+    ///
+    /// `first_append_ms` is the time of the first append to that record's segment. It is the best
+    /// estimate after a restart.
     pub(super) fn waiting_since_ms(
         &self,
         first_append_ms: Option<i64>,
@@ -295,9 +309,10 @@ impl RemoteHalf {
         first_append_ms.map(|_| since)
     }
 
-    /// A range was tiered. If a segment ended with it, the next record has waited since its own segment began;
-    /// otherwise it arrived after the range was chosen, and begins to wait when it is seen.
-    pub(super) fn begin_waiting(&self, ends_segment: bool) {
+    /// Resets the age of the un-tiered records after an upload. If the upload ended at a segment
+    /// boundary, the age counts from the first append to the next segment. Otherwise the next
+    /// record arrived after the range was chosen, so its age counts from when it is first seen.
+    pub(super) fn reset_waiting_since(&self, ends_segment: bool) {
         let since = if ends_segment { UNKNOWN } else { NO_RECORD };
         self.waiting_since_ms.store(since, Ordering::Relaxed);
     }

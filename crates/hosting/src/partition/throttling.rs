@@ -1,4 +1,4 @@
-//! Which replicas of a partition are throttled. Rules: R-19.
+//! Decides which replicas of a partition are throttled. Rules: R-19.
 
 use strandline_config::lists_replica;
 use strandline_types::BrokerId;
@@ -7,7 +7,8 @@ use crate::partition::Partition;
 use crate::throttles::Side;
 
 impl Partition {
-    /// True if this broker throttles the copy to `follower`. A replica in sync is never throttled, because producers wait for it.
+    /// Returns `true` if this broker throttles replication to `follower`. In-sync replicas are
+    /// never throttled, because producers wait for them.
     pub fn is_throttled(&self, side: Side, follower: BrokerId) -> bool {
         if self.is_in_sync(follower) {
             return false;

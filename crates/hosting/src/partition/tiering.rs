@@ -1,4 +1,4 @@
-//! Reads from the bucket, lookups and uploads, and retention over both tiers.
+//! A partition's use of the cold tier: reads, offset lookups, uploads and retention.
 //!
 //! Rules: O-2 … O-9, F-60 … F-66, L-5, S-1, S-5, S-20 … S-23.
 
@@ -22,26 +22,27 @@ impl Partition {
         let read = self
             .remote
             .read(|remote| async move { remote.read(offset, max_bytes, min_one).await });
-        read.await.map_err(|e| self.fault(&e))
+        read.await.map_err(|e| self.remote_error(&e))
     }
 
-    /// Says what an error of the cold tier means for a reader, and logs what an operator must know.
-    pub(super) fn fault(&self, error: &TieringError) -> PartitionError {
+    /// Logs a cold tier error and converts it to the error for the reader.
+    pub(super) fn remote_error(&self, error: &TieringError) -> PartitionError {
         let partition = &self.id;
-        if self.remote.lists_what_is_missing(error) {
-            tracing::error!(%partition, %error, "an object that the cold tier lists was taken away");
+        if self.remote.lists_missing_segment(error) {
+            tracing::error!(%partition, %error, "an object listed in the manifest is missing from the bucket: its records cannot be read");
             return PartitionError::Storage;
         }
         if error.is_gone() {
-            // Retention was faster; the client asks again and gets the right answer (F-21).
-            tracing::debug!(%partition, %error, "gone from the cold tier");
+            // Retention deleted the records first. The client retries and gets the correct response
+            // (F-21).
+            tracing::debug!(%partition, %error, "records are gone from the cold tier");
             return PartitionError::Moved;
         }
         if error.is_corruption() {
             tracing::error!(%partition, %error, "the cold tier is damaged");
             return PartitionError::Corrupt;
         }
-        tracing::warn!(%partition, %error, "read from the cold tier");
+        tracing::warn!(%partition, %error, "failed to read from the cold tier");
         PartitionError::Storage
     }
 }

@@ -1,4 +1,4 @@
-//! Appending for transactions: verified batches, and markers (P-70…P-74, T-41, T-42).
+//! Appends verified transactional batches and transaction markers (P-70…P-74, T-41, T-42).
 
 use strandline_coordinator::{Producer, TransactionEnd};
 use strandline_log::{AppendChecks, AppendError, Appended, VerificationGuard, VerificationRequest};
@@ -7,8 +7,8 @@ use strandline_records::{Batch, EndTransactionMarker};
 use crate::partition::Partition;
 
 impl Partition {
-    /// Appends a batch of a transaction that is open here, or for which the coordinator has vouched
-    /// since the guard was given out.
+    /// Appends a transactional batch. The transaction must be open on this partition, or the
+    /// coordinator must have verified it after `guard` was issued.
     pub fn append_transactional(
         &self,
         batch: Batch,
@@ -23,7 +23,7 @@ impl Partition {
         self.append_checked(batch, checks, now_ms)
     }
 
-    /// Appends the marker that ends a transaction here, whether or not anything is open.
+    /// Appends a commit or abort marker, even if no transaction is open on this partition.
     pub fn append_marker(&self, end: TransactionEnd, now_ms: i64) -> Result<Appended, AppendError> {
         let marker = EndTransactionMarker {
             committed: end.committed,
@@ -37,7 +37,8 @@ impl Partition {
         self.append_checked(batch, checks, now_ms)
     }
 
-    /// Before the coordinator is asked about a batch: `None` if the transaction is open here.
+    /// Returns the guard for verifying a batch with the coordinator, or `None` if the transaction
+    /// is already open on this partition.
     pub fn begin_verification(
         &self,
         producer: Producer,
@@ -54,7 +55,7 @@ impl Partition {
         self.log.begin_verification(&request, now_ms)
     }
 
-    /// No marker has come since the guard was given out.
+    /// Returns `true` if no marker was appended since `guard` was issued.
     pub fn holds_guard(&self, producer: Producer, guard: VerificationGuard) -> bool {
         self.log.holds_guard(producer.id, producer.epoch, guard)
     }

@@ -1,4 +1,5 @@
-//! Who waits for a partition: producers for their appends, fetches for any change.
+//! Tracks the Produce requests that wait for their appends and the Fetch requests that wait for a
+//! partition to change.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -10,21 +11,21 @@ use tokio::sync::{Notify, oneshot};
 
 use crate::partition::error::CommitError;
 
-type Reached = Result<(), CommitError>;
+type Outcome = Result<(), CommitError>;
 
-/// What happens when an offset is reached.
+/// How a waiter is notified.
 enum Wait {
-    Tell(oneshot::Sender<Reached>),
-    /// Done by whoever advances: it must not block.
-    Call(Box<dyn FnOnce(Reached) + Send>),
+    Channel(oneshot::Sender<Outcome>),
+    /// Runs on the thread that advances the offset, and must not block.
+    Callback(Box<dyn FnOnce(Outcome) + Send>),
 }
 
 impl Wait {
-    fn end(self, how: Reached) {
+    fn end(self, outcome: Outcome) {
         match self {
             // The receiver may be gone.
-            Self::Tell(sender) => drop(sender.send(how)),
-            Self::Call(call) => call(how),
+            Self::Channel(sender) => drop(sender.send(outcome)),
+            Self::Callback(callback) => callback(outcome),
         }
     }
 }
@@ -35,29 +36,29 @@ impl fmt::Debug for Wait {
     }
 }
 
-/// How far an append must get.
+/// The state that an append must reach.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Goal {
-    /// The leader has written it.
+    /// The append is written locally.
     Written,
-    /// It is below the high watermark.
+    /// The append is below the high watermark.
     Committed,
 }
 
 #[derive(Debug)]
 struct Waiting {
     end_offset: Offset,
-    /// The leadership of the append.
+    /// The leader epoch of the append.
     epoch: LeaderEpoch,
     wait: Wait,
 }
 
-/// Ordered by offset: appends enter in order, so this is a push to the end.
+/// Waiters sorted by offset. Appends arrive in order, so insertion is usually at the end.
 #[derive(Debug, Default)]
 struct Queue(VecDeque<Waiting>);
 
 impl Queue {
-    fn enter(&mut self, waiting: Waiting) {
+    fn insert(&mut self, waiting: Waiting) {
         let is_before = |w: &Waiting| w.end_offset <= waiting.end_offset;
         let at = self.0.iter().rposition(is_before).map_or(0, |i| i + 1);
         self.0.insert(at, waiting);
@@ -77,54 +78,55 @@ struct Lists {
     fetches: Vec<Weak<Notify>>,
 }
 
-/// The parked requests of one partition; costs nothing while nobody waits.
+/// The waiting requests of a partition. Has no overhead while it is empty.
 #[derive(Debug, Default)]
 pub(super) struct Waiters {
     lists: Mutex<Lists>,
 }
 
 impl Waiters {
-    /// Completes when an append of this leadership, which ends at `end_offset` (exclusive), has got there.
+    /// Returns a receiver that completes when an append reaches `goal`. `end_offset` is exclusive.
     pub(super) fn wait_for(
         &self,
         goal: Goal,
         end_offset: Offset,
         epoch: LeaderEpoch,
-    ) -> oneshot::Receiver<Reached> {
+    ) -> oneshot::Receiver<Outcome> {
         let (sender, receiver) = oneshot::channel();
-        self.enter(
+        self.insert(
             goal,
             Waiting {
                 end_offset,
                 epoch,
-                wait: Wait::Tell(sender),
+                wait: Wait::Channel(sender),
             },
         );
         receiver
     }
 
-    /// Calls when an append of this leadership, which ends at `end_offset` (exclusive), is committed, or never will be.
-    pub(super) fn call_at(
+    /// Registers a callback for when an append is committed or has failed permanently. `end_offset` is
+    /// exclusive.
+    pub(super) fn add_callback(
         &self,
         end_offset: Offset,
         epoch: LeaderEpoch,
-        call: impl FnOnce(Reached) + Send + 'static,
+        callback: impl FnOnce(Outcome) + Send + 'static,
     ) {
-        self.enter(
+        self.insert(
             Goal::Committed,
             Waiting {
                 end_offset,
                 epoch,
-                wait: Wait::Call(Box::new(call)),
+                wait: Wait::Callback(Box::new(callback)),
             },
         );
     }
 
-    fn enter(&self, goal: Goal, waiting: Waiting) {
+    fn insert(&self, goal: Goal, waiting: Waiting) {
         let mut lists = self.lists.lock();
         match goal {
-            Goal::Written => lists.writes.enter(waiting),
-            Goal::Committed => lists.commits.enter(waiting),
+            Goal::Written => lists.writes.insert(waiting),
+            Goal::Committed => lists.commits.insert(waiting),
         }
     }
 
@@ -134,7 +136,7 @@ impl Waiters {
         if lists.fetches.len() >= 16 && lists.fetches.len().is_power_of_two() {
             lists.fetches.retain(|w| w.strong_count() > 0);
         }
-        // A fetch that was woken by another of its partitions is on the list still.
+        // The fetch may already be on this list if a different partition woke it.
         let is_there = lists
             .fetches
             .iter()
@@ -144,7 +146,7 @@ impl Waiters {
         }
     }
 
-    /// The log is written and committed up to these offsets now.
+    /// Completes the waiters up to these offsets and wakes all fetches.
     pub(super) fn advance(&self, written_end: Offset, high_watermark: Offset) {
         let (reached, fetches) = {
             let mut lists = self.lists.lock();
@@ -152,31 +154,34 @@ impl Waiters {
             reached.extend(lists.commits.take_reached(high_watermark));
             (reached, std::mem::take(&mut lists.fetches))
         };
-        // Outside the lock.
+        // Notify after releasing the lock.
         end(reached, Ok(()));
         wake(&fetches);
     }
 
-    /// Something else changed that readers see.
+    /// Wakes all waiting fetches.
     pub(super) fn wake_readers(&self) {
         let fetches = std::mem::take(&mut self.lists.lock().fetches);
         wake(&fetches);
     }
 
-    /// Ends the waits of requests. Those of [`Waiters::call_at`] stay, as they must learn what becomes of
-    /// their offset.
-    pub(super) fn fail_requests(&self, why: CommitError) {
-        end(self.take(|w| matches!(w.wait, Wait::Tell(_))), Err(why));
+    /// Fails the waiting requests. Keeps the callbacks from [`Waiters::add_callback`], which need the
+    /// final outcome of their appends.
+    pub(super) fn fail_requests(&self, error: CommitError) {
+        end(
+            self.take(|w| matches!(w.wait, Wait::Channel(_))),
+            Err(error),
+        );
     }
 
-    /// Ends the waits for appends of this leadership.
-    pub(super) fn fail_appends_of(&self, epoch: LeaderEpoch, why: CommitError) {
-        end(self.take(|w| w.epoch == epoch), Err(why));
+    /// Fails the waiters for appends of this leader epoch.
+    pub(super) fn fail_appends_of(&self, epoch: LeaderEpoch, error: CommitError) {
+        end(self.take(|w| w.epoch == epoch), Err(error));
     }
 
-    /// Ends every wait.
-    pub(super) fn fail(&self, why: CommitError) {
-        end(self.take(|_| true), Err(why));
+    /// Fails all waiters and wakes all fetches.
+    pub(super) fn fail(&self, error: CommitError) {
+        end(self.take(|_| true), Err(error));
         self.wake_readers();
     }
 
@@ -193,9 +198,9 @@ impl Waiters {
     }
 }
 
-fn end(waits: Vec<Waiting>, how: Reached) {
+fn end(waits: Vec<Waiting>, outcome: Outcome) {
     for waiting in waits {
-        waiting.wait.end(how);
+        waiting.wait.end(outcome);
     }
 }
 
@@ -224,7 +229,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_write_ends_the_waits_for_it_before_the_commit() {
+    async fn write_waiters_complete_before_the_commit() {
         let waiters = Waiters::default();
         let written = waiters.wait_for(Goal::Written, 10, 0);
         let mut committed = waiters.wait_for(Goal::Committed, 10, 0);
@@ -234,7 +239,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_end_of_a_leadership_leaves_the_appends_of_the_next_one() {
+    async fn failing_an_epoch_keeps_the_waiters_of_the_next_epoch() {
         let waiters = Waiters::default();
         let old = waiters.wait_for(Goal::Committed, 10, 3);
         let new = waiters.wait_for(Goal::Committed, 10, 4);
@@ -245,11 +250,11 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn full_disk_ends_the_waits_of_requests_only() {
+    async fn full_disk_fails_requests_but_keeps_callbacks() {
         let waiters = Waiters::default();
         let request = waiters.wait_for(Goal::Committed, 10, 0);
         let (sender, coordinator) = oneshot::channel();
-        waiters.call_at(10, 0, move |committed| sender.send(committed).unwrap());
+        waiters.add_callback(10, 0, move |committed| sender.send(committed).unwrap());
         waiters.fail_requests(CommitError::Storage);
         assert_eq!(request.await, Ok(Err(CommitError::Storage)));
         waiters.advance(20, 10);

@@ -1,4 +1,5 @@
-//! What this broker reports to the controller: its failed replicas, and where logs of partitions without a leader end.
+//! Collects the broker's reports to the controller: failed replicas and the log ends of leaderless
+//! partitions.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
@@ -10,9 +11,10 @@ use crate::partition::PartitionError;
 use crate::replica_manager::ReplicaManager;
 
 impl ReplicaManager {
-    /// Where local logs end whose partitions have no leader, because every member of the ISR may have lost records. The controller
-    /// compares them. A log that has failed is left out: it may have more than can be read now.
-    pub(crate) fn ends_without_leader(&self) -> Vec<ReplicaEnd> {
+    /// Returns the log ends of partitions that have no leader because every ISR member may have
+    /// lost records. The controller compares them. Offline logs are omitted because they may hold
+    /// more records than can be read now.
+    pub(crate) fn leaderless_log_ends(&self) -> Vec<ReplicaEnd> {
         let topics = self.index.load();
         let mut ends = Vec::new();
         for topic in topics.by_name.values() {
@@ -31,8 +33,9 @@ impl ReplicaManager {
         ends
     }
 
-    /// The number of partitions here that only absent brokers may lead, and those brokers.
-    pub(crate) fn waiting_for_brokers(&self) -> (usize, BTreeSet<BrokerId>) {
+    /// Returns the number of local partitions whose electable replicas are all offline, and the
+    /// brokers of those replicas.
+    pub(crate) fn leaderless_partitions(&self) -> (usize, BTreeSet<BrokerId>) {
         let (mut partitions, mut awaited) = (0, BTreeSet::new());
         for topic in self.index.load().by_name.values() {
             for image in topic
@@ -51,7 +54,8 @@ impl ReplicaManager {
         (partitions, awaited)
     }
 
-    /// Partitions whose logs here have failed or cannot be opened, and that another replica could lead or keep.
+    /// Returns the partitions whose local log has failed or cannot be opened, if another replica
+    /// can take over.
     pub(crate) fn failed_replicas(&self) -> Vec<(TopicId, i32)> {
         let topics = self.index.load();
         let (mut failed, mut has_damage) = (Vec::new(), false);
@@ -74,7 +78,7 @@ impl ReplicaManager {
             for (index, partition) in led.chain(&topic.followed) {
                 has_damage |= partition.is_damaged();
                 let image = topic.image.partition(*index);
-                if image.is_some_and(|image| partition.has_failed_and_counts(image)) {
+                if image.is_some_and(|image| partition.must_report_failure(image)) {
                     failed.push((topic.image.id(), *index));
                 }
             }

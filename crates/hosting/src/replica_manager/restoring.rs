@@ -1,4 +1,4 @@
-//! Partitions that start only after the bucket was asked what it has of them.
+//! Starts partitions that must first be compared with the bucket, and recreates follower logs.
 
 use std::sync::Arc;
 
@@ -16,15 +16,15 @@ use crate::replica_manager::{HostedTopic, Index, ReplicaManager};
 use crate::restored_log::{self, RestoreError};
 
 impl ReplicaManager {
-    /// Partitions wait for [`ReplicaManager::restore`].
-    pub(super) fn ask_bucket(&self, partitions: Vec<TopicPartition>) {
+    /// Queues partitions for [`ReplicaManager::restore`].
+    pub(super) fn queue_restores(&self, partitions: Vec<TopicPartition>) {
         if !partitions.is_empty() {
             self.restoring.lock().waiting.extend(partitions);
-            self.restores_more.notify_one();
+            self.restore_queued.notify_one();
         }
     }
 
-    /// Another broker leads the partition.
+    /// Removes a partition from the queue because this broker no longer leads it.
     pub(super) fn stop_restoring(&self, topic: &TopicName, index: i32) {
         let mut restoring = self.restoring.lock();
         if !restoring.waiting.is_empty() {
@@ -33,19 +33,20 @@ impl ReplicaManager {
         }
     }
 
-    /// Returns when another partition waits after the start.
-    pub(crate) async fn restores_more(&self) {
-        self.restores_more.notified().await;
+    /// Waits until more partitions are queued.
+    pub(crate) async fn restore_queued(&self) {
+        self.restore_queued.notified().await;
     }
 
-    /// Partitions that wait for [`ReplicaManager::restore`].
+    /// Returns the partitions queued for [`ReplicaManager::restore`].
     pub fn to_restore(&self) -> Vec<TopicPartition> {
         self.restoring.lock().waiting.iter().cloned().collect()
     }
 
-    /// Asks the bucket what it has of a partition, and starts the partition with it. Errors: the
-    /// store's and the disk's; the partition goes on waiting, as a log that is made without the bucket
-    /// would begin at offsets that are used.
+    /// Reads a partition's state from the bucket and starts the partition.
+    ///
+    /// If the store or the disk fails, the partition stays queued. A log created without the
+    /// bucket's state would reuse offsets.
     pub async fn restore(
         self: &Arc<Self>,
         id: &TopicPartition,
@@ -64,13 +65,13 @@ impl ReplicaManager {
             .await;
         match started {
             Ok(started) => Ok(started?),
-            // As at the end.
+            // The broker is stopping.
             Err(PoolError::Stopped(_)) => Ok(None),
             Err(panicked) => Err(panicked.into()),
         }
     }
 
-    /// Where the records of a followed partition end in the bucket; `None` if it has none.
+    /// Returns where a follower partition's tiered records end, or `None` if it has none.
     pub async fn end_in_bucket(
         &self,
         partition: &Partition,
@@ -84,8 +85,8 @@ impl ReplicaManager {
         restored_log::remote_start(&remote).await
     }
 
-    /// Begins the log of a followed partition anew at another offset. `None` if the partition is no longer followed, or was
-    /// replaced. Blocks on the disk.
+    /// Recreates a follower's log at another offset. Returns `None` if the partition was replaced
+    /// or is no longer followed. Blocks on the disk.
     pub fn restart_follower(
         &self,
         old: &Arc<Partition>,
@@ -111,10 +112,10 @@ impl ReplicaManager {
         if !old.delete_for_restart(position, start)? {
             return Ok(None);
         }
-        tracing::info!(partition = %id, from, to, "the log of a follower begins anew");
+        tracing::info!(partition = %id, from, to, "recreating the follower's log at a new offset");
         let (config, topic_id) = (old.config(), old.log.topic_id());
         let settings = log_config(&config, self.config.producer_id_expiration_ms());
-        let dir = self.log_dirs.home(id, topic_id);
+        let dir = self.log_dirs.dir_for(id, topic_id);
         let log = dir.and_then(|dir| dir.create_log_at(id.clone(), topic_id, settings, start));
         let new = log.map(|log| {
             let remote = self.remote_half(&topic.image, number);
@@ -135,7 +136,7 @@ impl ReplicaManager {
         new.map(Some)
     }
 
-    /// The topic as it is here, and what the metadata says of a partition that this broker leads.
+    /// Returns the hosted topic and the partition's metadata, if this broker is the leader.
     fn hosted(&self, id: &TopicPartition) -> Option<(Arc<HostedTopic>, PartitionImage)> {
         let topic = self.index.load().by_name.get(&id.topic).cloned()?;
         let image = topic.image.partition(id.partition)?.clone();
@@ -150,12 +151,12 @@ impl ReplicaManager {
         start: Option<RemoteStart>,
     ) -> Result<Option<Arc<Partition>>, LogError> {
         let _changing = self.changing.lock();
-        // Deleted and created anew while the bucket was asked, the answer would be about another.
+        // If the topic was recreated in the meantime, `start` describes the old topic.
         let hosted = self.hosted(id);
         let Some((topic, image)) = hosted.filter(|(topic, _)| topic.image.id() == topic_id) else {
             return Ok(None);
         };
-        // This broker may have followed and have been elected again.
+        // This broker may have lost and regained leadership in the meantime.
         if !self.restoring.lock().waiting.contains(id) {
             return Ok(None);
         }
@@ -175,7 +176,7 @@ impl ReplicaManager {
             remote,
             (&self.neighbours, &self.clock),
         );
-        // A log that was there has the settings of when it was loaded.
+        // An existing log still has the settings it was loaded with.
         self.configure(&partition, &config);
         self.restoring.lock().waiting.remove(id);
         let mut index = Index::clone(&self.index.load());
@@ -187,8 +188,8 @@ impl ReplicaManager {
         Ok(Some(partition))
     }
 
-    /// True if the bucket may have records that the log of a starting leader lacks.
-    pub(super) fn must_ask_bucket(
+    /// Returns `true` if the bucket may have records that the log of a starting leader lacks.
+    pub(super) fn needs_restore(
         &self,
         id: &TopicPartition,
         local: Option<&Log>,
@@ -196,8 +197,8 @@ impl ReplicaManager {
         config: &TopicConfig,
     ) -> bool {
         let restoring = self.restoring.lock();
-        // No folder, a folder that may lack what was not flushed, or one that does not know where
-        // the tiered history begins.
+        // The log is incomplete if it is missing, may have lost unflushed records, or does not know
+        // its log start.
         let is_complete = local.is_some_and(|log| {
             log.is_log_start_known()
                 && restoring
@@ -211,7 +212,8 @@ impl ReplicaManager {
             || restoring.waiting.contains(id)
     }
 
-    /// True if this broker was elected although it may lack committed records, and has not led since. The bucket may have them.
+    /// Returns `true` if the log ends in an epoch before an unclean election. The bucket may then
+    /// have committed records that the log lacks.
     pub(super) fn may_lack_tiered(
         &self,
         local: Option<&Log>,

@@ -1,4 +1,5 @@
-//! Partitions of topics that are gone, and replicas that moved to other brokers. Rules: R-18, S-24, X-58.
+//! Removes the partitions of deleted topics and the replicas that moved to other brokers. Rules:
+//! R-18, S-24, X-58.
 
 use std::sync::Arc;
 
@@ -9,8 +10,8 @@ use crate::partition::{Partition, PartitionError};
 use crate::replica_manager::{Applied, HostedTopic, Index, ReplicaManager, Stopped};
 
 impl ReplicaManager {
-    /// Topics that are gone, or have another id now, go first: what comes next may have their name
-    ///
+    /// Removes topics that were deleted or recreated with a new id. This must run first, because a
+    /// new topic may reuse the name.
     pub(super) fn remove_gone(&self, image: &Image, old: &Index, applied: &mut Applied) {
         for (name, topic) in &old.by_name {
             let is_same = |t: &Arc<TopicImage>| t.id() == topic.image.id();
@@ -24,14 +25,15 @@ impl ReplicaManager {
         }
     }
 
-    /// Logs of topics that were deleted while the logs were loaded, and would be in the way of new ones of their name.
+    /// Deletes the logs of topics that were deleted during log loading. They would block new topics
+    /// with the same name.
     pub(super) fn remove_deleted(&self, image: &Image) {
         let logs = self.log_dirs.all().iter().flat_map(|dir| dir.logs());
         for log in logs.filter(|log| image.topics().was_removed(log.topic_id())) {
             let partition = log.partition();
-            tracing::info!(%partition, "its topic was deleted while this broker started: the log goes, too");
+            tracing::info!(%partition, "the topic was deleted while this broker was starting: deleting its log");
             if let Err(error) = log.delete() {
-                tracing::error!(%partition, %error, "delete the log of a deleted topic");
+                tracing::error!(%partition, %error, "failed to delete the log of a deleted topic");
             }
         }
     }
@@ -48,7 +50,7 @@ impl ReplicaManager {
         }
         let id = TopicPartition::new(topic.name().clone(), index);
         let log = self.log_dirs.log(&id, topic.id());
-        // A removal begins an epoch that the removed log has never seen.
+        // Removing a replica starts a new epoch, so a removed replica's log has only older epochs.
         let is_newer = log.as_ref().and_then(|log| log.latest_epoch()) < Some(image.leader_epoch);
         if is_newer && image.former_replicas().contains(&self.node_id) {
             if log.is_some() {
@@ -58,7 +60,7 @@ impl ReplicaManager {
         } else if let Some(log) = log {
             tracing::warn!(
                 partition = %id, folder = ?log.set_aside(),
-                "the metadata have neither a replica on this broker nor its removal (a restored backup?): the log is set aside"
+                "the metadata does not list this broker as a current or former replica (a restored backup?): the log is set aside"
             );
         }
     }
@@ -75,8 +77,8 @@ impl ReplicaManager {
             if is_led.is_some_and(|image| image.leader.is_none()) {
                 stopped.push(stop_served(partition));
             } else if let Err(e) = partition.delete() {
-                // What is in the bucket is for the leader to delete.
-                tracing::error!(partition = %partition.id, error = %e, "delete log");
+                // The leader deletes the objects in the bucket.
+                tracing::error!(partition = %partition.id, error = %e, "failed to delete log");
             }
         }
         for index in &topic.unopened {
@@ -97,8 +99,8 @@ impl ReplicaManager {
         }
     }
 
-    /// A partition that could not be opened, or that waits for the bucket: its log may be loaded all
-    /// the same, and would be in the way of the next topic of the name.
+    /// Deletes a partition that could not be opened or is waiting to be restored. Its log may still
+    /// be loaded and would block a new topic with the same name.
     fn delete_unserved(&self, topic: &TopicImage, index: i32) -> TopicPartition {
         let id = TopicPartition::new(topic.name().clone(), index);
         self.restoring.lock().waiting.remove(&id);
@@ -109,17 +111,17 @@ impl ReplicaManager {
             None => Ok(()),
         };
         if let Err(e) = deleted {
-            tracing::error!(partition = %id, error = %e, "delete a log that is not served");
+            tracing::error!(partition = %id, error = %e, "failed to delete the log of a partition that is not served");
         }
         id
     }
 }
 
 fn stop_served(partition: &Partition) -> Stopped {
-    // The deletion of what it has in the bucket belongs to its last leadership.
+    // Deleting the objects in the bucket uses the partition's last leader epoch.
     partition.remote.leadership.begin(partition.leader_epoch());
     if let Err(e) = partition.delete() {
-        tracing::error!(partition = %partition.id, error = %e, "delete log");
+        tracing::error!(partition = %partition.id, error = %e, "failed to delete log");
     }
     Stopped {
         id: partition.id.clone(),

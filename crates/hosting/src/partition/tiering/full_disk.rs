@@ -1,4 +1,4 @@
-//! What a partition does while its disk is full: it frees space, and writes nothing large to it.
+//! Frees space and avoids large writes while a partition's disk is full.
 
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
@@ -8,12 +8,13 @@ use strandline_log::LogError;
 use crate::partition::Partition;
 
 impl Partition {
-    /// Removes local segments that retention no longer needs, and those that are in the bucket. Blocks on the disk.
+    /// Applies retention to the sealed local segments, including tiered ones. Blocks on the disk.
     pub fn free_space(&self, now_ms: i64) -> Result<(), LogError> {
-        self.let_tiered_go(now_ms)
+        self.apply_sealed_retention(now_ms)
     }
 
-    /// True when the bucket is a directory on the log's disk, which is full: deletions come before uploads.
+    /// Returns `true` if the bucket is a directory on the log's disk and that disk is full.
+    /// Deletions then take priority over uploads.
     pub(super) fn is_store_full(&self) -> bool {
         let store = self.remote.store_folder.as_deref();
         self.log.is_disk_full()

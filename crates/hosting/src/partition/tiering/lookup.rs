@@ -1,4 +1,4 @@
-//! ListOffsets over both tiers.
+//! Offset lookups for ListOffsets across both tiers.
 
 use std::sync::Arc;
 
@@ -8,14 +8,14 @@ use strandline_types::{IsolationLevel, ListOffsetsTimestamp, Offset};
 use crate::partition::read::Visible;
 use crate::partition::{Partition, PartitionError};
 
-/// An offset that was looked up; -1 in all fields for "none".
+/// The result of an offset lookup. All fields are -1 if nothing was found.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct OffsetLookup {
-    /// The record.
+    /// Offset of the record.
     pub offset: Offset,
-    /// Its time, in ms.
+    /// Timestamp of the record, in ms.
     pub timestamp: i64,
-    /// The epoch in which it was appended.
+    /// Leader epoch of the record.
     pub leader_epoch: i32,
 }
 
@@ -27,11 +27,11 @@ impl OffsetLookup {
     };
 }
 
-/// Times that a record is looked for while segments leave the disk.
+/// Maximum attempts of a lookup that races with local retention.
 const MAX_LOOKUPS: usize = 8;
 
 impl Partition {
-    /// Answers one partition of ListOffsets.
+    /// Looks up an offset for a ListOffsets request.
     pub async fn list_offset(
         self: &Arc<Self>,
         io: &Pool,
@@ -54,14 +54,14 @@ impl Partition {
                 Ok(self.at((tiered.offset + 1).max(visible.log_start_offset)))
             }
             ListOffsetsTimestamp::MaxTimestamp | ListOffsetsTimestamp::At(_) => {
-                self.look_for_record(io, wanted, visible).await
+                self.search_both_tiers(io, wanted, visible).await
             }
         }
     }
 
-    /// O-7: the bucket is asked before the disk, and a record may go the other way meanwhile; then neither had
-    /// it when it was asked.
-    async fn look_for_record(
+    /// Searches the bucket and then the disk (O-7). Retries if the local log start moved, because
+    /// both searches can miss a record that moves to the bucket between them.
+    async fn search_both_tiers(
         self: &Arc<Self>,
         io: &Pool,
         wanted: ListOffsetsTimestamp,
@@ -77,7 +77,7 @@ impl Partition {
                 return found;
             }
         }
-        // Retriable.
+        // The client retries after this error.
         Err(PartitionError::Moved)
     }
 
@@ -98,13 +98,18 @@ impl Partition {
         if !self.remote.exists() || !self.config().remote_storage_enable {
             return Ok(OffsetLookup::NONE);
         }
-        let remote = self.remote.open().await.map_err(|e| self.fault(&e))?;
+        let remote = self
+            .remote
+            .open()
+            .await
+            .map_err(|e| self.remote_error(&e))?;
         Ok(remote
             .highest_offset()
             .map_or(OffsetLookup::NONE, |offset| self.at(offset)))
     }
 
-    /// O-5, O-7: the first record at or after the time, in the bucket and then here.
+    /// Finds the first record at or after `timestamp`, searching the bucket and then the local log
+    /// (O-5, O-7).
     async fn at_time(
         self: &Arc<Self>,
         io: &Pool,
@@ -112,18 +117,23 @@ impl Partition {
         visible: Visible,
     ) -> Result<OffsetLookup, PartitionError> {
         if self.has_remote_part() {
-            let remote = self.remote.open().await.map_err(|e| self.fault(&e))?;
+            let remote = self
+                .remote
+                .open()
+                .await
+                .map_err(|e| self.remote_error(&e))?;
             let found = remote
                 .offset_for_timestamp(timestamp, visible.log_start_offset)
                 .await
-                .map_err(|e| self.fault(&e))?;
-            // What is in both tiers is answered from here: the same record, without the wait.
+                .map_err(|e| self.remote_error(&e))?;
+            // Prefer the local log for a record that is in both tiers.
             let local_start = self.log.local_log_start_offset();
             if let Some(found) = found.filter(|f| f.offset < local_start) {
-                return Ok(within(
+                return Ok(if_visible(
                     visible,
                     OffsetLookup {
-                        // A race with DeleteRecords answers something that still exists (O-7).
+                        // Return an offset that still exists, even in a race with DeleteRecords
+                        // (O-7).
                         offset: found.offset.max(self.log.log_start_offset()),
                         timestamp: found.timestamp,
                         leader_epoch: found.leader_epoch,
@@ -135,7 +145,7 @@ impl Partition {
         let job = move || partition.log.offset_for_timestamp(timestamp, visible.upper);
         let found = io.run(job).await.map_err(|_| PartitionError::Moved)?;
         Ok(found?.map_or(OffsetLookup::NONE, |f| {
-            within(
+            if_visible(
                 visible,
                 OffsetLookup {
                     offset: f.offset,
@@ -146,16 +156,20 @@ impl Partition {
         }))
     }
 
-    /// O-9, over both tiers; of equal timestamps the first.
+    /// Finds the first record with the highest timestamp in both tiers (O-9).
     async fn max_timestamp(
         self: &Arc<Self>,
         io: &Pool,
         visible: Visible,
     ) -> Result<OffsetLookup, PartitionError> {
         let remote = if self.has_remote_part() {
-            let remote = self.remote.open().await.map_err(|e| self.fault(&e))?;
+            let remote = self
+                .remote
+                .open()
+                .await
+                .map_err(|e| self.remote_error(&e))?;
             let found = remote.max_timestamp(visible.log_start_offset).await;
-            found.map_err(|e| self.fault(&e))?
+            found.map_err(|e| self.remote_error(&e))?
         } else {
             None
         };
@@ -177,12 +191,12 @@ impl Partition {
             (Some(r), _) => Some(r),
             (None, l) => l,
         };
-        Ok(best.map_or(OffsetLookup::NONE, |found| within(visible, found)))
+        Ok(best.map_or(OffsetLookup::NONE, |found| if_visible(visible, found)))
     }
 }
 
-/// O-2: a hit that the reader may not see yet is none.
-fn within(visible: Visible, found: OffsetLookup) -> OffsetLookup {
+/// Hides a result that is not yet visible to the reader (O-2).
+fn if_visible(visible: Visible, found: OffsetLookup) -> OffsetLookup {
     if found.offset >= visible.upper {
         OffsetLookup::NONE
     } else {

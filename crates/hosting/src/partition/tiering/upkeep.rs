@@ -1,4 +1,4 @@
-//! Moving a partition's segments to the bucket, and retention over both tiers.
+//! Uploads a partition's records to the bucket and applies retention to both tiers.
 
 use std::io;
 use std::sync::Arc;
@@ -11,14 +11,14 @@ use strandline_types::{LeaderEpoch, Offset};
 
 use crate::partition::Partition;
 
-/// Longest time to wait after retention in the bucket has failed.
+/// Maximum delay before failed retention in the bucket is retried.
 const MAX_EXPIRY_WAIT_MS: i64 = 30_000;
 
-/// What of a partition is not in the bucket yet.
+/// The size and age of a partition's un-tiered records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct TierLag {
     pub bytes: u64,
-    /// Age of the oldest append among them, in ms.
+    /// Age of the oldest un-tiered append, in ms.
     pub age_ms: i64,
 }
 
@@ -27,7 +27,7 @@ fn as_io(error: LogError) -> io::Error {
 }
 
 impl Partition {
-    /// What waits for the bucket.
+    /// Returns the size and age of the un-tiered records.
     pub fn tier_lag(&self, now_ms: i64) -> TierLag {
         let from = self
             .remote
@@ -48,8 +48,8 @@ impl Partition {
         }
     }
 
-    /// True if the oldest record after `next`, the end of the tiered records, has waited for its upload longer than
-    /// `strandline.tier.max.delay.ms`.
+    /// Returns `true` if the oldest un-tiered record has waited longer than
+    /// `strandline.tier.max.delay.ms`. `next` is the end of the tiered records.
     fn has_waited_too_long(&self, next: Offset, now_ms: i64) -> bool {
         let delay_ms = self.config().strandline_tier_max_delay_ms;
         let first_ms = self.log.behind(next).first_append_ms;
@@ -57,7 +57,7 @@ impl Partition {
         delay_ms > 0 && since_ms.is_some_and(|at| waits_too_long(at, now_ms, delay_ms))
     }
 
-    /// True when [`Partition::tier`] would find something to do. Cheap.
+    /// Returns `true` if [`Partition::tier`] has work to do. This check is cheap.
     pub fn needs_tiering(&self, now_ms: i64) -> bool {
         let config = self.config();
         if !self.remote.exists() || self.remote.is_contested() {
@@ -67,7 +67,7 @@ impl Partition {
             return self.must_purge();
         }
         self.remote.is_purged.store(false, Ordering::Relaxed);
-        // Only the chain says what is in the bucket.
+        // The contents of the bucket are unknown until the chain is open.
         let Some(remote) = self.remote.get() else {
             return self.log.log_end_offset() > 0;
         };
@@ -75,20 +75,20 @@ impl Partition {
             .highest_offset()
             .map_or(self.log.log_start_offset(), |h| h + 1);
         let is_sealed = self.log.active_base_offset() > next;
-        // Always asked, since it notes when the first record came.
+        // Always call this, because it records when the first un-tiered record arrived.
         let is_late = self.has_waited_too_long(next, now_ms);
         !config.remote_log_copy_disable && (is_sealed || is_late)
             || self.log.log_start_offset() < remote.view().log_start_offset()
             || self.expiry_is_due(&remote, now_ms)
     }
 
-    /// True when retention may have something to do in the bucket.
+    /// Returns `true` if retention may have something to do in the bucket.
     pub fn expiry_is_due(&self, remote: &RemotePartition, now_ms: i64) -> bool {
         let config = self.config();
         let view = remote.view();
         let next_ms = self.remote.next_expiry_ms.load(Ordering::Relaxed);
         let is_full = self.is_store_full();
-        // One too far away is of a clock that was set back.
+        // A deadline too far in the future means that the clock was set back.
         let is_time = is_full
             || now_ms >= next_ms
             || next_ms.saturating_sub(now_ms) > self.remote.expiry_interval_ms;
@@ -103,31 +103,33 @@ impl Partition {
         if !is_time {
             return false;
         }
-        // Judged by what is known here: an idle partition costs the store no request.
+        // Decide from the cached manifest, so an idle partition causes no store requests.
         let is_deleting = has_segments && config.cleanup_policy.delete;
         let is_too_old = || {
             config.retention_ms >= 0
                 && view.may_hold_older_than(now_ms.saturating_sub(config.retention_ms))
         };
-        // Less than a segment of it stays, so this is how a log with a limit is most of the time.
+        // Retention deletes only whole segments, so a log at its size limit usually stays slightly
+        // above the limit.
         let is_too_large = || {
             u64::try_from(config.retention_bytes)
                 .is_ok_and(|limit| view.size_in_bytes() + self.tier_lag(now_ms).bytes > limit)
         };
-        // Objects wait for their deletion also when no segment is left.
+        // Object deletions can be pending even if no segment is left.
         let delete_ms = if is_full { i64::MAX } else { now_ms };
         remote.has_due_deletes(delete_ms) || is_deleting && (is_too_old() || is_too_large())
     }
 
-    /// DeleteRecords went beyond what is tiered: the bucket's end must move too, or the next segment would leave
-    /// a gap behind it.
+    /// Returns `true` if DeleteRecords moved the log start past the tiered end. The bucket's end
+    /// must then move too, or the next upload would leave a gap.
     fn must_expire_first(&self, remote: &RemotePartition) -> bool {
         let end = remote.view().end_offset();
         end.is_some_and(|end| self.log.log_start_offset() > end)
     }
 
-    /// Applies retention to the bucket, uploads the next range that is due, and lets local copies go. True when there may
-    /// be more to upload. All of it is refused once the leadership with which it begins is over.
+    /// Applies retention to the bucket, uploads the next due range and applies local retention.
+    /// Returns `true` if there may be more to upload. Fails if the current leadership ends during
+    /// the call.
     pub async fn tier(self: &Arc<Self>, io: &Pool, clock: &Clock) -> Result<bool, TieringError> {
         let epoch = self.leader_epoch();
         if self.remote.leadership.epoch().is_none() {
@@ -139,12 +141,13 @@ impl Partition {
         }
         let remote = self.remote.open().await?;
         if remote.view().manifest().deleted {
-            // Tiering was switched on again before all of it was gone: nothing can follow this chain (8.1).
+            // Tiering was re-enabled before the deletion finished. A deleted chain cannot be
+            // continued (8.1).
             remote.delete_all(epoch, clock.now_ms()).await?;
             self.remote.forget();
             return Ok(false);
         }
-        self.remote.check_joins(&remote, &self.log)?;
+        self.remote.check_matches_log(&remote, &self.log)?;
         self.find_tiered_end(&remote, io).await?;
         self.follow_log_start(&remote, io).await?;
         self.expire_or_wait(&remote, epoch, io, clock).await?;
@@ -153,12 +156,13 @@ impl Partition {
             has_uploaded = self.upload_next(&remote, epoch, io, clock).await?;
         }
         let (partition, now_ms) = (Arc::clone(self), clock.now_ms());
-        self.run(io, move || partition.let_tiered_go(now_ms))
+        self.run(io, move || partition.apply_sealed_retention(now_ms))
             .await?;
         Ok(has_uploaded)
     }
 
-    /// Finds out where the tiered records end in the local files: the rest of that segment waits for its upload.
+    /// Locates the end of the tiered records in the local files. The rest of that segment is not
+    /// uploaded yet.
     async fn find_tiered_end(
         self: &Arc<Self>,
         remote: &RemotePartition,
@@ -175,7 +179,7 @@ impl Partition {
         Ok(())
     }
 
-    /// Tiering was switched off, and what is in the bucket shall go (8.1).
+    /// Returns `true` if tiering was disabled and the tiered data still has to be deleted (8.1).
     fn must_purge(&self) -> bool {
         let config = self.config();
         !config.remote_storage_enable
@@ -183,7 +187,7 @@ impl Partition {
             && !self.remote.is_purged.load(Ordering::Relaxed)
     }
 
-    /// Moves the log start to the disk, and deletes what is in the bucket.
+    /// Moves the log start to the local log start and deletes the tiered data.
     async fn purge(
         self: &Arc<Self>,
         epoch: LeaderEpoch,
@@ -203,7 +207,7 @@ impl Partition {
         Ok(())
     }
 
-    /// Runs something that blocks on the disk.
+    /// Runs blocking disk work on the I/O pool.
     async fn run<T: Send + 'static>(
         &self,
         io: &Pool,
@@ -213,9 +217,12 @@ impl Partition {
         done.map_err(|e| TieringError::Source(as_io(e)))
     }
 
-    /// S-1: uploads the records that follow the tiered ones, below the high watermark and the last stable offset. A
-    /// range ends with a sealed segment, or anywhere if its first record has waited long enough. One range, so that a
-    /// partition with many of them does not hold up the others; false when none is due.
+    /// Uploads the next range below the high watermark and the last stable offset (S-1). Returns
+    /// `false` if no range is due.
+    ///
+    /// A range normally ends with a sealed segment. It can end earlier if its first record has
+    /// waited too long. Each call uploads one range, so a large backlog does not block other
+    /// partitions.
     async fn upload_next(
         self: &Arc<Self>,
         remote: &Arc<RemotePartition>,
@@ -251,7 +258,8 @@ impl Partition {
                 self.upload_around_damage(remote, range, epoch, io, now_ms)
                     .await?;
             }
-            // An earlier attempt had committed it after all; anything else would not go away.
+            // An earlier attempt may have committed the range after all. Any other overlap is a
+            // permanent error.
             Err(overlap @ TieringError::Overlap { .. }) => {
                 remote.refresh().await?;
                 if remote.view().end_offset() <= end {
@@ -260,7 +268,7 @@ impl Partition {
             }
             uploaded => uploaded?,
         }
-        self.remote.begin_waiting(ends_segment);
+        self.remote.reset_waiting_since(ends_segment);
         Ok(true)
     }
 
@@ -290,8 +298,8 @@ impl Partition {
         Ok(())
     }
 
-    /// A batch of the range is damaged on the disk, and no other replica has it. Uploads the records before it and records the gap, so that one
-    /// damaged batch does not keep all later ones from the bucket.
+    /// Handles a damaged batch that no other replica can provide. Uploads the records before it and
+    /// records a gap, so later batches can still be tiered.
     async fn upload_around_damage(
         self: &Arc<Self>,
         remote: &RemotePartition,
@@ -303,7 +311,7 @@ impl Partition {
         let base = range.base_offset;
         let found = self.run(io, move || range.find_damage()).await?;
         let Some(Damage { from, to, reason }) = found else {
-            // It was read differently the second time: the next attempt decides.
+            // The second read found no damage. Leave the decision to the next attempt.
             return Err(TieringError::Cancelled);
         };
         if from > base
@@ -314,13 +322,13 @@ impl Partition {
         let lost = to - from;
         tracing::error!(
             partition = %self.id, from, to, lost, reason,
-            "records are damaged on the disk and cannot be tiered: the bucket continues after them"
+            "records are damaged on the disk and cannot be tiered: uploads skip them and leave a gap"
         );
         remote.record_gap(from, to, epoch, now_ms).await
     }
 
-    /// What the bucket no longer has is no longer part of the log: a start that moved there and was
-    /// not checkpointed here (S-22).
+    /// Advances the log start to the bucket's log start, which may have moved without a local
+    /// checkpoint (S-22).
     async fn follow_log_start(
         self: &Arc<Self>,
         remote: &RemotePartition,
@@ -330,12 +338,12 @@ impl Partition {
         if start <= self.log.log_start_offset() {
             return Ok(());
         }
-        self.keep_log_start(start, io).await
+        self.save_log_start(start, io).await
     }
 
-    /// Moves the log start, and keeps it at once: a kill must not bring back a start whose records
-    /// are gone.
-    async fn keep_log_start(
+    /// Moves the log start and persists it immediately. Otherwise a crash could restore a log start
+    /// whose records are deleted.
+    async fn save_log_start(
         self: &Arc<Self>,
         start: Offset,
         io: &Pool,
@@ -348,8 +356,8 @@ impl Partition {
         .await
     }
 
-    /// Lets local segments go, and rolls the active one when it is due (S-20, L-30, L-5); blocks on the disk. To be
-    /// called each `log.retention.check.interval.ms`.
+    /// Deletes expired local segments and rolls the active segment if it is due (S-20, L-30, L-5).
+    /// Call this every `log.retention.check.interval.ms`. Blocks on the disk.
     pub fn apply_local_retention(&self, now_ms: i64) -> Result<(), LogError> {
         let outcome = self
             .log
@@ -358,8 +366,9 @@ impl Partition {
         Ok(())
     }
 
-    /// The same without a roll, so that a log which keeps nothing here does not become an object each second.
-    pub(super) fn let_tiered_go(&self, now_ms: i64) -> Result<(), LogError> {
+    /// Applies local retention without rolling. Otherwise a log with zero local retention would
+    /// upload a new object every second.
+    pub(super) fn apply_sealed_retention(&self, now_ms: i64) -> Result<(), LogError> {
         let outcome = self
             .log
             .apply_retention_to_sealed(now_ms, self.remote.highest_offset())?;
@@ -376,7 +385,8 @@ impl Partition {
         }
     }
 
-    /// A bucket that cannot say what has expired holds up no upload that can do without.
+    /// Applies retention to the bucket. A failure only schedules a retry, unless the next upload
+    /// depends on retention.
     pub async fn expire_or_wait(
         self: &Arc<Self>,
         remote: &Arc<RemotePartition>,
@@ -399,7 +409,8 @@ impl Partition {
         }
     }
 
-    /// S-21, S-22: the bucket follows the log start, and the log start follows retention.
+    /// Expires tiered segments that are below the log start or past retention, and then advances
+    /// the log start (S-21, S-22).
     async fn expire(
         self: &Arc<Self>,
         remote: &Arc<RemotePartition>,
@@ -425,8 +436,8 @@ impl Partition {
             without_grace: self.is_store_full(),
         };
         let expired = remote.expire(request, epoch, now_ms).await?;
-        let goes_on = expired.is_cut && expired.segments > 0;
-        let wait_ms = if goes_on {
+        let has_more = expired.is_cut && expired.segments > 0;
+        let wait_ms = if has_more {
             0
         } else {
             self.remote.expiry_interval_ms
@@ -443,6 +454,6 @@ impl Partition {
         if expired.log_start_offset <= self.log.log_start_offset() {
             return Ok(());
         }
-        self.keep_log_start(expired.log_start_offset, io).await
+        self.save_log_start(expired.log_start_offset, io).await
     }
 }
