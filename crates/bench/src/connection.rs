@@ -1,4 +1,4 @@
-//! A socket that never blocks, with frames that are half sent and half received.
+//! A non-blocking socket for the benchmarks that buffers partly sent and partly received frames.
 
 use std::io::{ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -10,10 +10,10 @@ use rustix::event::PollFlags;
 use crate::Outcome;
 
 const READ_BYTES: usize = 64 << 10;
-/// No frame that these programs send or ask for is larger.
+/// Upper bound for the size of any frame in these benchmarks.
 const MAX_FRAME_BYTES: usize = 2 << 20;
 
-/// A connection, of the driver to a broker or of the floor to the driver.
+/// A non-blocking connection, used by the drivers and by the minimal server.
 #[derive(Debug)]
 pub struct Connection {
     socket: TcpStream,
@@ -22,12 +22,12 @@ pub struct Connection {
 }
 
 impl Connection {
-    /// Connects, and waits for that.
+    /// Connects to a broker, blocking until the connection is established.
     pub fn open(broker: SocketAddr) -> Outcome<Self> {
         Self::new(TcpStream::connect(broker)?)
     }
 
-    /// Takes an open socket.
+    /// Wraps a connected socket.
     pub fn new(socket: TcpStream) -> Outcome<Self> {
         socket.set_nodelay(true)?;
         socket.set_nonblocking(true)?;
@@ -38,7 +38,7 @@ impl Connection {
         })
     }
 
-    /// Sends a frame, or keeps what the socket does not take yet.
+    /// Sends a frame, and buffers the bytes that the socket does not accept yet.
     pub fn send(&mut self, mut frame: Bytes) -> Outcome<()> {
         if self.unsent.is_empty() {
             let sent = self.write(&frame)?;
@@ -48,7 +48,7 @@ impl Connection {
         Ok(())
     }
 
-    /// Sends more of what is kept.
+    /// Sends as many buffered bytes as the socket accepts.
     pub fn flush(&mut self) -> Outcome<()> {
         let bytes = std::mem::take(&mut self.unsent);
         let sent = self.write(&bytes)?;
@@ -61,7 +61,7 @@ impl Connection {
         let mut sent = 0;
         while let Some(rest) = bytes.get(sent..).filter(|rest| !rest.is_empty()) {
             match self.socket.write(rest) {
-                Ok(0) => return Err("the broker takes no more bytes".into()),
+                Ok(0) => return Err("the socket accepts no more bytes".into()),
                 Ok(n) => sent += n,
                 Err(e) if e.kind() == ErrorKind::WouldBlock => break,
                 Err(e) if e.kind() == ErrorKind::Interrupted => {}
@@ -71,13 +71,13 @@ impl Connection {
         Ok(sent)
     }
 
-    /// Takes what the socket has; one call reads once, since more is announced by the next poll.
-    pub fn receive(&mut self, space: &mut [u8]) -> Outcome<()> {
-        match self.socket.read(space) {
+    /// Reads from the socket once. The next poll reports any remaining data.
+    pub fn receive(&mut self, read_buffer: &mut [u8]) -> Outcome<()> {
+        match self.socket.read(read_buffer) {
             Ok(0) => Err("the other side closed the connection".into()),
             Ok(n) => {
                 self.received
-                    .extend_from_slice(space.get(..n).unwrap_or_default());
+                    .extend_from_slice(read_buffer.get(..n).unwrap_or_default());
                 Ok(())
             }
             Err(e) if matches!(e.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted) => Ok(()),
@@ -85,14 +85,14 @@ impl Connection {
         }
     }
 
-    /// The next whole frame, without its length.
+    /// Returns the next complete frame, without its length prefix.
     pub fn next_frame(&mut self) -> Outcome<Option<Bytes>> {
         let Some(length) = self.received.first_chunk::<4>() else {
             return Ok(None);
         };
         let length = u32::from_be_bytes(*length) as usize;
         if length > MAX_FRAME_BYTES {
-            return Err(format!("a frame of {length} bytes").into());
+            return Err(format!("frame of {length} bytes is too large").into());
         }
         if self.received.len() < 4 + length {
             return Ok(None);
@@ -101,7 +101,7 @@ impl Connection {
         Ok(Some(self.received.split_to(length).freeze()))
     }
 
-    /// What a poll has to look for.
+    /// Returns the events to poll for.
     pub fn interest(&self) -> PollFlags {
         if self.unsent.is_empty() {
             PollFlags::IN
@@ -110,8 +110,8 @@ impl Connection {
         }
     }
 
-    /// Space for [`Connection::receive`], which all connections can share.
-    pub fn space() -> Vec<u8> {
+    /// Allocates a buffer for [`Connection::receive`]. All connections can share it.
+    pub fn read_buffer() -> Vec<u8> {
         vec![0; READ_BYTES]
     }
 }

@@ -1,10 +1,15 @@
-//! What a program has cost.
+//! Reads the CPU time of a benchmark process.
 
 use crate::Outcome;
 
-/// CPU time of this process, which has one thread. Errors: the system does not tell.
+/// Returns the CPU time of this single-threaded process. Fails if `/proc/self/schedstat` is
+/// unreadable.
 pub fn cpu_seconds() -> Outcome<f64> {
     let text = std::fs::read_to_string("/proc/self/schedstat")?;
-    let nanos: u64 = text.split_whitespace().next().ok_or("empty")?.parse()?;
+    let nanos: u64 = text
+        .split_whitespace()
+        .next()
+        .ok_or("/proc/self/schedstat is empty")?
+        .parse()?;
     Ok(nanos as f64 / 1e9)
 }

@@ -1,4 +1,4 @@
-//! Requests and answers as frames.
+//! Encodes request frames and decodes response frames for the benchmarks.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use strandline_wire::messages::RequestHeader;
@@ -6,7 +6,7 @@ use strandline_wire::{Decodable, Encodable, HeaderVersion, Request, StrBytes};
 
 use crate::Outcome;
 
-/// A whole frame with a request; `size` is what its body takes, more or less. Errors: the request has
+/// Encodes a request as a frame. `size` is an estimate of the body size. Fails if the request sets
 /// fields that the version lacks.
 pub fn frame<Q: Request>(
     correlation_id: i32,
@@ -26,7 +26,8 @@ pub fn frame<Q: Request>(
     with_length(frame)
 }
 
-/// A frame whose first four bytes were kept free, with its length there. Errors: it is too long for any.
+/// Writes the length prefix into the first four bytes, which the caller has reserved. Fails if the
+/// frame is too long.
 pub fn with_length(mut frame: BytesMut) -> Outcome<Bytes> {
     let length = i32::try_from(frame.len().saturating_sub(4))?.to_be_bytes();
     if let Some(front) = frame.first_chunk_mut::<4>() {
@@ -35,16 +36,17 @@ pub fn with_length(mut frame: BytesMut) -> Outcome<Bytes> {
     Ok(frame.freeze())
 }
 
-/// Reads an answer (without its length). Errors: it is not that to the request of this number.
-pub fn answer<A: Decodable + HeaderVersion>(
+/// Decodes a response frame without its length prefix. Fails if it is malformed or has a different
+/// correlation id.
+pub fn decode_response<A: Decodable + HeaderVersion>(
     mut frame: Bytes,
     correlation_id: i32,
     version: i16,
 ) -> Outcome<A> {
     let is_flexible = A::header_version(version) >= 1;
-    let is_it = frame.len() >= 5 && frame.get_i32() == correlation_id;
-    if !is_it || (is_flexible && frame.get_u8() != 0) {
-        return Err(format!("the answer to request {correlation_id} was expected").into());
+    let is_expected = frame.len() >= 5 && frame.get_i32() == correlation_id;
+    if !is_expected || (is_flexible && frame.get_u8() != 0) {
+        return Err(format!("expected the response to request {correlation_id}").into());
     }
     Ok(A::decode(&mut frame, version)?)
 }

@@ -1,17 +1,17 @@
-//! What the programs that drive a broker share.
+//! Shared code of the benchmark drivers.
 #![forbid(unsafe_code)]
 
+mod arguments;
 mod connection;
 mod cpu;
 mod frames;
 mod values;
-mod words;
 
+pub use arguments::{number, pairs};
 pub use connection::Connection;
 pub use cpu::cpu_seconds;
-pub use frames::{answer, frame, with_length};
+pub use frames::{decode_response, frame, with_length};
 pub use values::Values;
-pub use words::{number, pairs};
 
-/// A program ends with the first error.
+/// The result type of the benchmarks. Any error ends the program.
 pub type Outcome<T> = Result<T, Box<dyn std::error::Error>>;

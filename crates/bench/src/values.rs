@@ -1,9 +1,9 @@
-//! Values of records.
+//! Generates record values for the benchmarks.
 
-/// Bytes of values to choose from.
+/// Size of the pool that values are taken from.
 const POOL_BYTES: usize = 1 << 20;
 
-/// Random values, so that nothing on the way gains by compressing them.
+/// A source of random, incompressible values.
 #[derive(Debug)]
 pub struct Values {
     size: usize,
@@ -12,7 +12,7 @@ pub struct Values {
 }
 
 impl Values {
-    /// Values of `size` bytes.
+    /// Creates a source of values of `size` bytes.
     pub fn new(size: usize) -> Self {
         let mut state = 0x9E37_79B9_7F4A_7C15_u64;
         let pool = (0..(POOL_BYTES + size).div_ceil(8)).flat_map(|_| {
@@ -28,7 +28,7 @@ impl Values {
         }
     }
 
-    /// The next value.
+    /// Returns the next value.
     pub fn next_value(&mut self) -> &[u8] {
         let at = self.next;
         self.next = (at + self.size) % POOL_BYTES;

@@ -1,4 +1,4 @@
-//! Record batches: the header, and everything that is checked before an append.
+//! Benchmark cases for parsing a batch header and validating a batch before an append.
 
 use bytes::Bytes;
 use strandline_records::{
@@ -11,7 +11,8 @@ use crate::counted::calls;
 
 pub(crate) const NOW_MS: i64 = 1_700_000_000_000;
 
-/// A batch as a client sends it; half of the bits of a value are fixed, so it compresses like text.
+/// Builds a batch as a client would. Half of each value's bits are fixed, so it compresses like
+/// text.
 pub(crate) fn batch(compression: Compression, records: u32, size: usize) -> Outcome<Bytes> {
     let mut state = 0x9E37_79B9_7F4A_7C15_u64;
     let mut builder = BatchBuilder::new(compression, TimestampType::CreateTime, 0);

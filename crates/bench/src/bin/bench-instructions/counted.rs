@@ -1,27 +1,29 @@
-//! What callgrind looks at: everything from the entry into [`count_only_this`] to its end, and
-//! nothing else (`--toggle-collect`).
+//! Runs a benchmark case so that callgrind counts only the instructions inside [`count_only_this`]
+//! (`--toggle-collect`).
 
 use std::hint::black_box;
 
 use crate::Outcome;
 
-/// Counted calls of a case; the count of one is their average.
+/// Number of counted calls per case. The result is their average.
 pub(crate) const CALLS: u32 = 64;
-/// Calls in front of them: symbols get bound, the allocator gets its first pages.
+/// Number of warm-up calls, which resolve symbols and give the allocator its first pages.
 const WARM_CALLS: u32 = 4;
 
-/// The only function that is counted. Its name is what `cargo xtask budgets` asks callgrind for.
+/// Runs the counted work. `cargo xtask budgets` passes this function's name to callgrind.
 #[inline(never)]
 fn count_only_this<I, T>(input: I, work: &mut impl FnMut(I) -> T) -> T {
     black_box(work(black_box(input)))
 }
 
-/// Calls `work` with an input that `prepare` makes, outside of the count, from the number of the
-/// call; results are dropped outside of it too. `is_right` keeps a broken case from looking fast.
+/// Calls `work` repeatedly, on inputs that `prepare` builds from the call number.
+///
+/// Preparing inputs and dropping results are not counted. `is_correct` checks each result, so a
+/// broken case cannot look fast.
 pub(crate) fn calls<I, T>(
     mut prepare: impl FnMut(u32) -> Outcome<I>,
     mut work: impl FnMut(I) -> T,
-    mut is_right: impl FnMut(&T) -> bool,
+    mut is_correct: impl FnMut(&T) -> bool,
 ) -> Outcome<()> {
     for call in 0..WARM_CALLS + CALLS {
         let input = prepare(call)?;
@@ -30,8 +32,8 @@ pub(crate) fn calls<I, T>(
         } else {
             count_only_this(input, &mut work)
         };
-        if !is_right(&result) {
-            return Err(format!("call {call} went wrong").into());
+        if !is_correct(&result) {
+            return Err(format!("call {call} returned a wrong result").into());
         }
     }
     Ok(())

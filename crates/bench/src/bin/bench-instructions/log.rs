@@ -1,5 +1,5 @@
-//! A log in a temporary folder, and what an append costs the thread that calls it. The write itself
-//! is another thread's, and is not counted.
+//! A temporary log for benchmarks, and the case that measures an append on the calling thread. The
+//! write runs on another thread and is not counted.
 
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, sync_channel};
@@ -13,33 +13,33 @@ use crate::Outcome;
 use crate::batches::{NOW_MS, batch};
 use crate::counted::calls;
 
-/// One partition, its folder, and the offsets up to which it is written.
-pub(crate) struct Place {
+/// A log in a temporary directory, with a channel that reports its written end offset.
+pub(crate) struct Fixture {
     pub(crate) log: Arc<Log>,
     written: Receiver<Offset>,
     // Dropped in this order.
     _dir: Arc<LogDir>,
-    _folder: TempDir,
+    _temp_dir: TempDir,
 }
 
-impl Place {
-    /// An empty log whose newest `tail_bytes` stay in memory.
+impl Fixture {
+    /// Creates an empty log that keeps its newest `tail_bytes` in memory.
     pub(crate) fn new(tail_bytes: usize, config: LogConfig) -> Outcome<Self> {
-        let folder = tempfile::tempdir()?;
+        let temp_dir = tempfile::tempdir()?;
         let options = LogDirOptions::new("bench", BrokerId(1), TailBudget::new(tail_bytes));
-        let dir = LogDir::open(folder.path(), options)?;
+        let dir = LogDir::open(temp_dir.path(), options)?;
         let partition = TopicPartition::new(TopicName::new("orders")?, 0);
         let log = dir.create_log(partition, TopicId::random(), config)?;
-        let (told, written) = sync_channel(1024);
+        let (sender, written) = sync_channel(1024);
         log.set_on_written(Box::new(move |end| {
-            // Nobody listens any more when the case is over.
-            let _ = told.send(end.unwrap_or(Offset::MAX));
+            // The receiver is dropped when the case ends.
+            let _ = sender.send(end.unwrap_or(Offset::MAX));
         }));
         Ok(Self {
             log,
             written,
             _dir: dir,
-            _folder: folder,
+            _temp_dir: temp_dir,
         })
     }
 
@@ -49,7 +49,7 @@ impl Place {
         Ok(())
     }
 
-    /// Appends so many batches of 4 records of 1 KiB and waits for each.
+    /// Appends `batches` batches of four 1 kB records, and waits until each is written.
     pub(crate) fn fill(&self, batches: u32) -> Outcome<()> {
         let bytes = batch(Compression::None, 4, 1000)?;
         for _ in 0..batches {
@@ -63,20 +63,20 @@ impl Place {
 }
 
 pub(crate) fn append() -> Outcome<()> {
-    let place = Place::new(64 << 20, LogConfig::default())?;
+    let fixture = Fixture::new(64 << 20, LogConfig::default())?;
     let bytes = batch(Compression::None, 16, 1024)?;
     calls(
         |_| {
-            // The writer has done what came before: every call finds it asleep.
-            place.wait_until_idle()?;
+            // Wait for earlier writes, so that every call finds the writer asleep.
+            fixture.wait_until_idle()?;
             Ok(Batch::from_bytes(bytes.clone())?)
         },
-        |batch| place.log.append_as_leader(batch, 0, NOW_MS),
+        |batch| fixture.log.append_as_leader(batch, 0, NOW_MS),
         |appended| appended.is_ok(),
     )
 }
 
-impl Place {
+impl Fixture {
     fn wait_until_idle(&self) -> Outcome<()> {
         let end = self.log.log_end_offset();
         if end > 0 {

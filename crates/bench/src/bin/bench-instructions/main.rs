@@ -1,10 +1,12 @@
-//! The hot functions that neither wait nor talk to anyone, each with a fixed input, to be counted
-//! under callgrind: `cargo xtask budgets`. Instructions do not depend on who else uses the machine.
-//! They allocate from the C library: how often the broker's own allocator leaves its fast path
-//! depends on what was allocated before, the length of the program's path included.
+//! Runs hot functions on fixed inputs, so that `cargo xtask budgets` can count their instructions
+//! with callgrind.
 //!
-//! Without an argument it names its cases; `bench-instructions CASE` calls that function
-//! [`counted::CALLS`] times, each time through [`counted::count_only_this`].
+//! The counts do not depend on the machine's load. The cases use the C library's allocator. With
+//! the broker's allocator, the counts would depend on earlier allocations and even on the length of
+//! the program's path.
+//!
+//! Without an argument, the program lists its cases. `bench-instructions CASE` runs one case
+//! [`counted::CALLS`] times through [`counted::count_only_this`].
 #![forbid(unsafe_code)]
 
 mod batches;
@@ -17,7 +19,7 @@ use std::io::{self, Write};
 
 type Outcome<T> = Result<T, Box<dyn std::error::Error>>;
 
-/// Prepares its input and calls what is counted.
+/// A function that prepares an input and runs the counted code.
 type Case = fn() -> Outcome<()>;
 
 const CASES: [(&str, Case); 14] = [
@@ -38,7 +40,7 @@ const CASES: [(&str, Case); 14] = [
 ];
 
 fn main() -> Outcome<()> {
-    let Some(asked) = std::env::args().nth(1) else {
+    let Some(requested) = std::env::args().nth(1) else {
         for (name, _) in CASES {
             writeln!(io::stdout(), "{name} {}", counted::CALLS)?;
         }
@@ -46,7 +48,7 @@ fn main() -> Outcome<()> {
     };
     let (_, case) = CASES
         .iter()
-        .find(|(name, _)| *name == asked)
-        .ok_or_else(|| format!("{asked} is no case"))?;
+        .find(|(name, _)| *name == requested)
+        .ok_or_else(|| format!("unknown case {requested}"))?;
     case()
 }

@@ -1,4 +1,4 @@
-//! Requests as they come from the socket, and the one response that is written by hand.
+//! Benchmark cases for request decoding and for the hand-written Fetch response encoder.
 
 use bytes::{Bytes, BytesMut};
 use strandline_wire::messages::fetch_request::{FetchPartition, FetchTopic};
@@ -23,7 +23,7 @@ fn topic() -> TopicName {
     TopicName(StrBytes::from_static_str("orders.eu-central"))
 }
 
-/// A whole frame, its length in front.
+/// Encodes a request as a length-prefixed frame.
 fn frame(api: (i16, i16), request: &impl Encodable) -> Outcome<Bytes> {
     let header = WireHeader::default()
         .with_request_api_key(api.0)
@@ -68,7 +68,7 @@ pub(crate) fn header() -> Outcome<()> {
 fn decode<T: Encodable + strandline_wire::Decodable>(
     (key, version): (i16, i16),
     request: &T,
-    is_right: impl Fn(&T) -> bool,
+    is_correct: impl Fn(&T) -> bool,
 ) -> Outcome<()> {
     let mut body = BytesMut::new();
     request.encode(&mut body, version)?;
@@ -76,13 +76,13 @@ fn decode<T: Encodable + strandline_wire::Decodable>(
     calls(
         |_| Ok(body.clone()),
         |body| decode_request::<T>(&header, body),
-        |decoded| decoded.as_ref().is_ok_and(&is_right),
+        |decoded| decoded.as_ref().is_ok_and(&is_correct),
     )
 }
 
 fn head(key: i16, version: i16) -> Outcome<RequestHeader> {
     Ok(RequestHeader {
-        api: served(key).ok_or("an API that is not served")?,
+        api: served(key).ok_or("unsupported API")?,
         version,
         correlation_id: 7,
         client_id: None,

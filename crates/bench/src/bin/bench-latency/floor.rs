@@ -1,5 +1,7 @@
-//! The floor of a latency: the least that any broker does with a record, on one thread. It takes requests, writes what
-//! came to a file with reserved blocks, and answers; what the driver then still finds is the machine's.
+//! A minimal single-threaded server that gives a lower bound for produce latency.
+//!
+//! It reads requests, writes them to a preallocated file and responds. Any remaining latency comes
+//! from the machine.
 
 use std::fs::File;
 use std::io::{self, Write};
@@ -14,23 +16,23 @@ use strandline_bench::{Connection, Outcome};
 
 use crate::produce;
 
-/// Blocks are reserved in steps of this size, as the broker does.
+/// The file is preallocated in steps of this size, like the broker's segments.
 const RESERVE_BYTES: u64 = 32 << 20;
 
-/// The file that everything is written to.
-struct Target {
+/// The output file.
+struct OutputFile {
     file: File,
     position: u64,
     reserved_to: u64,
 }
 
-/// Serves `connections` until all of them are closed. Prints its address when it listens.
-/// `words`: `FILE CONNECTIONS`.
-pub(crate) fn serve(words: &[String]) -> Outcome<()> {
-    let [path, connections] = words else {
-        return Err("bench-latency floor FILE CONNECTIONS".into());
+/// Prints the listening address, then serves connections until all are closed. The arguments are
+/// `FILE CONNECTIONS`.
+pub(crate) fn serve(arguments: &[String]) -> Outcome<()> {
+    let [path, connections] = arguments else {
+        return Err("usage: bench-latency floor FILE CONNECTIONS".into());
     };
-    let mut target = Target {
+    let mut output = OutputFile {
         file: File::create(path)?,
         position: 0,
         reserved_to: 0,
@@ -41,18 +43,22 @@ pub(crate) fn serve(words: &[String]) -> Outcome<()> {
     for _ in 0..connections.parse::<usize>()? {
         open.push(Connection::new(listener.accept()?.0)?);
     }
-    let mut space = Connection::space();
+    let mut read_buffer = Connection::read_buffer();
     while !open.is_empty() {
-        turn(&mut open, &mut space, &mut target)?;
+        serve_once(&mut open, &mut read_buffer, &mut output)?;
     }
     Ok(())
 }
 
-/// Waits for requests, writes them all with one call, and answers.
-fn turn(open: &mut Vec<Connection>, space: &mut [u8], target: &mut Target) -> Outcome<()> {
+/// Waits for requests, writes them all in one call, and sends the responses.
+fn serve_once(
+    open: &mut Vec<Connection>,
+    read_buffer: &mut [u8],
+    output: &mut OutputFile,
+) -> Outcome<()> {
     let ready = wait(open)?;
     let mut bytes = BytesMut::new();
-    let mut answers: Vec<(usize, Bytes)> = Vec::new();
+    let mut responses: Vec<(usize, Bytes)> = Vec::new();
     let mut closed = Vec::new();
     for (number, (connection, flags)) in open.iter_mut().zip(ready).enumerate() {
         if flags.contains(PollFlags::OUT) {
@@ -61,18 +67,18 @@ fn turn(open: &mut Vec<Connection>, space: &mut [u8], target: &mut Target) -> Ou
         if !flags.intersects(PollFlags::IN | PollFlags::HUP | PollFlags::ERR) {
             continue;
         }
-        if connection.receive(space).is_err() {
+        if connection.receive(read_buffer).is_err() {
             closed.push(number);
         }
         while let Some(frame) = connection.next_frame()? {
-            answers.push((number, produce::accept(&frame)?));
+            responses.push((number, produce::success_response(&frame)?));
             bytes.put(frame);
         }
     }
-    target.append(&bytes)?;
-    for (number, answer) in answers {
+    output.append(&bytes)?;
+    for (number, response) in responses {
         if let Some(connection) = open.get_mut(number) {
-            connection.send(answer)?;
+            connection.send(response)?;
         }
     }
     for number in closed.into_iter().rev() {
@@ -90,7 +96,7 @@ fn wait(open: &[Connection]) -> Outcome<Vec<PollFlags>> {
     Ok(sockets.iter().map(PollFd::revents).collect())
 }
 
-impl Target {
+impl OutputFile {
     fn append(&mut self, bytes: &[u8]) -> Outcome<()> {
         let end = self.position + bytes.len() as u64;
         if end > self.reserved_to {

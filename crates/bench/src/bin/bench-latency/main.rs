@@ -1,8 +1,8 @@
-//! How long a Produce takes, by a driver that is free of coordinated omission: records are due at
-//! fixed times, go out then, and each is timed from when it was due. Prints one line of JSON.
+//! Measures produce latency without coordinated omission, and prints one line of JSON. Records are
+//! sent on a fixed schedule, and latency is measured from each record's due time.
 //!
 //! `bench-latency --brokers HOST:PORT --topic NAME --partitions N --rate BYTES_PER_S --seconds N …`
-//! `bench-latency floor FILE CONNECTIONS` is the least that can answer it.
+//! `bench-latency floor FILE CONNECTIONS` runs a minimal server for comparison.
 #![forbid(unsafe_code)]
 #![allow(
     clippy::disallowed_methods,
@@ -11,11 +11,11 @@
 
 mod driver;
 mod floor;
-mod lane;
 mod marks;
 mod options;
 mod produce;
 mod schedule;
+mod window;
 
 use std::io::{self, Write};
 
@@ -24,26 +24,27 @@ use serde_json::{Value, json};
 use strandline_bench::{Outcome, cpu_seconds};
 
 fn main() -> Outcome<()> {
-    let words: Vec<String> = std::env::args().skip(1).collect();
-    if let Some(("floor", words)) = words.split_first().map(|(w, rest)| (w.as_str(), rest)) {
-        return floor::serve(words);
+    let arguments: Vec<String> = std::env::args().skip(1).collect();
+    if let Some(("floor", arguments)) = arguments.split_first().map(|(w, rest)| (w.as_str(), rest))
+    {
+        return floor::serve(arguments);
     }
-    let options = options::Options::parse(&words)?;
-    // Wake up when asked to, not up to 50 µs later; where that is not allowed, `late` shows it.
+    let options = options::Options::parse(&arguments)?;
+    // Remove the default timer slack of 50 µs. If this fails, the delay shows up in `late`.
     let _ = std::fs::write("/proc/self/timerslack_ns", "1");
     let before = cpu_seconds()?;
-    let findings = driver::run(&options)?;
+    let measurements = driver::run(&options)?;
     let cpu_seconds = cpu_seconds()? - before;
-    let measured = findings.latency.len();
+    let measured = measurements.latency.len();
     let report = json!({
-        "messages": findings.records,
-        "bytes": findings.records * u64::from(options.size),
-        "seconds": findings.seconds,
+        "messages": measurements.records,
+        "bytes": measurements.records * u64::from(options.size),
+        "seconds": measurements.seconds,
         "measured": measured,
-        "requests": findings.requests,
+        "requests": measurements.requests,
         "client_cpu_s": cpu_seconds,
-        "latency_ms": quantiles(&findings.latency),
-        "late_ms": quantiles(&findings.late),
+        "latency_ms": quantiles(&measurements.latency),
+        "late_ms": quantiles(&measurements.late),
     });
     writeln!(io::stdout(), "{report}")?;
     Ok(())

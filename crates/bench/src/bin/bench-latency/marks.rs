@@ -1,4 +1,4 @@
-//! Marks in the kernel's trace at answers that took too long, so that the trace tells why.
+//! Marks slow responses in the kernel trace, to help find their cause.
 
 use std::fs::File;
 use std::io::Write;
@@ -9,7 +9,7 @@ use crate::schedule::Nanos;
 
 const TRACE_MARKER: &str = "/sys/kernel/tracing/trace_marker";
 
-/// Where the marks go.
+/// Writes markers to the kernel trace.
 #[derive(Debug)]
 pub(crate) struct Marks {
     file: File,
@@ -17,7 +17,8 @@ pub(crate) struct Marks {
 }
 
 impl Marks {
-    /// Nothing for 0 ms. Errors: there is no trace to write to.
+    /// Opens the trace marker file, or returns `None` if `over_ms` is 0. Fails if tracing is
+    /// unavailable.
     pub(crate) fn open(over_ms: u64) -> Outcome<Option<Self>> {
         if over_ms == 0 {
             return Ok(None);
@@ -27,8 +28,8 @@ impl Marks {
         Ok(Some(Self { file, over }))
     }
 
-    /// A record took so long, up to now.
-    pub(crate) fn answered(&mut self, latency: Nanos) -> Outcome<()> {
+    /// Writes a marker if the latency exceeds the threshold.
+    pub(crate) fn on_response(&mut self, latency: Nanos) -> Outcome<()> {
         if latency > self.over {
             let mark = format!("late us={}\n", latency / 1000);
             self.file.write_all(mark.as_bytes())?;

@@ -1,4 +1,4 @@
-//! What the driver is asked for: options of the form `--name value`.
+//! Command-line options of `bench-latency`.
 
 use std::net::SocketAddr;
 
@@ -10,30 +10,29 @@ pub(crate) struct Options {
     pub(crate) broker: SocketAddr,
     pub(crate) topic: String,
     pub(crate) partitions: u32,
-    /// Each sends on its own; together they keep the rate.
+    /// Number of independent connections that share the rate.
     pub(crate) connections: u32,
     /// Bytes of record values per second.
     pub(crate) rate: u64,
-    /// Bytes of one value.
+    /// Size of each record value in bytes.
     pub(crate) size: u32,
-    /// Seconds that are measured.
+    /// Duration of the measurement.
     pub(crate) seconds: u64,
-    /// Seconds at the same rate in front of them.
+    /// Duration of the warm-up, which runs at the same rate.
     pub(crate) warm_seconds: u64,
-    /// Unanswered requests of a connection; what is due beyond them shares the next request.
+    /// Maximum requests in flight per connection. Further due records share the next request.
     pub(crate) in_flight: usize,
-    /// -1 or 1.
+    /// The producer's `acks` setting: -1 or 1.
     pub(crate) acks: i16,
-    /// Seconds that the whole run may take.
+    /// Timeout for the whole run.
     pub(crate) limit_seconds: u64,
-    /// Answers that take longer than so many ms, from when their record was due, are marked in the
-    /// kernel's trace; 0 for none.
+    /// Latencies above this threshold are marked in the kernel trace. 0 disables the markers.
     pub(crate) mark_over_ms: u64,
 }
 
 impl Options {
-    /// Reads the words behind the program's name.
-    pub(crate) fn parse(words: &[String]) -> Outcome<Self> {
+    /// Parses the command-line arguments.
+    pub(crate) fn parse(arguments: &[String]) -> Outcome<Self> {
         let mut options = Self {
             broker: SocketAddr::from(([127, 0, 0, 1], 9092)),
             topic: "bench".to_owned(),
@@ -48,7 +47,7 @@ impl Options {
             limit_seconds: 60,
             mark_over_ms: 0,
         };
-        for pair in pairs(words) {
+        for pair in pairs(arguments) {
             let (name, value) = pair?;
             match name {
                 "--brokers" => options.broker = number(name, value)?,
@@ -63,7 +62,7 @@ impl Options {
                 "--acks" => options.acks = number(name, value)?,
                 "--mark-over-ms" => options.mark_over_ms = number(name, value)?,
                 "--limit" => options.limit_seconds = number(name, value)?,
-                _ => return Err(format!("{name} is no option").into()),
+                _ => return Err(format!("unknown option {name}").into()),
             }
         }
         options.check()?;
@@ -71,17 +70,17 @@ impl Options {
     }
 
     fn check(&self) -> Outcome<()> {
-        let is_sound = self.partitions > 0
+        let is_valid = self.partitions > 0
             && (1..=1024).contains(&self.connections)
             && self.rate > 0
             && (1..=1 << 20).contains(&self.size)
             && self.seconds > 0
             && self.in_flight > 0
             && matches!(self.acks, -1 | 1);
-        if is_sound {
+        if is_valid {
             Ok(())
         } else {
-            Err(format!("these options make no sense together: {self:?}").into())
+            Err(format!("invalid options: {self:?}").into())
         }
     }
 }

@@ -1,7 +1,7 @@
-//! Produce requests and their answers, as bytes.
+//! Encodes Produce requests and checks their responses for the latency driver.
 
 use bytes::{BufMut, Bytes, BytesMut};
-use strandline_bench::{Outcome, Values, answer, frame, with_length};
+use strandline_bench::{Outcome, Values, decode_response, frame, with_length};
 use strandline_records::{BatchBuilder, Compression};
 use strandline_types::TimestampType;
 use strandline_wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
@@ -9,11 +9,11 @@ use strandline_wire::messages::produce_response::{PartitionProduceResponse, Topi
 use strandline_wire::messages::{ProduceRequest, ProduceResponse, TopicName};
 use strandline_wire::{Encodable, StrBytes};
 
-/// Of Produce, by name: every broker of the last years serves it.
+/// A Produce version that uses topic names and that all recent brokers support.
 const VERSION: i16 = 9;
 const TIMEOUT_MS: i32 = 60_000;
 
-/// Makes requests for one topic.
+/// Builds Produce requests for one topic.
 #[derive(Debug)]
 pub(crate) struct Requests {
     topic: TopicName,
@@ -23,7 +23,7 @@ pub(crate) struct Requests {
 }
 
 impl Requests {
-    /// Records of `size` bytes to `topic`.
+    /// Creates a builder for records of `size` bytes.
     pub(crate) fn new(topic: &str, size: usize, acks: i16) -> Self {
         Self {
             topic: TopicName(StrBytes::from_string(topic.to_owned())),
@@ -33,7 +33,7 @@ impl Requests {
         }
     }
 
-    /// A whole frame with one batch of `count` records of the time `now_ms`.
+    /// Builds a frame with one batch of `count` records, all with the timestamp `now_ms`.
     pub(crate) fn frame(
         &mut self,
         correlation_id: i32,
@@ -64,9 +64,9 @@ impl Requests {
     }
 }
 
-/// What a broker that took everything would answer to a frame (without its length).
-pub(crate) fn accept(request: &[u8]) -> Outcome<Bytes> {
-    let correlation_id = request.get(4..8).ok_or("a request without a header")?;
+/// Builds a success response. `request` is a frame without its length prefix.
+pub(crate) fn success_response(request: &[u8]) -> Outcome<Bytes> {
+    let correlation_id = request.get(4..8).ok_or("request has no header")?;
     let partition = PartitionProduceResponse::default().with_base_offset(0);
     let topic = TopicProduceResponse::default().with_partition_responses(vec![partition]);
     let response = ProduceResponse::default().with_responses(vec![topic]);
@@ -78,15 +78,16 @@ pub(crate) fn accept(request: &[u8]) -> Outcome<Bytes> {
     with_length(out)
 }
 
-/// Checks an answer (without its length): the one that is expected, and without an error.
-pub(crate) fn check_answer(frame: Bytes, correlation_id: i32) -> Outcome<()> {
-    let response: ProduceResponse = answer(frame, correlation_id, VERSION)?;
+/// Checks that a response has the expected correlation id and no error. `frame` has no length
+/// prefix.
+pub(crate) fn check_response(frame: Bytes, correlation_id: i32) -> Outcome<()> {
+    let response: ProduceResponse = decode_response(frame, correlation_id, VERSION)?;
     let mut partitions = response
         .responses
         .iter()
         .flat_map(|topic| &topic.partition_responses);
     match (partitions.next(), partitions.next()) {
         (Some(only), None) if only.error_code == 0 && only.base_offset >= 0 => Ok(()),
-        _ => Err(format!("a record was not taken: {response:?}").into()),
+        _ => Err(format!("the broker rejected a record: {response:?}").into()),
     }
 }

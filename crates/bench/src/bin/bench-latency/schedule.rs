@@ -1,6 +1,7 @@
-//! When each record is due. The times come from the rate alone, never from an answer: a broker that
-//! stands still for a second owes a second to every record that was due meanwhile (no coordinated
-//! omission).
+//! Computes when each record of the latency benchmark is due.
+//!
+//! Due times depend only on the rate, never on responses. A broker stall therefore adds latency to
+//! every record that is due during it, which avoids coordinated omission.
 
 /// Nanoseconds since the start of the schedule.
 pub(crate) type Nanos = u64;
@@ -18,7 +19,7 @@ pub(crate) struct Schedule {
 }
 
 impl Schedule {
-    /// `rate` in bytes per second, `size` in bytes of a record.
+    /// Creates a schedule for `rate` bytes per second and records of `size` bytes.
     pub(crate) fn new(
         rate: u64,
         size: u32,
@@ -34,33 +35,33 @@ impl Schedule {
         }
     }
 
-    /// When the record `nth` of a connection is due; both count from 0.
+    /// Returns when the `nth` record of a connection is due. Both indexes start at 0.
     pub(crate) fn due_at(&self, connection: u32, nth: u64) -> Nanos {
         let index = u128::from(nth) * u128::from(self.connections) + u128::from(connection);
         (index * u128::from(self.size) * SECOND / u128::from(self.rate)) as Nanos
     }
 
-    /// How many records of a connection are due at `now`, the warming ones included.
+    /// Returns how many records of a connection are due by `now`, including the warm-up.
     pub(crate) fn due(&self, connection: u32, now: Nanos) -> u64 {
         let now = now.min(self.end());
-        // The first index of all connections that is due after `now`.
+        // Index, over all connections, of the first record that is due after `now`.
         let next = (u128::from(now) + 1) * u128::from(self.rate);
         let next = next.div_ceil(u128::from(self.size) * SECOND) as u64;
-        let behind = next.saturating_sub(u64::from(connection));
-        behind.div_ceil(u64::from(self.connections))
+        let since_first = next.saturating_sub(u64::from(connection));
+        since_first.div_ceil(u64::from(self.connections))
     }
 
-    /// All records of a connection.
+    /// Returns the total number of records for a connection.
     pub(crate) fn total(&self, connection: u32) -> u64 {
         self.due(connection, self.end())
     }
 
-    /// Whether a record due at this time counts.
+    /// Returns whether this due time is after the warm-up.
     pub(crate) fn is_measured(&self, due_at: Nanos) -> bool {
         due_at >= self.warm_seconds * SECOND as Nanos
     }
 
-    /// When the last record is due at the latest.
+    /// Returns the end time of the schedule.
     pub(crate) fn end(&self) -> Nanos {
         (self.warm_seconds + self.seconds) * SECOND as Nanos
     }
@@ -71,7 +72,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_record_counts_as_due_from_its_time_on_and_not_before() {
+    fn record_becomes_due_exactly_at_its_due_time() {
         let schedule = Schedule::new(10_000_000, 1000, 7, (1, 2));
         for connection in [0, 3, 6] {
             for nth in [0, 1, 2, 99, 2000] {
@@ -85,7 +86,7 @@ mod tests {
     }
 
     #[test]
-    fn the_rate_is_kept_over_all_connections() {
+    fn connections_add_up_to_the_rate() {
         let schedule = Schedule::new(10_000_000, 1024, 8, (0, 3));
         let sent: u64 = (0..8).map(|c| schedule.total(c)).sum();
         assert_eq!(sent, 30_000_000 / 1024 + 1);
@@ -93,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn warming_does_not_count() {
+    fn warm_up_is_not_measured() {
         let schedule = Schedule::new(1_000_000, 1000, 1, (2, 2));
         assert!(!schedule.is_measured(schedule.due_at(0, 1999)));
         assert!(schedule.is_measured(schedule.due_at(0, 2000)));

@@ -1,6 +1,6 @@
-//! What transactions cost: many exactly-once producers, each of which sends a batch, ends its
-//! transaction and begins the next; or the same batches from idempotent producers without
-//! transactions. Prints one line of JSON.
+//! Measures the cost of transactions, and prints one line of JSON. Many producers each commit one
+//! batch per transaction. For comparison, idempotent producers can send the same batches without
+//! transactions.
 //!
 //! `bench-transactions --brokers HOST:PORT --topic NAME --partitions N --producers N --batches N …`
 #![forbid(unsafe_code)]
@@ -24,8 +24,8 @@ use options::Options;
 use producer::Producer;
 
 fn main() -> Outcome<()> {
-    let words: Vec<String> = std::env::args().skip(1).collect();
-    let options = Options::parse(&words)?;
+    let arguments: Vec<String> = std::env::args().skip(1).collect();
+    let options = Options::parse(&arguments)?;
     let mut producers = (0..options.producers)
         .map(|number| Producer::new(&options, number))
         .collect::<Outcome<Vec<_>>>()?;
@@ -33,7 +33,7 @@ fn main() -> Outcome<()> {
     let cpu_before = cpu_seconds()?;
     let (mut begun, mut started) = (0, None);
     let limit = Instant::now() + Duration::from_secs(options.limit_seconds);
-    // First every producer gets its id; then they begin together.
+    // All producers get their ids first, then start together.
     loop {
         let are_ready = producers.iter().all(Producer::is_idle);
         if are_ready && started.is_none() {
@@ -51,15 +51,15 @@ fn main() -> Outcome<()> {
             }
         }
         if Instant::now() > limit {
-            return Err("the answers do not come".into());
+            return Err("timed out waiting for responses".into());
         }
         wait(&mut producers, &options)?;
     }
     let seconds = started.map_or(0.0, |at| at.elapsed().as_secs_f64());
     let messages = options.batches * u64::from(options.records);
     let mut retries = BTreeMap::<String, u64>::new();
-    for ((asked, code), count) in producers.iter().flat_map(|p| &p.retries) {
-        *retries.entry(format!("{asked:?}: {code}")).or_default() += count;
+    for ((pending, code), count) in producers.iter().flat_map(|p| &p.retries) {
+        *retries.entry(format!("{pending:?}: {code}")).or_default() += count;
     }
     let report = json!({
         "messages": messages,
@@ -74,9 +74,9 @@ fn main() -> Outcome<()> {
     Ok(())
 }
 
-/// Sleeps until a socket has something, and takes it.
+/// Waits until a socket is ready or a retry is due, and handles it.
 fn wait(producers: &mut [Producer], options: &Options) -> Outcome<()> {
-    let next = producers.iter().filter_map(Producer::wakes_at).min();
+    let next = producers.iter().filter_map(Producer::next_retry_at).min();
     let now = Instant::now();
     let left = next.map_or(Duration::from_secs(1), |at| {
         at.saturating_duration_since(now)
@@ -91,16 +91,16 @@ fn wait(producers: &mut [Producer], options: &Options) -> Outcome<()> {
         Err(e) => return Err(e.into()),
     }
     let ready: Vec<_> = sockets.iter().map(PollFd::revents).collect();
-    let mut space = Connection::space();
+    let mut read_buffer = Connection::read_buffer();
     for (producer, flags) in producers.iter_mut().zip(ready) {
         if flags.contains(PollFlags::OUT) {
             producer.connection.flush()?;
         }
         if flags.intersects(PollFlags::IN | PollFlags::HUP | PollFlags::ERR) {
-            producer.connection.receive(&mut space)?;
-            producer.take_answers(options)?;
+            producer.connection.receive(&mut read_buffer)?;
+            producer.handle_responses(options)?;
         }
-        producer.wake()?;
+        producer.retry_if_due()?;
     }
     Ok(())
 }

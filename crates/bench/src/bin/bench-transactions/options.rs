@@ -1,33 +1,33 @@
-//! What the driver is asked for: options of the form `--name value`.
+//! Command-line options of `bench-transactions`.
 
 use std::net::SocketAddr;
 
 use strandline_bench::{Outcome, number, pairs};
 
-/// Sizes and numbers of one run.
+/// Parameters of one run.
 #[derive(Debug, Clone)]
 pub(crate) struct Options {
     pub(crate) broker: SocketAddr,
     pub(crate) topic: String,
     pub(crate) partitions: u32,
-    /// Each on its own connection, one batch at a time.
+    /// Number of producers. Each has its own connection and sends one batch at a time.
     pub(crate) producers: u32,
-    /// Of all producers; each is a transaction of its own.
+    /// Total number of batches over all producers. Each batch has its own transaction.
     pub(crate) batches: u64,
-    /// Of a batch.
+    /// Records per batch.
     pub(crate) records: u32,
-    /// Bytes of one value.
+    /// Size of each record value in bytes.
     pub(crate) size: u32,
-    /// Of the protocol of transactions: 1 adds partitions by itself, 2 leaves that to the broker
-    /// (KIP-890), 0 is an idempotent producer without transactions.
+    /// Transaction protocol version. With 1 the client adds partitions, and with 2 the broker does
+    /// (KIP-890). 0 selects an idempotent producer without transactions.
     pub(crate) generation: u8,
-    /// Seconds that the whole run may take.
+    /// Timeout for the whole run.
     pub(crate) limit_seconds: u64,
 }
 
 impl Options {
-    /// Reads the words behind the program's name.
-    pub(crate) fn parse(words: &[String]) -> Outcome<Self> {
+    /// Parses the command-line arguments.
+    pub(crate) fn parse(arguments: &[String]) -> Outcome<Self> {
         let mut options = Self {
             broker: SocketAddr::from(([127, 0, 0, 1], 9092)),
             topic: "bench".to_owned(),
@@ -39,7 +39,7 @@ impl Options {
             generation: 2,
             limit_seconds: 60,
         };
-        for pair in pairs(words) {
+        for pair in pairs(arguments) {
             let (name, value) = pair?;
             match name {
                 "--brokers" => options.broker = number(name, value)?,
@@ -51,18 +51,18 @@ impl Options {
                 "--size" => options.size = number(name, value)?,
                 "--generation" => options.generation = number(name, value)?,
                 "--limit" => options.limit_seconds = number(name, value)?,
-                _ => return Err(format!("{name} is no option").into()),
+                _ => return Err(format!("unknown option {name}").into()),
             }
         }
-        let is_sound = options.partitions > 0
+        let is_valid = options.partitions > 0
             && (1..=1024).contains(&options.producers)
             && options.records > 0
             && (1..=1 << 20).contains(&options.size)
             && options.generation <= 2;
-        if is_sound {
+        if is_valid {
             Ok(options)
         } else {
-            Err(format!("these options make no sense together: {options:?}").into())
+            Err(format!("invalid options: {options:?}").into())
         }
     }
 }
