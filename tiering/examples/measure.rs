@@ -1,4 +1,4 @@
-//! Measures a cold replay beside a plain loop of parallel ranged GETs on the same store.
+//! Compares the speed of a cold replay with plain parallel ranged GETs on the same store.
 //!
 //! `cargo run --release -p strandline-tiering --example measure -- URL [segments] [MiB each]
 //! [fetch KiB] [chunk KiB] [endpoint]`; the URL is `file:///path` or `s3://bucket/prefix`.
@@ -98,7 +98,7 @@ fn cpu_seconds() -> f64 {
     ticks as f64 / 100.0
 }
 
-fn say(text: &str) {
+fn print_line(text: &str) {
     let mut out = io::stdout().lock();
     let _ = writeln!(out, "{text}");
 }
@@ -108,13 +108,13 @@ fn report(what: &str, bytes: u64, started: Instant, cpu: f64) {
     let mb = bytes as f64 / 1e6;
     let cpu_per_gb = (cpu_seconds() - cpu) / (mb / 1e3);
     let rss = rss_kib() / 1024;
-    say(&format!(
+    print_line(&format!(
         "{what}: {:.0} MB/s, {cpu_per_gb:.2} CPU s/GB, RSS {rss} MiB",
         mb / seconds
     ));
 }
 
-/// What the store gives to who just wants the bytes: ranges of 4 MiB, eight at a time.
+/// Measures the store's raw throughput with ranges of 4 MiB, eight at a time.
 async fn plain_gets(bucket: &Arc<Bucket>, partition: &RemotePartition) -> Result<u64, Failure> {
     let all = bucket.list("", None).await?;
     let segments: Vec<_> = all
@@ -180,7 +180,7 @@ async fn main() -> Result<(), Failure> {
     };
     let bucket = Bucket::open(&url, options, &mut Registry::default())?;
     bucket.probe().await?;
-    say(&format!("opened, RSS {} KiB", rss_kib()));
+    print_line(&format!("opened, RSS {} KiB", rss_kib()));
     let tier = |memory: u64| {
         let dir = std::env::temp_dir().join("strandline-measure-cache");
         let mut options = RemoteTierOptions::new(Arc::clone(&bucket), "measure", BrokerId(1), dir);
@@ -217,7 +217,7 @@ async fn main() -> Result<(), Failure> {
         let bytes = replay(&partition, fetch as usize).await?;
         report(&format!("replay, round {round}"), bytes, started, cpu);
         if bytes != total {
-            return Err(format!("{bytes} bytes of {total}").into());
+            return Err(format!("read {bytes} bytes, expected {total}").into());
         }
         cold.close().await;
     }

@@ -1,7 +1,7 @@
-//! The mark by which the brokers of a cluster see that they use the same bucket.
+//! The bucket id, with which the brokers of a cluster verify that they use the same bucket.
 //!
-//! A copy has an id of its own and names its originals. So a cluster can move on to the copy, and a broker that still has the
-//! original is noticed then.
+//! A copy of a bucket has its own id and lists the ids of its originals. A cluster can therefore
+//! switch to the copy, and then detect a broker that still uses the original.
 
 use bytes::Bytes;
 use strandline_bucket::{Bucket, PutNew};
@@ -11,54 +11,55 @@ use crate::error::TieringError;
 use crate::key;
 use crate::tier::RemoteTier;
 
-/// What the object holds while the bucket is an unfinished copy, followed by the id of the original. Every version of the
-/// broker refuses to start with it, as it is no id.
+/// Prefix of the id object in an unfinished copy. The original's id follows it. The result is not a
+/// valid id, so every version of the broker refuses to start with it.
 const UNFINISHED: &str = "unfinished copy of ";
 
-/// Which bucket it is.
+/// The id of a bucket and of the buckets that it was copied from.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BucketIdentity {
-    /// Its own id.
+    /// The bucket's id.
     pub id: Uuid,
-    /// The bucket that it was copied from, the one that this was copied from, and so on.
+    /// The ids of the buckets that this one descends from, starting with its direct source.
     pub originals: Vec<Uuid>,
 }
 
-/// What the object says about the bucket.
+/// The content of the id object.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum BucketId {
     /// The bucket is complete.
-    Of(BucketIdentity),
-    /// The bucket is an unfinished copy of the one with this id.
+    Complete(BucketIdentity),
+    /// The bucket is an unfinished copy of the bucket with this id.
     UnfinishedCopyOf(Uuid),
 }
 
 impl RemoteTier {
-    /// Which bucket this is for the cluster; `None` if no broker has used it yet.
+    /// Returns the bucket's identity for this cluster, or `None` if no broker has used the bucket
+    /// yet.
     pub async fn find_identity(&self) -> Result<Option<BucketIdentity>, TieringError> {
         let found = read(self.bucket(), self.cluster_id()).await?;
-        found.map(BucketId::of_complete).transpose()
+        found.map(BucketId::into_complete).transpose()
     }
 
-    /// Which bucket this is for the cluster. The first broker that asks writes the id `new`.
+    /// Returns the bucket's identity for this cluster. If it has none yet, stores `new` as its id.
     pub async fn identity(&self, new: Uuid) -> Result<BucketIdentity, TieringError> {
-        complete(self.bucket(), self.cluster_id(), new).await
+        get_or_create(self.bucket(), self.cluster_id(), new).await
     }
 
-    /// The object that says which bucket this is.
+    /// Returns the key of the id object.
     pub fn identity_key(&self) -> String {
         key::bucket_id(self.cluster_id())
     }
 }
 
-/// The identity of a complete bucket. Writes the id `new` if there is none.
-pub(crate) async fn complete(
+/// Returns the identity of a complete bucket. If it has none yet, stores `new` as its id.
+pub(crate) async fn get_or_create(
     bucket: &Bucket,
     cluster_id: &str,
     new: Uuid,
 ) -> Result<BucketIdentity, TieringError> {
     if let Some(found) = read(bucket, cluster_id).await? {
-        return found.of_complete();
+        return found.into_complete();
     }
     let key = key::bucket_id(cluster_id);
     let new = BucketIdentity {
@@ -67,11 +68,11 @@ pub(crate) async fn complete(
     };
     match bucket.put_new(&key, new.encode()).await? {
         PutNew::Created | PutNew::Ours => Ok(new),
-        PutNew::Theirs(found) => parse(&key, &found)?.of_complete(),
+        PutNew::Theirs(found) => parse(&key, &found)?.into_complete(),
     }
 }
 
-/// What the bucket says; `None` if no broker has used it yet.
+/// Reads the id object. Returns `None` if no broker has used the bucket yet.
 pub(crate) async fn read(
     bucket: &Bucket,
     cluster_id: &str,
@@ -84,21 +85,21 @@ pub(crate) async fn read(
     }
 }
 
-/// What the object of an unfinished copy says.
+/// Encodes the id object of an unfinished copy.
 pub(crate) fn encode_unfinished(original: Uuid) -> Bytes {
     format!("{UNFINISHED}{original}").into()
 }
 
 impl BucketIdentity {
-    /// What the object says: all ids, the own one first.
+    /// Encodes the id object: the bucket's id, followed by the ids of its originals.
     pub(crate) fn encode(&self) -> Bytes {
         let ids = std::iter::once(&self.id).chain(&self.originals);
         let ids: Vec<_> = ids.map(Uuid::to_string).collect();
         ids.join(" ").into()
     }
 
-    /// The identity of a new copy.
-    pub(crate) fn of_copy(&self, id: Uuid) -> Self {
+    /// Returns the identity for a new copy of this bucket.
+    pub(crate) fn for_copy(&self, id: Uuid) -> Self {
         let originals = std::iter::once(self.id).chain(self.originals.iter().copied());
         Self {
             id,
@@ -108,9 +109,9 @@ impl BucketIdentity {
 }
 
 impl BucketId {
-    fn of_complete(self) -> Result<BucketIdentity, TieringError> {
+    fn into_complete(self) -> Result<BucketIdentity, TieringError> {
         match self {
-            Self::Of(identity) => Ok(identity),
+            Self::Complete(identity) => Ok(identity),
             Self::UnfinishedCopyOf(_) => Err(TieringError::UnfinishedCopy),
         }
     }
@@ -129,5 +130,5 @@ fn parse(key: &str, found: &[u8]) -> Result<BucketId, TieringError> {
     let mut ids = ids.map_err(|_| corrupt())?.into_iter();
     let id = ids.next().ok_or_else(corrupt)?;
     let originals = ids.collect();
-    Ok(BucketId::Of(BucketIdentity { id, originals }))
+    Ok(BucketId::Complete(BucketIdentity { id, originals }))
 }

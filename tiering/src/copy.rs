@@ -1,8 +1,9 @@
 //! Copies the cold tier of stopped clusters from one bucket to another.
 //!
-//! **Consistency**: objects are copied before the objects that name them, and the id of the bucket comes last.
-//! **Crash safety**: until then the id says that the copy is unfinished, and brokers refuse to start with it. A later call
-//! continues an unfinished copy. **Retries**: those of the buckets.
+//! **Consistency**: an object is copied before any object that references it, and the bucket id is
+//! written last. **Crash safety**: until then the id object marks the copy as unfinished, and
+//! brokers refuse to start with it. A later call resumes an unfinished copy. **Retries**: the
+//! buckets' retry policies apply.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -17,24 +18,24 @@ use crate::error::TieringError;
 use crate::key::{self, ObjectKind};
 use crate::read::budget::ByteBudget;
 
-/// Objects that are copied at the same time.
+/// Number of objects copied concurrently.
 const PARALLEL_OBJECTS: usize = 32;
 /// Memory for the bytes of all objects that are being copied.
 const MEMORY_BYTES: u64 = 192 << 20;
-/// What one large object needs of it: its parts in flight and the next one.
+/// Memory for one large object: its parts in flight and the next part.
 const OBJECT_MEMORY_BYTES: u64 = 48 << 20;
 
 /// Why a bucket was not copied completely.
 #[derive(Debug, thiserror::Error)]
 pub enum CopyError {
-    /// A request failed after all repetitions.
+    /// A request failed after all retries.
     #[error(transparent)]
     Bucket(#[from] BucketError),
     /// An id of a bucket cannot be read, or the source is itself an unfinished copy.
     #[error(transparent)]
     Tiering(#[from] TieringError),
     /// The source has no objects of a cold tier.
-    #[error("the source holds no data of Strandline: check its URL")]
+    #[error("the source contains no Strandline data: check its URL")]
     Empty,
     /// The target has data that this copy did not write.
     #[error(
@@ -53,7 +54,7 @@ pub enum CopyError {
         /// An object that is missing in the target or has other content.
         key: String,
     },
-    /// An object is not in the target as it was written.
+    /// An object in the target is missing or differs after it was written.
     #[error("'{key}' is missing or damaged in the target after it was written: repeat the command")]
     Damaged {
         /// The object.
@@ -66,23 +67,23 @@ pub enum CopyError {
     SourceChanged,
 }
 
-/// How far a copy is. Another task may read it at any time.
+/// The progress of a copy. Another task may read it at any time.
 #[derive(Debug, Default)]
 pub struct CopyProgress {
     /// Objects to copy; 0 until the source is listed.
     pub all_objects: AtomicU64,
-    /// Bytes of all these objects.
+    /// Total size of the objects to copy.
     pub all_bytes: AtomicU64,
-    /// Objects that are in the target and compared with the source.
+    /// Objects in the target that were verified against the source.
     pub objects: AtomicU64,
-    /// Bytes that an earlier call had copied.
+    /// Bytes that an earlier call already copied.
     pub found_bytes: AtomicU64,
-    /// Bytes that this call has read in order to write them.
+    /// Bytes that this call has read for copying.
     pub copied_bytes: AtomicU64,
 }
 
-/// Copies all data of the cold tier in `from` to `to`, and returns when all of it is there. Objects that an earlier call copied are not copied
-/// again. Other objects in the two buckets are ignored. No broker may use either bucket.
+/// Copies all cold tier data from `from` to `to`. Skips objects that an earlier call copied, and
+/// ignores unrelated objects in both buckets. No broker may use either bucket during the copy.
 pub async fn copy_bucket(
     from: &Bucket,
     to: &Bucket,
@@ -97,14 +98,14 @@ pub async fn copy_bucket(
     let mut is_finished = HashMap::new();
     for cluster_id in cluster_ids {
         // Buckets of older versions have no id yet.
-        let original = bucket_id::complete(from, cluster_id, random_uuid()).await?;
+        let original = bucket_id::get_or_create(from, cluster_id, random_uuid()).await?;
         let is_copy = claim(to, cluster_id, original.id).await?;
         is_finished.insert(cluster_id.to_owned(), is_copy);
         if !is_copy {
-            ids.push((cluster_id, original.of_copy(random_uuid())));
+            ids.push((cluster_id, original.for_copy(random_uuid())));
         }
     }
-    let copy = Copy {
+    let copy = BucketCopy {
         from,
         to,
         is_finished,
@@ -118,7 +119,7 @@ pub async fn copy_bucket(
     for (cluster_id, id) in ids {
         let key = key::bucket_id(cluster_id);
         to.put(&key, id.encode()).await?;
-        if bucket_id::read(to, cluster_id).await? != Some(BucketId::Of(id)) {
+        if bucket_id::read(to, cluster_id).await? != Some(BucketId::Complete(id)) {
             return Err(CopyError::Damaged { key });
         }
     }
@@ -132,7 +133,7 @@ struct Object {
     info: ObjectInfo,
 }
 
-/// Everything but the ids of the bucket.
+/// Lists all cold tier objects except the bucket ids.
 async fn list(bucket: &Bucket) -> Result<Vec<Object>, CopyError> {
     let found = bucket.list("", None).await?;
     let objects = found.into_iter().filter_map(|info| {
@@ -147,13 +148,13 @@ async fn list(bucket: &Bucket) -> Result<Vec<Object>, CopyError> {
     Ok(objects.collect())
 }
 
-/// Marks the target as an unfinished copy. True if it is a finished copy already.
+/// Marks the target as an unfinished copy. Returns `true` instead if it is already a finished copy.
 async fn claim(to: &Bucket, cluster_id: &str, id: Uuid) -> Result<bool, CopyError> {
     let in_use = || CopyError::TargetInUse {
         cluster_id: cluster_id.to_owned(),
     };
     match bucket_id::read(to, cluster_id).await? {
-        Some(BucketId::Of(found)) if found.originals.first() == Some(&id) => return Ok(true),
+        Some(BucketId::Complete(found)) if found.originals.first() == Some(&id) => return Ok(true),
         Some(BucketId::UnfinishedCopyOf(found)) if found == id => return Ok(false),
         Some(_) => return Err(in_use()),
         None => {}
@@ -169,25 +170,25 @@ async fn claim(to: &Bucket, cluster_id: &str, id: Uuid) -> Result<bool, CopyErro
     }
 }
 
-struct Copy<'a> {
+struct BucketCopy<'a> {
     from: &'a Bucket,
     to: &'a Bucket,
-    /// For each cluster, whether the target is a finished copy, which is only compared.
+    /// Whether the target is already a finished copy, by cluster. A finished copy is only compared.
     is_finished: HashMap<String, bool>,
     progress: &'a CopyProgress,
     memory: ByteBudget,
 }
 
-impl Copy<'_> {
+impl BucketCopy<'_> {
     async fn run(&self, source: &[Object]) -> Result<(), CopyError> {
         let bytes: u64 = source.iter().map(|object| object.info.size).sum();
         self.progress.all_bytes.store(bytes, Ordering::Relaxed);
         let objects = source.len() as u64;
         self.progress.all_objects.store(objects, Ordering::Relaxed);
-        let there = sizes(&list(self.to).await?);
+        let target_sizes = sizes(&list(self.to).await?);
         for kind in [ObjectKind::Data, ObjectKind::Manifest, ObjectKind::LastRun] {
             stream::iter(source.iter().filter(|object| object.kind == kind))
-                .map(|object| self.object(object, there.get(&object.info.key).copied()))
+                .map(|object| self.object(object, target_sizes.get(&object.info.key).copied()))
                 .buffer_unordered(PARALLEL_OBJECTS)
                 .try_collect::<()>()
                 .await?;
@@ -195,16 +196,17 @@ impl Copy<'_> {
         self.compare_listings(source).await
     }
 
-    /// Copies one object, unless the target has it. `size_there` is the size of the object with this key in the target.
-    async fn object(&self, object: &Object, size_there: Option<u64>) -> Result<(), CopyError> {
+    /// Copies one object, unless the target has it. `target_size` is the size of the object with this key in the target.
+    async fn object(&self, object: &Object, target_size: Option<u64>) -> Result<(), CopyError> {
         let info = &object.info;
         let _memory = self
             .memory
             .acquire(info.size.min(OBJECT_MEMORY_BYTES))
             .await;
         let key = || info.key.clone();
-        // Objects are written whole, and the names of data objects are unique.
-        if size_there == Some(info.size) && self.from.has_copy(info, self.to).await? {
+        // Comparing the size and the last bytes is enough, because writes are atomic and data
+        // objects have unique names.
+        if target_size == Some(info.size) && self.from.has_copy(info, self.to).await? {
             let found = &self.progress.found_bytes;
             found.fetch_add(info.size, Ordering::Relaxed);
         } else if self.is_finished(object) {
@@ -230,9 +232,9 @@ impl Copy<'_> {
     /// Checks that the target has every object. Removes objects that the source deleted between two calls.
     async fn compare_listings(&self, source: &[Object]) -> Result<(), CopyError> {
         let listed = list(self.to).await?;
-        let (wanted, there) = (sizes(source), sizes(&listed));
+        let (wanted, target_sizes) = (sizes(source), sizes(&listed));
         for (key, size) in &wanted {
-            if there.get(key) != Some(size) {
+            if target_sizes.get(key) != Some(size) {
                 return Err(CopyError::Damaged { key: key.clone() });
             }
         }

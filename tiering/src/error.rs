@@ -1,4 +1,4 @@
-//! What can go wrong in the cold tier, as facts that the broker turns into Kafka's codes.
+//! Errors of the cold tier. The broker maps them to Kafka error codes.
 
 use std::sync::Arc;
 
@@ -8,18 +8,19 @@ use uuid::Uuid;
 
 use crate::invariants::Violation;
 
-/// An operation of the cold tier that failed.
+/// An error from a cold tier operation.
 #[derive(Debug, thiserror::Error)]
 pub enum TieringError {
     /// The store failed.
     #[error(transparent)]
     Bucket(#[from] BucketError),
-    /// An object is not what was written: damaged, truncated, or of another place. Read twice.
+    /// An object is damaged, truncated or stored under the wrong key. Readers fetch it twice before
+    /// they report this.
     #[error("'{key}' is corrupt: {why}")]
     Corrupt {
         /// The object.
         key: String,
-        /// What is wrong.
+        /// A description of the damage.
         why: String,
     },
     /// `strandline copy-bucket` has not finished writing this bucket.
@@ -27,7 +28,7 @@ pub enum TieringError {
         "the bucket is an unfinished copy: repeat `strandline copy-bucket` until it succeeds, then start the broker"
     )]
     UnfinishedCopy,
-    /// The broker started without the bucket, and does not know yet whether it is the right one.
+    /// The broker started while the bucket was unavailable, and has not verified its identity yet.
     #[error("the object store has not passed its check since this broker started")]
     Locked,
     /// A segment object that a manifest lists is not in the bucket.
@@ -38,14 +39,16 @@ pub enum TieringError {
         /// Its last offset (inclusive).
         last_offset: Offset,
     },
-    /// An object of a version that this program does not know.
-    #[error("'{key}' has format version {version}, this program knows {known} and older")]
+    /// An object has an unsupported format version.
+    #[error(
+        "'{key}' has format version {version}, but this program supports only versions up to {known}"
+    )]
     Version {
         /// The object.
         key: String,
         /// Its version.
         version: u16,
-        /// The newest version known.
+        /// The newest supported version.
         known: u16,
     },
     /// The offset is not in the cold tier.
@@ -53,30 +56,30 @@ pub enum TieringError {
         "offset {offset} is not in the cold tier, which holds {log_start_offset} to {end_offset} (exclusive)"
     )]
     OutOfRange {
-        /// The offset asked for.
+        /// The requested offset.
         offset: Offset,
-        /// First offset held.
+        /// First offset in the cold tier.
         log_start_offset: Offset,
-        /// Offset after the last one held.
+        /// Offset after the last record in the cold tier.
         end_offset: Offset,
     },
-    /// Another writer owns the chain: it has a greater epoch, or the same one.
+    /// Another writer with a greater or equal epoch owns the chain.
     #[error("leader epoch {epoch} is fenced by epoch {by_epoch} of writer {by_writer}")]
     Fenced {
         /// Our epoch.
         epoch: LeaderEpoch,
         /// The epoch in the chain.
         by_epoch: LeaderEpoch,
-        /// Who wrote it.
+        /// The id of the other writer.
         by_writer: Uuid,
     },
-    /// This broker no longer leads the partition with the epoch with which the work began.
-    #[error("leader epoch {epoch} is over on this broker")]
+    /// The leader epoch in which the operation started has ended on this broker.
+    #[error("leader epoch {epoch} has ended on this broker")]
     LeadershipOver {
         /// The epoch.
         epoch: LeaderEpoch,
     },
-    /// The segment begins below the end of the chain: it, or a part of it, is committed already.
+    /// The segment starts before the end of the chain, so at least part of it is already committed.
     #[error(
         "a segment at offset {base_offset} overlaps the committed segments, which end at {end_offset}"
     )]
@@ -86,9 +89,9 @@ pub enum TieringError {
         /// Offset after the last committed segment.
         end_offset: Offset,
     },
-    /// The segment begins behind the end of the chain: something in between was never uploaded.
+    /// The segment starts after the end of the chain. The offsets in between were never uploaded.
     #[error(
-        "a segment at offset {base_offset} leaves a gap behind the committed segments, which end at {end_offset}"
+        "a segment at offset {base_offset} leaves a gap after the committed segments, which end at {end_offset}"
     )]
     Gap {
         /// First offset of the segment.
@@ -106,7 +109,7 @@ pub enum TieringError {
         /// End of the local log.
         local_end: Offset,
     },
-    /// The segment reaches above what may be uploaded (S-1).
+    /// The segment extends past the upload limit (S-1).
     #[error("a segment that ends at {next_offset} may not be uploaded: the limit is {limit}")]
     AboveLimit {
         /// Offset after the segment.
@@ -114,12 +117,13 @@ pub enum TieringError {
         /// The smaller of high watermark and last stable offset.
         limit: Offset,
     },
-    /// The local segment is not fit for upload: its batches and its description differ.
+    /// The local segment cannot be uploaded, because its batches are corrupt or do not match its
+    /// offsets.
     #[error("the local segment at offset {base_offset} is damaged: {why}")]
     DamagedSource {
         /// First offset of the segment.
         base_offset: Offset,
-        /// What is wrong.
+        /// A description of the damage.
         why: String,
     },
     /// The local segment cannot be read.
@@ -131,19 +135,20 @@ pub enum TieringError {
     /// A name that cannot be part of an object key.
     #[error("'{0}' cannot be part of an object key")]
     Name(String),
-    /// A manifest that must never exist; the program is wrong, or the bucket was tampered with.
+    /// A manifest violates an invariant. This indicates a bug, or that the bucket was tampered
+    /// with.
     #[error("the manifest breaks an invariant: {0}")]
     Invariant(#[from] Violation),
-    /// The same failure, met by several readers of one chunk.
+    /// An error shared by all readers of one chunk.
     #[error("{0}")]
     Shared(Arc<TieringError>),
-    /// A background task was cancelled, as at shutdown.
+    /// A background task was cancelled, for example at shutdown.
     #[error("cancelled")]
     Cancelled,
 }
 
 impl TieringError {
-    /// True when the same call may succeed later.
+    /// Returns `true` if the same call may succeed later.
     pub fn is_retriable(&self) -> bool {
         match self {
             Self::Bucket(error) => error.is_retriable(),
@@ -153,7 +158,7 @@ impl TieringError {
         }
     }
 
-    /// True for damage in the bucket (Kafka's CORRUPT_MESSAGE).
+    /// Returns `true` if data in the bucket is corrupt (Kafka's CORRUPT_MESSAGE).
     pub fn is_corruption(&self) -> bool {
         match self {
             Self::Corrupt { .. } | Self::Version { .. } | Self::Invariant(_) => true,
@@ -162,8 +167,8 @@ impl TieringError {
         }
     }
 
-    /// True when an object is missing that should be there, or the offset is below the log start:
-    /// a reader that raced with retention looks at the view again.
+    /// Returns `true` if an expected object is missing or the offset is no longer in the tier. The
+    /// read may have raced with retention, so the caller should check a fresh view.
     pub fn is_gone(&self) -> bool {
         match self {
             Self::Bucket(error) => error.is_not_found(),
@@ -173,8 +178,8 @@ impl TieringError {
         }
     }
 
-    /// Last offset of the segment whose object is missing. When the segment is still listed, nobody but somebody
-    /// outside took it away.
+    /// Returns the last offset of the segment whose object is missing. If the manifest still lists
+    /// the segment, something outside Strandline deleted the object.
     pub fn missing_segment(&self) -> Option<Offset> {
         match self {
             Self::Missing { last_offset, .. } => Some(*last_offset),

@@ -1,10 +1,11 @@
-//! Retention over both tiers: what leaves the cold one (pure). Rules: S-21, S-22.
+//! Decides which segments retention removes from the cold tier, without any I/O. Size limits cover
+//! both tiers. Rules: S-21, S-22.
 
 use strandline_types::Offset;
 
 use crate::manifest::SegmentEntry;
 
-/// What retention is asked.
+/// The parameters of a retention run.
 #[derive(Debug, Clone, Copy)]
 pub struct ExpireRequest {
     /// The partition's log start offset; DeleteRecords moves it.
@@ -15,25 +16,25 @@ pub struct ExpireRequest {
     pub retention_bytes: i64,
     /// Bytes of the local log that are not in the cold tier yet.
     pub local_unuploaded_bytes: u64,
-    /// Deletes the objects that left the manifest before this call at once, as the store has no space. A reader that is
-    /// at one of them gets an error.
+    /// Whether to skip the grace period for objects that earlier calls removed from the manifest. Used when
+    /// the store is full. Reads in progress on these objects fail.
     pub without_grace: bool,
 }
 
-/// What retention did.
+/// The result of a retention run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Expired {
-    /// The partition's log start offset from now on; the local log must follow.
+    /// The partition's new log start offset. The caller must also apply it to the local log.
     pub log_start_offset: Offset,
     /// Segments removed.
     pub segments: u64,
     /// Bytes of batches removed.
     pub bytes: u64,
-    /// More would leave; the next call goes on.
+    /// Whether the limit on pending deletes stopped this run early. A later call continues.
     pub is_cut: bool,
 }
 
-/// Decides segment by segment, from the oldest on.
+/// Decides for each segment, oldest first, whether it expires.
 #[derive(Debug)]
 pub(crate) struct ExpirePlan {
     cutoff_ms: Option<i64>,
@@ -41,8 +42,8 @@ pub(crate) struct ExpirePlan {
     pub(crate) log_start_offset: Offset,
     pub(crate) segments: u64,
     pub(crate) bytes: u64,
-    /// Segments that may leave now.
-    room: u64,
+    /// Maximum number of segments to remove in this run.
+    max_segments: u64,
     pub(crate) is_cut: bool,
 }
 
@@ -51,7 +52,7 @@ impl ExpirePlan {
         request: &ExpireRequest,
         manifest_log_start: Offset,
         tiered_bytes: u64,
-        room: u64,
+        max_segments: u64,
         now_ms: i64,
     ) -> Self {
         let cutoff_ms =
@@ -65,27 +66,28 @@ impl ExpirePlan {
             log_start_offset: manifest_log_start.max(request.log_start_offset),
             segments: 0,
             bytes: 0,
-            room,
+            max_segments,
             is_cut: false,
         }
     }
 
-    /// True when the segment leaves; the first that stays ends the walk.
+    /// Returns `true` and updates the plan if the segment expires. The caller must stop at the
+    /// first `false`.
     pub(crate) fn removes(&mut self, entry: &SegmentEntry) -> bool {
         let below_start = entry.last_offset < self.log_start_offset;
         let too_old = self
             .cutoff_ms
             .is_some_and(|cutoff| entry.retention_timestamp() <= cutoff);
-        let too_much = if entry.is_gap() {
-            // It takes no room: it leaves with the segments before it.
+        let over_size_limit = if entry.is_gap() {
+            // A gap has no size, so it expires together with the preceding segments.
             self.segments > 0 || self.excess_bytes > 0
         } else {
             entry.log_bytes > 0 && self.excess_bytes >= entry.log_bytes
         };
-        if !(below_start || too_old || too_much) {
+        if !(below_start || too_old || over_size_limit) {
             return false;
         }
-        if self.segments >= self.room {
+        if self.segments >= self.max_segments {
             self.is_cut = true;
             return false;
         }

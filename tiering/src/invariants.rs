@@ -1,5 +1,5 @@
-//! What must hold of every manifest, as plain predicates: T-1, T-3, T-5 … T-8 (see the crate's docs).
-//! Called before each write and after each read.
+//! Checks the invariants of a manifest before each write and after each read. Rules: T-1, T-3, T-5
+//! … T-8 (see the crate's docs).
 
 use std::collections::HashSet;
 
@@ -10,15 +10,15 @@ use crate::manifest::{Manifest, SegmentEntry};
 /// A broken invariant.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Violation {
-    /// T-1.
-    #[error("T-1: a segment begins at {found} where {expected} is next")]
+    /// Segments are not contiguous (T-1).
+    #[error("T-1: a segment begins at {found} instead of {expected}")]
     Order {
-        /// Offset that must come next.
+        /// The expected base offset.
         expected: Offset,
-        /// Offset that comes.
+        /// The actual base offset.
         found: Offset,
     },
-    /// T-1.
+    /// An offset range is empty or invalid (T-1).
     #[error("T-1: a range from {base} to {last} is empty")]
     Range {
         /// First offset.
@@ -26,7 +26,7 @@ pub enum Violation {
         /// Last offset.
         last: Offset,
     },
-    /// T-3.
+    /// The manifest number is not the next number, or the epoch decreased (T-3).
     #[error(
         "T-3: manifest {number} of epoch {epoch} does not follow {before} of epoch {before_epoch}"
     )]
@@ -35,50 +35,54 @@ pub enum Violation {
         number: u64,
         /// Its epoch.
         epoch: i32,
-        /// Number of the one before.
+        /// Number of the previous manifest.
         before: u64,
-        /// Epoch of the one before.
+        /// Epoch of the previous manifest.
         before_epoch: i32,
     },
-    /// T-5.
+    /// The log start offset is outside the tiered range (T-5).
     #[error("T-5: the log start offset {log_start_offset} is outside of {base} to {end}")]
     LogStart {
         /// The log start offset.
         log_start_offset: Offset,
-        /// First offset held.
+        /// First offset of the tiered range.
         base: Offset,
-        /// Offset after the last one held.
+        /// Offset after the tiered range.
         end: Offset,
     },
-    /// T-5.
-    #[error("T-5: the log start offset falls from {before} to {after}")]
-    LogStartFalls {
-        /// Before.
+    /// The log start offset decreased (T-5).
+    #[error("T-5: the log start offset decreases from {before} to {after}")]
+    LogStartDecreased {
+        /// The previous log start offset.
         before: Offset,
-        /// After.
+        /// The new log start offset.
         after: Offset,
     },
-    /// T-6.
-    #[error("T-6: object '{0}' is alive and to be deleted")]
+    /// An object that is part of the log is scheduled for deletion (T-6).
+    #[error("T-6: object '{0}' is part of the log but scheduled for deletion")]
     LiveObjectDeleted(String),
-    /// T-7.
-    #[error("T-7: sealed list at offset {0} counts more segments removed than it has")]
-    Count(Offset),
-    /// T-8.
-    #[error("T-8: leader epochs do not grow at epoch {0}")]
+    /// A sealed list has no live segment (T-7).
+    #[error("T-7: sealed list at offset {0} has no live segments")]
+    NoLiveSegments(Offset),
+    /// Leader epochs or their offsets are out of order (T-8).
+    #[error("T-8: leader epochs are out of order at epoch {0}")]
     Epochs(i32),
 }
 
-/// Segments follow each other: no gap, no overlap (T-1).
+/// Checks that segments have no gaps or overlaps (T-1).
 pub(crate) fn check_entries(entries: &[SegmentEntry]) -> Result<(), Violation> {
     let mut expected = None;
     for entry in entries {
-        follows(&mut expected, entry.base_offset, entry.last_offset)?;
+        check_contiguous(&mut expected, entry.base_offset, entry.last_offset)?;
     }
     Ok(())
 }
 
-fn follows(expected: &mut Option<Offset>, base: Offset, last: Offset) -> Result<(), Violation> {
+fn check_contiguous(
+    expected: &mut Option<Offset>,
+    base: Offset,
+    last: Offset,
+) -> Result<(), Violation> {
     if base < 0 || last < base || last == Offset::MAX {
         return Err(Violation::Range { base, last });
     }
@@ -94,17 +98,17 @@ fn follows(expected: &mut Option<Offset>, base: Offset, last: Offset) -> Result<
     Ok(())
 }
 
-/// One manifest by itself.
+/// Checks the invariants of a single manifest.
 pub(crate) fn check(manifest: &Manifest) -> Result<(), Violation> {
     let mut expected = None;
     for list in &manifest.sealed {
-        follows(&mut expected, list.base_offset, list.last_offset)?;
+        check_contiguous(&mut expected, list.base_offset, list.last_offset)?;
         if list.removed >= list.count {
-            return Err(Violation::Count(list.base_offset));
+            return Err(Violation::NoLiveSegments(list.base_offset));
         }
     }
     for entry in &manifest.inline {
-        follows(&mut expected, entry.base_offset, entry.last_offset)?;
+        check_contiguous(&mut expected, entry.base_offset, entry.last_offset)?;
     }
     if let (Some(base), Some(end)) = (manifest.base_offset(), manifest.end_offset()) {
         let log_start_offset = manifest.log_start_offset;
@@ -116,28 +120,32 @@ pub(crate) fn check(manifest: &Manifest) -> Result<(), Violation> {
             });
         }
     }
-    // Offsets of epochs may repeat (an epoch without records), but neither falls.
+    // Epochs must increase. Start offsets may repeat (an epoch without records), but must not
+    // decrease.
     for (a, b) in manifest.epochs.iter().zip(manifest.epochs.iter().skip(1)) {
         if a.epoch >= b.epoch || a.start_offset > b.start_offset {
             return Err(Violation::Epochs(b.epoch));
         }
     }
-    let doomed: HashSet<&str> = manifest
+    let to_delete: HashSet<&str> = manifest
         .pending_deletes
         .iter()
         .map(|pending| pending.relative.as_str())
         .collect();
-    if !doomed.is_empty() {
+    if !to_delete.is_empty() {
         let lists = manifest.sealed.iter().map(|list| list.relative.clone());
         let live = lists.chain(manifest.inline.iter().map(|entry| entry.name().relative()));
-        if let Some(alive) = live.into_iter().find(|name| doomed.contains(name.as_str())) {
+        if let Some(alive) = live
+            .into_iter()
+            .find(|name| to_delete.contains(name.as_str()))
+        {
             return Err(Violation::LiveObjectDeleted(alive));
         }
     }
     Ok(())
 }
 
-/// A manifest after the one before it (T-3, T-5).
+/// Checks that `after` is a valid successor of `before` (T-3, T-5).
 pub(crate) fn check_successor(before: &Manifest, after: &Manifest) -> Result<(), Violation> {
     if after.number != before.number + 1 || after.leader_epoch < before.leader_epoch {
         return Err(Violation::Successor {
@@ -149,7 +157,7 @@ pub(crate) fn check_successor(before: &Manifest, after: &Manifest) -> Result<(),
     }
     if after.log_start_offset < before.log_start_offset {
         let (before, after) = (before.log_start_offset, after.log_start_offset);
-        return Err(Violation::LogStartFalls { before, after });
+        return Err(Violation::LogStartDecreased { before, after });
     }
     Ok(())
 }
@@ -161,7 +169,7 @@ mod tests {
     use crate::manifest::tests_support::{entry, manifest};
 
     #[test]
-    fn each_violation_is_seen() {
+    fn each_violation_is_detected() {
         assert_eq!(check(&manifest()), Ok(()));
         let mut gap = manifest(); // T-1
         gap.inline.push(entry(31, 40));
@@ -190,7 +198,7 @@ mod tests {
         ));
         let mut count = manifest(); // T-7
         count.sealed[0].removed = 3;
-        assert_eq!(check(&count), Err(Violation::Count(0)));
+        assert_eq!(check(&count), Err(Violation::NoLiveSegments(0)));
         let mut next = manifest(); // T-3
         assert!(check_successor(&manifest(), &next).is_err());
         next.number += 1;
@@ -201,7 +209,7 @@ mod tests {
         next.log_start_offset -= 1; // T-5
         assert!(matches!(
             check_successor(&manifest(), &next),
-            Err(Violation::LogStartFalls { .. })
+            Err(Violation::LogStartDecreased { .. })
         ));
     }
 }

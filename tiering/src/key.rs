@@ -1,9 +1,14 @@
-//! Every object name of the cold tier, built and parsed here only.
+//! Builds and parses all object keys of the cold tier.
 //!
-//! `<4 hex digits>/<cluster id>/<topic id>/<partition>/` and below it `<base offset>-<leader
-//! epoch>-<uuid>` (segment objects), `manifest/<number>`, `sealed/<base>-<last>-<min time>-<max
-//! time>-<uuid>`. The digits spread partitions over a store's key space. Names are never reused.
-//! `<4 hex digits>/<cluster id>/broker-<id>/last-run` is the one object that is overwritten.
+//! A partition's prefix is `<4 hex digits>/<cluster id>/<topic id>/<partition>/`. The hex digits
+//! spread partitions over the store's key space. The prefix contains:
+//!
+//! - segment objects: `<base offset>-<leader epoch>-<uuid>`
+//! - manifests: `manifest/<number>`
+//! - sealed lists: `sealed/<base>-<last>-<min time>-<max time>-<uuid>`
+//!
+//! Names are never reused. The only object that a broker overwrites is
+//! `<4 hex digits>/<cluster id>/broker-<id>/last-run`.
 
 use strandline_types::{BrokerId, LeaderEpoch, Offset, TopicId};
 use uuid::Uuid;
@@ -16,13 +21,13 @@ pub struct PartitionKeys {
     prefix: String,
 }
 
-/// The object by which the brokers of a cluster know their bucket.
+/// Returns the key of the object that identifies a cluster's bucket.
 pub(crate) fn bucket_id(cluster_id: &str) -> String {
     let hash = crc32c::crc32c(cluster_id.as_bytes());
     format!("{:04x}/{cluster_id}/bucket-id", hash >> 16)
 }
 
-/// Where a broker notes its last run.
+/// Returns the key under which a broker records its last run.
 pub(crate) fn last_run(cluster_id: &str, node_id: BrokerId) -> String {
     let hash = crc32c::crc32c(&node_id.0.to_be_bytes());
     format!(
@@ -32,20 +37,20 @@ pub(crate) fn last_run(cluster_id: &str, node_id: BrokerId) -> String {
     )
 }
 
-/// What an object is for, as far as the order of a copy depends on it: a copy begins with the first kind.
+/// The kind of an object. A bucket copy handles the kinds in this order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum ObjectKind {
-    /// A segment object or a sealed list. Manifests name them.
+    /// A segment object or a sealed list. Manifests reference these.
     Data,
     /// A manifest.
     Manifest,
-    /// The note of a broker's last run.
+    /// The record of a broker's last run.
     LastRun,
     /// The id of the bucket for a cluster.
     BucketId,
 }
 
-/// The cluster that an object belongs to, and what it is for; `None` for objects that are not of the cold tier.
+/// Returns an object's cluster id and kind, or `None` if it does not belong to the cold tier.
 pub(crate) fn parse(key: &str) -> Option<(&str, ObjectKind)> {
     let parts: Vec<&str> = key.split('/').collect();
     let [hash, cluster_id, rest @ ..] = parts.as_slice() else {
@@ -64,20 +69,20 @@ pub(crate) fn parse(key: &str) -> Option<(&str, ObjectKind)> {
     Some((cluster_id, kind))
 }
 
-/// What names a segment object within its partition.
+/// The name of a segment object within its partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct SegmentName {
     /// First offset of the segment's range.
     pub base_offset: Offset,
     /// Epoch of the leader that uploaded it.
     pub leader_epoch: LeaderEpoch,
-    /// Of this one upload.
+    /// Unique id of the upload.
     pub uuid: Uuid,
 }
 
 impl PartitionKeys {
-    /// Errors: a cluster id that is empty or has other characters than letters, digits, `_`, `-`,
-    /// `.`.
+    /// Creates the keys of a partition. Fails if the cluster id is empty, starts with `.`, or has
+    /// characters other than letters, digits, `_`, `-` and `.`.
     pub fn new(cluster_id: &str, topic_id: TopicId, partition: i32) -> Result<Self, TieringError> {
         let legal = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_' | b'.');
         if cluster_id.is_empty() || cluster_id.starts_with('.') || !cluster_id.bytes().all(legal) {
@@ -89,27 +94,27 @@ impl PartitionKeys {
         Ok(Self { prefix })
     }
 
-    /// What all keys of the partition begin with, without the slash behind it.
+    /// Returns the common prefix of the partition's keys, without a trailing slash.
     pub fn prefix(&self) -> &str {
         &self.prefix
     }
 
-    /// A key from its part below the prefix.
+    /// Returns the full key for a name relative to the prefix.
     pub fn absolute(&self, relative: &str) -> String {
         format!("{}/{relative}", self.prefix)
     }
 
-    /// Where the manifests lie.
+    /// Returns the prefix of the manifests.
     pub fn manifests(&self) -> String {
         self.absolute("manifest")
     }
 
-    /// Key of the manifest with a number.
+    /// Returns the key of manifest `number`.
     pub fn manifest(&self, number: u64) -> String {
         format!("{}/manifest/{number:020}", self.prefix)
     }
 
-    /// Number of the manifest under a key.
+    /// Parses the number from a manifest key of this partition.
     pub fn parse_manifest(&self, key: &str) -> Option<u64> {
         let digits = key.strip_prefix(&self.prefix)?.strip_prefix("/manifest/")?;
         if digits.len() != 20 || !digits.bytes().all(|b| b.is_ascii_digit()) {
@@ -118,14 +123,14 @@ impl PartitionKeys {
         digits.parse().ok()
     }
 
-    /// Key of a segment object.
+    /// Returns the key of a segment object.
     pub fn segment(&self, name: &SegmentName) -> String {
         self.absolute(&name.relative())
     }
 }
 
 impl SegmentName {
-    /// The name below the partition's prefix.
+    /// Returns the name relative to the partition's prefix.
     pub fn relative(&self) -> String {
         format!(
             "{:020}-{:010}-{}",
@@ -133,7 +138,8 @@ impl SegmentName {
         )
     }
 
-    /// Reads a name below the partition's prefix; `None` for other objects.
+    /// Parses a name relative to the partition's prefix. Returns `None` if it is not a segment
+    /// name.
     pub fn parse(relative: &str) -> Option<Self> {
         let (base, rest) = relative.split_once('-')?;
         let (epoch, uuid) = rest.split_once('-')?;
@@ -151,7 +157,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keys_spread_and_parse() {
+    fn keys_have_different_prefixes_and_round_trip() {
         let topic = TopicId(Uuid::from_u128(7));
         let a = PartitionKeys::new("clusterA", topic, 0).unwrap();
         let b = PartitionKeys::new("clusterA", topic, 1).unwrap();
@@ -172,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn parse_tells_the_kinds_of_objects_apart() {
+    fn parse_returns_the_kind_of_object() {
         let keys = PartitionKeys::new("c", TopicId(Uuid::from_u128(7)), 0).unwrap();
         let kind = |key: &str| parse(key).map(|(cluster_id, kind)| (cluster_id.to_owned(), kind));
         let of_c = |kind| Some(("c".to_owned(), kind));
@@ -186,9 +192,9 @@ mod tests {
         }
     }
 
-    // Numbers and offsets sort as text as they sort as numbers.
+    // The lexicographic order of keys matches their numeric order.
     #[test]
-    fn names_sort() {
+    fn manifest_keys_sort_by_number() {
         let keys = PartitionKeys::new("c", TopicId(Uuid::from_u128(7)), 0).unwrap();
         assert!(keys.manifest(9) < keys.manifest(10));
         assert!(keys.manifest(9) < keys.manifest(u64::MAX));

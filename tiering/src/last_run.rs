@@ -1,15 +1,21 @@
-//! The last run of a broker, as the bucket remembers it.
+//! Records a broker's last run in the bucket, to detect log directories restored from a snapshot.
 //!
-//! A file system that is rolled back to a snapshot looks to its broker as if nothing had happened since. The bucket is not
-//! rolled back with it. If it knows a later run, or the end of a run that the log directories saw only begin, these may
-//! lack records. A snapshot of a run that was killed, put back before the next start, is not noticed.
+//! A run lasts from a broker's start to its stop. The local files do not show that a file system
+//! was rolled back, but the bucket keeps the newer state. The log directories may lack records in
+//! two cases:
+//!
+//! - The bucket shows a later run than the directories.
+//! - The bucket shows that the run ended cleanly, but the directories do not.
+//!
+//! One case is not detected: a snapshot is taken during a run, the broker is killed, and the
+//! snapshot is restored before the next start.
 
 use bytes::Bytes;
 
 use crate::error::TieringError;
 use crate::tier::RemoteTier;
 
-/// What follows the broker epoch of a run that ended cleanly.
+/// Suffix after the broker epoch of a run that ended cleanly.
 const ENDED: &str = " ended";
 
 /// The last run that wrote to the bucket.
@@ -17,12 +23,12 @@ const ENDED: &str = " ended";
 pub struct LastRun {
     /// The broker epoch of the run.
     pub broker_epoch: i64,
-    /// The log directories were closed cleanly at its end.
+    /// Whether the run closed its log directories cleanly.
     pub has_ended: bool,
 }
 
 impl RemoteTier {
-    /// The last run of this broker, if there was one.
+    /// Returns the last run of this broker, if any.
     pub async fn last_run(&self) -> Result<Option<LastRun>, TieringError> {
         let found = self.bucket().get(&self.last_run_key()).await;
         match found {
@@ -32,7 +38,8 @@ impl RemoteTier {
         }
     }
 
-    /// Notes a run, before it writes anything else to the bucket; and its end, after the log directories were closed.
+    /// Records a run. Call this before the run writes anything else to the bucket, and again after
+    /// closing the log directories.
     pub async fn note_run(&self, run: LastRun) -> Result<(), TieringError> {
         let end = if run.has_ended { ENDED } else { "" };
         let text = Bytes::from(format!("{}{end}", run.broker_epoch));
@@ -53,7 +60,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_run_is_read_as_it_was_noted() {
+    fn parse_reads_the_epoch_and_the_end_marker() {
         let run = |broker_epoch, has_ended| LastRun {
             broker_epoch,
             has_ended,

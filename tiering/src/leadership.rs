@@ -1,4 +1,4 @@
-//! Which epoch this broker leads a partition with.
+//! Tracks the epoch in which this broker leads a partition.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI32, Ordering};
@@ -7,11 +7,13 @@ use strandline_types::LeaderEpoch;
 
 use crate::error::TieringError;
 
-/// No epoch: another broker leads, or none.
+/// This broker is not the leader.
 const NONE: i32 = -1;
 
-/// The current leadership of one partition. The broker changes it, the cold tier only reads it: an upload, a
-/// commit or a deletion keeps the epoch with which it began, and is refused once that epoch is over.
+/// The current leadership of one partition. The broker sets it, and the cold tier only reads it.
+///
+/// An upload, commit or deletion is tied to the epoch in which it started, and is rejected once
+/// that epoch has ended.
 #[derive(Debug, Clone)]
 pub struct Leadership(Arc<AtomicI32>);
 
@@ -22,17 +24,17 @@ impl Default for Leadership {
 }
 
 impl Leadership {
-    /// Leads with this epoch from now on.
+    /// Records that this broker is the leader for `epoch`.
     pub fn begin(&self, epoch: LeaderEpoch) {
         self.0.store(epoch, Ordering::Release);
     }
 
-    /// Leads no longer.
+    /// Records that this broker is no longer the leader.
     pub fn end(&self) {
         self.0.store(NONE, Ordering::Release);
     }
 
-    /// The epoch, while this broker leads.
+    /// Returns the epoch, or `None` if this broker is not the leader.
     pub fn epoch(&self) -> Option<LeaderEpoch> {
         Some(self.0.load(Ordering::Acquire)).filter(|epoch| *epoch != NONE)
     }

@@ -1,7 +1,7 @@
-//! What is true in the bucket for one partition: an immutable, numbered manifest, each the successor
-//! of the one before.
+//! The manifest: an immutable, numbered object that describes one partition's state in the bucket.
+//! Each manifest supersedes the previous one.
 //!
-//! The bytes are described in `docs/formats/manifest.md`.
+//! The format is described in `docs/formats/manifest.md`.
 
 pub(crate) mod chain;
 mod codec;
@@ -21,12 +21,12 @@ pub use view::ManifestView;
 use crate::segment_object::EpochStart;
 use crate::wire::TaggedFields;
 
-/// An object that left the manifest and goes from the bucket after a grace period.
+/// An object that was removed from the log and will be deleted after a grace period.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PendingDelete {
-    /// Its name below the partition's prefix.
+    /// The name relative to the partition's prefix.
     pub relative: String,
-    /// When it may go, ms since the Unix epoch.
+    /// The earliest time of deletion, in ms since the Unix epoch.
     pub due_ms: i64,
 }
 
@@ -39,16 +39,16 @@ pub struct Superseded {
     pub at_ms: i64,
 }
 
-/// One manifest.
+/// The state of one partition in the bucket.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Manifest {
-    /// Its place in the chain; the first is 1.
+    /// Position in the chain, starting at 1.
     pub number: u64,
-    /// Of the process that wrote it.
+    /// Id of the process that wrote it.
     pub writer_id: Uuid,
     /// Broker that wrote it.
     pub broker_id: i32,
-    /// Epoch of the leader that wrote it; never falls along the chain.
+    /// Epoch of the leader that wrote it. It never decreases along the chain.
     pub leader_epoch: LeaderEpoch,
     /// When it was written, ms since the Unix epoch, by the writer's clock.
     pub created_ms: i64,
@@ -56,15 +56,15 @@ pub struct Manifest {
     pub cluster_id: String,
     /// Topic of the partition.
     pub topic_id: TopicId,
-    /// Name of the topic, for those who find the bucket without a cluster.
+    /// Name of the topic, so that the bucket can be understood without its cluster.
     pub topic: String,
     /// Index of the partition.
     pub partition: i32,
-    /// The partition was deleted; nothing follows.
+    /// Whether the partition was deleted. If so, this is the last manifest.
     pub deleted: bool,
     /// First offset that readers may see. At or above the base of the first segment.
     pub log_start_offset: Offset,
-    /// Where each leader epoch of the held range begins, oldest first.
+    /// Start offsets of the leader epochs in the tiered range, oldest first.
     pub epochs: Vec<EpochStart>,
     /// Lists of older segments, oldest first.
     pub sealed: Vec<SealedPointer>,
@@ -72,33 +72,33 @@ pub struct Manifest {
     pub inline: Vec<SegmentEntry>,
     /// Objects to delete later.
     pub pending_deletes: Vec<PendingDelete>,
-    /// Older manifests that are still there.
+    /// Older manifests that have not been pruned yet.
     pub superseded: Vec<Superseded>,
-    /// Oldest version that can read the manifest. It never falls along the chain.
+    /// Oldest format version that can read the manifest. It never decreases along the chain.
     pub(crate) oldest_reader: u16,
     pub(crate) tagged: TaggedFields,
 }
 
 impl Manifest {
-    /// Offset after the last segment; `None` without any.
+    /// Returns the offset after the last segment, or `None` if there are no segments.
     pub fn end_offset(&self) -> Option<Offset> {
         let inline = self.inline.last().map(|entry| entry.last_offset + 1);
         inline.or_else(|| self.sealed.last().map(|list| list.last_offset + 1))
     }
 
-    /// First offset of the first segment; `None` without any.
+    /// Returns the base offset of the first segment, or `None` if there are no segments.
     pub fn base_offset(&self) -> Option<Offset> {
         let sealed = self.sealed.first().map(|list| list.base_offset);
         sealed.or_else(|| self.inline.first().map(|entry| entry.base_offset))
     }
 
-    /// Bytes of batches in all segments.
+    /// Returns the total size of the batches in all segments.
     pub fn log_bytes(&self) -> u64 {
         let sealed: u64 = self.sealed.iter().map(|list| list.log_bytes).sum();
         sealed + self.inline.iter().map(|entry| entry.log_bytes).sum::<u64>()
     }
 
-    /// Number of segments.
+    /// Returns the number of segments.
     pub fn segment_count(&self) -> u64 {
         let sealed: u64 = self.sealed.iter().map(|list| u64::from(list.live())).sum();
         sealed + self.inline.len() as u64

@@ -1,4 +1,4 @@
-//! What the cold tier counts.
+//! Metrics of the cold tier.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -26,7 +26,7 @@ impl TopicLabel {
 }
 
 #[derive(Debug, Default)]
-struct Open {
+struct TopicState {
     partitions: usize,
     bytes: i64,
 }
@@ -36,14 +36,14 @@ struct Open {
 pub struct TieringMetrics {
     /// Bytes that cold reads fetched from the bucket.
     pub cold_fetch_bytes: Counter,
-    /// Chunks found in memory, on disk, or already on their way.
+    /// Chunks found in memory or on disk, or already being fetched.
     pub cache_hits: Counter,
     /// Chunks that had to be fetched.
     pub cache_misses: Counter,
     /// Bytes of batches in the bucket.
     pub tiered_bytes: Family<TopicLabel, Gauge>,
-    /// What is open of each topic that has metrics.
-    open: Arc<Mutex<HashMap<String, Open>>>,
+    /// The number of open partitions and their tiered bytes, by topic.
+    open: Arc<Mutex<HashMap<String, TopicState>>>,
     /// Segments committed.
     pub uploaded_segments: Family<TopicLabel, Counter>,
     /// Bytes of batches committed.
@@ -59,13 +59,13 @@ pub struct TieringMetrics {
 }
 
 impl TieringMetrics {
-    /// Counts a partition of a topic, which has metrics from now on.
+    /// Records that a partition of `topic` was opened, which enables the topic's metrics.
     pub(crate) fn opened(&self, topic: &str) {
         let mut open = self.open.lock();
         open.entry(topic.to_owned()).or_default().partitions += 1;
     }
 
-    /// Counts bytes of a topic that came into the bucket, or left it.
+    /// Adjusts a topic's tiered bytes by `change`.
     pub(crate) fn count_bytes(&self, topic: &str, change: i64) {
         if let Some(open) = self.open.lock().get_mut(topic) {
             open.bytes += change;
@@ -74,7 +74,7 @@ impl TieringMetrics {
         }
     }
 
-    /// Counts a partition less; with the last one the topic's metrics go.
+    /// Records that a partition was closed. Closing the last partition removes the topic's metrics.
     pub(crate) fn closed(&self, topic: &str) {
         let mut all = self.open.lock();
         let Some(open) = all.get_mut(topic) else {
@@ -104,7 +104,7 @@ impl TieringMetrics {
             ),
             (
                 "cache_hits",
-                "Chunks found in the chunk cache or already on their way",
+                "Chunks found in the chunk cache or already being fetched",
                 &m.cache_hits,
             ),
             (

@@ -1,4 +1,4 @@
-//! The cold tier of one partition: what the broker holds.
+//! The broker's handle to the cold tier of one partition.
 
 mod expiry;
 mod lookups;
@@ -22,19 +22,19 @@ use crate::read::read_ahead::ReadAhead;
 use crate::tier::Shared;
 use uploading::Written;
 
-/// Names a partition in the bucket.
+/// Identifies a partition in the bucket.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct RemotePartitionId {
-    /// Id of the topic: a topic that is created again has another one.
+    /// Id of the topic. A recreated topic has a new id.
     pub topic_id: TopicId,
-    /// Name of the topic, for metrics and for people.
+    /// Name of the topic, for metrics and diagnostics.
     pub topic: String,
     /// Index of the partition.
     pub partition: i32,
 }
 
-/// One partition's part of the bucket. All methods take `&self`; several readers and one uploader
-/// at a time are normal, more uploaders are safe.
+/// The cold tier of one partition. All methods take `&self`. There are normally several readers and
+/// one uploader, but concurrent uploaders are also safe.
 #[derive(Debug)]
 pub struct RemotePartition {
     id: RemotePartitionId,
@@ -42,11 +42,11 @@ pub struct RemotePartition {
     keys: Arc<PartitionKeys>,
     chain: Chain,
     read_ahead: Arc<ReadAhead>,
-    /// Held by each upload, and by the deletion of everything.
+    /// Uploads hold a read lock. `delete_all` takes the write lock to wait for them.
     uploads: RwLock<()>,
-    /// An object that was written and is not committed yet: after a failure only the rest is repeated.
+    /// An uploaded object that is not committed yet. A retry reuses it instead of uploading again.
     written: Mutex<Option<Written>>,
-    /// What this partition added to the topic's gauge.
+    /// This partition's contribution to the topic's gauge of tiered bytes.
     counted_bytes: AtomicI64,
 }
 
@@ -86,34 +86,35 @@ impl RemotePartition {
         Ok(Arc::new(partition))
     }
 
-    /// What it is the cold tier of.
+    /// Returns the id of the partition.
     pub fn id(&self) -> &RemotePartitionId {
         &self.id
     }
 
-    /// The newest view known; stays valid, but its oldest segments may leave the bucket after the
-    /// grace period.
+    /// Returns a view of the newest known manifest. The view never changes, but its oldest segments
+    /// may expire and be deleted after the grace period.
     pub fn view(&self) -> ManifestView {
         let lists = Arc::clone(&self.shared.lists);
         ManifestView::new(self.chain.manifest(), Arc::clone(&self.keys), lists)
     }
 
-    /// Last offset in the cold tier (inclusive); `None` when nothing is tiered (S-2, S-20).
+    /// Returns the last offset in the cold tier, or `None` if nothing is tiered (S-2, S-20).
     pub fn highest_offset(&self) -> Option<Offset> {
         self.view().highest_offset()
     }
 
-    /// Bytes of batches in the cold tier.
+    /// Returns the total size of the batches in the cold tier.
     pub fn size_in_bytes(&self) -> u64 {
         self.chain.manifest().log_bytes()
     }
 
-    /// True if this process has changed the chain.
+    /// Returns `true` if this process has changed the chain.
     pub fn has_written(&self) -> bool {
         self.chain.has_written()
     }
 
-    /// Writes a manifest with this epoch if the newest has a lower one, which fences the previous leader.
+    /// Fences the previous leader by writing a manifest with `epoch`, if the newest manifest has a
+    /// lower epoch.
     pub async fn take_over(&self, epoch: LeaderEpoch, now_ms: i64) -> Result<(), TieringError> {
         self.commit(epoch, now_ms, |manifest| {
             Ok(if manifest.leader_epoch < epoch {

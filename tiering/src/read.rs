@@ -1,4 +1,5 @@
-//! Reading from the cold tier: offset → segment → chunks of fixed size → whole batches.
+//! The read path of the cold tier, which maps an offset to a segment, fetches its chunks and
+//! returns whole batches.
 
 pub(crate) mod admission;
 pub(crate) mod budget;

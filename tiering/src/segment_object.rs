@@ -1,6 +1,7 @@
-//! One uploaded range as one object: batches as stored, then indexes, then a footer.
+//! The segment object, which stores one uploaded range: the unchanged batches, then indexes, then a
+//! footer.
 //!
-//! The bytes are described in `docs/formats/segment-object.md`.
+//! The format is described in `docs/formats/segment-object.md`.
 
 mod footer;
 mod reader;
@@ -12,7 +13,7 @@ use strandline_types::{LeaderEpoch, Offset, ProducerId};
 pub(crate) use reader::SegmentTail;
 pub(crate) use writer::{Extras, SegmentObjectWriter, SegmentSummary, WriterOptions};
 
-/// Default size of the blocks that have a checksum each, in bytes.
+/// Default size of a checksum block, in bytes.
 pub const BLOCK_BYTES: u32 = 256 * 1024;
 
 /// Where a leader epoch begins.

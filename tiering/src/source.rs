@@ -1,4 +1,4 @@
-//! Ranges of the local log as sources of uploads.
+//! Lets the uploader read ranges of the local log.
 
 use std::io;
 use std::os::unix::fs::FileExt;

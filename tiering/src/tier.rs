@@ -1,4 +1,5 @@
-//! What the cold tiers of all partitions share: bucket, caches, budgets, metrics.
+//! The cold tier's settings and the state that all partitions share: bucket, caches, budgets and
+//! metrics.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -20,62 +21,64 @@ use crate::metrics::TieringMetrics;
 use crate::partition::{RemotePartition, RemotePartitionId};
 use crate::read::budget::ByteBudget;
 use crate::read::chunk_cache::{ChunkCache, ChunkCacheOptions};
-use crate::read::fill::{Fetcher, Tails};
+use crate::read::fill::{Fetcher, TailCache};
 use crate::segment_object::{BLOCK_BYTES, WriterOptions};
 
 /// Settings of the cold tier. [`RemoteTierOptions::new`] fills in the defaults.
 #[derive(Debug, Clone)]
 pub struct RemoteTierOptions {
-    /// Where everything lies.
+    /// The bucket that stores the cold tier.
     pub bucket: Arc<Bucket>,
     /// Cluster of this broker; a part of every key.
     pub cluster_id: String,
-    /// This broker.
+    /// Id of this broker.
     pub node_id: BrokerId,
-    /// Folder of the disk cache; made when the cache opens.
+    /// Directory of the disk cache. It is created when the cache opens.
     pub cache_dir: PathBuf,
-    /// Memory of the chunk cache in bytes; 0 = none. Used from the first cold read on.
+    /// Size of the memory cache for chunks in bytes; 0 disables it. No memory is used before the
+    /// first cold read.
     pub cache_memory_bytes: u64,
-    /// Disk of the chunk cache in bytes; 0 = none. `None` decides by the store: none for a local
-    /// directory, 1 GiB otherwise.
+    /// Size of the disk cache for chunks in bytes; 0 disables it. `None` means 1 GiB for S3, and
+    /// disabled for local stores.
     pub cache_disk_bytes: Option<u64>,
     /// Size of the pieces that are fetched and cached, in bytes.
     pub chunk_bytes: u64,
-    /// Bytes that one request brings at most when a reader is fetched ahead; less than two chunks turns this off.
-    /// `None` decides by the store: 16 MiB for one that is asked over a network, off for a local directory.
+    /// Maximum size of one read-ahead request in bytes. A value below two chunks disables
+    /// multi-chunk requests. `None` means 16 MiB for S3, and disabled for local stores.
     pub run_bytes: Option<u64>,
-    /// Memory of parsed indexes in bytes.
+    /// Size of the cache of parsed indexes, in bytes.
     pub index_cache_bytes: usize,
-    /// Bytes that one sequential reader may be fetched ahead; 0 = no read-ahead.
+    /// Maximum read-ahead per sequential reader in bytes; 0 disables read-ahead.
     pub read_ahead_max_bytes: u64,
-    /// Bytes that all readers of this broker may be fetched ahead.
+    /// Maximum total read-ahead of this broker, in bytes.
     pub read_ahead_budget_bytes: u64,
-    /// Bytes of fetches in flight.
+    /// Maximum bytes being downloaded at the same time.
     pub fill_budget_bytes: u64,
-    /// Bytes of chunks that answers on their way keep besides their own; 0 = such answers are copies.
-    pub answer_budget_bytes: u64,
-    /// Time between the manifest without an object and the deletion of the object, in ms.
+    /// A response that holds a slice of a chunk keeps the whole chunk in memory. This limits the
+    /// total overhead in bytes. At the limit, responses copy their data unless the slice is large.
+    pub response_budget_bytes: u64,
+    /// Delay between removing an object from the log and deleting it, in ms.
     pub delete_grace_ms: i64,
-    /// Objects of a partition that wait for their deletion; beyond these retention goes on when some are gone, as each
-    /// commit carries their names.
+    /// Maximum number of pending deletes per partition. Retention pauses at this limit, because
+    /// every manifest lists their names.
     pub max_pending_deletes: usize,
-    /// Time that old manifests stay at least. Must be far longer than any pause of a broker.
+    /// Minimum time to keep an old manifest. Must be far longer than any pause of a broker.
     pub manifest_grace: Duration,
-    /// Old manifests that stay at least.
+    /// Minimum number of old manifests to keep.
     pub keep_manifests: u64,
-    /// Segments in a manifest before they move into a sealed list.
+    /// A manifest's inline segments move to a sealed list when there are this many.
     pub seal_segments: usize,
-    /// Size of the blocks with a checksum in segment objects, in bytes.
+    /// Size of a checksum block in segment objects, in bytes.
     pub block_bytes: u32,
     /// Bytes of batches between two index entries of segment objects.
     pub index_interval_bytes: u64,
 }
 
-/// Memory of lists of older segments, in bytes.
+/// Maximum size of the sealed list cache, in bytes.
 const MAX_LIST_BYTES: u64 = 32 << 20;
 
 impl RemoteTierOptions {
-    /// The defaults.
+    /// Creates options with default values.
     pub fn new(
         bucket: Arc<Bucket>,
         cluster_id: &str,
@@ -95,7 +98,7 @@ impl RemoteTierOptions {
             read_ahead_max_bytes: 32 << 20,
             read_ahead_budget_bytes: 128 << 20,
             fill_budget_bytes: 128 << 20,
-            answer_budget_bytes: 128 << 20,
+            response_budget_bytes: 128 << 20,
             delete_grace_ms: 600_000,
             max_pending_deletes: 20_000,
             manifest_grace: Duration::from_secs(900),
@@ -109,7 +112,7 @@ impl RemoteTierOptions {
     fn run_bytes(&self) -> u64 {
         let default = match self.bucket.kind() {
             StoreKind::S3 => 16 << 20,
-            // A request costs nothing there.
+            // Requests to local stores are free.
             StoreKind::LocalDirectory | StoreKind::Memory => 0,
         };
         self.run_bytes.unwrap_or(default)
@@ -118,14 +121,14 @@ impl RemoteTierOptions {
     fn disk_bytes(&self) -> u64 {
         let default = match self.bucket.kind() {
             StoreKind::S3 => 1 << 30,
-            // The page cache does it better.
+            // For local stores, the page cache works better.
             StoreKind::LocalDirectory | StoreKind::Memory => 0,
         };
         self.cache_disk_bytes.unwrap_or(default)
     }
 }
 
-/// See the module.
+/// State shared by all partitions.
 #[derive(Debug)]
 pub(crate) struct Shared {
     pub(crate) fetcher: Fetcher,
@@ -166,8 +169,8 @@ pub struct RemoteTier {
 }
 
 impl RemoteTier {
-    /// Opens the tier; sends no request and allocates next to nothing. The metrics go into
-    /// `registry` under their full names. Errors: a cluster id that cannot be part of a key.
+    /// Opens the tier without sending a request or allocating the caches. Registers the metrics in
+    /// `registry` under their full names. Fails if the cluster id is not valid in a key.
     pub fn open(options: RemoteTierOptions, registry: &mut Registry) -> Result<Self, TieringError> {
         PartitionKeys::new(&options.cluster_id, strandline_types::TopicId::ZERO, 0)?;
         let metrics = TieringMetrics::register(registry);
@@ -176,15 +179,16 @@ impl RemoteTier {
             memory_bytes: options.cache_memory_bytes,
             disk_bytes: options.disk_bytes(),
         };
-        // Beside the chunks, as those are a share of the machine.
+        // The sealed list cache uses memory in addition to the chunk cache. Derive its size from
+        // the chunk cache size, which scales with the machine.
         let list_bytes = (options.cache_memory_bytes / 2).min(MAX_LIST_BYTES);
         let list_bytes = usize::try_from(list_bytes).unwrap_or(usize::MAX);
         let fetcher = Fetcher {
             bucket: Arc::clone(&options.bucket),
             cache: ChunkCache::new(cache, metrics.clone()),
-            tails: Arc::new(Tails::new(options.index_cache_bytes)),
+            tails: Arc::new(TailCache::new(options.index_cache_bytes)),
             fill_budget: ByteBudget::new(options.fill_budget_bytes.max(options.chunk_bytes)),
-            answer_budget: ByteBudget::new(options.answer_budget_bytes),
+            response_budget: ByteBudget::new(options.response_budget_bytes),
             chunk_bytes: options.chunk_bytes.max(1),
             run_bytes: options.run_bytes(),
             metrics,
@@ -215,7 +219,8 @@ impl RemoteTier {
         })
     }
 
-    /// Reads a partition's chain (one LIST, and one GET if there is one). Writing takes a leadership.
+    /// Opens a partition by reading its chain: one LIST, plus one GET if a manifest exists. Writes
+    /// require an active `leadership`.
     pub async fn open_partition(
         &self,
         id: RemotePartitionId,
@@ -227,17 +232,18 @@ impl RemoteTier {
         RemotePartition::open(Arc::clone(&self.shared), id, leadership).await
     }
 
-    /// A locked tier opens no partition. A broker keeps it locked until it has checked that the bucket is the cluster's.
+    /// Locks or unlocks the tier. A locked tier cannot open partitions. The broker unlocks it after
+    /// verifying that the bucket belongs to the cluster.
     pub fn set_locked(&self, is_locked: bool) {
         self.shared.is_locked.store(is_locked, Ordering::Release);
     }
 
-    /// See [`RemoteTier::set_locked`].
+    /// Returns `true` if the tier is locked. See [`RemoteTier::set_locked`].
     pub fn is_locked(&self) -> bool {
         self.shared.is_locked.load(Ordering::Acquire)
     }
 
-    /// The tier's counters.
+    /// Returns the tier's metrics.
     pub fn metrics(&self) -> &TieringMetrics {
         &self.shared.fetcher.metrics
     }
@@ -250,12 +256,12 @@ impl RemoteTier {
         key::last_run(&self.shared.cluster_id, self.shared.node_id)
     }
 
-    /// The bucket behind it.
+    /// Returns the underlying bucket.
     pub fn bucket(&self) -> &Arc<Bucket> {
         &self.shared.fetcher.bucket
     }
 
-    /// Writes the disk cache out, for a clean stop.
+    /// Flushes and closes the disk cache for a clean shutdown.
     pub async fn close(&self) {
         self.shared.fetcher.cache.close().await;
     }

@@ -1,7 +1,8 @@
-//! From a range of the local log to a verified object: stream → verify. Rules: S-1, S-3, S-7.
+//! Uploads a range of the local log as a segment object and verifies it. Rules: S-1, S-3, S-7.
 //!
-//! **Crash safety**: a crash before the commit leaves an object that no manifest names. **Retries**: the caller
-//! begins again, under a new name. **Cancellation**: like a crash.
+//! **Crash safety**: a crash before the commit leaves an object that no manifest references.
+//! **Retries**: the caller starts again with a new object name. **Cancellation**: has the same
+//! effect as a crash.
 
 use std::io;
 use std::sync::Arc;
@@ -21,27 +22,27 @@ use crate::segment_object::{
 };
 use crate::wire::TaggedFields;
 
-/// Written batches of the local log that follow each other. All methods may block on the disk, so they are
-/// called on a blocking thread.
+/// A range of consecutive batches already written to the local log. Its methods may block on the
+/// disk, so they are called on a blocking thread.
 pub trait SegmentSource: Send + Sync + 'static {
-    /// First offset of its range (inclusive).
+    /// Returns the first offset of the range.
     fn base_offset(&self) -> Offset;
-    /// Offset after its range.
+    /// Returns the offset after the range.
     fn next_offset(&self) -> Offset;
-    /// Bytes of batches.
+    /// Returns the total size of the batches.
     fn size_in_bytes(&self) -> u64;
-    /// Leader epochs that intersect it, oldest first; may be empty, then they are taken from the
-    /// batches (S-4).
+    /// Returns the leader epochs that intersect the range, oldest first. If the list is empty, the
+    /// uploader derives them from the batches (S-4).
     fn leader_epochs(&self) -> Vec<EpochStart>;
-    /// Transactions whose abort markers lie in it.
+    /// Returns the transactions whose abort markers are in the range.
     fn aborted_transactions(&self) -> io::Result<Vec<AbortedTransaction>>;
-    /// The state of the producers at its end, in Kafka's format; may be empty.
+    /// Returns the producer state at the end of the range, in Kafka's format. May be empty.
     fn producer_snapshot(&self) -> io::Result<Bytes>;
-    /// Exactly `len` bytes of the batches from `position` on.
+    /// Reads exactly `len` bytes starting at `position`.
     fn read_at(&self, position: u64, len: usize) -> io::Result<Bytes>;
 }
 
-/// What an upload did.
+/// The result of an upload.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Uploaded {
     /// The committed segment.
@@ -59,7 +60,7 @@ pub(crate) struct Uploader<'a> {
 }
 
 impl Uploader<'_> {
-    /// Writes the object: what to commit once [`Uploader::verify`] has seen it.
+    /// Writes the object. Commit the returned entry only after [`Uploader::verify`] succeeds.
     pub(crate) async fn write(
         &self,
         source: Arc<dyn SegmentSource>,
@@ -90,7 +91,7 @@ impl Uploader<'_> {
         writer: SegmentObjectWriter,
     ) -> Result<SegmentSummary, TieringError> {
         let (pieces, summary) = blocking(move || {
-            let mut reading = Reading {
+            let mut reading = PartReader {
                 source,
                 writer: Some(writer),
                 position: 0,
@@ -113,29 +114,29 @@ impl Uploader<'_> {
         source: Arc<dyn SegmentSource>,
         writer: SegmentObjectWriter,
     ) -> Result<SegmentSummary, TieringError> {
-        let reading = Reading {
+        let reading = PartReader {
             source,
             writer: Some(writer),
             position: 0,
             summary: None,
         };
         let reading = Arc::new(Mutex::new(Some(reading)));
-        // An error of the source comes back as one of the bucket; what it was is kept here.
+        // `put_parts` reports a source error as a bucket error, so save the original here.
         let failed = Arc::new(parking_lot::Mutex::new(None));
         let parts = stream::try_unfold((), |()| {
             let (reading, failed) = (Arc::clone(&reading), Arc::clone(&failed));
             async move {
                 let mut slot = reading.lock().await;
-                let Some(mut now) = slot.take() else {
-                    return Err("the source is gone".to_owned());
+                let Some(mut reader) = slot.take() else {
+                    return Err("the source is no longer available".to_owned());
                 };
-                let (now, part) = blocking(move || {
-                    let part = now.next();
-                    Ok((now, part))
+                let (reader, part) = blocking(move || {
+                    let part = reader.next();
+                    Ok((reader, part))
                 })
                 .await
                 .map_err(|error| error.to_string())?;
-                *slot = Some(now);
+                *slot = Some(reader);
                 match part {
                     Ok(part) => Ok(part.map(|part| (part, ()))),
                     Err(error) => {
@@ -159,8 +160,7 @@ impl Uploader<'_> {
         summary.ok_or(TieringError::Cancelled)
     }
 
-    /// The object has the size that it must have, and ends with the footer that was written: one
-    /// ranged GET tells both.
+    /// Checks the object's size and footer with one ranged GET.
     pub(crate) async fn verify(
         &self,
         entry: &SegmentEntry,
@@ -174,7 +174,7 @@ impl Uploader<'_> {
             .await?;
         if read.object_size != summary.object_bytes {
             let why = format!(
-                "it has {} bytes after the upload of {}",
+                "it has {} bytes, but {} were uploaded",
                 read.object_size, summary.object_bytes
             );
             return Err(TieringError::corrupt(key, why));
@@ -215,16 +215,16 @@ fn entry(name: SegmentName, summary: &SegmentSummary, now_ms: i64) -> SegmentEnt
     }
 }
 
-/// The object's bytes in parts of the size that an upload wants.
-struct Reading {
+/// Produces the object's bytes as upload parts.
+struct PartReader {
     source: Arc<dyn SegmentSource>,
     writer: Option<SegmentObjectWriter>,
     position: u64,
     summary: Option<SegmentSummary>,
 }
 
-impl Reading {
-    /// Blocks on the disk.
+impl PartReader {
+    /// Returns the next part. Blocks on the disk.
     fn next(&mut self) -> Result<Option<Bytes>, TieringError> {
         let Some(mut writer) = self.writer.take() else {
             return Ok(None);

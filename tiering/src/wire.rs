@@ -1,9 +1,10 @@
-//! Reading and writing the primitives of our formats: big endian, lengths checked before use.
+//! Reads and writes the primitives of the cold tier's formats. Integers are big-endian, and lengths
+//! are checked before use.
 
 use bytes::{BufMut, Bytes, BytesMut};
 use uuid::Uuid;
 
-/// The version that this program writes.
+/// The format version that this program writes.
 pub(crate) const VERSION: u16 = 2;
 
 /// Fields that newer versions added. This version skips them when it reads an object and writes them again
@@ -46,7 +47,7 @@ pub(crate) struct FormatVersion {
 }
 
 impl FormatVersion {
-    /// Errors: this program is too old for the object.
+    /// Fails if this program cannot read the object's version.
     pub(crate) fn check(self) -> Result<Self, DecodeError> {
         if self.written_by == 0 || self.oldest_reader > VERSION {
             return Err(DecodeError::Version(self.written_by));
@@ -54,16 +55,16 @@ impl FormatVersion {
         Ok(self)
     }
 
-    /// Version 1 names no oldest reader and has no tagged fields.
+    /// Returns `false` for version 1, which has neither tagged fields nor an oldest reader.
     pub(crate) fn has_tagged_fields(self) -> bool {
         self.written_by > 1
     }
 }
 
-/// The bytes end before the value, or a value has no meaning.
+/// The input is truncated, invalid or of an unsupported version.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum DecodeError {
-    #[error("it ends inside {0}")]
+    #[error("unexpected end of data in {0}")]
     Short(&'static str),
     #[error("{0}")]
     Invalid(String),
@@ -120,8 +121,8 @@ impl<'a> Reader<'a> {
             .map_err(|_| DecodeError::Invalid(format!("{what} is not UTF-8")))
     }
 
-    /// A count of items of at least `item_bytes` each: never more than the bytes that are left can
-    /// hold, so that a damaged count reserves nothing absurd.
+    /// Reads a count of items that take at least `item_bytes` each. Fails if they cannot fit in the
+    /// remaining bytes, so that a corrupt count cannot cause a huge allocation.
     pub(crate) fn count(
         &mut self,
         item_bytes: usize,
@@ -134,7 +135,7 @@ impl<'a> Reader<'a> {
         Ok(count)
     }
 
-    /// The version at the head of a manifest or a sealed list.
+    /// Reads and checks the version of a manifest or a sealed list.
     pub(crate) fn version(&mut self) -> Result<FormatVersion, DecodeError> {
         let written_by = self.u16("the version")?;
         let oldest_reader = match written_by {
@@ -155,34 +156,35 @@ impl<'a> Reader<'a> {
     pub(crate) fn end(&self) -> Result<(), DecodeError> {
         match self.rest.len() {
             0 => Ok(()),
-            left => Err(DecodeError::Invalid(format!("{left} bytes are left over"))),
+            left => Err(DecodeError::Invalid(format!("{left} trailing bytes"))),
         }
     }
 }
 
 pub(crate) fn put_string(out: &mut BytesMut, text: &str) {
-    // Names are far shorter; what does not fit is cut rather than written with a wrong length.
+    // Names are far shorter than the limit. Truncate anyway, so that the length prefix is always
+    // correct.
     let len = text.len().min(usize::from(u16::MAX));
     out.put_u16(len as u16);
     out.put_slice(&text.as_bytes()[..len]);
 }
 
 /// Appends the checksum of all bytes so far.
-pub(crate) fn seal(mut out: BytesMut) -> Bytes {
+pub(crate) fn append_checksum(mut out: BytesMut) -> Bytes {
     let crc = crc32c::crc32c(&out);
     out.put_u32(crc);
     out.freeze()
 }
 
-/// The bytes without the checksum at their end, if it is right.
-pub(crate) fn unseal(bytes: &[u8]) -> Result<&[u8], DecodeError> {
+/// Verifies the trailing checksum and returns the bytes before it.
+pub(crate) fn verify_checksum(bytes: &[u8]) -> Result<&[u8], DecodeError> {
     let (body, crc) = bytes
         .split_last_chunk::<4>()
         .ok_or(DecodeError::Short("the checksum"))?;
     let stored = u32::from_be_bytes(*crc);
     let computed = crc32c::crc32c(body);
     if stored != computed {
-        let text = format!("its checksum is {stored:#010x}, its bytes give {computed:#010x}");
+        let text = format!("checksum mismatch: stored {stored:#010x}, computed {computed:#010x}");
         return Err(DecodeError::Invalid(text));
     }
     Ok(body)

@@ -1,4 +1,4 @@
-//! Copies between buckets in memory and in directories, with faults and interruptions.
+//! Tests of copying buckets, including faults and interruptions.
 
 use std::sync::Arc;
 
@@ -56,12 +56,12 @@ async fn assert_same(from: &Bucket, to: &Bucket) {
         bucket_id::read(from, "c").await,
         bucket_id::read(to, "c").await,
     );
-    let (Some(BucketId::Of(original)), Some(BucketId::Of(copy))) =
+    let (Some(BucketId::Complete(original)), Some(BucketId::Complete(copy))) =
         (original.unwrap(), copy.unwrap())
     else {
-        panic!("no ids");
+        panic!("both buckets must have an id");
     };
-    assert_eq!(copy, original.of_copy(copy.id));
+    assert_eq!(copy, original.for_copy(copy.id));
     assert_ne!(copy.id, original.id);
 }
 
@@ -85,14 +85,14 @@ async fn copy_has_all_objects_of_the_cold_tier() {
         progress.copied_bytes.into_inner(),
         progress.all_bytes.into_inner()
     );
-    // Again: nothing is left to do.
+    // A second run copies nothing.
     let (result, progress) = copy(&from, &to).await;
     result.unwrap();
     assert_eq!(progress.copied_bytes.into_inner(), 0);
 }
 
 #[tokio::test]
-async fn interrupted_copy_is_refused_by_brokers_and_continues() {
+async fn interrupted_copy_is_rejected_by_brokers_and_can_be_resumed() {
     for failing in [SEGMENT, MANIFEST, LAST_RUN] {
         let from = source().await;
         let (store, to) = bucket();
@@ -101,7 +101,7 @@ async fn interrupted_copy_is_refused_by_brokers_and_continues() {
             copy(&from, &to).await.0,
             Err(CopyError::Bucket(_))
         ));
-        let refused = bucket_id::complete(&to, "c", random_uuid()).await;
+        let refused = bucket_id::get_or_create(&to, "c", random_uuid()).await;
         assert!(matches!(refused, Err(TieringError::UnfinishedCopy)));
         let has_manifest = to.get(MANIFEST).await.is_ok();
         assert_eq!(has_manifest, failing == LAST_RUN, "{failing}");
@@ -114,7 +114,7 @@ async fn interrupted_copy_is_refused_by_brokers_and_continues() {
 }
 
 #[tokio::test]
-async fn continued_copy_follows_a_source_that_changed() {
+async fn resumed_copy_picks_up_changes_in_the_source() {
     let from = source().await;
     let (store, to) = bucket();
     store.plan(On::Put, LAST_RUN, [Some(Fault::Denied)]);
@@ -151,7 +151,9 @@ async fn target_with_other_data_is_not_changed() {
         let (result, _) = copy(&from, &to).await;
         assert!(matches!(result, Err(CopyError::TargetInUse { .. })));
         assert_eq!(to.get(MANIFEST).await.unwrap(), "another truth");
-        bucket_id::complete(&to, "c", random_uuid()).await.unwrap();
+        bucket_id::get_or_create(&to, "c", random_uuid())
+            .await
+            .unwrap();
     }
 }
 

@@ -1,14 +1,18 @@
-//! The chain of manifests of one partition: the only writer of truth in the bucket.
+//! Commits changes to one partition's manifest chain. No other module writes manifests.
 //!
-//! **Consistency**: manifest n+1 is written by put-if-absent only, so one writer wins; a writer that loses reads the
-//! new manifest and decides again. **Fencing**: each leadership has an epoch of its own, so a manifest of a greater
-//! epoch, or of another writer with the same epoch, ends a writer's leadership. **Crash safety**: a commit is one object; before it the old truth holds.
-//! **Retries**: after an error with an unknown outcome the chain is read again before the next
-//! write. **Cancellation**: as after a crash; the next call reads the chain again.
+//! - **Consistency**: manifest n+1 is written only with put-if-absent, so one writer wins. A writer
+//!   that loses reads the new manifest and decides again.
+//! - **Fencing**: each leadership has its own epoch. A writer is fenced by a manifest with a
+//!   greater epoch, or with the same epoch from another writer.
+//! - **Crash safety**: a commit is one atomic write. Until then the previous manifest applies.
+//! - **Retries**: after an error with an unknown outcome, the chain is reloaded before the next
+//!   write.
+//! - **Cancellation**: as after a crash, the next call reloads the chain.
 //!
-//! Numbers are pruned after a grace period, so a writer that slept longer could find a number free
-//! again that was taken long ago. Hence a head that was not confirmed for a quarter of the grace is
-//! read again before the write, and a write that took long is checked against a listing after it.
+//! Old manifests are pruned after a grace period, so a writer that was paused for longer could
+//! reuse an old number. Two checks prevent this. Before a write, the newest manifest (the head) is
+//! reloaded if it was not confirmed within a quarter of the grace period. After a slow write, a
+//! listing confirms that the new manifest is the newest.
 
 mod load;
 mod upkeep;
@@ -30,7 +34,7 @@ use crate::invariants;
 use crate::key::PartitionKeys;
 use crate::leadership::Leadership;
 
-/// Whose chain it is, and who writes.
+/// Identifies the chain's partition and the writer.
 #[derive(Debug, Clone)]
 pub(crate) struct ChainIdentity {
     pub(crate) cluster_id: String,
@@ -38,22 +42,22 @@ pub(crate) struct ChainIdentity {
     pub(crate) topic: String,
     pub(crate) partition: i32,
     pub(crate) broker_id: i32,
-    /// Of this process: it tells our writes from those of others.
+    /// Id of this process. It distinguishes our manifests from those of other writers.
     pub(crate) writer_id: Uuid,
 }
 
-/// How the chain is kept.
+/// Retention settings of the manifest chain.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct ChainOptions {
-    /// Segments in the manifest before they move into a sealed list.
+    /// Inline segments move to a sealed list when there are this many.
     pub(crate) seal_segments: usize,
-    /// Old manifests that stay at least.
+    /// Minimum number of old manifests to keep.
     pub(crate) keep_manifests: u64,
-    /// Time that an old manifest stays at least.
+    /// Minimum time to keep an old manifest.
     pub(crate) manifest_grace: Duration,
 }
 
-/// What an edit wants.
+/// The result of an edit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Verdict {
     /// Write the edited manifest.
@@ -71,7 +75,8 @@ struct Head {
     confirmed: Moment,
 }
 
-/// A point in time on two clocks, as one stands still in a suspended machine and the other can be set.
+/// A point in time on two clocks. The monotonic clock stops while the machine is suspended, and the
+/// wall clock can be changed.
 #[derive(Debug, Clone, Copy)]
 struct Moment {
     monotonic: Instant,
@@ -86,7 +91,8 @@ impl Moment {
         }
     }
 
-    /// True if it is longer ago than `limit` by either clock, or if the wall clock was set back.
+    /// Returns `true` if more than `limit` has passed on either clock, or if the wall clock was set
+    /// back.
     fn is_older_than(&self, limit: Duration, clock: &Clock) -> bool {
         let wall_ms = clock.now_ms().saturating_sub(self.wall_ms);
         let wall = u64::try_from(wall_ms).map_or(Duration::MAX, Duration::from_millis);
@@ -100,7 +106,7 @@ pub(crate) struct Chain {
     identity: ChainIdentity,
     options: ChainOptions,
     leadership: Leadership,
-    /// This process has written a manifest.
+    /// Whether this process has written a manifest.
     has_written: AtomicBool,
     head: Mutex<Head>,
     published: ArcSwap<Manifest>,
@@ -143,23 +149,27 @@ impl Chain {
         Ok(chain)
     }
 
-    /// The newest manifest known.
+    /// Returns the newest known manifest.
     pub(crate) fn manifest(&self) -> Arc<Manifest> {
         self.published.load_full()
     }
 
-    /// True if this process has changed the chain.
+    /// Returns `true` if this process has changed the chain.
     pub(crate) fn has_written(&self) -> bool {
         self.has_written.load(Ordering::Acquire)
     }
 
-    /// Errors: a leadership of this epoch may not write, as far as this process knows.
+    /// Fails if `epoch` has ended or is fenced by the newest known manifest.
     pub(crate) fn check_leader(&self, epoch: LeaderEpoch) -> Result<(), TieringError> {
         self.leadership.check(epoch)?;
-        self.fence(&self.manifest(), epoch)
+        self.check_not_fenced(&self.manifest(), epoch)
     }
 
-    fn fence(&self, manifest: &Manifest, epoch: LeaderEpoch) -> Result<(), TieringError> {
+    fn check_not_fenced(
+        &self,
+        manifest: &Manifest,
+        epoch: LeaderEpoch,
+    ) -> Result<(), TieringError> {
         let is_ours = manifest.writer_id == self.identity.writer_id;
         if manifest.leader_epoch < epoch || manifest.leader_epoch == epoch && is_ours {
             return Ok(());
@@ -176,18 +186,21 @@ impl Chain {
         self.reload(&mut *self.head.lock().await).await
     }
 
-    /// Reads the newest manifest again if the one known is not certain or was not confirmed lately.
+    /// Reloads the newest manifest if the head is uncertain or was not confirmed recently.
     pub(crate) async fn refresh_if_stale(&self) -> Result<(), TieringError> {
         let mut head = self.head.lock().await;
-        if !head.certain || self.stale(&head, 4) {
+        if !head.certain || self.is_stale(&head, 4) {
             self.reload(&mut head).await?;
         }
         Ok(())
     }
 
-    /// Changes the truth as the leader with this epoch. `edit` gets the newest manifest and may run several times,
-    /// each time on what another writer left. Errors: those of `edit`; the epoch is over or fenced; the store's.
-    /// After an error nothing of the edit is true, unless its outcome says maybe: then the next call finds out.
+    /// Commits a change as the leader for `epoch`. `edit` receives the newest manifest, and runs
+    /// again whenever another writer wins the race.
+    ///
+    /// Fails if `edit` fails, the epoch has ended or is fenced, or the store fails. After an error
+    /// nothing is committed, unless the outcome is [`Outcome::MaybeDone`]. In that case the next
+    /// call reloads the chain to find out.
     pub(crate) async fn commit(
         &self,
         epoch: LeaderEpoch,
@@ -195,12 +208,12 @@ impl Chain {
         mut edit: impl FnMut(&mut Manifest) -> Result<Verdict, TieringError>,
     ) -> Result<Arc<Manifest>, TieringError> {
         let mut head = self.head.lock().await;
-        if !head.certain || self.stale(&head, 4) {
+        if !head.certain || self.is_stale(&head, 4) {
             self.reload(&mut head).await?;
         }
         loop {
             self.leadership.check(epoch)?;
-            self.fence(&head.manifest, epoch)?;
+            self.check_not_fenced(&head.manifest, epoch)?;
             if head.manifest.deleted {
                 return Err(TieringError::Deleted);
             }
@@ -229,11 +242,11 @@ impl Chain {
         }
     }
 
-    /// True when the manifest is written and the newest; false when the head is another writer's.
+    /// Returns `true` if `next` is now the newest manifest, or `false` if another writer won.
     async fn write(&self, head: &mut Head, next: Arc<Manifest>) -> Result<bool, TieringError> {
         let key = self.keys.manifest(next.number);
         let started = self.now();
-        // Cancelled or failed half-way: the chain must be read before the next write.
+        // If this write is cancelled or fails halfway, the next write must reload the chain first.
         head.certain = false;
         let put = match self.bucket.put_new(&key, next.encode()).await {
             Ok(put) => put,
@@ -244,10 +257,13 @@ impl Chain {
         };
         match put {
             PutNew::Created | PutNew::Ours => {
-                if self.stale(head, 2) && self.newest_number().await? != Some(next.number) {
-                    tracing::warn!(key, "slept while the chain went on: the write is void");
+                if self.is_stale(head, 2) && self.newest_number().await? != Some(next.number) {
+                    tracing::warn!(
+                        key,
+                        "newer manifests were committed while this write was delayed; discarding this manifest and reloading the chain"
+                    );
                     if let Err(error) = self.bucket.delete_many(std::slice::from_ref(&key)).await {
-                        tracing::debug!(%error, key, "a void manifest stays");
+                        tracing::debug!(%error, key, "cannot delete the discarded manifest");
                     }
                     self.reload(head).await?;
                     return Ok(false);
@@ -262,7 +278,7 @@ impl Chain {
                     key,
                     writer = %theirs.writer_id,
                     epoch = theirs.leader_epoch,
-                    "another writer took the next manifest"
+                    "another writer committed the next manifest first; reloading the chain"
                 );
                 self.publish(head, Arc::new(theirs), started);
                 // Later manifests may exist.
@@ -281,8 +297,8 @@ impl Chain {
         };
     }
 
-    fn stale(&self, head: &Head, share: u32) -> bool {
-        let limit = self.options.manifest_grace / share;
+    fn is_stale(&self, head: &Head, divisor: u32) -> bool {
+        let limit = self.options.manifest_grace / divisor;
         head.confirmed.is_older_than(limit, self.bucket.clock())
     }
 

@@ -1,4 +1,4 @@
-//! Bytes of a manifest: magic, version, body, checksum.
+//! Encodes and decodes a manifest: magic, version, body and checksum.
 
 use bytes::{BufMut, Bytes, BytesMut};
 use strandline_types::TopicId;
@@ -7,15 +7,17 @@ use super::entry::{EPOCH_BYTES, decode_epoch, encode_epoch};
 use super::{Manifest, PendingDelete, SealedPointer, SegmentEntry, Superseded};
 use crate::error::TieringError;
 use crate::invariants;
-use crate::wire::{DecodeError, Reader, TaggedFields, VERSION, put_string, seal, unseal};
+use crate::wire::{
+    DecodeError, Reader, TaggedFields, VERSION, append_checksum, put_string, verify_checksum,
+};
 
-/// Version 1 cannot read what this version writes.
+/// Oldest format version that can read the manifests that this program writes.
 pub(super) const OLDEST_READER: u16 = 2;
 const MAGIC: &[u8; 8] = b"SLMANIFS";
 const DELETED: u16 = 1;
 
 impl Manifest {
-    /// The bytes of the manifest's object.
+    /// Encodes the manifest.
     pub(crate) fn encode(&self) -> Bytes {
         let mut out = BytesMut::with_capacity(256 + self.inline.len() * 120);
         out.put_slice(MAGIC);
@@ -51,10 +53,10 @@ impl Manifest {
             out.put_i64(old.at_ms);
         }
         self.tagged.encode(&mut out);
-        seal(out)
+        append_checksum(out)
     }
 
-    /// Reads a manifest and checks it. `key` is for the error.
+    /// Decodes and validates a manifest. `key` is used in error messages.
     pub(crate) fn decode(key: &str, bytes: &[u8]) -> Result<Self, TieringError> {
         let manifest = Self::parse(bytes).map_err(|error| match error {
             DecodeError::Version(version) => TieringError::Version {
@@ -70,13 +72,13 @@ impl Manifest {
     }
 
     fn parse(bytes: &[u8]) -> Result<Self, DecodeError> {
-        // The version first: a newer format may have its checksum elsewhere.
+        // Check the version first, because a newer format may store its checksum elsewhere.
         let mut r = Reader::new(bytes);
         if r.take(8, "the magic")? != MAGIC {
             return Err(DecodeError::Invalid("it is not a manifest".into()));
         }
         r.version()?;
-        let mut r = Reader::new(unseal(bytes)?);
+        let mut r = Reader::new(verify_checksum(bytes)?);
         r.take(8, "the magic")?;
         let version = r.version()?;
         let flags = r.u16("the flags")?;
@@ -216,7 +218,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_manifest_reads_back() {
+    fn manifest_round_trips() {
         let bytes = manifest().encode();
         assert_eq!(Manifest::decode("k", &bytes).unwrap(), manifest());
         let mut newer = bytes.to_vec();
@@ -236,14 +238,14 @@ pub(crate) mod tests {
         let mut bytes = newer.encode().to_vec();
         bytes.truncate(bytes.len() - 4);
         bytes[9] = 3; // written by version 3, readable by version 2
-        let read = Manifest::decode("k", &seal(BytesMut::from(&bytes[..]))).unwrap();
+        let read = Manifest::decode("k", &append_checksum(BytesMut::from(&bytes[..]))).unwrap();
         assert_eq!(read, newer);
         assert_eq!(Manifest::decode("k", &read.encode()).unwrap(), newer);
     }
 
     proptest! {
         #[test]
-        fn damage_is_seen(at in any::<prop::sample::Index>(), bit in 0_u8..8, cut in any::<prop::sample::Index>()) {
+        fn corruption_is_detected(at in any::<prop::sample::Index>(), bit in 0_u8..8, cut in any::<prop::sample::Index>()) {
             let good = manifest().encode();
             let mut bad = good.to_vec();
             let at = at.index(bad.len());
@@ -252,9 +254,9 @@ pub(crate) mod tests {
             prop_assert!(Manifest::decode("k", &good[..cut.index(good.len())]).is_err());
         }
 
-        // With a checksum that is right, so that the body's parser is reached.
+        // Uses a valid checksum, so that the input reaches the body parser.
         #[test]
-        fn any_body_is_refused_or_read_without_panic(
+        fn corrupt_body_does_not_panic(
             at in any::<prop::sample::Index>(),
             with in proptest::collection::vec(any::<u8>(), 1..9),
         ) {
@@ -266,7 +268,7 @@ pub(crate) mod tests {
                     *target = *byte;
                 }
             }
-            let sealed = seal(BytesMut::from(&bad[..]));
+            let sealed = append_checksum(BytesMut::from(&bad[..]));
             let _ = Manifest::decode("k", &sealed);
         }
     }

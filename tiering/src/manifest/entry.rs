@@ -1,4 +1,4 @@
-//! What the manifest knows of a segment, and of a list of older segments.
+//! Manifest entries for segments and for sealed lists.
 
 use bytes::{BufMut, BytesMut};
 use strandline_types::{LeaderEpoch, NO_TIMESTAMP, Offset};
@@ -11,13 +11,13 @@ use crate::wire::{DecodeError, FormatVersion, Reader, TaggedFields, put_string};
 const HAS_ABORTED: u8 = 1;
 const CONTIGUOUS: u8 = 2;
 
-/// What the object of a segment holds.
+/// How a segment's records are stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(u8)]
 pub enum Encoding {
-    /// Record batches as the log has them.
+    /// Record batches in the format of the log.
     Batches = 0,
-    /// Nothing, there is no object: the records of the range are lost. Readers continue after it.
+    /// The records of the range are lost, and there is no object. Readers skip the range.
     Gap = 1,
 }
 
@@ -40,17 +40,17 @@ pub struct SegmentEntry {
     pub last_offset: Offset,
     /// Epoch of the leader that uploaded it; a part of the object's name.
     pub leader_epoch: LeaderEpoch,
-    /// Of the upload; a part of the object's name.
+    /// Unique id of the upload; a part of the object's name.
     pub uuid: Uuid,
-    /// Bytes of batches.
+    /// Total size of the batches.
     pub log_bytes: u64,
-    /// Bytes of the whole object.
+    /// Size of the whole object.
     pub object_bytes: u64,
     /// CRC-32C of the batches.
     pub log_crc: u32,
     /// CRC-32C of footer and trailer.
     pub footer_crc: u32,
-    /// Size of the blocks that have a checksum each.
+    /// Size of a checksum block.
     pub block_bytes: u32,
     /// Smallest base timestamp of the batches in ms, -1 for none.
     pub min_timestamp: i64,
@@ -58,7 +58,7 @@ pub struct SegmentEntry {
     pub max_timestamp: i64,
     /// When it was committed, ms since the Unix epoch.
     pub created_ms: i64,
-    /// It ends aborted transactions; which ones is in the object.
+    /// Whether the segment contains abort markers. The object lists the aborted transactions.
     pub has_aborted: bool,
     /// No offset of the range is missing.
     pub contiguous: bool,
@@ -70,26 +70,27 @@ pub struct SegmentEntry {
     pub logical_bytes: u64,
     /// Number of records; `None` if version 1 wrote the segment, which did not count them.
     pub records: Option<u64>,
-    /// Where the object is: 0 is the partition's prefix in this bucket. Other places come with later versions.
+    /// Location of the object. 0 is the partition's prefix in this bucket. Other values are
+    /// reserved for later versions.
     pub location: u16,
     pub(crate) tagged: TaggedFields,
 }
 
 impl SegmentEntry {
-    /// Encoded size without the epochs.
+    /// Minimum encoded size: a version 1 entry without epochs.
     pub(super) const MIN_BYTES: usize = 8 + 8 + 4 + 16 + 8 + 8 + 4 + 4 + 4 + 8 + 8 + 8 + 1 + 2;
 
-    /// Offset after the range.
+    /// Returns the offset after the range.
     pub fn next_offset(&self) -> Offset {
         self.last_offset + 1
     }
 
-    /// True if the records of the range are lost and there is no object.
+    /// Returns `true` if the records of the range are lost and there is no object.
     pub fn is_gap(&self) -> bool {
         self.encoding == Encoding::Gap
     }
 
-    /// A recorded gap from `base_offset` to `last_offset` (both inclusive).
+    /// Creates a gap from `base_offset` to `last_offset` (both inclusive).
     pub(crate) fn gap(
         base_offset: Offset,
         last_offset: Offset,
@@ -120,7 +121,7 @@ impl SegmentEntry {
         }
     }
 
-    /// What names the object.
+    /// Returns the name of the object.
     pub fn name(&self) -> SegmentName {
         SegmentName {
             base_offset: self.base_offset,
@@ -129,7 +130,8 @@ impl SegmentEntry {
         }
     }
 
-    /// Timestamp that retention by time goes by: the records', else when it came here.
+    /// Returns the timestamp for time-based retention: the maximum record timestamp, or the commit
+    /// time if there is none.
     pub fn retention_timestamp(&self) -> i64 {
         if self.max_timestamp >= 0 {
             self.max_timestamp
@@ -225,25 +227,25 @@ pub(super) fn decode_epoch(r: &mut Reader<'_>) -> Result<EpochStart, DecodeError
     })
 }
 
-/// A list of older segments in an object of its own, which never changes. Segments that left it
-/// from the front are counted here.
+/// A reference to a sealed list, which is an immutable object that lists older segments. The
+/// pointer tracks how many of them have expired.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SealedPointer {
-    /// First offset of the first segment that is left (inclusive).
+    /// Base offset of the first live segment.
     pub base_offset: Offset,
     /// Last offset of its last segment (inclusive).
     pub last_offset: Offset,
-    /// Smallest and greatest timestamp of all its segments in ms, those that left included.
+    /// Smallest timestamp in ms, including segments that are no longer in the log.
     pub min_timestamp: i64,
-    /// See `min_timestamp`.
+    /// Greatest timestamp in ms, including segments that are no longer in the log.
     pub max_timestamp: i64,
-    /// Segments in the object.
+    /// Number of segments in the list.
     pub count: u32,
-    /// Segments at its front that are no longer part of the log.
+    /// Number of leading segments that are no longer in the log.
     pub removed: u32,
-    /// Bytes of batches of the segments that are left.
+    /// Total size of the batches in the live segments.
     pub log_bytes: u64,
-    /// Some segment ends aborted transactions.
+    /// Whether any segment contains abort markers.
     pub has_aborted: bool,
     /// Size of the object in bytes.
     pub object_bytes: u64,
@@ -251,7 +253,7 @@ pub struct SealedPointer {
     pub crc: u32,
     /// A part of the object's name.
     pub uuid: Uuid,
-    /// The object's name below the partition's prefix.
+    /// The object's name relative to the partition's prefix.
     pub relative: String,
     pub(crate) tagged: TaggedFields,
 }
@@ -259,7 +261,7 @@ pub struct SealedPointer {
 impl SealedPointer {
     pub(super) const MIN_BYTES: usize = 8 * 4 + 4 * 2 + 8 + 1 + 8 + 4 + 16 + 2;
 
-    /// Segments that are left.
+    /// Returns the number of segments that are still in the log.
     pub fn live(&self) -> u32 {
         self.count.saturating_sub(self.removed)
     }

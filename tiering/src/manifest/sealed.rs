@@ -1,4 +1,5 @@
-//! Sealed lists: immutable objects of about a thousand segments each, fetched when needed and kept.
+//! Encodes, fetches and caches sealed lists: immutable objects that list about a thousand segments
+//! each.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -13,16 +14,16 @@ use super::{Manifest, SealedPointer, SegmentEntry};
 use crate::error::TieringError;
 use crate::invariants;
 use crate::key::PartitionKeys;
-use crate::wire::{DecodeError, Reader, TaggedFields, VERSION, seal, unseal};
+use crate::wire::{DecodeError, Reader, TaggedFields, VERSION, append_checksum, verify_checksum};
 
 const MAGIC: &[u8; 8] = b"SLSEALED";
-/// What a segment of a list takes in memory, in bytes.
+/// Estimated memory per segment entry, in bytes.
 const SEGMENT_BYTES: usize = 200;
-/// Lists of so many segments are kept at least.
-const MIN_KEPT_SEGMENTS: usize = 32_000;
+/// Minimum capacity of the cache, in segments.
+const MIN_CACHED_SEGMENTS: usize = 32_000;
 
-/// A list of the segments that a manifest holds inline: its pointer and its bytes. `uuid` must be new. `None` without
-/// any segment.
+/// Encodes a manifest's inline segments as a sealed list, and returns its pointer and bytes. `uuid`
+/// must be new. Returns `None` if there are no inline segments.
 pub(crate) fn encode_sealed(manifest: &Manifest, uuid: Uuid) -> Option<(SealedPointer, Bytes)> {
     let entries = &manifest.inline;
     let (first, last) = (entries.first()?, entries.last()?);
@@ -36,7 +37,7 @@ pub(crate) fn encode_sealed(manifest: &Manifest, uuid: Uuid) -> Option<(SealedPo
     out.put_u32(entries.len() as u32);
     entries.iter().for_each(|entry| entry.encode(&mut out));
     TaggedFields::default().encode(&mut out);
-    let bytes = seal(out);
+    let bytes = append_checksum(out);
     let (base_offset, last_offset) = (first.base_offset, last.last_offset);
     let times = entries.iter().filter(|entry| entry.max_timestamp >= 0);
     let min_timestamp = times.clone().map(|e| e.min_timestamp).min().unwrap_or(-1);
@@ -70,7 +71,7 @@ fn decode_sealed(pointer: &SealedPointer, bytes: &[u8]) -> Result<Vec<SegmentEnt
         return Err(DecodeError::Invalid("it is not a list of segments".into()));
     }
     r.version()?;
-    let mut r = Reader::new(unseal(bytes)?);
+    let mut r = Reader::new(verify_checksum(bytes)?);
     r.take(8, "the magic")?;
     let version = r.version()?;
     r.take(2 + 16 + 4, "the head")?;
@@ -79,7 +80,7 @@ fn decode_sealed(pointer: &SealedPointer, bytes: &[u8]) -> Result<Vec<SegmentEnt
     for _ in 0..count {
         entries.push(SegmentEntry::decode(&mut r, version)?);
     }
-    // A list is never written again, so what a newer version added is only skipped.
+    // A list is never rewritten, so fields from newer versions need not be preserved.
     if !r.is_at_end() {
         TaggedFields::decode(&mut r)?;
     }
@@ -88,7 +89,7 @@ fn decode_sealed(pointer: &SealedPointer, bytes: &[u8]) -> Result<Vec<SegmentEnt
     let last = entries.last().map(|entry| entry.last_offset);
     if entries.len() as u64 != u64::from(pointer.count) || last != Some(pointer.last_offset) {
         return Err(DecodeError::Invalid(
-            "it is not the list that the manifest means".into(),
+            "the sealed list does not match its manifest entry".into(),
         ));
     }
     Ok(entries)
@@ -96,24 +97,24 @@ fn decode_sealed(pointer: &SealedPointer, bytes: &[u8]) -> Result<Vec<SegmentEnt
 
 type Slot = Arc<OnceCell<Arc<Vec<SegmentEntry>>>>;
 
-/// The lists that were fetched; one fetch however many wait.
+/// A cache of sealed lists. Concurrent readers of a list share one fetch.
 #[derive(Debug)]
 pub(crate) struct SealedLists {
     bucket: Arc<Bucket>,
     slots: Mutex<Slots>,
 }
 
-/// The lists used last.
+/// The most recently used lists.
 #[derive(Debug, Default)]
 struct Slots {
-    by_uuid: HashMap<Uuid, Kept>,
+    by_uuid: HashMap<Uuid, CachedList>,
     segments: usize,
     max_segments: usize,
     clock: u64,
 }
 
 #[derive(Debug, Default)]
-struct Kept {
+struct CachedList {
     slot: Slot,
     segments: usize,
     used: u64,
@@ -122,7 +123,7 @@ struct Kept {
 impl Slots {
     fn new(max_bytes: usize) -> Self {
         Self {
-            max_segments: MIN_KEPT_SEGMENTS.max(max_bytes / SEGMENT_BYTES),
+            max_segments: MIN_CACHED_SEGMENTS.max(max_bytes / SEGMENT_BYTES),
             ..Self::default()
         }
     }
@@ -130,29 +131,30 @@ impl Slots {
     fn slot(&mut self, uuid: Uuid, segments: usize) -> Slot {
         self.clock += 1;
         if !self.by_uuid.contains_key(&uuid) {
-            while self.segments + segments > self.max_segments && self.forget_oldest() {}
+            while self.segments + segments > self.max_segments && self.evict_oldest() {}
             self.segments += segments;
         }
-        let kept = self.by_uuid.entry(uuid).or_insert_with(|| Kept {
+        let cached = self.by_uuid.entry(uuid).or_insert_with(|| CachedList {
             segments,
-            ..Kept::default()
+            ..CachedList::default()
         });
-        kept.used = self.clock;
-        Arc::clone(&kept.slot)
+        cached.used = self.clock;
+        Arc::clone(&cached.slot)
     }
 
-    /// False when there is none.
-    fn forget_oldest(&mut self) -> bool {
-        let oldest = self.by_uuid.iter().min_by_key(|(_, kept)| kept.used);
+    /// Evicts the least recently used list. Returns `false` if the cache is empty.
+    fn evict_oldest(&mut self) -> bool {
+        let oldest = self.by_uuid.iter().min_by_key(|(_, cached)| cached.used);
         let oldest = oldest.map(|(uuid, _)| *uuid);
-        let kept = oldest.and_then(|uuid| self.by_uuid.remove(&uuid));
-        self.segments -= kept.as_ref().map_or(0, |kept| kept.segments);
-        kept.is_some()
+        let cached = oldest.and_then(|uuid| self.by_uuid.remove(&uuid));
+        self.segments -= cached.as_ref().map_or(0, |cached| cached.segments);
+        cached.is_some()
     }
 }
 
 impl SealedLists {
-    /// Keeps lists of `max_bytes`: a replay of as many partitions as have their part of it reads each list once.
+    /// Creates a cache of `max_bytes`. A replay fetches each list once, provided the current lists
+    /// of all replayed partitions fit.
     pub(crate) fn new(bucket: Arc<Bucket>, max_bytes: usize) -> Self {
         Self {
             bucket,
@@ -160,8 +162,10 @@ impl SealedLists {
         }
     }
 
-    /// All segments of a list, those that left the log included. A fetch goes on when who asked first is gone:
-    /// the next one, who has little time as well, finds it done.
+    /// Returns all segments of a list, including segments that are no longer in the log.
+    ///
+    /// The fetch continues even if the request that started it is cancelled. A retry with the same
+    /// short timeout then finds the list cached.
     pub(crate) async fn get(
         self: &Arc<Self>,
         keys: &Arc<PartitionKeys>,
@@ -179,7 +183,7 @@ impl SealedLists {
         });
         match fetch.join().await {
             Some(Ok(fetched)) => fetched,
-            // It panicked, which is logged, or the runtime ends.
+            // The task panicked (already logged), or the runtime is shutting down.
             Some(Err(_)) | None => Err(TieringError::Cancelled),
         }
     }
@@ -190,7 +194,7 @@ impl SealedLists {
         pointer: &SealedPointer,
     ) -> Result<Arc<Vec<SegmentEntry>>, TieringError> {
         let key = keys.absolute(&pointer.relative);
-        // Damage on the way here may be gone the second time.
+        // Try twice, in case the data was corrupted in transit.
         let mut last = None;
         for _ in 0..2 {
             let bytes = self.bucket.get(&key).await?;
@@ -227,20 +231,20 @@ mod tests {
     }
 
     #[test]
-    fn the_lists_used_last_are_kept_as_long_as_there_is_room() {
+    fn cache_evicts_the_least_recently_used_list() {
         let mut slots = Slots::new(0);
         let uuid = |n: usize| Uuid::from_u128(n as u128);
-        let room = MIN_KEPT_SEGMENTS / 1000;
+        let room = MIN_CACHED_SEGMENTS / 1000;
         let all: Vec<Slot> = (0..room).map(|n| slots.slot(uuid(n), 1000)).collect();
-        let is_kept =
+        let is_cached =
             |slots: &mut Slots, n: usize| Arc::ptr_eq(&all[n], &slots.slot(uuid(n), 1000));
-        assert!((0..room).all(|n| is_kept(&mut slots, n)));
-        assert!(is_kept(&mut slots, 0));
+        assert!((0..room).all(|n| is_cached(&mut slots, n)));
+        assert!(is_cached(&mut slots, 0));
         slots.slot(uuid(room), 1000);
-        assert!(is_kept(&mut slots, 0) && is_kept(&mut slots, 2));
-        assert!(!is_kept(&mut slots, 1));
-        assert!(slots.segments <= MIN_KEPT_SEGMENTS);
-        // One that is larger than all of them is kept alone.
+        assert!(is_cached(&mut slots, 0) && is_cached(&mut slots, 2));
+        assert!(!is_cached(&mut slots, 1));
+        assert!(slots.segments <= MIN_CACHED_SEGMENTS);
+        // A list larger than the cache evicts all other lists.
         slots.slot(uuid(room + 1), usize::MAX / 2);
         assert_eq!(slots.by_uuid.len(), 1);
         slots.slot(uuid(room + 2), 1);
@@ -248,7 +252,7 @@ mod tests {
     }
 
     #[test]
-    fn a_list_reads_back() {
+    fn sealed_list_round_trips() {
         let entries = [entry(0, 9), entry(10, 19)];
         let (pointer, bytes) = list(&entries).unwrap();
         assert_eq!(decode_sealed(&pointer, &bytes).unwrap(), entries);
@@ -264,7 +268,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn damage_is_seen(at in any::<prop::sample::Index>(), bit in 0_u8..8, cut in any::<prop::sample::Index>()) {
+        fn corruption_is_detected(at in any::<prop::sample::Index>(), bit in 0_u8..8, cut in any::<prop::sample::Index>()) {
             let entries = [entry(0, 9), entry(10, 19)];
             let (pointer, good) = list(&entries).unwrap();
             let mut bad = good.to_vec();

@@ -1,4 +1,4 @@
-//! What readers see: one manifest, and the sealed lists behind it when they are needed.
+//! A read-only view of one manifest, which loads sealed lists on demand.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use crate::error::TieringError;
 use crate::key::PartitionKeys;
 use crate::segment_object::EpochStart;
 
-/// An immutable view of a partition's cold tier; cheap to make, safe to keep.
+/// An immutable view of a partition's cold tier. It is cheap to create and safe to keep.
 #[derive(Debug, Clone)]
 pub struct ManifestView {
     manifest: Arc<Manifest>,
@@ -30,43 +30,43 @@ impl ManifestView {
         }
     }
 
-    /// The manifest itself; number 0 before the first one.
+    /// Returns the manifest. Its number is 0 if nothing was committed yet.
     pub fn manifest(&self) -> &Manifest {
         &self.manifest
     }
 
-    /// First offset that readers may see.
+    /// Returns the first offset that readers may see.
     pub fn log_start_offset(&self) -> Offset {
         self.manifest.log_start_offset
     }
 
-    /// First offset of the first segment; `None` when nothing is tiered.
+    /// Returns the base offset of the first segment, or `None` if nothing is tiered.
     pub fn base_offset(&self) -> Option<Offset> {
         self.manifest.base_offset()
     }
 
-    /// Offset after the last segment; `None` when nothing is tiered.
+    /// Returns the offset after the last segment, or `None` if nothing is tiered.
     pub fn end_offset(&self) -> Option<Offset> {
         self.manifest.end_offset()
     }
 
-    /// Last offset in the cold tier (inclusive); `None` when nothing is tiered.
+    /// Returns the last offset in the cold tier, or `None` if nothing is tiered.
     pub fn highest_offset(&self) -> Option<Offset> {
         self.end_offset().map(|end| end - 1)
     }
 
-    /// Bytes of batches in the cold tier.
+    /// Returns the total size of the batches in the cold tier.
     pub fn size_in_bytes(&self) -> u64 {
         self.manifest.log_bytes()
     }
 
-    /// Segments in the cold tier.
+    /// Returns the number of segments in the cold tier.
     pub fn segment_count(&self) -> u64 {
         self.manifest.segment_count()
     }
 
-    /// True when some segment may be older than `cutoff_ms`, as far as the manifest itself tells;
-    /// false is certain. Asks the store for nothing.
+    /// Returns `true` if a segment may be older than `cutoff_ms`. Uses only the manifest and sends
+    /// no request, so false positives are possible.
     pub fn may_hold_older_than(&self, cutoff_ms: i64) -> bool {
         let first = self.manifest.inline.first();
         self.manifest
@@ -76,12 +76,12 @@ impl ManifestView {
             || first.is_some_and(|entry| entry.retention_timestamp() <= cutoff_ms)
     }
 
-    /// Where each leader epoch of the tiered range begins, oldest first (S-13).
+    /// Returns the start offsets of the leader epochs in the tiered range, oldest first (S-13).
     pub fn leader_epochs(&self) -> &[EpochStart] {
         &self.manifest.epochs
     }
 
-    /// Epoch of the leader that wrote the record at `offset`; `None` outside of the tiered range.
+    /// Returns the leader epoch of the record at `offset`, or `None` outside the tiered range.
     pub fn epoch_for_offset(&self, offset: Offset) -> Option<LeaderEpoch> {
         if !self.contains(offset) {
             return None;
@@ -91,9 +91,11 @@ impl ManifestView {
         epochs.get(after.checked_sub(1)?).map(|start| start.epoch)
     }
 
-    /// The greatest epoch at or below `epoch`, and where it ends: where the next one begins, or, for
-    /// the last one, the end of the tiered range, after which the local log goes on (O-21). `None`
-    /// when all epochs here are greater.
+    /// Returns the greatest epoch at or below `epoch` and its end offset, or `None` if all tiered
+    /// epochs are greater (O-21).
+    ///
+    /// An epoch ends where the next begins. For the last epoch this returns the end of the tiered
+    /// range, although the epoch may continue in the local log.
     pub fn end_offset_for_epoch(&self, epoch: LeaderEpoch) -> Option<(LeaderEpoch, Offset)> {
         let epochs = &self.manifest.epochs;
         let after = epochs.partition_point(|start| start.epoch <= epoch);
@@ -102,12 +104,12 @@ impl ManifestView {
         Some((found.epoch, next.or_else(|| self.end_offset())?))
     }
 
-    /// True when `offset` can be read here.
+    /// Returns `true` if `offset` is in the readable range of the cold tier.
     pub fn contains(&self, offset: Offset) -> bool {
         offset >= self.log_start_offset() && self.end_offset().is_some_and(|end| offset < end)
     }
 
-    /// The first segment that ends at or above `offset`; `None` behind the last one.
+    /// Returns the first segment whose last offset is at or above `offset`, if any.
     pub async fn segment_for_offset(
         &self,
         offset: Offset,
@@ -121,7 +123,8 @@ impl ManifestView {
         Ok(first_ending_at(&self.manifest.inline, offset).cloned())
     }
 
-    /// The first segment at or behind `from` with a record at or above `timestamp` (S-16).
+    /// Returns the first segment that ends at or after `from` and has a timestamp at or above
+    /// `timestamp` (S-16).
     pub(crate) async fn segment_for_timestamp(
         &self,
         timestamp: i64,
@@ -140,8 +143,8 @@ impl ManifestView {
         Ok(self.manifest.inline.iter().find(fits).cloned())
     }
 
-    /// Of the segments that begin at or above `from` the first with the greatest timestamp (O-9);
-    /// `None` without any timestamp.
+    /// Returns the first segment with the greatest timestamp, ignoring segments that start before
+    /// `from` (O-9). Returns `None` if no segment has a timestamp.
     pub(crate) async fn segment_with_max_timestamp(
         &self,
         from: Offset,
@@ -171,8 +174,8 @@ impl ManifestView {
         Ok(best)
     }
 
-    /// Where segments with aborted transactions at or above `from` are listed, oldest first; the last source is
-    /// the manifest itself.
+    /// Returns the sealed lists that may have aborted transactions at or after `from`, oldest
+    /// first. A final `None` stands for the manifest's inline segments.
     pub(crate) fn sources_of_aborted(
         &self,
         from: Offset,
@@ -182,7 +185,8 @@ impl ManifestView {
         sealed.map(Some).chain([None])
     }
 
-    /// Those segments of one source, oldest first.
+    /// Returns the segments of `source` that have aborted transactions and end at or after `from`,
+    /// oldest first.
     pub(crate) async fn segments_with_aborted(
         &self,
         source: Option<&SealedPointer>,
@@ -197,8 +201,8 @@ impl ManifestView {
         Ok(live(pointer, &list).iter().filter(fits).cloned().collect())
     }
 
-    /// The segments of one sealed list that are still part of the log.
-    pub(crate) async fn live_of(
+    /// Returns the segments of a sealed list that are still in the log.
+    pub(crate) async fn live_segments(
         &self,
         pointer: &SealedPointer,
     ) -> Result<Vec<SegmentEntry>, TieringError> {

@@ -1,6 +1,6 @@
 //! Retention and deletion of a partition's cold tier. Rules: S-21, S-22, S-24.
 //!
-//! **Crash safety**: what leaves is listed in the manifest until it is deleted, so nothing leaks.
+//! **Crash safety**: the manifest lists an expired object until it is deleted, so no object leaks.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -13,12 +13,12 @@ use crate::expire::{ExpirePlan, ExpireRequest, Expired};
 use crate::manifest::chain::Verdict;
 use crate::manifest::{Manifest, ManifestView, PendingDelete, SealedPointer};
 
-/// Objects that are deleted before it is noted that they are gone.
-const SWEPT_AT_ONCE: usize = 1000;
+/// Number of objects per delete call. Progress is tracked per batch.
+const DELETE_BATCH_SIZE: usize = 1000;
 
 impl RemotePartition {
-    /// Applies retention: first a manifest with the new log start offset, then, after the grace
-    /// period and by later calls, the objects go. Call it from time to time also without retention.
+    /// Applies retention by committing a new log start offset. A later call deletes the expired
+    /// objects after the grace period. Call this periodically even if retention is unlimited.
     pub async fn expire(
         &self,
         request: ExpireRequest,
@@ -55,38 +55,38 @@ impl RemotePartition {
         }
     }
 
-    /// `None` when the chain went on since the plan was made.
+    /// Commits the plan. Returns `None` if the chain has advanced since the plan was made.
     async fn commit_expiry(
         &self,
         view: &ManifestView,
         plan: &ExpirePlan,
-        front: &Front,
+        front: &ExpiredEntries,
         swept: &HashSet<String>,
         (epoch, now_ms): (LeaderEpoch, i64),
     ) -> Result<Option<Arc<Manifest>>, TieringError> {
         let due_ms = now_ms.saturating_add(self.shared.delete_grace_ms);
-        let mut planned = true;
+        let mut is_plan_current = true;
         let committed = self
             .commit(epoch, now_ms, |manifest| {
-                planned = manifest.number == view.manifest().number;
-                if !planned {
+                is_plan_current = manifest.number == view.manifest().number;
+                if !is_plan_current {
                     return Ok(Verdict::Keep);
                 }
-                let (start, doomed) = (manifest.log_start_offset, manifest.pending_deletes.len());
+                let (start, deletes) = (manifest.log_start_offset, manifest.pending_deletes.len());
                 manifest
                     .pending_deletes
                     .retain(|p| !swept.contains(&p.relative));
-                let mut are_changed = manifest.pending_deletes.len() != doomed;
+                let mut deletes_changed = manifest.pending_deletes.len() != deletes;
                 for pending in &mut manifest.pending_deletes {
-                    // A later time was written by a clock that was ahead.
-                    are_changed |= pending.due_ms > due_ms;
+                    // Clamp times written by a clock that was ahead.
+                    deletes_changed |= pending.due_ms > due_ms;
                     pending.due_ms = pending.due_ms.min(due_ms);
                 }
                 remove_front(manifest, front, due_ms);
                 manifest.log_start_offset = start.max(plan.log_start_offset);
                 trim_epochs(manifest);
                 let changed =
-                    plan.segments > 0 || are_changed || manifest.log_start_offset != start;
+                    plan.segments > 0 || deletes_changed || manifest.log_start_offset != start;
                 Ok(if changed {
                     Verdict::Write
                 } else {
@@ -94,7 +94,7 @@ impl RemotePartition {
                 })
             })
             .await?;
-        Ok(planned.then_some(committed))
+        Ok(is_plan_current.then_some(committed))
     }
 
     async fn plan_expiry(
@@ -103,18 +103,18 @@ impl RemotePartition {
         request: &ExpireRequest,
         swept: &HashSet<String>,
         now_ms: i64,
-    ) -> Result<(ExpirePlan, Front), TieringError> {
+    ) -> Result<(ExpirePlan, ExpiredEntries), TieringError> {
         let manifest = view.manifest();
         let mut plan = ExpirePlan::new(
             request,
             manifest.log_start_offset,
             manifest.log_bytes(),
-            self.room(manifest, request, swept),
+            self.expiry_limit(manifest, request, swept),
             now_ms,
         );
-        let mut front = Front::default();
+        let mut front = ExpiredEntries::default();
         for pointer in &manifest.sealed {
-            let live = view.live_of(pointer).await?;
+            let live = view.live_segments(pointer).await?;
             let removed = live.iter().take_while(|entry| plan.removes(entry)).count();
             front.names.extend(
                 live.iter()
@@ -153,8 +153,14 @@ impl RemotePartition {
         Ok((plan, front))
     }
 
-    /// Segments that may leave now. All of them where the log goes on behind the end: nothing can be kept then.
-    fn room(&self, manifest: &Manifest, request: &ExpireRequest, swept: &HashSet<String>) -> u64 {
+    /// Returns how many segments may expire now. There is no limit if the new log start is at or
+    /// past the tiered end, because then no segment may remain.
+    fn expiry_limit(
+        &self,
+        manifest: &Manifest,
+        request: &ExpireRequest,
+        swept: &HashSet<String>,
+    ) -> u64 {
         let is_beyond = |end| request.log_start_offset >= end;
         if manifest.end_offset().is_some_and(is_beyond) {
             return u64::MAX;
@@ -164,8 +170,8 @@ impl RemotePartition {
         self.shared.max_pending_deletes.saturating_sub(pending) as u64
     }
 
-    /// True if objects that left the log may be deleted now, or if a clock that was ahead gave them a time that is
-    /// too late.
+    /// Returns `true` if a pending delete is due, or if its due time needs correcting because a
+    /// clock was ahead.
     pub fn has_due_deletes(&self, now_ms: i64) -> bool {
         let latest_ms = now_ms.saturating_add(self.shared.delete_grace_ms);
         let manifest = self.chain.manifest();
@@ -173,7 +179,8 @@ impl RemotePartition {
         pending.any(|object| object.due_ms <= now_ms || object.due_ms > latest_ms)
     }
 
-    /// Deletes what is due by then; answers what is gone.
+    /// Deletes the objects that are due by `due_by_ms`, and returns the names of the deleted
+    /// objects.
     async fn sweep(&self, manifest: &Manifest, due_by_ms: i64) -> HashSet<String> {
         let due = manifest
             .pending_deletes
@@ -181,19 +188,21 @@ impl RemotePartition {
             .filter(|pending| pending.due_ms <= due_by_ms);
         let due: Vec<&str> = due.map(|pending| pending.relative.as_str()).collect();
         let mut swept = HashSet::new();
-        for some in due.chunks(SWEPT_AT_ONCE) {
-            let keys: Vec<String> = some.iter().map(|name| self.keys.absolute(name)).collect();
+        for batch in due.chunks(DELETE_BATCH_SIZE) {
+            let keys: Vec<String> = batch.iter().map(|name| self.keys.absolute(name)).collect();
             if let Err(error) = self.shared.fetcher.bucket.delete_many(&keys).await {
-                tracing::warn!(%error, "objects that retention removed stay for now");
+                tracing::warn!(%error, "cannot delete expired objects from the bucket; the next retention run will retry");
                 break;
             }
-            swept.extend(some.iter().map(|name| (*name).to_owned()));
+            swept.extend(batch.iter().map(|name| (*name).to_owned()));
         }
         swept
     }
 
-    /// Deletes the partition from the bucket: first a manifest that says so, which ends every other
-    /// writer, then all objects, the manifests last. May be called again until it succeeds.
+    /// Deletes the partition from the bucket. Safe to retry until it succeeds.
+    ///
+    /// First commits a manifest marked as deleted, which stops all other writers. Then deletes the
+    /// data objects, and finally the manifests.
     pub async fn delete_all(&self, epoch: LeaderEpoch, now_ms: i64) -> Result<(), TieringError> {
         let deleted = self
             .commit(epoch, now_ms, |manifest| {
@@ -212,8 +221,8 @@ impl RemotePartition {
             Ok(_) | Err(TieringError::Deleted) => {}
             Err(error) => return Err(error),
         }
-        // What was under way when the chain ended has come to its end: nothing arrives after the listing.
-        let _none = self.uploads.write().await;
+        // Wait for uploads in progress, so that no object appears after the listing.
+        let _no_uploads = self.uploads.write().await;
         let bucket = &self.shared.fetcher.bucket;
         let mut manifests = Vec::new();
         let mut after = None;
@@ -225,9 +234,9 @@ impl RemotePartition {
             self.chain.check_leader(epoch)?;
             after = page.objects.last().map(|object| object.key.clone());
             let keys = page.objects.into_iter().map(|object| object.key);
-            let (of_chain, others): (Vec<String>, Vec<String>) =
+            let (manifest_keys, others): (Vec<String>, Vec<String>) =
                 keys.partition(|key| self.keys.parse_manifest(key).is_some());
-            manifests.extend(of_chain);
+            manifests.extend(manifest_keys);
             bucket.delete_many(&others).await?;
             if page.is_last {
                 break;
@@ -242,16 +251,16 @@ impl RemotePartition {
     }
 }
 
-/// What expiry takes from the front of a manifest.
+/// The entries that expiry removes from the front of a manifest.
 #[derive(Debug, Default)]
-struct Front {
+struct ExpiredEntries {
     lists: usize,
     partial: Option<SealedPointer>,
     inline: usize,
     names: Vec<String>,
 }
 
-fn remove_front(manifest: &mut Manifest, front: &Front, due_ms: i64) {
+fn remove_front(manifest: &mut Manifest, front: &ExpiredEntries, due_ms: i64) {
     manifest
         .sealed
         .drain(..front.lists.min(manifest.sealed.len()));
@@ -262,11 +271,11 @@ fn remove_front(manifest: &mut Manifest, front: &Front, due_ms: i64) {
         .inline
         .drain(..front.inline.min(manifest.inline.len()));
     let names = front.names.iter().cloned();
-    let doomed = names.map(|relative| PendingDelete { relative, due_ms });
-    manifest.pending_deletes.extend(doomed);
+    let deletes = names.map(|relative| PendingDelete { relative, due_ms });
+    manifest.pending_deletes.extend(deletes);
 }
 
-/// Epochs that end at or below the log start are no longer needed; the one it lies in is.
+/// Removes the epochs that end at or below the log start offset.
 fn trim_epochs(manifest: &mut Manifest) {
     let start = manifest.log_start_offset;
     let ended = manifest

@@ -1,4 +1,4 @@
-//! Questions about a partition's cold tier that a record or an index answers.
+//! Looks up timestamps, aborted transactions and producer state in a partition's cold tier.
 
 use bytes::Bytes;
 use strandline_types::Offset;
@@ -9,8 +9,8 @@ use crate::read::lookup::{self, TimestampedOffset};
 use crate::segment_object::{AbortedTransaction, EpochStart};
 
 impl RemotePartition {
-    /// The first record at or above both `timestamp` and the offset `from`; `None` when there is
-    /// none in the cold tier, so the local log must be asked (O-5, S-16).
+    /// Returns the first record at or after offset `from` with a timestamp at or above `timestamp`.
+    /// On `None`, the caller must search the local log (O-5, S-16).
     pub async fn offset_for_timestamp(
         &self,
         timestamp: i64,
@@ -21,8 +21,7 @@ impl RemotePartition {
         lookup::offset_for_timestamp(&self.shared.fetcher, &self.keys, &view, timestamp, from).await
     }
 
-    /// Of the records of the cold tier at or above the offset `from` the first with the greatest
-    /// timestamp (O-9).
+    /// Returns the first record with the greatest timestamp, ignoring offsets below `from` (O-9).
     pub async fn max_timestamp(
         &self,
         from: Offset,
@@ -32,15 +31,16 @@ impl RemotePartition {
         lookup::max_timestamp(&self.shared.fetcher, &self.keys, &view, from).await
     }
 
-    /// Aborted transactions that touch offsets from `from` to `upper` (exclusive), by their first
-    /// offset. With `true` the local log need not be asked for more (F-31…F-34).
+    /// Returns the aborted transactions that overlap `from..upper`, sorted by first offset. The
+    /// flag is `true` if the list is complete without searching the local log (F-31…F-34).
     pub async fn aborted_transactions(
         &self,
         from: Offset,
         upper: Offset,
     ) -> Result<(Vec<AbortedTransaction>, bool), TieringError> {
         let view = self.view();
-        // What expired is not listed any more: without it, its records would pass for committed.
+        // The aborted transactions of expired segments are unknown. A partial list would make their
+        // records look committed.
         if from < view.log_start_offset() {
             return Err(TieringError::OutOfRange {
                 offset: from,
@@ -70,8 +70,8 @@ impl RemotePartition {
         Ok((found, complete))
     }
 
-    /// The producers' state at the end of the segment that ends at `next_offset`, and the leader
-    /// epochs up to there: what a new replica begins with (S-31). `None` without such a segment.
+    /// Returns the producer snapshot and the leader epochs at `next_offset`, from which a new
+    /// replica starts (S-31). Returns `None` if no segment object ends there.
     pub async fn state_at(
         &self,
         next_offset: Offset,

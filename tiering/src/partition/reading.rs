@@ -1,4 +1,4 @@
-//! Reading batches of a partition's cold tier. Rules: F-4, F-64, F-66.
+//! Reads batches from a partition's cold tier. Rules: F-4, F-64, F-66.
 
 use strandline_types::Offset;
 
@@ -7,16 +7,20 @@ use crate::error::TieringError;
 use crate::manifest::ManifestView;
 use crate::read::collector::{Collector, RemoteRead};
 use crate::read::fill::SegmentRef;
-use crate::read::read_ahead::{Ended, Stream};
+use crate::read::read_ahead::{ReadEnd, Stream};
 use crate::read::reader::SegmentReader;
 
-/// Whoever takes this much at once replays: consumers fetch a megabyte of a partition by default.
-const A_LOT_BYTES: usize = 512 << 10;
+/// A read of at least this size indicates a replay. By default, consumers fetch 1 MiB per
+/// partition.
+const LARGE_READ_BYTES: usize = 512 << 10;
 
 impl RemotePartition {
-    /// Whole batches from the one that holds `offset` on, `max_bytes` at most, but with `min_one`
-    /// at least one. Empty when the first is too large, and behind the last batch of the tier.
-    /// Errors: [`TieringError::OutOfRange`] outside of the tier; any other when there is nothing before it to give.
+    /// Reads up to `max_bytes` of whole batches, starting with the batch that contains `offset`.
+    /// With `min_one`, the first batch is returned even if it is larger. The result is empty if the
+    /// first batch does not fit or no batch follows `offset`.
+    ///
+    /// Returns [`TieringError::OutOfRange`] if `offset` is outside the tier. Other errors are
+    /// returned only if no batch was read before them.
     pub async fn read(
         &self,
         offset: Offset,
@@ -52,8 +56,9 @@ impl RemotePartition {
             let segment = fetcher.segment(&self.keys, entry);
             let position = self.position(&segment, offset, &stream).await?;
             let mut reader = SegmentReader::new(fetcher, &segment, Some(&*stream), position);
-            // What is here goes out: many small segments would take their time one after the other, and a fetch that
-            // gives up meanwhile would have nothing of them (F-60). Only a sealed list is waited for.
+            // Return the batches read so far instead of waiting for the next segment. With many
+            // small segments the waits would add up, and a fetch that times out would get nothing
+            // (F-60). The read still waits for a sealed list.
             if !reader.begin(&collector) && collector.read.size_in_bytes > 0 {
                 waited = true;
                 break;
@@ -62,14 +67,15 @@ impl RemotePartition {
             waited |= reader.waited;
             let (position, handles) = (reader.position, reader.into_handles());
             last = Some((segment, position, handles));
-            // What is good before a bad place can be had; the next read, which begins there, tells the error.
+            // Return the good batches before a failure. The next read starts there and reports the
+            // error.
             match failed {
                 Some(error) if collector.read.size_in_bytes == 0 => return Err(error),
                 Some(_) => break,
                 None if collector.full => break,
                 None => {}
             }
-            // F-66: the segment holds no more, even if its range goes on.
+            // F-66: the segment has no more batches, so skip the rest of its offset range.
             collector.read.end_offset = after;
             if collector.read.size_in_bytes >= max_bytes {
                 break;
@@ -82,11 +88,11 @@ impl RemotePartition {
         let read = collector.read;
         debug_assert!(read.end_offset <= end_offset);
         if let Some((segment, position, handles)) = last {
-            let ended = Ended {
+            let ended = ReadEnd {
                 next_offset: read.end_offset,
                 segment: &segment,
                 position,
-                took_a_lot: read.size_in_bytes >= A_LOT_BYTES,
+                is_large: read.size_in_bytes >= LARGE_READ_BYTES,
                 waited,
                 handles,
             };

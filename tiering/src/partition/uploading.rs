@@ -1,7 +1,7 @@
-//! Upload and commit of ranges: T-1, T-2, T-4 (see the crate's docs).
+//! Uploads and commits ranges of a partition. Rules: T-1, T-2, T-4 (see the crate's docs).
 //!
-//! **Retries**: an object that was written is kept in mind until it is committed, so a failed verification or
-//! commit does not upload the range again.
+//! **Retries**: the partition remembers an uploaded object until it is committed. After a failed
+//! verification or commit, the range is not uploaded again.
 
 use std::sync::Arc;
 
@@ -14,21 +14,22 @@ use crate::manifest::{Manifest, SegmentEntry};
 use crate::segment_object::SegmentSummary;
 use crate::upload::{SegmentSource, Uploaded, Uploader};
 
-/// An object in the bucket that no manifest names yet.
+/// An uploaded object that no manifest references yet.
 #[derive(Debug, Clone)]
 pub(super) struct Written {
     entry: SegmentEntry,
-    /// What the object must be; `None` once that was checked.
+    /// The expected size and footer, or `None` once the object is verified.
     unverified: Option<Arc<SegmentSummary>>,
 }
 
 impl RemotePartition {
-    /// Uploads a range and commits it as the leader with this epoch. `limit` is the smaller of high watermark and
-    /// last stable offset. If an earlier call has written an object that was not committed, this call commits that
-    /// one instead, and `source` is for the next call.
+    /// Uploads a range and commits it as the leader for `epoch`. `limit` is the smaller of high
+    /// watermark and last stable offset. If an earlier call left an uncommitted object, this call
+    /// commits that object and ignores `source`.
     ///
-    /// Errors: nothing is committed, unless the outcome is "maybe", which the next call clears up;
-    /// [`TieringError::Overlap`] if the chain has the range already.
+    /// Returns [`TieringError::Overlap`] if the chain already has the range. After an error nothing
+    /// is committed, unless the store reports an unknown outcome. In that case the next call checks
+    /// whether the commit succeeded.
     pub async fn upload(
         &self,
         source: Arc<dyn SegmentSource>,
@@ -71,10 +72,11 @@ impl RemotePartition {
         if let Some(uploaded) = self.commit_written(epoch, now_ms).await? {
             return Ok(uploaded);
         }
-        // Before the bytes travel; the commit asks again. The known manifest may be old.
-        if may_follow(&self.chain.manifest(), source.base_offset(), next_offset).is_err() {
+        // Check early to avoid a useless upload; the commit checks again. The cached manifest may
+        // be stale.
+        if check_contiguous(&self.chain.manifest(), source.base_offset(), next_offset).is_err() {
             self.refresh().await?;
-            may_follow(&self.chain.manifest(), source.base_offset(), next_offset)?;
+            check_contiguous(&self.chain.manifest(), source.base_offset(), next_offset)?;
         }
         self.chain.check_leader(epoch)?;
         if self.chain.manifest().deleted {
@@ -85,7 +87,8 @@ impl RemotePartition {
             entry,
             unverified: Some(Arc::new(summary)),
         });
-        // The grace period of the superseded manifest begins with the commit, and the upload may have taken long.
+        // Add the upload's duration to `now_ms`, because the previous manifest's grace period
+        // starts at the commit.
         let took_ms = i64::try_from(clock.since(began).as_millis()).unwrap_or(i64::MAX);
         let committed = self.commit_written(epoch, now_ms.saturating_add(took_ms));
         committed.await?.ok_or(TieringError::Cancelled)
@@ -101,24 +104,25 @@ impl RemotePartition {
         }
     }
 
-    /// Verifies and commits the object that was written last; `None` without one. After an error that may pass, the
-    /// next call continues with the same object; otherwise the object stays behind, named by no manifest.
+    /// Verifies and commits the last uploaded object. Returns `None` if there is none. After a
+    /// recoverable error, the next call retries with the same object. After other errors, the
+    /// object is left unreferenced in the bucket.
     async fn commit_written(
         &self,
         epoch: LeaderEpoch,
         now_ms: i64,
     ) -> Result<Option<Uploaded>, TieringError> {
         let written = self.written.lock().clone();
-        // An object of an earlier leadership is refused like the rest of its work.
+        // Never commit an object from an earlier leader epoch.
         let Some(written) = written.filter(|written| written.entry.leader_epoch == epoch) else {
             return Ok(None);
         };
         let committed = self.verify_and_commit(written, epoch, now_ms).await;
-        let may_pass = |error: &TieringError| match error {
+        let is_recoverable = |error: &TieringError| match error {
             TieringError::Bucket(error) => !error.is_not_found(),
             other => other.is_retriable(),
         };
-        if !committed.as_ref().is_err_and(may_pass) {
+        if !committed.as_ref().is_err_and(is_recoverable) {
             *self.written.lock() = None;
         }
         committed
@@ -147,8 +151,8 @@ impl RemotePartition {
         }))
     }
 
-    /// Records that the records from `base_offset` to `next_offset` (exclusive) are lost, so that uploads can continue
-    /// after them. Errors: as [`RemotePartition::upload`].
+    /// Marks the offsets `base_offset..next_offset` as lost, so that uploads can continue after
+    /// them. Fails like [`RemotePartition::upload`].
     pub async fn record_gap(
         &self,
         base_offset: Offset,
@@ -163,8 +167,8 @@ impl RemotePartition {
     }
 }
 
-/// T-1 at commit: no overlap, no gap.
-fn may_follow(
+/// Checks that the range continues the manifest without an overlap or a gap (T-1).
+fn check_contiguous(
     manifest: &Manifest,
     base_offset: Offset,
     next_offset: Offset,
@@ -189,10 +193,10 @@ fn may_follow(
 fn append(manifest: &mut Manifest, entry: &SegmentEntry) -> Result<Verdict, TieringError> {
     let is_same = |known: &SegmentEntry| known.uuid == entry.uuid && !entry.is_gap();
     if manifest.inline.last().is_some_and(is_same) {
-        // An earlier commit without an answer succeeded.
+        // An earlier commit succeeded, but its response was lost.
         return Ok(Verdict::Keep);
     }
-    may_follow(manifest, entry.base_offset, entry.next_offset())?;
+    check_contiguous(manifest, entry.base_offset, entry.next_offset())?;
     if manifest.end_offset().is_none() {
         // Below the first segment there is nothing to read.
         manifest.log_start_offset = manifest.log_start_offset.max(entry.base_offset);

@@ -1,8 +1,8 @@
-//! What goes to the disk cache: chunks that had to be fetched from the bucket before.
+//! The disk cache's admission policy: a chunk is stored when it is fetched for the second time.
 //!
-//! A replay reads each chunk once. Writing all of it to the disk costs the broker more CPU than everything else
-//! that a cold read does, wears the disk, and pushes out what several readers share. So the first fetch of a chunk
-//! only leaves a mark; whoever makes it necessary a second time pays for the copy.
+//! A replay reads each chunk once. Writing all chunks to disk would cost more CPU than the rest of
+//! a cold read. It would also wear the disk and evict chunks that several readers share. The first
+//! fetch of a chunk therefore only records its hash.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -10,8 +10,9 @@ use std::sync::Arc;
 use foyer::{Statistics, StorageFilterCondition, StorageFilterResult};
 use parking_lot::Mutex;
 
-/// Marks of one generation; two are kept. At 4 MiB a chunk that is 128 to 256 GiB of fetches, in 1 MiB of memory.
-const MARKS: usize = 32_768;
+/// Hashes per generation; two generations are kept. With 4 MiB chunks, 1 MiB of memory covers 128
+/// to 256 GiB of fetches.
+const GENERATION_SIZE: usize = 32_768;
 
 /// Admits an entry when its hash was seen before.
 #[derive(Debug, Default)]
@@ -19,7 +20,7 @@ pub(crate) struct SecondFetch {
     seen: Mutex<Generations>,
 }
 
-/// A set that forgets the oldest half.
+/// A bounded set that drops its older half when it is full.
 #[derive(Debug, Default)]
 struct Generations {
     now: HashSet<u64>,
@@ -27,7 +28,7 @@ struct Generations {
 }
 
 impl Generations {
-    /// Marks a hash; true if it was marked already.
+    /// Records a hash. Returns `true` if it was already recorded.
     fn mark(&mut self, hash: u64, limit: usize) -> bool {
         let known = self.before.contains(&hash);
         let known = !self.now.insert(hash) || known;
@@ -40,7 +41,7 @@ impl Generations {
 
 impl StorageFilterCondition for SecondFetch {
     fn filter(&self, _: &Arc<Statistics>, hash: u64, _: usize) -> StorageFilterResult {
-        if self.seen.lock().mark(hash, MARKS) {
+        if self.seen.lock().mark(hash, GENERATION_SIZE) {
             StorageFilterResult::Admit
         } else {
             StorageFilterResult::Reject
@@ -53,14 +54,14 @@ mod tests {
     use super::Generations;
 
     #[test]
-    fn the_second_time_counts_and_the_oldest_are_forgotten() {
+    fn repeated_hashes_are_recognised_until_their_generation_is_dropped() {
         let mut seen = Generations::default();
         assert!(!seen.mark(1, 4));
         assert!(seen.mark(1, 4));
-        // Three more fill the generation of 1, which still counts.
+        // Three more hashes fill the first generation, which is still remembered.
         assert!((2..5).all(|hash| !seen.mark(hash, 4)));
         assert!(seen.mark(1, 4));
-        // It is marked in the new generation now: two more until that is full as well.
+        // Hash 1 is now in the second generation. Fill that generation too.
         assert!((5..8).all(|hash| !seen.mark(hash, 4)));
         assert!(seen.mark(1, 4));
         assert!(!seen.mark(2, 4), "forgotten with the first generation");

@@ -1,20 +1,20 @@
-//! Memory budgets of cold reads, in bytes, for the whole broker.
+//! Broker-wide memory budgets for cold reads.
 
 use std::sync::Arc;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// Permits count in KiB, as a semaphore counts in 32 bits.
+/// One permit stands for 1 KiB, because permit counts have 32 bits.
 const UNIT: u64 = 1024;
 
-/// A number of bytes that many share.
+/// A shared memory budget in bytes.
 #[derive(Debug, Clone)]
 pub(crate) struct ByteBudget {
     permits: Arc<Semaphore>,
     total: u32,
 }
 
-/// A share of a budget; returns when dropped.
+/// Bytes reserved from a budget. Dropping the permit releases them.
 #[derive(Debug)]
 pub(crate) struct BytePermit {
     _permit: Option<OwnedSemaphorePermit>,
@@ -29,7 +29,7 @@ impl ByteBudget {
         }
     }
 
-    /// Waits for a share; one larger than the whole budget gets all of it.
+    /// Reserves `bytes`, waiting if necessary. A request larger than the budget reserves all of it.
     pub(crate) async fn acquire(&self, bytes: u64) -> BytePermit {
         let units = self.units(bytes);
         let permit = Arc::clone(&self.permits).acquire_many_owned(units).await;
@@ -38,7 +38,7 @@ impl ByteBudget {
         }
     }
 
-    /// A share, if it is there now.
+    /// Reserves `bytes` if they are available now.
     pub(crate) fn try_acquire(&self, bytes: u64) -> Option<BytePermit> {
         if self.total == 0 {
             return None;
@@ -51,7 +51,7 @@ impl ByteBudget {
         })
     }
 
-    /// A share for each size, if all of them are there now.
+    /// Returns one permit per size if all are available now. Otherwise reserves nothing.
     pub(crate) fn try_acquire_each(&self, sizes: &[u64]) -> Option<Vec<BytePermit>> {
         let units: Vec<u32> = sizes.iter().map(|size| self.units(*size)).collect();
         let all = units
@@ -80,7 +80,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn shares_come_back() {
+    async fn dropping_a_permit_releases_its_bytes() {
         let budget = ByteBudget::new(10 * 1024);
         let first = budget.try_acquire(8 * 1024).unwrap();
         assert!(budget.try_acquire(4 * 1024).is_none());
@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn several_shares_are_taken_together_and_come_back_one_by_one() {
+    fn permits_are_acquired_together_and_released_separately() {
         let budget = ByteBudget::new(10 * 1024);
         assert!(budget.try_acquire_each(&[6 * 1024, 5 * 1024]).is_none());
         let mut shares = budget.try_acquire_each(&[6 * 1024, 4 * 1024]).unwrap();

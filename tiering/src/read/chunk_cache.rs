@@ -1,9 +1,11 @@
-//! The only door to foyer: chunks of segment objects in memory and on disk.
+//! Caches chunks of segment objects in memory and on disk, using foyer.
 //!
-//! One fill per chunk however many wait; a fill is a task of its own, so it outlives the request
-//! that started it. The cache opens on the first cold read, so a broker without one pays nothing.
-//! **Crash safety**: foyer checks what it finds on disk; keys are never reused, so nothing stale can
-//! be found. What is cached was checked against the object's checksums when it was fetched.
+//! Concurrent readers of a chunk share one download (a fill). A fill runs in its own task, so it
+//! outlives the request that started it. The cache opens on the first cold read and costs nothing
+//! until then. Chunks are verified against the object's checksums before they are cached.
+//!
+//! **Crash safety**: foyer validates the entries on disk. Keys are never reused, so entries cannot
+//! be stale.
 
 use std::collections::HashMap;
 use std::future::Future;
@@ -26,7 +28,7 @@ use super::plan::ChunkKey;
 use crate::error::TieringError;
 use crate::metrics::TieringMetrics;
 
-/// Sizes of the cache; 0 turns a part off.
+/// Settings of the cache. A size of 0 disables that level.
 #[derive(Debug, Clone)]
 pub(crate) struct ChunkCacheOptions {
     pub(crate) dir: PathBuf,
@@ -37,7 +39,7 @@ pub(crate) struct ChunkCacheOptions {
 type Hybrid = HybridCache<ChunkKey, Bytes>;
 type Fill = Shared<BoxFuture<'static, Result<Bytes, Arc<TieringError>>>>;
 
-/// A chunk that is there, or on its way; clones share it.
+/// A chunk that is ready or being fetched. Clones share the fetch.
 #[derive(Clone, Debug)]
 pub(crate) enum ChunkHandle {
     Ready(Bytes),
@@ -45,11 +47,11 @@ pub(crate) enum ChunkHandle {
 }
 
 impl ChunkHandle {
-    /// True when [`ChunkHandle::get`] does not wait.
+    /// Returns `true` if [`ChunkHandle::get`] would not wait.
     pub(crate) fn is_ready(&self) -> bool {
         match self {
             Self::Ready(_) => true,
-            // One that nobody has asked yet does not know that its task is done.
+            // The shared future must be polled to notice that its task has finished.
             Self::Pending(fill) => {
                 fill.peek().is_some() || unconstrained(fill.clone()).now_or_never().is_some()
             }
@@ -71,7 +73,7 @@ struct Inner {
     metrics: TieringMetrics,
 }
 
-/// See the module.
+/// The broker's cache of chunks. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct ChunkCache {
     inner: Arc<Inner>,
@@ -87,7 +89,7 @@ impl std::fmt::Debug for ChunkCache {
 
 /// Entries must fit into a block; larger blocks also mean fewer files.
 const DISK_BLOCK_BYTES: usize = 64 << 20;
-/// foyer drops what exceeds its queue or its buffers without a word.
+/// foyer silently drops writes that exceed its queue or its buffers.
 const SUBMIT_QUEUE_BYTES: usize = 256 << 20;
 const BUFFER_POOL_BYTES: usize = 64 << 20;
 
@@ -104,14 +106,14 @@ impl ChunkCache {
         }
     }
 
-    /// False when a read of the chunk would have to fetch it from the bucket, as far as can be told at once.
-    pub(crate) fn is_near(&self, key: &ChunkKey) -> bool {
+    /// Returns `true` if the chunk appears to be cached or is being fetched. Does no I/O.
+    pub(crate) fn is_cached_or_pending(&self, key: &ChunkKey) -> bool {
         let cached = |hybrid: &Hybrid| hybrid.contains(key);
         self.inner.in_flight.lock().contains_key(key)
             || matches!(self.inner.hybrid.get(), Some(Some(hybrid)) if cached(hybrid))
     }
 
-    /// The chunk under `key`; `fetch` gets it from the bucket, checked, if it is nowhere. Must be
+    /// Returns the chunk for `key`. On a cache miss, `fetch` must download and verify it. Must be
     /// called within a tokio runtime.
     pub(crate) fn get<F, Fut>(&self, key: ChunkKey, fetch: F) -> ChunkHandle
     where
@@ -134,7 +136,7 @@ impl ChunkCache {
         let fill = async move {
             match task.join().await {
                 Some(Ok(filled)) => filled,
-                // It panicked, which is logged, or the runtime ends.
+                // The task panicked (already logged), or the runtime is shutting down.
                 Some(Err(_)) | None => Err(Arc::new(TieringError::Cancelled)),
             }
         };
@@ -153,7 +155,8 @@ impl ChunkCache {
             inner.metrics.cache_misses.inc();
             return fetch.await.map_err(Arc::new);
         };
-        // Once per fill and not per waiter, as foyer writes an entry to disk for each of them.
+        // Call foyer once per fill, not once per waiter, because each call writes the entry to
+        // disk.
         let fetched = hybrid
             .get_or_fetch(&key, || async move {
                 fetch.await.map_err(|e| Failed(Arc::new(e)))
@@ -180,7 +183,7 @@ impl ChunkCache {
         }
     }
 
-    /// Flushes the disk part and closes it.
+    /// Flushes and closes the disk cache.
     pub(crate) async fn close(&self) {
         if let Some(Some(hybrid)) = self.inner.hybrid.get()
             && let Err(error) = hybrid.close().await
@@ -190,12 +193,12 @@ impl ChunkCache {
     }
 }
 
-/// The fetch's own error on its way through foyer.
+/// Carries a fetch error through foyer.
 #[derive(Debug, Clone, thiserror::Error)]
 #[error("{0}")]
 struct Failed(Arc<TieringError>);
 
-/// Takes a finished fill, or one that panicked, from the table.
+/// Removes a fill from the in-flight table when it finishes or panics.
 struct InFlight<'a> {
     inner: &'a Inner,
     key: ChunkKey,
@@ -207,7 +210,7 @@ impl Drop for InFlight<'_> {
     }
 }
 
-/// foyer panics where it cannot make its folder.
+/// Creates the directory before building the cache, because foyer panics if it cannot create it.
 async fn build_on_disk(options: &ChunkCacheOptions) -> Result<Hybrid, String> {
     let dir = options.dir.clone();
     let made = tokio::task::spawn_blocking(move || std::fs::create_dir_all(dir)).await;
@@ -218,7 +221,7 @@ async fn build_on_disk(options: &ChunkCacheOptions) -> Result<Hybrid, String> {
         .map_err(|error| error.to_string())
 }
 
-/// `None`: no cache, by choice or because it cannot be opened, which must not stop reading.
+/// Returns `None` if the cache is disabled or cannot be opened. Reads then work without it.
 async fn open(options: &ChunkCacheOptions) -> Option<Hybrid> {
     if options.memory_bytes == 0 && options.disk_bytes == 0 {
         return None;
@@ -230,7 +233,7 @@ async fn open(options: &ChunkCacheOptions) -> Option<Hybrid> {
         Ok(hybrid) => Some(hybrid),
         Err(error) => {
             let dir = options.dir.display();
-            tracing::warn!(%error, %dir, "cannot open the disk cache, going on without it");
+            tracing::warn!(%error, %dir, "cannot open the disk cache; continuing without it");
             build(options, false).await.ok()
         }
     }
@@ -244,9 +247,9 @@ async fn build(options: &ChunkCacheOptions, on_disk: bool) -> foyer::Result<Hybr
         .with_flush_on_close(true)
         .memory(memory)
         .with_shards(1)
-        // A scan passes through a small queue and does not throw out what others read again.
+        // A scan passes through the small queue and does not evict frequently read chunks.
         .with_eviction_config(S3FifoConfig {
-            // Wide enough that a second reader close behind the first finds its chunks.
+            // Large enough that a reader closely following another still finds its chunks.
             small_queue_capacity_ratio: 0.25,
             ..S3FifoConfig::default()
         })
@@ -267,7 +270,7 @@ async fn build(options: &ChunkCacheOptions, on_disk: bool) -> foyer::Result<Hybr
         .with_submit_queue_size_threshold(SUBMIT_QUEUE_BYTES.min(disk.max(block)))
         .with_indexer_shards(4);
     builder
-        // The other engine spins on an idle core.
+        // foyer's other I/O engine busy-waits while it is idle.
         .with_io_engine_config(PsyncIoEngineConfig::new())
         .with_engine_config(engine)
         .with_recover_mode(RecoverMode::Quiet)

@@ -1,17 +1,18 @@
-//! What a read takes, and when it has enough. Rules: F-4, F-64.
+//! Collects the batches of a cold read up to its size limit. Rules: F-4, F-64.
 
 use bytes::Bytes;
 use strandline_records::BatchHeader;
 use strandline_types::Offset;
 
-/// What a read of the cold tier found.
+/// The result of a cold read.
 #[derive(Debug, Clone, Default)]
 pub struct RemoteRead {
-    /// Together whole batches, in the order of their offsets; a batch may go on in the next part.
+    /// Whole batches in offset order. A batch may span several parts.
     pub parts: Vec<Bytes>,
-    /// Bytes of all parts.
+    /// Total size of the parts.
     pub size_in_bytes: usize,
-    /// Offset after the last batch; where the next read should begin, here or in the local log.
+    /// Offset after the last batch. The next read starts there, in the cold tier or in the local
+    /// log.
     pub end_offset: Offset,
 }
 
@@ -25,7 +26,7 @@ pub(crate) struct Collector {
     pub(crate) full: bool,
 }
 
-/// See [`Collector::mark`].
+/// A saved state, created by [`Collector::mark`].
 #[derive(Debug)]
 pub(super) struct Mark {
     parts: usize,
@@ -33,13 +34,13 @@ pub(super) struct Mark {
     end_offset: Offset,
 }
 
-/// What becomes of a batch.
+/// What to do with a batch.
 pub(super) enum Choice {
-    /// It is part of the read.
+    /// Include the batch.
     Take,
-    /// It lies before the read.
+    /// Skip the batch, because it ends before the requested offset.
     Skip,
-    /// The read ends before it.
+    /// End the read before the batch.
     Stop,
 }
 
@@ -64,7 +65,7 @@ impl Collector {
         }
         let size = header.size_in_bytes();
         let fits = self.read.size_in_bytes.saturating_add(size) <= self.max_bytes;
-        // F-64: a first batch that is too large goes out only to who must get one.
+        // F-64: an oversized first batch is returned only with `min_one`.
         if !fits && (!self.min_one || self.read.size_in_bytes > 0) {
             self.full = true;
             return Choice::Stop;
@@ -74,7 +75,7 @@ impl Collector {
         Choice::Take
     }
 
-    /// Where the read stands, for [`Collector::back_to`].
+    /// Saves the current state for [`Collector::rewind`].
     pub(super) fn mark(&self) -> Mark {
         Mark {
             parts: self.read.parts.len(),
@@ -83,8 +84,8 @@ impl Collector {
         }
     }
 
-    /// Forgets what was taken since.
-    pub(super) fn back_to(&mut self, mark: Mark) {
+    /// Discards the batches collected since `mark`.
+    pub(super) fn rewind(&mut self, mark: Mark) {
         self.read.parts.truncate(mark.parts);
         self.read.size_in_bytes = mark.size_in_bytes;
         self.read.end_offset = mark.end_offset;

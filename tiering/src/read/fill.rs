@@ -1,6 +1,7 @@
-//! From the bucket into the cache: a part of a segment object, checked before anybody sees it.
+//! Downloads parts of segment objects and verifies them before they are cached or returned.
 //!
-//! **Retries**: the bucket's own; damage is fetched once more, as it may have happened on the way.
+//! **Retries**: the bucket's policies apply. Corrupt data is fetched once more, in case it was
+//! corrupted in transit.
 
 use std::collections::HashMap;
 use std::ops::Range;
@@ -15,7 +16,7 @@ use uuid::Uuid;
 
 use super::budget::ByteBudget;
 use super::chunk_cache::{ChunkCache, ChunkHandle};
-use super::plan::{Cut, Part};
+use super::plan::{ChunkLayout, Part};
 use super::run::Piece;
 use crate::error::TieringError;
 use crate::key::PartitionKeys;
@@ -24,18 +25,18 @@ use crate::metrics::TieringMetrics;
 use crate::segment_object::SegmentTail;
 use crate::wire::{DecodeError, VERSION};
 
-/// Everything that reading the objects of all partitions shares.
+/// State shared by the cold reads of all partitions.
 #[derive(Debug, Clone)]
 pub(crate) struct Fetcher {
     pub(crate) bucket: Arc<Bucket>,
     pub(crate) cache: ChunkCache,
-    pub(crate) tails: Arc<Tails>,
-    /// Bytes of fills in flight.
+    pub(crate) tails: Arc<TailCache>,
+    /// Limits the bytes being downloaded.
     pub(crate) fill_budget: ByteBudget,
-    /// Bytes that answers keep besides their own.
-    pub(crate) answer_budget: ByteBudget,
+    /// Limits the extra chunk bytes that responses keep alive by holding slices.
+    pub(crate) response_budget: ByteBudget,
     pub(crate) chunk_bytes: u64,
-    /// Bytes of chunks that one request brings, at most.
+    /// Maximum size of a request for several chunks.
     pub(crate) run_bytes: u64,
     pub(crate) metrics: TieringMetrics,
 }
@@ -45,26 +46,26 @@ pub(crate) struct Fetcher {
 pub(crate) struct SegmentRef {
     pub(crate) entry: Arc<SegmentEntry>,
     pub(crate) key: Arc<str>,
-    pub(crate) cut: Cut,
+    pub(crate) layout: ChunkLayout,
 }
 
 impl Fetcher {
     pub(crate) fn segment(&self, keys: &PartitionKeys, entry: SegmentEntry) -> SegmentRef {
         let key = keys.segment(&entry.name()).into();
-        let cut = Cut::of(&entry, self.chunk_bytes);
+        let layout = ChunkLayout::of(&entry, self.chunk_bytes);
         SegmentRef {
             entry: Arc::new(entry),
             key,
-            cut,
+            layout,
         }
     }
 
-    /// The bytes of a part, checked; there or on their way.
+    /// Returns a handle to the verified bytes of a part, and fetches them if necessary.
     pub(crate) fn part(&self, segment: &SegmentRef, part: Part) -> ChunkHandle {
         self.handle(segment, part, None)
     }
 
-    /// The same of a part that a run brings, if nobody else does.
+    /// Like `part`, but a cache miss takes the bytes from a multi-chunk request.
     pub(crate) fn part_of_run(
         &self,
         segment: &SegmentRef,
@@ -77,12 +78,13 @@ impl Fetcher {
     fn handle(&self, segment: &SegmentRef, part: Part, piece: Option<Piece>) -> ChunkHandle {
         let this = self.clone();
         let segment = segment.clone();
-        self.cache.get(segment.cut.key(part), move || async move {
-            this.fetch(segment, part, piece).await
-        })
+        self.cache
+            .get(segment.layout.key(part), move || async move {
+                this.fetch(segment, part, piece).await
+            })
     }
 
-    /// The indexes of a segment.
+    /// Returns the indexes of a segment.
     pub(crate) async fn tail(
         &self,
         segment: &SegmentRef,
@@ -90,14 +92,14 @@ impl Fetcher {
         if let Some(tail) = self.tails.get(segment.entry.uuid) {
             return Ok(tail);
         }
-        let part = if segment.cut.is_whole() {
+        let part = if segment.layout.is_whole() {
             Part::Whole
         } else {
             Part::Tail
         };
         let mut bytes = self.part(segment, part).get().await?;
         if part == Part::Whole {
-            // An own copy, or the indexes would keep the batches in memory.
+            // Copy the indexes, so that they do not keep the batches in memory.
             let start = usize::try_from(segment.entry.log_bytes).unwrap_or(usize::MAX);
             bytes = Bytes::copy_from_slice(bytes.get(start..).unwrap_or_default());
         }
@@ -108,7 +110,7 @@ impl Fetcher {
         Ok(tail)
     }
 
-    // Boxed, as fetching a chunk fetches the tail, and that is a part as well.
+    // Returns a boxed future because of recursion: fetching a chunk also fetches the tail.
     fn fetch(
         self,
         segment: SegmentRef,
@@ -121,7 +123,7 @@ impl Fetcher {
                 match self.fetch_once(&segment, part, piece.take()).await? {
                     Ok(bytes) => return Ok(bytes),
                     Err(error) => {
-                        tracing::warn!(key = %segment.key, ?part, %error, "damaged bytes from the store");
+                        tracing::warn!(key = %segment.key, ?part, %error, "received corrupt data from the store; the read fails if both attempts are corrupt");
                         damage = Some(error);
                     }
                 }
@@ -141,7 +143,8 @@ impl Fetcher {
         .boxed()
     }
 
-    /// A range behind the end tells that the object is too short: damage, and not a wrong request.
+    /// Reads a range. If the store rejects it as past the end, the object is truncated, which
+    /// counts as corruption.
     async fn range(
         &self,
         segment: &SegmentRef,
@@ -160,7 +163,8 @@ impl Fetcher {
         }
     }
 
-    /// What a run brings, or else a request of its own.
+    /// Returns the bytes from `piece`. Falls back to a separate request if there is no piece or its
+    /// run failed.
     async fn bytes(
         &self,
         segment: &SegmentRef,
@@ -172,8 +176,9 @@ impl Fetcher {
         {
             return Ok(Ok(read));
         }
-        let range = segment.cut.range(part);
-        // Tails take no share: chunks that hold theirs wait for tails.
+        let range = segment.layout.range(part);
+        // TailCache bypass the budget to avoid deadlock: chunks hold their permits while they wait for
+        // tails.
         let _share = match part {
             Part::Tail => None,
             _ => Some(
@@ -191,11 +196,11 @@ impl Fetcher {
         part: Part,
         piece: Option<Piece>,
     ) -> Result<Result<Bytes, DecodeError>, TieringError> {
-        let range = segment.cut.range(part);
+        let range = segment.layout.range(part);
         let want = range.end.saturating_sub(range.start);
         let read = self.bytes(segment, part, piece);
         let (read, tail) = match part {
-            // Side by side, so the first read of a segment does not wait twice.
+            // Fetch both concurrently, so that the first read of a segment waits only once.
             Part::Chunk(_) => {
                 let (read, tail) = futures::join!(read, self.tail(segment));
                 (read?, Some(tail?))
@@ -251,7 +256,7 @@ fn check(
     Ok(bytes)
 }
 
-/// Parses the tail and compares it with what the manifest says of the object.
+/// Parses the tail and checks it against the manifest entry.
 fn parse_tail(entry: &SegmentEntry, end: &Bytes) -> Result<SegmentTail, DecodeError> {
     let tail = SegmentTail::parse(end)?;
     let footer = &tail.footer;
@@ -264,57 +269,57 @@ fn parse_tail(entry: &SegmentEntry, end: &Bytes) -> Result<SegmentTail, DecodeEr
         Ok(tail)
     } else {
         Err(DecodeError::Invalid(
-            "it is another segment's object".into(),
+            "its footer does not match the manifest".into(),
         ))
     }
 }
 
-/// Parsed indexes, the ones used last, up to a number of bytes.
+/// An LRU cache of parsed indexes, bounded in bytes.
 #[derive(Debug)]
-pub(crate) struct Tails {
+pub(crate) struct TailCache {
     limit_bytes: usize,
-    kept: Mutex<Kept>,
+    state: Mutex<TailCacheState>,
 }
 
 #[derive(Debug, Default)]
-struct Kept {
+struct TailCacheState {
     tails: HashMap<Uuid, (Arc<SegmentTail>, u64)>,
     bytes: usize,
     clock: u64,
 }
 
-impl Tails {
+impl TailCache {
     pub(crate) fn new(limit_bytes: usize) -> Self {
         Self {
             limit_bytes,
-            kept: Mutex::default(),
+            state: Mutex::default(),
         }
     }
 
     fn get(&self, uuid: Uuid) -> Option<Arc<SegmentTail>> {
-        let mut kept = self.kept.lock();
-        kept.clock += 1;
-        let now = kept.clock;
-        let (tail, used) = kept.tails.get_mut(&uuid)?;
+        let mut state = self.state.lock();
+        state.clock += 1;
+        let now = state.clock;
+        let (tail, used) = state.tails.get_mut(&uuid)?;
         *used = now;
         Some(Arc::clone(tail))
     }
 
     fn put(&self, uuid: Uuid, tail: &Arc<SegmentTail>) {
-        let mut kept = self.kept.lock();
-        kept.clock += 1;
-        let now = kept.clock;
-        if kept.tails.insert(uuid, (Arc::clone(tail), now)).is_none() {
-            kept.bytes += tail.size_in_bytes();
+        let mut state = self.state.lock();
+        state.clock += 1;
+        let now = state.clock;
+        if state.tails.insert(uuid, (Arc::clone(tail), now)).is_none() {
+            state.bytes += tail.size_in_bytes();
         }
-        while kept.bytes > self.limit_bytes && kept.tails.len() > 1 {
-            let oldest = kept
+        while state.bytes > self.limit_bytes && state.tails.len() > 1 {
+            let oldest = state
                 .tails
                 .iter()
                 .min_by_key(|(_, (_, used))| *used)
                 .map(|(u, _)| *u);
-            match oldest.and_then(|uuid| kept.tails.remove(&uuid)) {
-                Some((tail, _)) => kept.bytes -= tail.size_in_bytes(),
+            match oldest.and_then(|uuid| state.tails.remove(&uuid)) {
+                Some((tail, _)) => state.bytes -= tail.size_in_bytes(),
                 None => break,
             }
         }

@@ -1,4 +1,4 @@
-//! Lookups that end at a record: by time, and the greatest time. Rules: O-5, O-9, S-16.
+//! Finds records by timestamp in the cold tier. Rules: O-5, O-9, S-16.
 
 use bytes::Bytes;
 use strandline_records::{
@@ -24,7 +24,8 @@ pub struct TimestampedOffset {
     pub leader_epoch: LeaderEpoch,
 }
 
-/// The first record at or above both `timestamp` and `from`; `None` when there is none here.
+/// Returns the first record at or after offset `from` with a timestamp at or above `timestamp`, if
+/// any.
 pub(crate) async fn offset_for_timestamp(
     fetcher: &Fetcher,
     keys: &PartitionKeys,
@@ -45,9 +46,9 @@ pub(crate) async fn offset_for_timestamp(
             header.max_timestamp >= timestamp && header.last_offset() >= from
         };
         while let Some((header, bytes)) = reader.next_batch(fits).await? {
-            let found = in_batch(&segment, &header, bytes, move |batch| {
+            let found = search_batch(&segment, &header, bytes, move |batch| {
                 let found = first_record_at_or_after(batch, timestamp, from, MAX_LOOKUP_BYTES);
-                or_unread(batch, found, |header| {
+                or_from_header(batch, found, |header| {
                     RecordPosition::first_unread(header, from)
                 })
             });
@@ -56,13 +57,14 @@ pub(crate) async fn offset_for_timestamp(
                 return Ok(found);
             }
         }
-        // A batch's greatest timestamp was set wrong, or its records lie below the start.
+        // A batch's maximum timestamp was wrong, or the matching records are before `from`.
         from = next;
     }
     Ok(None)
 }
 
-/// The first record at or above `from` with the greatest timestamp; `None` without any timestamp.
+/// Returns the first record with the greatest timestamp, ignoring offsets below `from`. Returns
+/// `None` if no record has a timestamp.
 pub(crate) async fn max_timestamp(
     fetcher: &Fetcher,
     keys: &PartitionKeys,
@@ -73,20 +75,20 @@ pub(crate) async fn max_timestamp(
     let first = view.segment_for_offset(from).await?;
     let is_partial = |entry: &SegmentEntry| entry.base_offset < from && !entry.is_gap();
     if let Some(entry) = first.filter(is_partial) {
-        // Some of its records are deleted.
+        // The first segment's maximum may belong to a deleted record, so scan the segment.
         whole_from = entry.next_offset();
-        best = greatest_in(fetcher, keys, entry, from).await?;
+        best = max_timestamp_in_segment(fetcher, keys, entry, from).await?;
     }
     let so_far = best.map_or(NO_TIMESTAMP, |found| found.timestamp);
     let greatest = view.segment_with_max_timestamp(whole_from).await?;
     match greatest.filter(|entry| entry.max_timestamp > so_far) {
-        Some(entry) => greatest_in(fetcher, keys, entry, from).await,
+        Some(entry) => max_timestamp_in_segment(fetcher, keys, entry, from).await,
         None => Ok(best),
     }
 }
 
-/// The first record of a segment at or above `from` with the greatest timestamp.
-async fn greatest_in(
+/// Returns a segment's first record with the greatest timestamp, ignoring offsets below `from`.
+async fn max_timestamp_in_segment(
     fetcher: &Fetcher,
     keys: &PartitionKeys,
     entry: SegmentEntry,
@@ -104,16 +106,17 @@ async fn greatest_in(
     let mut best: Option<TimestampedOffset> = None;
     loop {
         let so_far = best.map_or(NO_TIMESTAMP, |found| found.timestamp);
-        // Of a whole segment the first batch that names it has it.
+        // If the segment starts at or after `from`, the record is in the first batch with the
+        // segment's maximum timestamp.
         let least = if is_whole { greatest } else { so_far + 1 };
         let fits =
             |header: &BatchHeader| header.max_timestamp >= least && header.last_offset() >= from;
         let Some((header, bytes)) = reader.next_batch(fits).await? else {
             return Ok(best);
         };
-        let found = in_batch(&segment, &header, bytes, move |batch| {
+        let found = search_batch(&segment, &header, bytes, move |batch| {
             let found = max_timestamp_record(batch, from, MAX_LOOKUP_BYTES);
-            or_unread(batch, found, RecordPosition::greatest_unread)
+            or_from_header(batch, found, RecordPosition::greatest_unread)
         });
         let found = found.await?;
         best = found.filter(|f| f.timestamp > so_far).or(best);
@@ -123,25 +126,26 @@ async fn greatest_in(
     }
 }
 
-/// What was found, or what stands for the records of a batch that cannot be read: the answer is the one that
-/// the batch got while it was local.
-fn or_unread(
+/// Returns the found record. If the records cannot be decoded, derives a result from the batch
+/// header, as the local log does.
+fn or_from_header(
     batch: &Batch,
     found: Result<Option<RecordPosition>, BatchError>,
-    unread: impl FnOnce(&BatchHeader) -> RecordPosition,
+    from_header: impl FnOnce(&BatchHeader) -> RecordPosition,
 ) -> Option<RecordPosition> {
     let header = batch.header();
     found.unwrap_or_else(|error| {
-        tracing::warn!(base_offset = header.base_offset, %error, "records cannot be read");
-        Some(unread(&header))
+        tracing::warn!(base_offset = header.base_offset, %error, "cannot decode the records of a tiered batch; the timestamp lookup uses the batch header instead");
+        Some(from_header(&header))
     })
 }
 
-/// A batch of more bytes, or a compressed one, is not looked into on a thread that serves connections.
+/// Larger batches and compressed batches are searched on a blocking thread, so that they do not
+/// delay connections.
 const INLINE_BYTES: usize = 16 << 10;
 
-/// Finds a record of one batch; `find` looks into it.
-async fn in_batch(
+/// Searches one batch with `find`.
+async fn search_batch(
     segment: &SegmentRef,
     header: &BatchHeader,
     bytes: Bytes,
@@ -149,11 +153,11 @@ async fn in_batch(
 ) -> Result<Option<TimestampedOffset>, TieringError> {
     let is_small = bytes.len() <= INLINE_BYTES;
     let is_plain = header.attributes.compression() == Ok(Compression::None);
-    let look = move || Batch::from_bytes(bytes).map(|batch| find(&batch));
+    let search = move || Batch::from_bytes(bytes).map(|batch| find(&batch));
     let found = if is_small && is_plain {
-        look()
+        search()
     } else {
-        tokio::task::spawn_blocking(look)
+        tokio::task::spawn_blocking(search)
             .await
             .map_err(|_| TieringError::Cancelled)?
     };

@@ -1,9 +1,13 @@
-//! A part of a chunk on its way to a reader: shared where memory allows, copied where it does not.
+//! Decides whether a response gets a slice of a chunk or a copy.
 //!
-//! A slice keeps its whole chunk until its answer is sent. Of a large slice that is little more than its own bytes.
-//! For a middling one, as consumers with their usual limit per partition get, a copy would cost more than all else
-//! that is done with its bytes, so it is a slice as long as a budget has room for what it keeps besides. A small one
-//! is copied.
+//! A slice keeps its whole chunk in memory until the response is sent. The choice depends on the
+//! size of the piece:
+//!
+//! - A large piece is a slice, because it keeps little extra memory alive.
+//! - A medium piece is a slice if the response budget has room for the rest of the chunk. This is
+//!   the usual case with the default `max.partition.fetch.bytes`, where a copy would cost more than
+//!   the rest of the fetch.
+//! - A small piece is copied.
 
 use std::ops::Range;
 
@@ -11,33 +15,33 @@ use bytes::Bytes;
 
 use super::budget::{ByteBudget, BytePermit};
 
-/// A slice of at least this part of its chunk is free.
-const FREE_SHARE: usize = 4;
-/// One below this part of its chunk is copied.
-const LEAST_SHARE: usize = 64;
+/// A piece is large if it has at least `1 / LARGE_DIVISOR` of the chunk's bytes.
+const LARGE_DIVISOR: usize = 4;
+/// A piece is small if it has less than `1 / SMALL_DIVISOR` of the chunk's bytes.
+const SMALL_DIVISOR: usize = 64;
 
-/// A slice, with its share of the budget for what it keeps besides its own bytes.
-struct Kept {
+/// A slice with a permit for the rest of its chunk.
+struct BudgetedSlice {
     bytes: Bytes,
     _permit: BytePermit,
 }
 
-impl AsRef<[u8]> for Kept {
+impl AsRef<[u8]> for BudgetedSlice {
     fn as_ref(&self) -> &[u8] {
         &self.bytes
     }
 }
 
-/// The bytes of `chunk` in `range`, which must lie in it.
+/// Returns the bytes of `chunk` in `range`, which must be in bounds.
 pub(crate) fn piece(chunk: &Bytes, range: Range<usize>, budget: &ByteBudget) -> Bytes {
     let len = range.len();
-    if len >= chunk.len() / FREE_SHARE {
+    if len >= chunk.len() / LARGE_DIVISOR {
         return chunk.slice(range);
     }
-    let besides = (chunk.len() - len) as u64;
-    let is_small = len < chunk.len() / LEAST_SHARE;
-    match (!is_small).then(|| budget.try_acquire(besides)).flatten() {
-        Some(permit) => Bytes::from_owner(Kept {
+    let extra = (chunk.len() - len) as u64;
+    let is_small = len < chunk.len() / SMALL_DIVISOR;
+    match (!is_small).then(|| budget.try_acquire(extra)).flatten() {
+        Some(permit) => Bytes::from_owner(BudgetedSlice {
             bytes: chunk.slice(range),
             _permit: permit,
         }),
@@ -56,26 +60,23 @@ mod tests {
     }
 
     #[test]
-    fn middling_pieces_are_shared_while_the_budget_has_room() {
+    fn medium_pieces_are_shared_while_the_budget_has_room() {
         let chunk = Bytes::from(vec![7; CHUNK]);
         let budget = ByteBudget::new(CHUNK as u64);
-        let (middling, small) = (5..5 + CHUNK / 8, 5..5 + CHUNK / 100);
-        let first = piece(&chunk, middling.clone(), &budget);
-        let second = piece(&chunk, middling.clone(), &budget);
+        let (medium, small) = (5..5 + CHUNK / 8, 5..5 + CHUNK / 100);
+        let first = piece(&chunk, medium.clone(), &budget);
+        let second = piece(&chunk, medium.clone(), &budget);
         assert!(is_shared(&chunk, &first) && !is_shared(&chunk, &second));
         assert_eq!((first.len(), &first), (CHUNK / 8, &second));
-        // Large ones need no room.
+        // Large pieces need no budget.
         assert!(is_shared(&chunk, &piece(&chunk, 0..CHUNK / 4, &budget)));
 
-        // The room comes back with the last reader.
+        // Dropping the last reference releases the permit.
         let rest = first.slice(1..);
         drop(first);
-        assert!(!is_shared(
-            &chunk,
-            &piece(&chunk, middling.clone(), &budget)
-        ));
+        assert!(!is_shared(&chunk, &piece(&chunk, medium.clone(), &budget)));
         drop(rest);
         assert!(!is_shared(&chunk, &piece(&chunk, small, &budget)));
-        assert!(is_shared(&chunk, &piece(&chunk, middling, &budget)));
+        assert!(is_shared(&chunk, &piece(&chunk, medium, &budget)));
     }
 }

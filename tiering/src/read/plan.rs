@@ -1,4 +1,4 @@
-//! Which parts of a segment object a read needs (pure).
+//! Computes which parts of a segment object a read needs, without any I/O.
 
 use std::ops::Range;
 
@@ -7,23 +7,23 @@ use uuid::Uuid;
 
 use crate::manifest::SegmentEntry;
 
-/// A part of a segment object that is fetched and cached as one.
+/// A part of a segment object that is fetched and cached as a unit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum Part {
     /// Chunk of the batches, by its number.
     Chunk(u32),
-    /// All that follows the batches.
+    /// The indexes and footer after the batches.
     Tail,
-    /// The whole of a small object.
+    /// An entire small object.
     Whole,
 }
 
-/// Key of a part in the cache: never reused, as the upload's UUID is in it.
+/// The cache key of a part. It contains the upload's UUID, so it is never reused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct ChunkKey {
     pub(crate) uuid: Uuid,
     pub(crate) part: Part,
-    /// Chunks of another size are other chunks.
+    /// Included because a different chunk size gives different chunks.
     pub(crate) chunk_bytes: u32,
 }
 
@@ -61,17 +61,17 @@ impl Code for ChunkKey {
     }
 }
 
-/// How one segment's object is cut.
+/// How a segment object is divided into chunks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Cut {
+pub(crate) struct ChunkLayout {
     pub(crate) uuid: Uuid,
     pub(crate) log_bytes: u64,
     pub(crate) object_bytes: u64,
-    /// Size of the chunks: a multiple of the blocks that have checksums.
+    /// Size of a chunk, a multiple of the checksum block size.
     pub(crate) chunk_bytes: u64,
 }
 
-impl Cut {
+impl ChunkLayout {
     pub(crate) fn of(entry: &SegmentEntry, chunk_bytes: u64) -> Self {
         let block = u64::from(entry.block_bytes.max(1));
         let limit = u64::from(u32::MAX) / block * block;
@@ -84,7 +84,7 @@ impl Cut {
         }
     }
 
-    /// A small object is fetched in one request, indexes and all.
+    /// Returns `true` if the object, including its indexes, is small enough to fetch as one part.
     pub(crate) fn is_whole(&self) -> bool {
         self.object_bytes <= self.chunk_bytes
     }
@@ -97,7 +97,7 @@ impl Cut {
         }
     }
 
-    /// The part that holds the batches' byte at `position`, and where it begins.
+    /// Returns the part that contains `position`, and the start position of that part.
     pub(crate) fn part_at(&self, position: u64) -> (Part, u64) {
         if self.is_whole() {
             return (Part::Whole, 0);
@@ -106,7 +106,7 @@ impl Cut {
         (Part::Chunk(number as u32), number * self.chunk_bytes)
     }
 
-    /// The bytes of the object that a part is.
+    /// Returns the byte range of a part within the object.
     pub(crate) fn range(&self, part: Part) -> Range<u64> {
         match part {
             Part::Whole => 0..self.object_bytes,
@@ -118,7 +118,7 @@ impl Cut {
         }
     }
 
-    /// The parts with the bytes from `position` on, `bytes` of them at most.
+    /// Returns the parts that cover up to `bytes` bytes starting at `position`.
     pub(crate) fn parts(&self, position: u64, bytes: u64) -> Vec<Part> {
         let end = position.saturating_add(bytes.max(1)).min(self.log_bytes);
         if position >= end {
@@ -139,41 +139,41 @@ mod tests {
     use super::*;
     use crate::manifest::tests_support::entry;
 
-    fn cut(log_bytes: u64, chunk_bytes: u64) -> Cut {
+    fn layout(log_bytes: u64, chunk_bytes: u64) -> ChunkLayout {
         let mut entry = entry(0, 9);
         (entry.log_bytes, entry.object_bytes, entry.block_bytes) = (log_bytes, log_bytes + 50, 64);
-        Cut::of(&entry, chunk_bytes)
+        ChunkLayout::of(&entry, chunk_bytes)
     }
 
     #[test]
     fn chunks_are_whole_blocks_and_cover_the_batches_once() {
-        assert_eq!(cut(1000, 100).chunk_bytes, 64);
-        assert_eq!(cut(1000, 1).chunk_bytes, 64);
+        assert_eq!(layout(1000, 100).chunk_bytes, 64);
+        assert_eq!(layout(1000, 1).chunk_bytes, 64);
         for (log_bytes, chunk) in [(1, 64), (64, 64), (65, 64), (1000, 128), (1024, 128)] {
-            let cut = cut(log_bytes, chunk);
+            let layout = layout(log_bytes, chunk);
             let mut at = 0;
-            for part in cut.parts(0, u64::MAX) {
+            for part in layout.parts(0, u64::MAX) {
                 if part != Part::Whole {
-                    assert_eq!(cut.range(part).start, at);
-                    assert_eq!(cut.part_at(at), (part, at));
-                    at = cut.range(part).end;
+                    assert_eq!(layout.range(part).start, at);
+                    assert_eq!(layout.part_at(at), (part, at));
+                    at = layout.range(part).end;
                 }
             }
-            assert!(cut.is_whole() || at == log_bytes);
-            assert!(cut.parts(log_bytes, 5).is_empty());
+            assert!(layout.is_whole() || at == log_bytes);
+            assert!(layout.parts(log_bytes, 5).is_empty());
         }
-        assert_eq!(cut(1000, 128).parts(130, 10), vec![Part::Chunk(1)]);
+        assert_eq!(layout(1000, 128).parts(130, 10), vec![Part::Chunk(1)]);
         assert_eq!(
-            cut(1000, 128).parts(250, 10),
+            layout(1000, 128).parts(250, 10),
             vec![Part::Chunk(1), Part::Chunk(2)]
         );
-        assert_eq!(cut(1000, 2048).parts(250, 10), vec![Part::Whole]);
+        assert_eq!(layout(1000, 2048).parts(250, 10), vec![Part::Whole]);
     }
 
     #[test]
-    fn keys_are_coded_as_they_are() {
+    fn chunk_keys_round_trip() {
         for part in [Part::Chunk(7), Part::Tail, Part::Whole] {
-            let key = cut(1000, 128).key(part);
+            let key = layout(1000, 128).key(part);
             let mut bytes = Vec::new();
             key.encode(&mut bytes).unwrap();
             assert_eq!(bytes.len(), key.estimated_size());

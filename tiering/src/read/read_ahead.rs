@@ -1,9 +1,10 @@
-//! What each sequential reader of a partition will want next, fetched before it asks.
+//! Prefetches chunks for the sequential readers of a partition.
 //!
-//! A reader is known by the offset at which its last read ended. Its window begins with two chunks,
-//! doubles whenever it had to wait, crosses segment borders, and holds its chunks itself, so that
-//! read-ahead works with a small cache or none. All windows of the broker share one budget; chunks
-//! of a reader that stays away are let go by a task that ends with the last of them.
+//! A reader is identified by the offset at which its last read ended. Its window starts at two
+//! chunks, doubles whenever the reader has to wait, and crosses segment boundaries. The window
+//! holds its own chunks, so read-ahead also works with a small cache or without one. All windows of
+//! the broker share one budget. A background task releases the chunks of idle readers, and exits
+//! when no reader is left.
 
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
@@ -21,13 +22,14 @@ use crate::error::TieringError;
 use crate::key::PartitionKeys;
 use crate::manifest::ManifestView;
 
-/// Readers of one partition that are told apart.
+/// Maximum number of readers tracked per partition.
 const MAX_STREAMS: usize = 16;
-/// Parts that one reader holds at most: of small segments many fit into its window, each a request of its own.
+/// Maximum number of parts per reader. Many small segments fit into a window, and each costs a
+/// request.
 const MAX_PARTS: usize = 64;
-/// Reads in a row before anything is fetched ahead of a reader of little.
-const SEQUENTIAL: u32 = 2;
-/// Chunks that the window begins with.
+/// Number of consecutive small reads after which read-ahead starts.
+const MIN_SEQUENTIAL_READS: u32 = 2;
+/// Initial window size, in chunks.
 const FIRST_CHUNKS: u64 = 2;
 const IDLE: Duration = Duration::from_secs(10);
 
@@ -35,20 +37,20 @@ const IDLE: Duration = Duration::from_secs(10);
 #[derive(Debug)]
 pub(crate) struct Stream {
     next_offset: Offset,
-    /// Where `next_offset` lies, if the last read ended inside a segment.
+    /// The segment and byte position of `next_offset`, if the last read ended inside a segment.
     at: Option<(Uuid, u64)>,
     reads: u32,
     window: u64,
     held: Vec<Held>,
     used: Instant,
-    /// The last read did not come to its end, as its request timed out.
-    was_cut_off: bool,
+    /// Whether the last read was cancelled because its request timed out.
+    was_cancelled: bool,
 }
 
 #[derive(Debug)]
 struct Held {
     key: ChunkKey,
-    place: (Offset, u32),
+    sort_key: (Offset, u32),
     handle: ChunkHandle,
     _permit: BytePermit,
 }
@@ -77,33 +79,33 @@ impl Stream {
             window: 0,
             held: Vec::new(),
             used: now,
-            was_cut_off: false,
+            was_cancelled: false,
         }
     }
 
-    /// Position in `segment` of the batch that the reader wants next, if known.
+    /// Returns the position in `segment` of the reader's next batch, if known.
     pub(crate) fn position_in(&self, segment: &SegmentRef) -> Option<u64> {
         self.at
             .filter(|(uuid, _)| *uuid == segment.entry.uuid)
             .map(|(_, position)| position)
     }
 
-    /// A chunk that the reader holds.
+    /// Returns the chunk if the reader holds it.
     pub(crate) fn held(&self, segment: &SegmentRef, part: Part) -> Option<ChunkHandle> {
-        let key = segment.cut.key(part);
+        let key = segment.layout.key(part);
         let held = self.held.iter().find(|held| held.key == key)?;
         Some(held.handle.clone())
     }
 
-    /// Keeps only what lies at or behind a part of a segment.
-    fn let_go_before(&mut self, segment: &SegmentRef, part: Part) {
-        let here = place(segment, part);
-        self.held.retain(|held| held.place >= here);
+    /// Releases all chunks before `part` of `segment`.
+    fn release_before(&mut self, segment: &SegmentRef, part: Part) {
+        let here = sort_key(segment, part);
+        self.held.retain(|held| held.sort_key >= here);
     }
 }
 
-/// Order of parts in the log: segment, then chunk.
-fn place(segment: &SegmentRef, part: Part) -> (Offset, u32) {
+/// Returns a key that sorts parts in log order: by segment, then by chunk.
+fn sort_key(segment: &SegmentRef, part: Part) -> (Offset, u32) {
     let number = match part {
         Part::Chunk(number) => number,
         Part::Whole | Part::Tail => 0,
@@ -121,37 +123,36 @@ impl ReadAhead {
         })
     }
 
-    /// The reader that continues at `offset`, or a new one.
-    pub(crate) fn begin(self: &Arc<Self>, offset: Offset) -> Reading {
+    /// Starts a read with the reader that stopped at `offset`, or with a new reader.
+    pub(crate) fn begin(self: &Arc<Self>, offset: Offset) -> ActiveRead {
         let mut streams = self.streams.lock();
         let known = streams.idle.iter();
         let known = known.clone().position(|s| s.next_offset == offset);
         let stream = known.map(|at| streams.idle.swap_remove(at));
-        Reading {
+        ActiveRead {
             stream: stream.unwrap_or_else(|| Stream::new(offset, self.clock.instant())),
             readers: Arc::clone(self),
         }
     }
 
-    /// Ends a read: the next one of this reader will begin at `next_offset`, which lies at
-    /// `position` of `segment`. Fetches ahead if it was sequential so far.
+    /// Records where a read ended, and prefetches if the reader is sequential.
     pub(crate) async fn end(
         self: &Arc<Self>,
-        mut reading: Reading,
+        mut reading: ActiveRead,
         fetcher: &Fetcher,
         keys: &PartitionKeys,
         view: &ManifestView,
-        read: Ended<'_>,
+        read: ReadEnd<'_>,
     ) -> Result<(), TieringError> {
         let mut stream = reading.take();
         stream.next_offset = read.next_offset;
         stream.at = None;
         stream.reads = stream.reads.saturating_add(1);
         stream.used = self.clock.instant();
-        let chunk = read.segment.cut.chunk_bytes;
-        let is_sequential = stream.reads >= SEQUENTIAL || read.took_a_lot;
+        let chunk = read.segment.layout.chunk_bytes;
+        let is_sequential = stream.reads >= MIN_SEQUENTIAL_READS || read.is_large;
         if is_sequential {
-            let grown = if read.waited || std::mem::take(&mut stream.was_cut_off) {
+            let grown = if read.waited || std::mem::take(&mut stream.was_cancelled) {
                 stream.window.saturating_mul(2)
             } else {
                 stream.window
@@ -159,21 +160,21 @@ impl ReadAhead {
             let widest = self.max_window.max(chunk);
             stream.window = grown.clamp(widest.min(chunk * FIRST_CHUNKS), widest);
         }
-        if read.position < read.segment.cut.log_bytes {
+        if read.position < read.segment.layout.log_bytes {
             stream.at = Some((read.segment.entry.uuid, read.position));
-            let (part, _) = read.segment.cut.part_at(read.position);
-            stream.let_go_before(read.segment, part);
-            // The chunk in which the reader stands is held, or each small read would fetch it; so
-            // are those that the read began and did not need.
-            let here = place(read.segment, part);
+            let (part, _) = read.segment.layout.part_at(read.position);
+            stream.release_before(read.segment, part);
+            // Hold the current chunk, or every small read would fetch it again. Also hold the
+            // chunks that this read requested but did not need.
+            let here = sort_key(read.segment, part);
             for (part, handle) in &read.handles {
-                if place(read.segment, *part) >= here {
+                if sort_key(read.segment, *part) >= here {
                     self.hold(&mut stream, read.segment, *part, || handle.clone());
                 }
             }
         } else {
             let done = read.segment.entry.base_offset;
-            stream.held.retain(|held| held.place.0 > done);
+            stream.held.retain(|held| held.sort_key.0 > done);
         }
         if is_sequential && self.max_window > 0 {
             self.fetch_ahead(&mut stream, fetcher, keys, view, &read)
@@ -189,16 +190,18 @@ impl ReadAhead {
         fetcher: &Fetcher,
         keys: &PartitionKeys,
         view: &ManifestView,
-        read: &Ended<'_>,
+        read: &ReadEnd<'_>,
     ) -> Result<(), TieringError> {
-        let chunk = read.segment.cut.chunk_bytes;
-        // At least two runs are on their way at any time once the window is wide.
+        let chunk = read.segment.layout.chunk_bytes;
+        // A run is a group of chunks fetched in one request. Limit it to half the window, so that
+        // two runs can be in flight.
         let run = fetcher.run_bytes.min(stream.window / 2).max(chunk);
         let reach = stream.window + run - chunk;
         let (missing, has_more) = missing(stream, fetcher, keys, view, read, reach).await?;
         let bytes: u64 = missing.iter().map(|missing| missing.bytes).sum();
         let is_urgent = missing.first().is_some_and(|m| m.ahead < stream.window / 2);
-        // Chunks gather until they make a run, unless the reader comes near or none will follow.
+        // Delay the prefetch until it fills a whole run, unless the reader needs the chunks soon or
+        // the tiered data ends.
         if run > chunk && bytes < run && has_more && !is_urgent {
             return Ok(());
         }
@@ -210,14 +213,14 @@ impl ReadAhead {
         Ok(())
     }
 
-    /// False when the budget is used up.
+    /// Fetches and holds a run of parts. Returns `false` if the budget is exhausted.
     fn hold_run(&self, stream: &mut Stream, fetcher: &Fetcher, run: &[Missing]) -> bool {
         let sizes: Vec<u64> = run.iter().map(|missing| missing.bytes).collect();
         let Some(first) = run.first() else {
             return true;
         };
         let Some(permits) = self.budget.try_acquire_each(&sizes) else {
-            // Better a single chunk than nothing for a reader that is about to wait.
+            // If the reader is about to wait, try to fetch at least one chunk.
             if run.len() > 1 && first.ahead < first.bytes {
                 self.hold_run(stream, fetcher, &run[..1]);
             }
@@ -228,8 +231,8 @@ impl ReadAhead {
         let handles = fetcher.parts(segment, &parts);
         for ((part, handle), permit) in parts.into_iter().zip(handles).zip(permits) {
             stream.held.push(Held {
-                key: segment.cut.key(part),
-                place: place(segment, part),
+                key: segment.layout.key(part),
+                sort_key: sort_key(segment, part),
                 handle,
                 _permit: permit,
             });
@@ -237,7 +240,7 @@ impl ReadAhead {
         true
     }
 
-    /// False when the budget is used up.
+    /// Holds one part. Returns `false` if the budget is exhausted.
     fn hold(
         &self,
         stream: &mut Stream,
@@ -245,19 +248,19 @@ impl ReadAhead {
         part: Part,
         handle: impl FnOnce() -> ChunkHandle,
     ) -> bool {
-        let key = segment.cut.key(part);
+        let key = segment.layout.key(part);
         if stream.held.iter().any(|held| held.key == key) {
             return true;
         }
-        let range = segment.cut.range(part);
+        let range = segment.layout.range(part);
         let Some(permit) = self.budget.try_acquire(range.end - range.start) else {
             return false;
         };
         let handle = handle();
-        let place = place(segment, part);
+        let sort_key = sort_key(segment, part);
         stream.held.push(Held {
             key,
-            place,
+            sort_key,
             handle,
             _permit: permit,
         });
@@ -282,12 +285,12 @@ impl ReadAhead {
             if tokio::runtime::Handle::try_current().is_ok() {
                 streams.reaping = true;
                 let reap = reap(Arc::downgrade(self), self.clock.clone());
-                strandline_env::spawn("let go of idle readers", reap);
+                strandline_env::spawn("release idle readers", reap);
             }
         }
     }
 
-    fn let_go_of_idle(&self) -> bool {
+    fn release_idle(&self) -> bool {
         let mut streams = self.streams.lock();
         let is_used = |stream: &Stream| self.clock.since(stream.used) < IDLE;
         streams.idle.retain(is_used);
@@ -296,15 +299,15 @@ impl ReadAhead {
     }
 }
 
-/// A read under way. If its request times out, the reader keeps its place and its window: the next request continues,
-/// otherwise a slow store would never be read ahead.
+/// A read in progress. If its request times out, the reader keeps its position and window for the
+/// next request. Otherwise read-ahead would never take effect on a slow store.
 #[derive(Debug)]
-pub(crate) struct Reading {
+pub(crate) struct ActiveRead {
     stream: Stream,
     readers: Arc<ReadAhead>,
 }
 
-impl Reading {
+impl ActiveRead {
     /// Takes the reader out, for [`ReadAhead::end`].
     fn take(&mut self) -> Stream {
         let offset = self.stream.next_offset;
@@ -313,7 +316,7 @@ impl Reading {
     }
 }
 
-impl std::ops::Deref for Reading {
+impl std::ops::Deref for ActiveRead {
     type Target = Stream;
 
     fn deref(&self) -> &Stream {
@@ -321,24 +324,24 @@ impl std::ops::Deref for Reading {
     }
 }
 
-impl Drop for Reading {
+impl Drop for ActiveRead {
     fn drop(&mut self) {
         let mut stream = self.take();
-        // One that was taken out is at its beginning.
+        // After `end`, only a placeholder with no reads is left here.
         if stream.reads > 0 {
-            stream.was_cut_off = true;
+            stream.was_cancelled = true;
             stream.used = self.readers.clock.instant();
             self.readers.keep(stream);
         }
     }
 }
 
-/// Ends when no reader is left, or the partition is gone.
+/// Releases idle readers periodically, until none is left or the partition is dropped.
 async fn reap(readers: Weak<ReadAhead>, clock: Clock) {
     loop {
         clock.sleep(IDLE / 2).await;
         match readers.upgrade() {
-            Some(readers) if readers.let_go_of_idle() => {}
+            Some(readers) if readers.release_idle() => {}
             _ => return,
         }
     }
@@ -354,26 +357,26 @@ struct Missing {
     ahead: u64,
 }
 
-/// What is missing of the next `reach` bytes, and whether the tier goes on behind them.
+/// Returns the missing parts within the next `reach` bytes, and whether more data may follow them.
 async fn missing(
     stream: &Stream,
     fetcher: &Fetcher,
     keys: &PartitionKeys,
     view: &ManifestView,
-    read: &Ended<'_>,
+    read: &ReadEnd<'_>,
     reach: u64,
 ) -> Result<(Vec<Missing>, bool), TieringError> {
     let mut found = Vec::new();
     let mut segment = read.segment.clone();
     let (mut position, mut ahead) = (read.position, 0);
     loop {
-        for part in segment.cut.parts(position, reach - ahead) {
-            let key = segment.cut.key(part);
+        for part in segment.layout.parts(position, reach - ahead) {
+            let key = segment.layout.key(part);
             if stream.held.iter().all(|held| held.key != key) {
                 if stream.held.len() + found.len() >= MAX_PARTS {
                     return Ok((found, true));
                 }
-                let range = segment.cut.range(part);
+                let range = segment.layout.range(part);
                 found.push(Missing {
                     segment: segment.clone(),
                     part,
@@ -382,7 +385,7 @@ async fn missing(
                 });
             }
         }
-        ahead += segment.cut.log_bytes.saturating_sub(position);
+        ahead += segment.layout.log_bytes.saturating_sub(position);
         if ahead >= reach {
             return Ok((found, true));
         }
@@ -395,7 +398,8 @@ async fn missing(
     }
 }
 
-/// Parts that one request can bring: of one segment, one behind the other, `run_bytes` together at most.
+/// Groups parts into runs that one request can fetch: consecutive chunks of one segment, up to
+/// `run_bytes` in total.
 fn runs(missing: &[Missing], run_bytes: u64) -> impl Iterator<Item = &[Missing]> {
     let mut bytes = 0;
     missing.chunk_by(move |a, b| {
@@ -414,15 +418,15 @@ fn runs(missing: &[Missing], run_bytes: u64) -> impl Iterator<Item = &[Missing]>
 
 /// How a read ended.
 #[derive(Debug)]
-pub(crate) struct Ended<'a> {
+pub(crate) struct ReadEnd<'a> {
     pub(crate) next_offset: Offset,
     pub(crate) segment: &'a SegmentRef,
     pub(crate) position: u64,
-    /// It got as much as a reader asks for who wants all there is.
-    pub(crate) took_a_lot: bool,
-    /// It had to wait for a chunk.
+    /// Whether the read was large enough to indicate a replay.
+    pub(crate) is_large: bool,
+    /// Whether the read had to wait for a chunk.
     pub(crate) waited: bool,
-    /// Chunks of the segment that were begun, from the one that was read last on.
+    /// The last chunk read, followed by the segment's later chunks that were already requested.
     pub(crate) handles: Vec<(Part, ChunkHandle)>,
 }
 
@@ -430,15 +434,15 @@ pub(crate) struct Ended<'a> {
 mod tests {
     use super::*;
     use crate::manifest::tests_support::entry;
-    use crate::read::plan::Cut;
+    use crate::read::plan::ChunkLayout;
 
     fn missing(base_offset: Offset, parts: &[Part]) -> Vec<Missing> {
         let entry = entry(base_offset, base_offset + 9);
-        let cut = Cut::of(&entry, 64);
+        let layout = ChunkLayout::of(&entry, 64);
         let segment = SegmentRef {
             entry: Arc::new(entry),
             key: "key".into(),
-            cut,
+            layout,
         };
         let missing = |part: &Part| Missing {
             segment: segment.clone(),
@@ -451,21 +455,21 @@ mod tests {
 
     // A request that times out drops its read.
     #[test]
-    fn a_reader_keeps_its_window_when_a_read_is_cut_off() {
+    fn reader_keeps_its_window_when_a_read_is_cancelled() {
         let readers = ReadAhead::new(ByteBudget::new(1000), 100, Clock::system());
         let mut reading = readers.begin(7);
         (reading.stream.reads, reading.stream.window) = (3, 64);
         drop(reading);
         let again = readers.begin(7);
         assert_eq!(
-            (again.reads, again.window, again.was_cut_off),
+            (again.reads, again.window, again.was_cancelled),
             (3, 64, true)
         );
-        assert_eq!(readers.begin(7).reads, 0, "it is in use");
+        assert_eq!(readers.begin(7).reads, 0, "the reader is already in use");
     }
 
     #[test]
-    fn a_run_is_of_one_segment_without_gaps_and_no_longer_than_it_may_be() {
+    fn runs_end_at_segment_boundaries_gaps_and_the_size_limit() {
         use Part::{Chunk, Whole};
         let mut all = missing(0, &[Chunk(1), Chunk(2), Chunk(3), Chunk(4), Chunk(6)]);
         all.extend(missing(10, &[Chunk(7), Chunk(8)]));

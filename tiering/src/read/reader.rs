@@ -1,5 +1,4 @@
-//! One read: whole batches from the one that holds an offset, through as many segments as fit.
-//! Rules: F-4, F-64, F-66, S-15.
+//! Reads whole batches from the chunks of one segment. Rules: F-4, F-64, F-66, S-15.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -16,10 +15,10 @@ use super::plan::Part;
 use super::read_ahead::Stream;
 use crate::error::TieringError;
 
-/// Chunks of one read that are fetched at the same time.
+/// Maximum number of chunks that one read fetches concurrently.
 const PARALLEL_CHUNKS: usize = 8;
 
-/// The chunk that is being walked.
+/// The chunk being read.
 #[derive(Debug)]
 struct Current {
     part: Part,
@@ -28,7 +27,7 @@ struct Current {
     handle: ChunkHandle,
 }
 
-/// Walks the batches of one segment.
+/// Iterates over the batches of one segment.
 pub(crate) struct SegmentReader<'a> {
     fetcher: &'a Fetcher,
     segment: &'a SegmentRef,
@@ -37,7 +36,7 @@ pub(crate) struct SegmentReader<'a> {
     next_offset: Offset,
     started: VecDeque<(Part, ChunkHandle, bool)>,
     current: Option<Current>,
-    /// A chunk was not there when it was needed.
+    /// Whether the reader had to wait for a chunk.
     pub(crate) waited: bool,
 }
 
@@ -61,7 +60,7 @@ impl<'a> SegmentReader<'a> {
         }
     }
 
-    /// Starts fetching what a read needs; true when it can begin without waiting.
+    /// Starts fetching the chunks for a read. Returns `true` if the read can start without waiting.
     pub(crate) fn begin(&mut self, into: &Collector) -> bool {
         if self.started.is_empty() {
             self.start(into.wanted());
@@ -74,25 +73,25 @@ impl<'a> SegmentReader<'a> {
     /// before [`SegmentReader::position`].
     pub(crate) async fn collect(&mut self, into: &mut Collector) -> Result<(), TieringError> {
         self.begin(into);
-        while self.position < self.segment.cut.log_bytes && !into.full {
+        while self.position < self.segment.layout.log_bytes && !into.full {
             if let Some(run) = self.run_in_chunk(into).await? {
                 into.read.parts.push(run);
                 continue;
             }
-            if into.full || self.position >= self.segment.cut.log_bytes {
+            if into.full || self.position >= self.segment.layout.log_bytes {
                 return Ok(());
             }
-            self.stitch(into).await?;
+            self.collect_spanning_batch(into).await?;
         }
         Ok(())
     }
 
-    /// The next batch, whole; `None` at the end of the segment.
+    /// Returns the next batch that `wanted` accepts, or `None` at the end of the segment.
     pub(crate) async fn next_batch(
         &mut self,
         wanted: impl Fn(&BatchHeader) -> bool,
     ) -> Result<Option<(BatchHeader, Bytes)>, TieringError> {
-        while self.position < self.segment.cut.log_bytes {
+        while self.position < self.segment.layout.log_bytes {
             let head = self.copy(self.position, BATCH_HEAD_BYTES as u64).await?;
             let header = self.header(&head)?;
             let at = self.position;
@@ -105,7 +104,7 @@ impl<'a> SegmentReader<'a> {
         Ok(None)
     }
 
-    /// The chunk that was read last, and those behind it that were begun.
+    /// Returns the last chunk read, followed by the later chunks that were already requested.
     pub(crate) fn into_handles(self) -> Vec<(Part, ChunkHandle)> {
         let current = self.current.map(|current| (current.part, current.handle));
         let started = self.started.into_iter();
@@ -115,11 +114,11 @@ impl<'a> SegmentReader<'a> {
             .collect()
     }
 
-    /// Starts fetching what a read of `bytes` needs.
+    /// Starts fetching the chunks for the next `bytes` bytes.
     fn start(&mut self, bytes: u64) {
         for part in self
             .segment
-            .cut
+            .layout
             .parts(self.position, bytes)
             .into_iter()
             .take(PARALLEL_CHUNKS)
@@ -129,7 +128,7 @@ impl<'a> SegmentReader<'a> {
         }
     }
 
-    /// And whether the reader held it already.
+    /// Returns a handle to the part, and whether the read-ahead window already held it.
     fn handle(&self, part: Part) -> (ChunkHandle, bool) {
         match self
             .stream
@@ -140,9 +139,9 @@ impl<'a> SegmentReader<'a> {
         }
     }
 
-    /// The chunk with the byte at `position`, and the position of its first byte.
+    /// Returns the start position and the bytes of the chunk that contains `position`.
     async fn chunk_at(&mut self, position: u64) -> Result<(u64, Bytes), TieringError> {
-        let (part, start) = self.segment.cut.part_at(position);
+        let (part, start) = self.segment.layout.part_at(position);
         if let Some(current) = self.current.as_ref().filter(|current| current.part == part) {
             return Ok((current.start, current.bytes.clone()));
         }
@@ -160,12 +159,12 @@ impl<'a> SegmentReader<'a> {
         self.waited |= !handle.is_ready();
         let whole = match handle.get().await {
             Ok(bytes) => bytes,
-            // It was fetched ahead, perhaps in worse times.
+            // The prefetch failed, but the store may have recovered since then.
             Err(_) if held => self.fetcher.part(self.segment, part).get().await?,
             Err(error) => return Err(error),
         };
-        // A whole object has its indexes behind the batches.
-        let log = self.segment.cut.log_bytes - start;
+        // Exclude the indexes, which follow the batches in a whole object.
+        let log = self.segment.layout.log_bytes - start;
         let end = usize::try_from(log).unwrap_or(usize::MAX).min(whole.len());
         let bytes = whole.slice(..end);
         let handle = ChunkHandle::Ready(whole);
@@ -178,7 +177,7 @@ impl<'a> SegmentReader<'a> {
         Ok((start, bytes))
     }
 
-    /// Batches from the position on that lie in one chunk, as one piece of it.
+    /// Returns the next batches that are entirely within the current chunk, as one piece.
     async fn run_in_chunk(&mut self, into: &mut Collector) -> Result<Option<Bytes>, TieringError> {
         let (start, chunk) = self.chunk_at(self.position).await?;
         let at = |position: u64| usize::try_from(position - start).unwrap_or(usize::MAX);
@@ -190,7 +189,7 @@ impl<'a> SegmentReader<'a> {
             let header = match self.header(rest) {
                 Ok(header) => header,
                 Err(error) if run.is_empty() => return Err(error),
-                // What lies before it is good; it is met again.
+                // Return the good batches first. The next call reports the error.
                 Err(_) => break,
             };
             let size = header.size_in_bytes();
@@ -205,11 +204,11 @@ impl<'a> SegmentReader<'a> {
             self.position += size as u64;
             self.next_offset = header.next_offset();
         }
-        Ok((!run.is_empty()).then(|| piece(&chunk, run, &self.fetcher.answer_budget)))
+        Ok((!run.is_empty()).then(|| piece(&chunk, run, &self.fetcher.response_budget)))
     }
 
-    /// The batch at the position, which spans chunks.
-    async fn stitch(&mut self, into: &mut Collector) -> Result<(), TieringError> {
+    /// Collects the next batch, which spans several chunks.
+    async fn collect_spanning_batch(&mut self, into: &mut Collector) -> Result<(), TieringError> {
         let head = self.copy(self.position, BATCH_HEAD_BYTES as u64).await?;
         let header = self.header(&head)?;
         let size = header.size_in_bytes() as u64;
@@ -218,7 +217,7 @@ impl<'a> SegmentReader<'a> {
             Choice::Stop => return Ok(()),
             Choice::Take => {
                 if let Err(error) = self.take(size, into).await {
-                    into.back_to(before);
+                    into.rewind(before);
                     return Err(error);
                 }
             }
@@ -229,14 +228,14 @@ impl<'a> SegmentReader<'a> {
         Ok(())
     }
 
-    /// The batch of `size` bytes at the position, in as many pieces as chunks that it lies in.
+    /// Appends the next `size` bytes to the collector, one piece per chunk.
     async fn take(&mut self, size: u64, into: &mut Collector) -> Result<(), TieringError> {
         let mut at = self.position;
         let end = at.saturating_add(size);
         while at < end {
             let (chunk, range) = self.within(at, end).await?;
             at += range.len() as u64;
-            let piece = piece(&chunk, range, &self.fetcher.answer_budget);
+            let piece = piece(&chunk, range, &self.fetcher.response_budget);
             into.read.parts.push(piece);
         }
         Ok(())
@@ -257,11 +256,11 @@ impl<'a> SegmentReader<'a> {
         Ok(out.freeze())
     }
 
-    /// The chunk with the byte at `from`, and where in it the bytes from there on lie, up to `end` or its own end;
-    /// at least one.
+    /// Returns the chunk that contains `from`, and the range within it that overlaps `from..end`.
+    /// The range is never empty.
     async fn within(&mut self, from: u64, end: u64) -> Result<(Bytes, Range<usize>), TieringError> {
-        if end > self.segment.cut.log_bytes {
-            return Err(self.corrupt("a batch reaches behind the end"));
+        if end > self.segment.layout.log_bytes {
+            return Err(self.corrupt("a batch extends past the end of the segment"));
         }
         let (start, chunk) = self.chunk_at(from).await?;
         let at = usize::try_from(from - start).unwrap_or(usize::MAX);
@@ -273,7 +272,8 @@ impl<'a> SegmentReader<'a> {
         Ok((chunk, at..at + len))
     }
 
-    /// The checksums of the blocks were right, so what is wrong here was wrong when it was uploaded.
+    /// Parses and checks a batch header. The block checksums matched, so any error here already
+    /// existed at upload.
     fn header(&self, bytes: &[u8]) -> Result<BatchHeader, TieringError> {
         let header = BatchHeader::parse(bytes).map_err(|error| self.corrupt(&error.to_string()))?;
         let entry = &self.segment.entry;

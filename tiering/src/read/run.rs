@@ -1,9 +1,10 @@
-//! Several chunks that follow each other, in one request.
+//! Fetches a run of consecutive chunks in one request.
 //!
-//! A request costs the store, and who pays for it, as much as some megabytes of data. What is fetched ahead of a
-//! sequential reader therefore comes in runs of chunks; each chunk is handed on as soon as it is there.
+//! One request costs as much as several megabytes of data, both in load on the store and in fees.
+//! Read-ahead therefore fetches runs of chunks. Each chunk is delivered as soon as it arrives.
 //!
-//! **Retries**: none for a run. A chunk that it did not bring is fetched on its own, with all repetition.
+//! **Retries**: a run is not retried. Its missing chunks are fetched separately, with the usual
+//! retries.
 
 use std::sync::Arc;
 
@@ -15,16 +16,18 @@ use super::chunk_cache::ChunkHandle;
 use super::fill::{Fetcher, SegmentRef};
 use super::plan::Part;
 
-/// The bytes of one chunk, when the run has got there; an error when it will not.
+/// Receives one chunk of a run, or an error if the run fails before that chunk.
 pub(crate) type Piece = oneshot::Receiver<RangeRead>;
 
 impl Fetcher {
-    /// The bytes of chunks that follow each other; those that are nowhere yet come in as few requests as possible.
+    /// Returns handles to consecutive chunks. Fetches the uncached chunks in as few requests as
+    /// possible.
     pub(crate) fn parts(&self, segment: &SegmentRef, parts: &[Part]) -> Vec<ChunkHandle> {
         let mut handles = Vec::with_capacity(parts.len());
         let mut rest = parts;
         while let [first, ..] = rest {
-            let is_absent = |part: &&Part| !self.cache.is_near(&segment.cut.key(**part));
+            let is_absent =
+                |part: &&Part| !self.cache.is_cached_or_pending(&segment.layout.key(**part));
             let absent = rest.iter().take_while(is_absent).count();
             if absent > 1 {
                 handles.extend(self.run(segment, &rest[..absent]));
@@ -43,19 +46,20 @@ impl Fetcher {
         let handles = handles
             .map(|(part, piece)| self.part_of_run(segment, *part, piece))
             .collect();
-        let starts = parts.iter().map(|part| segment.cut.range(*part).start);
-        let ends = parts.iter().map(|part| segment.cut.range(*part).end);
+        let starts = parts.iter().map(|part| segment.layout.range(*part).start);
+        let ends = parts.iter().map(|part| segment.layout.range(*part).end);
         let start = starts.min().unwrap_or_default();
         let end = ends.max().unwrap_or_default();
         let (fetcher, key) = (self.clone(), Arc::clone(&segment.key));
-        let piece_bytes = segment.cut.chunk_bytes;
+        let piece_bytes = segment.layout.chunk_bytes;
         strandline_env::spawn("fetch a run of chunks", async move {
-            // One share for all, as chunks that each held theirs would wait for a run that gets none.
+            // Take one permit for the whole run. Chunks with their own permits could exhaust the
+            // budget while they wait for the run.
             let _share = fetcher.fill_budget.acquire(end - start).await;
             let senders = Mutex::new(senders.into_iter());
             let deliver = |read: RangeRead| {
                 if let Some(sender) = senders.lock().next() {
-                    // Nobody waits if somebody else brought the chunk meanwhile.
+                    // The receiver is gone if another fetch delivered the chunk first.
                     let _ = sender.send(read);
                 }
             };
@@ -63,7 +67,7 @@ impl Fetcher {
                 .bucket
                 .get_pieces(&key, start..end, piece_bytes, &deliver);
             if let Err(error) = fetched.await {
-                tracing::debug!(%key, %error, "a run of chunks failed, they are fetched one by one");
+                tracing::debug!(%key, %error, "multi-chunk request failed; fetching the chunks separately");
             }
         });
         handles

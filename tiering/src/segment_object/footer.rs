@@ -1,18 +1,21 @@
-//! The footer of a segment object and the fixed trailer behind it: lengths, checksums, version.
+//! Encodes and decodes the footer and the fixed-size trailer of a segment object.
 
 use bytes::{BufMut, Bytes, BytesMut};
 use strandline_types::{Offset, TopicId};
 
-use crate::wire::{DecodeError, FormatVersion, Reader, TaggedFields, VERSION, seal, unseal};
+use crate::wire::{
+    DecodeError, FormatVersion, Reader, TaggedFields, VERSION, append_checksum, verify_checksum,
+};
 
-/// Bytes of the trailer: length of the footer, version, oldest reader, magic.
+/// Size of the trailer, which holds the footer length, the version, the oldest reader version and
+/// the magic.
 pub(crate) const TRAILER_BYTES: usize = 16;
 const MAGIC: &[u8; 8] = b"SLSEGOBJ";
 const CONTIGUOUS: u16 = 1;
-/// Version 1 cannot read what this version writes.
+/// Oldest format version that can read the objects that this program writes.
 const OLDEST_READER: u16 = 2;
 
-/// The kinds of section behind the batches; others are skipped.
+/// The kinds of section after the batches. Readers skip unknown kinds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(u16)]
 pub(crate) enum SectionKind {
@@ -24,7 +27,7 @@ pub(crate) enum SectionKind {
     BlockChecksums = 6,
 }
 
-/// One section: they follow each other without gaps.
+/// Describes one section. Sections are stored back to back.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Section {
     pub(crate) kind: u16,
@@ -32,7 +35,7 @@ pub(crate) struct Section {
     pub(crate) crc: u32,
 }
 
-/// What the footer says.
+/// The footer of a segment object.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Footer {
     pub(crate) topic_id: TopicId,
@@ -53,7 +56,7 @@ pub(crate) struct Footer {
 }
 
 impl Footer {
-    /// Footer and trailer.
+    /// Encodes the footer and the trailer.
     pub(crate) fn encode(&self) -> Bytes {
         let mut out = BytesMut::new();
         out.put_u16(if self.contiguous { CONTIGUOUS } else { 0 });
@@ -74,7 +77,7 @@ impl Footer {
         }
         out.put_i64(self.records.map_or(-1, |n| i64::try_from(n).unwrap_or(-1)));
         self.tagged.encode(&mut out);
-        let mut out = BytesMut::from(seal(out));
+        let mut out = BytesMut::from(append_checksum(out));
         let len = out.len() as u32;
         out.put_u32(len);
         out.put_u16(VERSION);
@@ -83,8 +86,8 @@ impl Footer {
         out.freeze()
     }
 
-    /// Reads the footer at the end of `tail`, which is the end of an object or all of it. Answers
-    /// the footer and the bytes that it and the trailer take.
+    /// Decodes the footer from `tail`, which is a suffix of the object or the whole object. Returns
+    /// the footer and its encoded size including the trailer.
     pub(crate) fn decode(tail: &[u8]) -> Result<(Self, usize), DecodeError> {
         let (front, trailer) = tail
             .split_last_chunk::<TRAILER_BYTES>()
@@ -95,7 +98,7 @@ impl Footer {
         let oldest_reader = reader.u16("the oldest reader")?;
         if reader.take(8, "the magic")? != MAGIC {
             return Err(DecodeError::Invalid(
-                "it does not end as a segment object does".into(),
+                "it does not end with the magic of a segment object".into(),
             ));
         }
         let version = FormatVersion {
@@ -108,7 +111,7 @@ impl Footer {
             .len()
             .checked_sub(len)
             .ok_or(DecodeError::Short("the footer"))?;
-        let body = unseal(front.get(start..).unwrap_or_default())?;
+        let body = verify_checksum(front.get(start..).unwrap_or_default())?;
         let footer = Self::decode_body(body, version)?;
         Ok((footer, len + TRAILER_BYTES))
     }
@@ -147,7 +150,7 @@ impl Footer {
             return Err(DecodeError::Invalid("its block size is 0".into()));
         }
         if footer.base_offset < 0 || footer.last_offset < footer.base_offset {
-            return Err(DecodeError::Invalid("its offsets make no range".into()));
+            return Err(DecodeError::Invalid("its offset range is invalid".into()));
         }
         Ok(footer)
     }
@@ -181,7 +184,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_footer_reads_back() {
+    fn footer_round_trips() {
         let bytes = footer().encode();
         assert_eq!(Footer::decode(&bytes), Ok((footer(), bytes.len())));
         let mut longer = b"sections before it".to_vec();
@@ -190,14 +193,14 @@ pub(crate) mod tests {
     }
 
     proptest! {
-        // Damage is an error, never a panic and never another footer.
+        // Corruption must cause an error, never a panic or a different footer.
         #[test]
-        fn damage_is_seen(at in 0_usize..200, bit in 0_u8..8, cut in 0_usize..200) {
+        fn corruption_is_detected(at in 0_usize..200, bit in 0_u8..8, cut in 0_usize..200) {
             let good = footer().encode();
             let mut bad = good.to_vec();
             let at = at % bad.len();
             bad[at] ^= 1 << bit;
-            // The manifest has a checksum of the trailer too.
+            // Skip the version fields. Only the checksum in the manifest covers them.
             let versions = bad.len() - 12..bad.len() - 8;
             if !versions.contains(&at) {
                 prop_assert!(Footer::decode(&bad).is_err());
@@ -207,9 +210,9 @@ pub(crate) mod tests {
         }
 
         #[test]
-        fn anything_is_refused_without_panic(bytes in proptest::collection::vec(any::<u8>(), 0..300)) {
+        fn arbitrary_input_does_not_panic(bytes in proptest::collection::vec(any::<u8>(), 0..300)) {
             let _ = Footer::decode(&bytes);
-            // With a trailer that is right, and a length that fits.
+            // Add a valid trailer with a matching length.
             let mut framed = bytes.clone();
             framed.extend_from_slice(&crc32c::crc32c(&bytes).to_be_bytes());
             let len = framed.len() as u32;

@@ -1,4 +1,4 @@
-//! The indexes of a segment object, parsed and checked, and lookups in them.
+//! Parses, verifies and searches the indexes of a segment object.
 
 use bytes::Bytes;
 use strandline_types::Offset;
@@ -8,7 +8,7 @@ use super::writer::{ABORTED_BYTES, EPOCH_BYTES, INDEX_ENTRY_BYTES};
 use super::{AbortedTransaction, EpochStart};
 use crate::wire::{DecodeError, Reader};
 
-/// All but the batches of one segment object.
+/// Everything after the batches of a segment object.
 #[derive(Debug, Clone)]
 pub(crate) struct SegmentTail {
     pub(crate) footer: Footer,
@@ -21,8 +21,8 @@ pub(crate) struct SegmentTail {
 }
 
 impl SegmentTail {
-    /// Parses the end of an object, all that follows the batches (and possibly the batches, too).
-    /// Errors: damage anywhere in it, or a part of it missing.
+    /// Parses a suffix of an object, which must include everything after the batches. Fails if the
+    /// tail is corrupt or incomplete.
     pub(crate) fn parse(end: &Bytes) -> Result<Self, DecodeError> {
         let (footer, footer_bytes) = Footer::decode(end)?;
         let mut at = end.len() - footer_bytes;
@@ -35,7 +35,7 @@ impl SegmentTail {
             epochs: Vec::new(),
             producer_snapshot: Bytes::new(),
         };
-        // From the last to the first, as their ends are known.
+        // Parse backwards, because the last section ends where the footer starts.
         for section in footer.sections.iter().rev() {
             let length = usize::try_from(section.length).unwrap_or(usize::MAX);
             let start = at
@@ -51,7 +51,9 @@ impl SegmentTail {
         }
         let blocks = footer.log_bytes.div_ceil(u64::from(footer.block_bytes));
         if parsed.block_checksums.len() as u64 != blocks * 4 {
-            return Err(DecodeError::Invalid("it lacks checksums of blocks".into()));
+            return Err(DecodeError::Invalid(
+                "wrong number of block checksums".into(),
+            ));
         }
         Ok(parsed)
     }
@@ -84,7 +86,7 @@ impl SegmentTail {
         Ok(())
     }
 
-    /// Position of a batch at or before the one that holds `offset`.
+    /// Returns the position of the batch that contains `offset`, or of an earlier batch.
     pub(crate) fn position_for_offset(&self, offset: Offset) -> u64 {
         let relative = offset.saturating_sub(self.footer.base_offset);
         let Ok(relative) = u64::try_from(relative) else {
@@ -93,12 +95,12 @@ impl SegmentTail {
         last_position(&self.offset_index, |key| key <= relative)
     }
 
-    /// Position of a batch before which no record has a timestamp at or above `timestamp`.
+    /// Returns a batch position before which all records are older than `timestamp`.
     pub(crate) fn position_for_timestamp(&self, timestamp: i64) -> u64 {
         last_position(&self.time_index, |key| (key as i64) < timestamp)
     }
 
-    /// The index and checksums only, for the memory that stays.
+    /// Estimates the memory that the tail occupies in the cache.
     pub(crate) fn size_in_bytes(&self) -> usize {
         self.offset_index.len()
             + self.time_index.len()
@@ -108,8 +110,8 @@ impl SegmentTail {
             + 256
     }
 
-    /// Compares `bytes`, which lie at `position` of the batches, with the blocks' checksums. Both
-    /// ends must be borders of blocks, or the end of the batches.
+    /// Verifies `bytes`, which start at `position`, against the block checksums. They must start at
+    /// a block boundary, and end at a block boundary or at the end of the batches.
     pub(crate) fn verify(&self, position: u64, bytes: &[u8]) -> Result<(), DecodeError> {
         let block_bytes = self.footer.block_bytes;
         let first = (position / u64::from(block_bytes)) as usize;
@@ -130,7 +132,8 @@ impl SegmentTail {
     }
 }
 
-/// The position of the last entry whose key passes; keys grow, so those that pass come first.
+/// Returns the position in the last entry whose key satisfies `passes`, or 0. The keys are sorted,
+/// so matching entries come first.
 fn last_position(index: &[u8], passes: impl Fn(u64) -> bool) -> u64 {
     let (entries, _) = index.as_chunks::<INDEX_ENTRY_BYTES>();
     let word = |entry: &[u8; INDEX_ENTRY_BYTES], at: usize| {
@@ -182,7 +185,8 @@ mod tests {
     use super::*;
     use crate::segment_object::{Extras, SegmentObjectWriter, WriterOptions};
 
-    /// Batches of ten records from offset 100 on, at times that rise and fall, and their tail.
+    /// Builds an object and its tail. It has batches of ten records from offset 100, with unordered
+    /// timestamps.
     fn object(batches: usize, pieces: usize) -> (Bytes, SegmentTail) {
         let options = WriterOptions {
             block_bytes: 128,
@@ -213,9 +217,8 @@ mod tests {
         (log.freeze(), SegmentTail::parse(&tail).unwrap())
     }
 
-    // The pieces in which the bytes come make no difference.
     #[test]
-    fn the_tail_is_the_same_for_all_pieces() {
+    fn tail_does_not_depend_on_how_the_input_is_split() {
         let (whole, _) = object(40, usize::MAX);
         for pieces in [1, 7, 61, 128, 4096] {
             assert_eq!(object(40, pieces).0, whole);
@@ -223,13 +226,13 @@ mod tests {
     }
 
     #[test]
-    fn positions_are_at_or_before_what_is_sought() {
+    fn index_positions_are_at_or_before_the_target() {
         let (bytes, tail) = object(40, 4096);
         for offset in 90..600 {
             let position = tail.position_for_offset(offset) as usize;
             let header = BatchHeader::parse(&bytes[position..]).unwrap();
             assert!(header.base_offset <= offset.max(100));
-            // And not far before: an entry is due every 300 bytes.
+            // The position is close, because there is an index entry every 300 bytes.
             assert!(offset.clamp(100, 499) - header.base_offset < 50);
         }
         for timestamp in 0..70 {
@@ -246,15 +249,15 @@ mod tests {
     }
 
     proptest! {
-        // Any damage to the tail is an error and no panic.
+        // Corruption of the tail must cause an error, never a panic.
         #[test]
-        fn damage_is_seen(at in any::<prop::sample::Index>(), bit in 0_u8..8, cut in any::<prop::sample::Index>()) {
+        fn corruption_is_detected(at in any::<prop::sample::Index>(), bit in 0_u8..8, cut in any::<prop::sample::Index>()) {
             let (whole, tail) = object(20, 4096);
             let end = whole.slice(tail.footer.log_bytes as usize..);
             let mut bad = end.to_vec();
             let at = at.index(bad.len());
             bad[at] ^= 1 << bit;
-            // The manifest has a checksum of the trailer too.
+            // Skip the version fields. Only the checksum in the manifest covers them.
             let versions = bad.len() - 12..bad.len() - 8;
             prop_assert!(versions.contains(&at) || SegmentTail::parse(&bad.into()).is_err());
             prop_assert!(SegmentTail::parse(&end.slice(1 + cut.index(end.len())..)).is_err());
@@ -262,7 +265,7 @@ mod tests {
         }
 
         #[test]
-        fn damage_to_the_batches_is_seen(at in any::<prop::sample::Index>(), bit in 0_u8..8) {
+        fn corrupt_batches_are_detected(at in any::<prop::sample::Index>(), bit in 0_u8..8) {
             let (whole, tail) = object(20, 4096);
             let mut log = whole[..tail.footer.log_bytes as usize].to_vec();
             prop_assert!(tail.verify(0, &log).is_ok());

@@ -1,12 +1,12 @@
-//! Walks the batches of a segment as they stream by, in pieces of any size, and checks each:
-//! length, offsets, checksum (P-22 again, before the bytes leave this machine).
+//! Validates the length, offsets and checksum of each batch in a byte stream. This repeats P-22
+//! before the upload. The input may be split anywhere.
 
 use strandline_records::{BATCH_HEAD_BYTES, BatchHeader};
 use strandline_types::Offset;
 
-/// What the walker tells about a whole batch.
+/// A complete, validated batch.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Walked {
+pub(super) struct ValidatedBatch {
     pub(super) header: BatchHeader,
     /// Where the batch begins in the segment.
     pub(super) position: u64,
@@ -15,7 +15,7 @@ pub(super) struct Walked {
 #[derive(Debug)]
 pub(super) struct BatchWalker {
     head: [u8; BATCH_HEAD_BYTES],
-    have: usize,
+    head_len: usize,
     current: Option<(BatchHeader, usize, u32)>,
     position: u64,
     next_offset: Offset,
@@ -28,28 +28,28 @@ impl BatchWalker {
     pub(super) fn new(base_offset: Offset) -> Self {
         Self {
             head: [0; BATCH_HEAD_BYTES],
-            have: 0,
+            head_len: 0,
             current: None,
             position: 0,
             next_offset: base_offset,
         }
     }
 
-    /// Takes the next bytes; calls `each` with every batch that they complete.
+    /// Consumes the next bytes, and calls `each` for every batch that they complete.
     pub(super) fn push(
         &mut self,
         mut bytes: &[u8],
-        mut each: impl FnMut(Walked),
+        mut each: impl FnMut(ValidatedBatch),
     ) -> Result<(), String> {
         while !bytes.is_empty() || self.current.as_ref().is_some_and(|(_, left, _)| *left == 0) {
             match self.current.take() {
                 None => {
-                    let take = (BATCH_HEAD_BYTES - self.have).min(bytes.len());
+                    let take = (BATCH_HEAD_BYTES - self.head_len).min(bytes.len());
                     let (now, rest) = bytes.split_at(take);
-                    self.head[self.have..self.have + take].copy_from_slice(now);
-                    self.have += take;
+                    self.head[self.head_len..self.head_len + take].copy_from_slice(now);
+                    self.head_len += take;
                     bytes = rest;
-                    if self.have == BATCH_HEAD_BYTES {
+                    if self.head_len == BATCH_HEAD_BYTES {
                         self.begin()?;
                     }
                 }
@@ -75,7 +75,7 @@ impl BatchWalker {
         if header.base_offset < self.next_offset || header.last_offset_delta < 0 {
             let base = header.base_offset;
             return Err(format!(
-                "at byte {at}: offset {base} where {} is next",
+                "at byte {at}: found offset {base}, expected {}",
                 self.next_offset
             ));
         }
@@ -84,7 +84,7 @@ impl BatchWalker {
         Ok(())
     }
 
-    fn finish(&mut self, header: BatchHeader, crc: u32) -> Result<Walked, String> {
+    fn finish(&mut self, header: BatchHeader, crc: u32) -> Result<ValidatedBatch, String> {
         let position = self.position;
         if crc != header.crc {
             let base = header.base_offset;
@@ -92,17 +92,17 @@ impl BatchWalker {
                 "the batch at offset {base}, byte {position}, has a wrong CRC"
             ));
         }
-        self.have = 0;
+        self.head_len = 0;
         self.position += header.size_in_bytes() as u64;
         self.next_offset = header.next_offset();
-        Ok(Walked { header, position })
+        Ok(ValidatedBatch { header, position })
     }
 
-    /// The offset after the last batch, if no batch is half done.
+    /// Returns the offset after the last batch. Fails if that batch is incomplete.
     pub(super) fn end(&self) -> Result<Offset, String> {
-        if self.have != 0 {
+        if self.head_len != 0 {
             return Err(format!(
-                "the last batch, at byte {}, is not whole",
+                "the last batch, at byte {}, is incomplete",
                 self.position
             ));
         }

@@ -1,32 +1,32 @@
-//! Builds what follows the batches of a segment object while the batches stream by.
+//! Builds the indexes and footer of a segment object from a stream of batches.
 
 use bytes::{BufMut, Bytes, BytesMut};
 use strandline_types::{NO_TIMESTAMP, Offset, TopicId};
 
 use super::footer::{Footer, Section, SectionKind};
-use super::walker::{BatchWalker, Walked};
+use super::walker::{BatchWalker, ValidatedBatch};
 use super::{AbortedTransaction, EpochStart};
 use crate::wire::TaggedFields;
 
 /// How a segment object is written.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct WriterOptions {
-    /// Bytes under one checksum.
+    /// Size of a checksum block.
     pub(crate) block_bytes: u32,
     /// Bytes between two index entries.
     pub(crate) index_interval_bytes: u64,
 }
 
-/// What is known of the segment beside its batches.
+/// Segment metadata that is stored with the batches.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Extras {
     pub(crate) aborted: Vec<AbortedTransaction>,
-    /// Epochs that intersect the segment; from the batches themselves when empty.
+    /// Epochs that intersect the segment. If empty, they are derived from the batches.
     pub(crate) epochs: Vec<EpochStart>,
     pub(crate) producer_snapshot: Bytes,
 }
 
-/// What the whole object is.
+/// Describes a finished segment object.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct SegmentSummary {
     pub(crate) footer: Footer,
@@ -39,7 +39,7 @@ pub(crate) struct SegmentSummary {
     pub(crate) footer_bytes: u64,
 }
 
-/// Takes the batches in pieces of any size, then gives the tail.
+/// Consumes the batches in pieces of any size, then produces the tail.
 #[derive(Debug)]
 pub(crate) struct SegmentObjectWriter {
     options: WriterOptions,
@@ -73,17 +73,17 @@ impl SegmentObjectWriter {
         }
     }
 
-    /// Takes the next bytes of the segment. Errors: damage, in words.
+    /// Consumes the next bytes of the segment. An error describes the corruption found.
     pub(crate) fn push(&mut self, bytes: &[u8]) -> Result<(), String> {
         self.log_bytes += bytes.len() as u64;
         self.log_crc = crc32c::crc32c_append(self.log_crc, bytes);
         self.blocks.push(bytes);
         let index = &mut self.index;
-        self.walker.push(bytes, |walked| index.add(&walked))
+        self.walker.push(bytes, |batch| index.add(&batch))
     }
 
-    /// The bytes behind the batches, and what the object is now. Errors: no batch at all, the last
-    /// one not whole, or the batches reach above `next_offset`.
+    /// Returns the tail and a summary of the object. Fails if there are no batches, the last batch
+    /// is incomplete, or the batches extend past `next_offset`.
     pub(crate) fn finish(
         self,
         next_offset: Offset,
@@ -95,7 +95,7 @@ impl SegmentObjectWriter {
         }
         if end > next_offset {
             return Err(format!(
-                "its batches end at {end}, above its end {next_offset}"
+                "its batches end at {end}, past the end of the range at {next_offset}"
             ));
         }
         let epochs = if extras.epochs.is_empty() {
@@ -156,7 +156,7 @@ impl SegmentObjectWriter {
     }
 }
 
-/// The sparse indexes, and what else one learns from the headers.
+/// Builds the sparse indexes and collects statistics from the batch headers.
 #[derive(Debug)]
 struct IndexBuilder {
     interval: u64,
@@ -189,24 +189,25 @@ impl IndexBuilder {
         }
     }
 
-    fn add(&mut self, walked: &Walked) {
-        let header = &walked.header;
-        if walked.position >= self.next_entry_at {
-            // Greatest timestamp of all batches before this one: a search by time may begin here
-            // when it is below what is searched.
+    fn add(&mut self, batch: &ValidatedBatch) {
+        let header = &batch.header;
+        if batch.position >= self.next_entry_at {
+            // Store the greatest timestamp of all earlier batches. A search for a later timestamp
+            // can start here.
             self.times.put_i64(self.max_timestamp);
-            self.times.put_u64(walked.position);
+            self.times.put_u64(batch.position);
             self.offsets
                 .put_u64((header.base_offset - self.base_offset) as u64);
-            self.offsets.put_u64(walked.position);
-            self.next_entry_at = walked.position + self.interval;
+            self.offsets.put_u64(batch.position);
+            self.next_entry_at = batch.position + self.interval;
         }
         self.contiguous &= header.base_offset == self.next_offset;
         self.next_offset = header.next_offset();
         self.records += u64::try_from(header.record_count).unwrap_or(0);
         self.max_timestamp = self.max_timestamp.max(header.max_timestamp);
         if !header.attributes.has_delete_horizon() {
-            // With LogAppendTime the base is still the client's, whose clock may be ahead.
+            // With LogAppendTime, the base timestamp still comes from the client, whose clock may
+            // be ahead.
             let base = header.base_timestamp.min(header.max_timestamp);
             self.min_timestamp = Some(self.min_timestamp.map_or(base, |min| min.min(base)));
         }

@@ -1,4 +1,4 @@
-//! The chain: one winner, fencing, the same on every store.
+//! Tests of the manifest chain on each kind of store: commits, races, fencing and deletion.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +13,7 @@ async fn open(bucket: &Arc<strandline_bucket::Bucket>, epoch: i32) -> Leader {
 }
 
 #[tokio::test]
-async fn what_is_committed_is_there_for_the_next_process() {
+async fn committed_segments_are_visible_to_the_next_process() {
     for (bucket, _dir) in stores() {
         let log = Log::regular(11, 3);
         let first = open(&bucket, 0).await;
@@ -22,7 +22,7 @@ async fn what_is_committed_is_there_for_the_next_process() {
         let second = open(&bucket, 1).await;
         assert_eq!(second.highest_offset(), Some(log.next - 1));
         let view = second.view();
-        // Four make a sealed list.
+        // Every four segments form a sealed list.
         assert_eq!(
             (view.manifest().sealed.len(), view.manifest().inline.len()),
             (2, 3)
@@ -31,7 +31,7 @@ async fn what_is_committed_is_there_for_the_next_process() {
         let bytes: usize = log.batches().map(|b| b.size_in_bytes()).sum();
         assert_eq!(view.size_in_bytes(), bytes as u64);
         assert_eq!(view.manifest(), first.view().manifest());
-        // Each offset lies in the segment that says so, also in sealed lists.
+        // Each offset maps to the segment that contains it, including segments in sealed lists.
         for offset in 0..log.next {
             let entry = view.segment_for_offset(offset).await.unwrap().unwrap();
             assert!(entry.base_offset <= offset && offset <= entry.last_offset);
@@ -42,7 +42,7 @@ async fn what_is_committed_is_there_for_the_next_process() {
 
 // T-1
 #[tokio::test]
-async fn overlaps_and_gaps_are_refused() {
+async fn overlaps_and_gaps_are_rejected() {
     for (bucket, _dir) in stores() {
         let log = Log::regular(4, 2);
         let partition = open(&bucket, 0).await;
@@ -87,7 +87,7 @@ async fn a_deposed_leader_is_fenced() {
         new.upload(Arc::new(log.source(1)), log.next, 0)
             .await
             .unwrap();
-        // For good, and for every kind of change.
+        // Fencing is permanent and applies to every kind of change.
         assert!(matches!(
             old.take_over(9).await,
             Err(TieringError::Fenced { .. })
@@ -102,9 +102,8 @@ async fn a_deposed_leader_is_fenced() {
     }
 }
 
-// A lower epoch that was first is adopted, not fought.
 #[tokio::test]
-async fn a_new_leader_goes_on_from_what_the_old_one_left_late() {
+async fn new_leader_adopts_a_late_commit_of_the_old_leader() {
     for (bucket, _dir) in stores() {
         let log = Log::regular(4, 2);
         let old = open(&bucket, 0).await;
@@ -112,7 +111,7 @@ async fn a_new_leader_goes_on_from_what_the_old_one_left_late() {
         old.upload(Arc::new(log.source(0)), log.next, 0)
             .await
             .unwrap();
-        // `new` has not seen it, and its own copy of the segment overlaps.
+        // `new` has not seen that commit, so its upload of the same segment overlaps.
         let late = new.upload(Arc::new(log.source(0)), log.next, 0).await;
         assert!(
             matches!(late, Err(TieringError::Overlap { .. })),
@@ -147,7 +146,7 @@ async fn another_writer_of_the_same_epoch_is_fenced() {
 }
 
 #[tokio::test]
-async fn of_racing_leaders_the_newest_wins_and_each_range_is_committed_once() {
+async fn newest_leader_wins_a_race_and_each_range_is_committed_once() {
     for (bucket, _dir) in stores() {
         let log = Arc::new(Log::regular(6, 2));
         let mut tasks = Vec::new();
@@ -177,9 +176,9 @@ async fn of_racing_leaders_the_newest_wins_and_each_range_is_committed_once() {
     }
 }
 
-// Work that began with a leadership does not end in the next one.
+// An upload that starts in one leader epoch must not commit in the next.
 #[tokio::test]
-async fn an_upload_whose_leadership_ended_is_refused() {
+async fn upload_is_rejected_after_its_leadership_ends() {
     let (store, bucket) = faulty();
     let log = Log::regular(2, 2);
     let leader = open(&bucket, 1).await;
@@ -189,7 +188,7 @@ async fn an_upload_whose_leadership_ended_is_refused() {
         [Some(Fault::Slow(Duration::from_millis(50)))],
     );
     let change = async {
-        while !store.are_plans_met() {
+        while !store.all_faults_injected() {
             tokio::task::yield_now().await;
         }
         leader.leadership.end();
@@ -209,7 +208,7 @@ async fn an_upload_whose_leadership_ended_is_refused() {
 }
 
 #[tokio::test]
-async fn a_deletion_whose_leadership_ended_is_refused() {
+async fn deletion_is_rejected_after_its_leadership_ends() {
     for (bucket, _dir) in stores() {
         let log = Log::regular(4, 2);
         let leader = open(&bucket, 1).await;
@@ -237,9 +236,9 @@ async fn a_deletion_whose_leadership_ended_is_refused() {
     }
 }
 
-// Readers find what is before and after a gap.
+// Readers get the records before and after a gap.
 #[tokio::test]
-async fn a_recorded_gap_is_passed_by_readers_and_by_retention() {
+async fn readers_skip_a_gap_and_retention_removes_it() {
     for (bucket, _dir) in stores() {
         let log = Log::regular(12, 2);
         let partition = open(&bucket, 0).await;
@@ -272,7 +271,7 @@ async fn a_recorded_gap_is_passed_by_readers_and_by_retention() {
             }
             assert!(got == batches);
         }
-        // Inside of a gap, also by time.
+        // Look up offsets and timestamps inside a gap.
         let read = again.read(25, 1, true).await.unwrap();
         assert!(read.parts.is_empty() || read.end_offset > 40);
         let found = again.offset_for_timestamp(200, 0).await.unwrap().unwrap();
@@ -295,7 +294,7 @@ async fn a_recorded_gap_is_passed_by_readers_and_by_retention() {
 }
 
 #[tokio::test]
-async fn a_damaged_local_segment_never_leaves() {
+async fn corrupt_local_segment_is_not_uploaded() {
     for (bucket, _dir) in stores() {
         let log = Log::regular(1, 3);
         let partition = open(&bucket, 0).await;
@@ -338,7 +337,7 @@ async fn a_damaged_local_segment_never_leaves() {
 }
 
 #[tokio::test]
-async fn a_deleted_partition_leaves_nothing_and_takes_nothing() {
+async fn deleting_a_partition_removes_exactly_its_own_objects() {
     for (bucket, _dir) in stores() {
         let log = Log::regular(6, 2);
         let partition = open(&bucket, 0).await;
@@ -348,7 +347,7 @@ async fn a_deleted_partition_leaves_nothing_and_takes_nothing() {
             .await
             .unwrap();
         log.upload(&partition).await;
-        let behind = open(&bucket, 0).await;
+        let stale = open(&bucket, 0).await;
         partition.delete_all(5).await.unwrap();
         partition.delete_all(5).await.unwrap();
         let left = bucket.list("", None).await.unwrap();
@@ -357,13 +356,13 @@ async fn a_deleted_partition_leaves_nothing_and_takes_nothing() {
             "{left:?}"
         );
         assert_eq!(left.len(), 2);
-        drop(behind);
+        drop(stale);
     }
 }
 
 // S-24
 #[tokio::test]
-async fn an_upload_that_is_under_way_leaves_nothing_in_a_deleted_partition() {
+async fn upload_in_progress_leaves_no_object_in_a_deleted_partition() {
     let (store, bucket) = faulty();
     let log = Log::regular(2, 2);
     let partition = open(&bucket, 0).await;
@@ -381,7 +380,7 @@ async fn an_upload_that_is_under_way_leaves_nothing_in_a_deleted_partition() {
 }
 
 #[tokio::test]
-async fn large_segments_go_in_parts() {
+async fn large_segments_are_uploaded_in_parts() {
     for (bucket, _dir) in stores() {
         let specs: Vec<Spec> = (0..40).map(|i| Spec::plain(4, 128 << 10, i * 10)).collect();
         let log = Log::new(&[specs]);
@@ -396,7 +395,7 @@ async fn large_segments_go_in_parts() {
         let read = partition.read(0, usize::MAX, true).await.unwrap();
         assert_eq!(read.size_in_bytes, log.source(0).bytes.len());
         assert_eq!(read.end_offset, log.next);
-        // A damaged one fails on the way, and nothing is committed.
+        // A corrupt segment fails during the upload, and nothing is committed.
         let mut bad = log.source(0);
         let mut bytes = bad.bytes.to_vec();
         let at = bytes.len() - 10;

@@ -1,5 +1,5 @@
-//! The chunk cache on disk: it takes what was fetched twice, survives a restart, and what is damaged in it is
-//! fetched again.
+//! Tests of the disk cache: it admits chunks on their second fetch, survives a restart, and treats
+//! corruption as a miss.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ fn with_disk(bucket: &Arc<Bucket>, dir: &std::path::Path) -> RemoteTierOptions {
     options
 }
 
-/// Reads the whole log; answers how many GETs for chunks and indexes it took.
+/// Reads the whole log and returns the number of GETs for chunks and indexes.
 async fn replay(store: &FaultyStore, tier: &RemoteTier, log: &Log) -> u64 {
     let partition = lead(tier, id(0), 0).await;
     partition.view().segment_for_offset(0).await.unwrap();
@@ -31,7 +31,7 @@ async fn replay(store: &FaultyStore, tier: &RemoteTier, log: &Log) -> u64 {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_restart_finds_the_chunks_on_disk_and_damage_is_a_miss() {
+async fn disk_cache_survives_a_restart_and_treats_corruption_as_a_miss() {
     let dir = tempfile::tempdir().unwrap();
     let (store, bucket) = faulty();
     let log = Log::regular(3, 12);
@@ -39,7 +39,7 @@ async fn a_restart_finds_the_chunks_on_disk_and_damage_is_a_miss() {
     log.upload(&lead(&first, id(0), 0).await).await;
     let all = replay(&store, &first, &log).await;
     assert!(all > 10, "{all}");
-    // A replay passes through the memory and leaves nothing on the disk; the next one does.
+    // The first replay wrote nothing to the disk. The second replay fills the disk cache.
     let again = replay(&store, &first, &log).await;
     assert!(again > all / 2, "{again} of {all}");
     let missing = replay(&store, &first, &log).await;
@@ -61,11 +61,11 @@ async fn a_restart_finds_the_chunks_on_disk_and_damage_is_a_miss() {
     assert_eq!(second.metrics().cold_fetch_bytes.get(), 0);
     second.close().await;
 
-    // Every cached byte is wrong now.
+    // Corrupt every cached byte.
     for file in std::fs::read_dir(dir.path().join("cache")).unwrap() {
         let path = file.unwrap().path();
         let mut bytes = std::fs::read(&path).unwrap();
-        // The index of the block in front stays as it is, so that the entries are found.
+        // Keep the index at the start of the block intact, so that the entries are still found.
         bytes.iter_mut().skip(4096).for_each(|byte| *byte ^= 0x55);
         std::fs::write(&path, bytes).unwrap();
     }
@@ -74,9 +74,8 @@ async fn a_restart_finds_the_chunks_on_disk_and_damage_is_a_miss() {
     third.close().await;
 }
 
-// A cache that cannot be opened is no reason not to read.
 #[tokio::test]
-async fn without_the_folder_reads_go_on() {
+async fn reads_succeed_if_the_cache_directory_is_unusable() {
     let dir = tempfile::tempdir().unwrap();
     std::fs::write(dir.path().join("cache"), b"a file in its place").unwrap();
     let (_, bucket) = faulty();

@@ -1,4 +1,4 @@
-//! A sick store: nothing committed is lost, nothing is committed twice, damage is an error.
+//! Tests with a faulty store: no commit is lost or duplicated, and corruption causes an error.
 
 use std::sync::Arc;
 
@@ -8,9 +8,9 @@ use strandline_tiering::{Leadership, RemotePartition, TieringError};
 
 use crate::support::{Log, assert_reads, faulty, id, lead, small, tier};
 
-// The answer to a commit is lost: the object is ours all the same.
+// The writer recognises its own manifest even if the response to the PUT is lost.
 #[tokio::test]
-async fn a_commit_whose_answer_is_lost_is_recognised() {
+async fn commit_succeeds_if_its_response_is_lost() {
     for fault in [Fault::Before, Fault::After, Fault::SlowDown] {
         let (store, bucket) = faulty();
         let log = Log::regular(3, 2);
@@ -27,9 +27,8 @@ async fn a_commit_whose_answer_is_lost_is_recognised() {
     }
 }
 
-// It stays unknown whether the commit happened; the next call finds out.
 #[tokio::test]
-async fn an_unknown_commit_is_cleared_up_by_the_next_call() {
+async fn next_call_resolves_a_commit_with_unknown_outcome() {
     for fault in [Fault::Before, Fault::After] {
         let (store, bucket) = faulty();
         let log = Log::regular(3, 2);
@@ -50,7 +49,7 @@ async fn an_unknown_commit_is_cleared_up_by_the_next_call() {
         // The broker tries the segment again.
         let again = partition.upload(Arc::new(log.source(1)), log.next, 0).await;
         match fault {
-            // What was committed without an answer is recognised.
+            // The retry recognises the commit whose response was lost.
             Fault::After => assert_eq!(again.unwrap().manifest_number, 2),
             _ => assert!(again.is_ok()),
         }
@@ -67,9 +66,10 @@ async fn an_unknown_commit_is_cleared_up_by_the_next_call() {
     }
 }
 
-// Killed after each request of an upload: the old truth or the new one, and the upload goes again.
+// After a crash at any request, either the old or the new manifest applies, and uploads can
+// continue.
 #[tokio::test]
-async fn killed_anywhere_in_an_upload() {
+async fn upload_recovers_from_a_crash_at_any_request() {
     let log = Log::regular(6, 2);
     let mut survived = false;
     for dies_at in 0.. {
@@ -81,7 +81,7 @@ async fn killed_anywhere_in_an_upload() {
                 .await
                 .unwrap();
         }
-        // The fourth seals a list as well. Each request of it in turn never answers.
+        // The fourth upload also seals a list. In each round, a different PUT of this upload hangs.
         let let_through = std::iter::repeat_n(None, dies_at);
         let never = Some(Fault::Slow(std::time::Duration::from_secs(3600)));
         store.plan(On::Put, "", let_through.clone().chain([never]));
@@ -110,7 +110,7 @@ async fn killed_anywhere_in_an_upload() {
     assert!(survived);
 }
 
-// The range is not uploaded again because its manifest could not be written.
+// A failed verification or commit must not upload the range again.
 #[tokio::test]
 async fn an_object_that_was_written_is_committed_by_a_later_call() {
     for (on, part) in [(On::Put, "/manifest/"), (On::Get, "/00000000000000000000-")] {
@@ -124,7 +124,7 @@ async fn an_object_that_was_written_is_committed_by_a_later_call() {
         }
         assert_eq!(segment_keys(&bucket).await.len(), 1);
         store.heal();
-        // Even if the caller has another range by now.
+        // The earlier object is committed even if the caller now passes a different range.
         let mut larger = log.source(0);
         larger.bytes = [&larger.bytes[..], &log.source(1).bytes].concat().into();
         larger.next = log.next;
@@ -138,7 +138,7 @@ async fn an_object_that_was_written_is_committed_by_a_later_call() {
     }
 }
 
-// A manifest must not forget segments for a list that cannot be read.
+// A manifest must not replace its segments with an unreadable list.
 #[tokio::test]
 async fn a_sealed_list_that_arrives_damaged_is_not_committed() {
     let (store, bucket) = faulty();
@@ -171,7 +171,7 @@ async fn segment_keys(bucket: &strandline_bucket::Bucket) -> Vec<String> {
     all.into_iter().filter(|key| !other(key)).collect()
 }
 
-/// What reads from 0 on give, up to `end` or the first error.
+/// Reads from offset 0 until `end` or the first error.
 async fn read_all(reader: &RemotePartition, end: i64) -> (Vec<u8>, Option<TieringError>) {
     let (mut got, mut at) = (Vec::new(), 0);
     while at < end {
@@ -191,9 +191,10 @@ async fn read_all(reader: &RemotePartition, end: i64) -> (Vec<u8>, Option<Tierin
     (got, None)
 }
 
-// Every batch before a bad place can be had, also one behind it in the same read, or in the segment before.
+// Batches before the corruption stay readable, even if the same read reaches the corrupt chunk or
+// segment.
 #[tokio::test]
-async fn what_is_good_before_a_bad_place_can_be_read() {
+async fn batches_before_corruption_are_readable() {
     let log = Log::regular(3, 6);
     let all = log.expected(0, 1 << 20, true).0;
     let sizes: Vec<usize> = log.batches().map(|batch| batch.size_in_bytes()).collect();
@@ -216,7 +217,7 @@ async fn what_is_good_before_a_bad_place_can_be_read() {
             let (got, error) = read_all(&reader, log.next).await;
             assert!(error.is_some_and(|error| error.is_corruption()));
             assert!(all.starts_with(&got));
-            // Within the segment what shares a chunk with the bad place is lost.
+            // Batches in the same chunk as the corruption are unreadable.
             let lost = if chunk_bytes == 512 {
                 512 + sizes[6]
             } else {
@@ -226,7 +227,8 @@ async fn what_is_good_before_a_bad_place_can_be_read() {
             assert!(kept.contains(&got.len()), "{} of {kept:?}", got.len());
         }
         store.overwrite(&keys[1], good.to_vec()).await.unwrap();
-        // A store that fails for a while is asked again by the next read.
+        // If the store fails, the earlier batches are also returned, and the next read tries the
+        // store again.
         let reader = lead(&tier(small(&bucket)), id(0), 0).await;
         store.plan(
             On::Get,
@@ -239,9 +241,9 @@ async fn what_is_good_before_a_bad_place_can_be_read() {
     }
 }
 
-// A flipped bit anywhere in a segment object is an error or harmless, never other data.
+// A flipped bit in a segment object causes an error or is harmless. It never yields wrong data.
 #[tokio::test]
-async fn damage_in_a_segment_object_is_seen() {
+async fn corrupt_segment_object_is_detected() {
     for chunk_bytes in [512, 1 << 20] {
         let (store, bucket) = faulty();
         let log = Log::regular(1, 6);
@@ -270,7 +272,7 @@ async fn damage_in_a_segment_object_is_seen() {
             }
         }
         assert!(seen * 13 + 13 * 3 > good.len(), "{seen}");
-        // Cut short, longer, and gone.
+        // Truncate, extend and finally delete the object.
         let cuts = [0, 1, 20, good.len() / 2, good.len() - 1];
         let longer = [&good[..], &good[..10]].concat();
         let others = cuts
@@ -292,19 +294,19 @@ async fn damage_in_a_segment_object_is_seen() {
         let reader = lead(&tier(small(&bucket)), id(0), 0).await;
         let gone = reader.read(0, 1 << 20, true).await.unwrap_err();
         assert!(gone.is_gone() && gone.to_string().contains(&key), "{gone}");
-        // Nobody but somebody outside took it away.
+        // The manifest still lists the segment, which shows that something outside Strandline
+        // deleted it.
         assert!(reader.view().contains(gone.missing_segment().unwrap()));
     }
 }
 
-// Damage that happened on the way is fetched again.
 #[tokio::test]
-async fn damage_on_the_way_is_fetched_again() {
+async fn data_corrupted_in_transit_is_fetched_again() {
     let (store, bucket) = faulty();
     let log = Log::regular(1, 6);
     let partition = lead(&tier(small(&bucket)), id(0), 0).await;
     log.upload(&partition).await;
-    // The chunk or the indexes, whichever comes first, and then the other.
+    // Corrupt the first fetch of both the chunk and the indexes.
     store.plan(On::Get, "", [Some(Fault::Damage), Some(Fault::Damage)]);
     assert_reads(&partition, &log, 0, 400, true).await;
     store.plan(On::Get, "", std::iter::repeat_n(Some(Fault::Damage), 10));
@@ -334,7 +336,7 @@ async fn damage_in_a_manifest_or_list_is_a_clear_error() {
             .unwrap_err();
         assert!(error.is_corruption(), "{error:?}");
         assert!(error.to_string().contains(&newest), "{error}");
-        // The old view goes on.
+        // The existing view still works.
         assert_reads(&partition, &log, 90, 1000, true).await;
     }
     store.overwrite(&newest, good).await.unwrap();
@@ -346,15 +348,14 @@ async fn damage_in_a_manifest_or_list_is_a_clear_error() {
         .unwrap();
     let reader = lead(&tier(small(&bucket)), id(0), 0).await;
     assert!(reader.read(0, 100, true).await.unwrap_err().is_corruption());
-    // What does not need the list is read.
+    // Reads that do not need the list succeed.
     assert_reads(&reader, &log, 85, 1000, true).await;
     store.overwrite(&list, good).await.unwrap();
     assert_reads(&reader, &log, 0, 1000, true).await;
 }
 
-// The manifest of another partition under this name is refused.
 #[tokio::test]
-async fn a_manifest_of_another_place_is_refused() {
+async fn manifest_of_another_partition_is_rejected() {
     let (store, bucket) = faulty();
     let log = Log::regular(2, 2);
     let one = lead(&tier(small(&bucket)), id(0), 0).await;
@@ -377,7 +378,7 @@ async fn a_manifest_of_another_place_is_refused() {
     assert!(error.is_corruption(), "{error:?}");
 }
 
-// A store that is down for a while: reads retry, and say so when it lasts.
+// Reads retry during an outage, and return a retriable error if it continues.
 #[tokio::test]
 async fn reads_survive_a_short_outage() {
     let (store, bucket) = faulty();

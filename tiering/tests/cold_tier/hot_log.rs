@@ -1,4 +1,4 @@
-//! Ranges of the hot log, uploaded and read back.
+//! Tests that upload ranges of a real local log and read them back.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use strandline_types::{BrokerId, TopicName, TopicPartition};
 use crate::support::{Spec, batch, id, lead, small, stores, tier};
 
 #[tokio::test]
-async fn ranges_come_back_byte_for_byte() {
+async fn uploaded_ranges_read_back_unchanged() {
     let dir = tempfile::tempdir().unwrap();
     let tail = TailBudget::new(1 << 20);
     let logs = LogDir::open(dir.path(), LogDirOptions::new("cluster", BrokerId(1), tail)).unwrap();
@@ -42,7 +42,7 @@ async fn ranges_come_back_byte_for_byte() {
     }
     for (bucket, _dir) in stores() {
         let partition = lead(&tier(small(&bucket)), id(0), 3).await;
-        // Ranges that end in the middle of segments, as those of the leader before.
+        // Use ranges that end inside segments, as a previous leader's ranges may.
         let (mut from, mut ranges) = (0, 0);
         while from < end {
             let limit = (from + 7 * (1 + ranges % 9)).min(end);

@@ -1,4 +1,5 @@
-//! By time, by epoch, aborted transactions, producer snapshots.
+//! Tests of cold tier lookups: timestamps, leader epochs, aborted transactions and producer
+//! snapshots.
 
 use std::sync::Arc;
 
@@ -16,7 +17,7 @@ fn block_on<F: std::future::Future>(future: F) -> F::Output {
         .block_on(future)
 }
 
-/// (offset, timestamp) of every record.
+/// Returns the offset and timestamp of every record.
 fn all_records(log: &Log) -> Vec<(i64, i64)> {
     log.batches()
         .flat_map(|batch| records(batch, 1 << 20).unwrap())
@@ -28,9 +29,9 @@ fn all_records(log: &Log) -> Vec<(i64, i64)> {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 30, ..ProptestConfig::default() })]
 
-    // O-5, O-9: timestamps in no order, every time asked for.
+    // O-5, O-9: looks up every timestamp in a log with unordered timestamps.
     #[test]
-    fn times(
+    fn timestamp_lookups_match_the_model(
         segments in prop::collection::vec(
             prop::collection::vec((1_usize..5, 0_i64..60), 1..8),
             1..7,
@@ -52,7 +53,7 @@ proptest! {
             let (_, bucket) = faulty();
             let partition = lead(&tier(small(&bucket)), id(0), 0).await;
             log.upload(&partition).await;
-            // Also where the log begins inside a batch.
+            // The log may start inside a batch.
             let all = all_records(&log).into_iter();
             let all: Vec<_> = all.filter(|(offset, _)| *offset >= from).collect();
             for timestamp in 0..70 {
@@ -68,9 +69,9 @@ proptest! {
     }
 }
 
-// O-5, O-9, S-16: batches are stored unchecked
+// O-5, O-9, S-16: the upload does not decode records, so a tiered batch may be undecodable.
 #[tokio::test]
-async fn a_batch_whose_records_cannot_be_read_answers_by_itself() {
+async fn lookup_uses_the_header_of_an_undecodable_batch() {
     let (_, bucket) = faulty();
     let lz4 = Spec {
         compression: Compression::Lz4,
@@ -104,7 +105,7 @@ async fn nothing_is_found_in_an_empty_tier() {
 
 // O-21, S-4, S-13
 #[tokio::test]
-async fn epochs_are_known_from_the_batches() {
+async fn epochs_are_derived_from_the_batches() {
     let (_, bucket) = faulty();
     let at = |epoch| Spec {
         epoch,
@@ -147,7 +148,7 @@ async fn epochs_are_known_from_the_batches() {
         [start(0, 0), start(2, 20)]
     );
     assert_eq!(partition.state_at(31).await.unwrap(), None);
-    // S-13: back to the log start offset, and no further.
+    // S-13: epochs that end at or before the log start offset are dropped.
     let expire = async |log_start_offset| {
         let request = ExpireRequest {
             log_start_offset,

@@ -1,10 +1,7 @@
-//! The cold tier as the broker uses it, on stores in memory and in a directory, whole and sick.
+//! Integration tests of the cold tier with in-memory, local-directory and faulty stores.
 
 #![allow(clippy::disallowed_methods, reason = "tests may use the real time")]
-#![allow(
-    clippy::unwrap_used,
-    reason = "helpers of tests fail by panic, as tests do"
-)]
+#![allow(clippy::unwrap_used, reason = "test helpers may panic")]
 
 mod chain;
 mod disk_cache;
@@ -18,14 +15,14 @@ mod support;
 
 use strandline_tiering::Leadership;
 
-/// The broker spawns all of these.
+/// The broker spawns these futures, so they must be `Send`.
 #[allow(dead_code, reason = "compiling it is the test")]
 fn futures_can_be_spawned(
     tier: &strandline_tiering::RemoteTier,
     partition: &strandline_tiering::RemotePartition,
     source: std::sync::Arc<support::MemorySegment>,
 ) {
-    fn can<T: Send>(_: T) {}
+    fn assert_send<T: Send>(_: T) {}
     let request = strandline_tiering::ExpireRequest {
         log_start_offset: 0,
         retention_ms: -1,
@@ -33,17 +30,17 @@ fn futures_can_be_spawned(
         local_unuploaded_bytes: 0,
         without_grace: false,
     };
-    can(tier.open_partition(support::id(0), Leadership::default()));
-    can(tier.bucket().probe());
-    can(tier.close());
-    can(partition.take_over(0, 0));
-    can(partition.refresh());
-    can(partition.upload(source, 0, 0, 0));
-    can(partition.read(0, 1, true));
-    can(partition.offset_for_timestamp(0, 0));
-    can(partition.max_timestamp(0));
-    can(partition.aborted_transactions(0, 1));
-    can(partition.state_at(0));
-    can(partition.expire(request, 0, 0));
-    can(partition.delete_all(0, 0));
+    assert_send(tier.open_partition(support::id(0), Leadership::default()));
+    assert_send(tier.bucket().probe());
+    assert_send(tier.close());
+    assert_send(partition.take_over(0, 0));
+    assert_send(partition.refresh());
+    assert_send(partition.upload(source, 0, 0, 0));
+    assert_send(partition.read(0, 1, true));
+    assert_send(partition.offset_for_timestamp(0, 0));
+    assert_send(partition.max_timestamp(0));
+    assert_send(partition.aborted_transactions(0, 1));
+    assert_send(partition.state_at(0));
+    assert_send(partition.expire(request, 0, 0));
+    assert_send(partition.delete_all(0, 0));
 }

@@ -1,4 +1,4 @@
-//! Reads return exactly the model's batches, at every offset and size, whatever the cache does.
+//! Tests that cold reads match the model for every offset, size and cache configuration.
 
 use std::sync::Arc;
 
@@ -55,7 +55,7 @@ proptest! {
 
     // F-4, F-64: random reads.
     #[test]
-    fn random_reads(
+    fn random_reads_match_the_model(
         log in log(),
         chunk in prop_oneof![Just(256_u64), Just(1024), Just(1 << 20)],
         memory in prop_oneof![Just(0_u64), Just(1 << 20)],
@@ -74,9 +74,9 @@ proptest! {
         });
     }
 
-    // A replay by reads of one size, as consumers do, sees each batch once.
+    // A replay with a fixed read size, like a consumer's, returns each batch once.
     #[test]
-    fn sequential_reads(
+    fn sequential_reads_match_the_model(
         log in log(),
         max_bytes in 1_usize..6000,
         memory in prop_oneof![Just(0_u64), Just(1 << 20)],
@@ -104,7 +104,7 @@ proptest! {
 }
 
 #[tokio::test]
-async fn all_offsets_and_sizes_on_every_store() {
+async fn reads_match_the_model_on_every_store() {
     for (bucket, _dir) in stores() {
         let log = Log::regular(5, 6);
         let partition = lead(&tier(small(&bucket)), id(0), 0).await;
@@ -122,22 +122,22 @@ async fn all_offsets_and_sizes_on_every_store() {
     }
 }
 
-// F-64: what a small read holds is what it gives; a large one shares its bytes with the cache. Between them they are
-// shared as long as there is room for what that keeps besides.
+// F-64: a small read copies its bytes, and a large read shares them with the cache. A medium read
+// shares them if the budget has room for the rest of the chunk.
 #[tokio::test]
 async fn a_small_read_does_not_keep_its_chunk() {
     let log = Log::regular(1, 12);
     for (room, is_copied) in [(0, true), (1 << 20, false)] {
         let (_, bucket) = faulty();
         let mut options = small(&bucket);
-        (options.chunk_bytes, options.answer_budget_bytes) = (1 << 20, room);
+        (options.chunk_bytes, options.response_budget_bytes) = (1 << 20, room);
         let partition = lead(&tier(options), id(0), 0).await;
         log.upload(&partition).await;
         let whole = partition.read(0, usize::MAX, true).await.unwrap();
         assert!(!whole.parts[0].is_unique());
         let small = partition.read(10, 1, true).await.unwrap();
         assert_eq!(small.parts.len(), 1);
-        // A part that has its share of the budget is an owner of its own, so look where it lies.
+        // A budgeted slice has its own owner object, so compare addresses to detect sharing.
         let start = small.parts[0].as_ptr();
         let is_within = whole
             .parts
@@ -149,10 +149,10 @@ async fn a_small_read_does_not_keep_its_chunk() {
 
 // F-66: offsets that compaction removed, within a segment and at its end.
 #[tokio::test]
-async fn gaps_lead_to_the_next_batch() {
+async fn read_at_a_missing_offset_returns_the_next_batch() {
     let (_, bucket) = faulty();
     let mut log = Log::regular(3, 4);
-    // The last two batches of the first segment, all but the last of the second.
+    // Remove the last two batches of the first segment, and all but the last batch of the second.
     log.segments[0].truncate(2);
     log.segments[1].drain(..3);
     let partition = lead(&tier(small(&bucket)), id(0), 0).await;
@@ -169,7 +169,7 @@ async fn gaps_lead_to_the_next_batch() {
         let one = partition.read(offset, 1, true).await.unwrap();
         assert!(one.size_in_bytes > 0);
     }
-    // A tail of nothing but gap is passed as well.
+    // A read also skips missing offsets at the end of the tier.
     log.segments[2].truncate(1);
     let other = lead(&tier(small(&bucket)), id(1), 0).await;
     let mut source = log.source(2);
@@ -179,7 +179,7 @@ async fn gaps_lead_to_the_next_batch() {
     assert_eq!((read.size_in_bytes, read.end_offset), (0, 120));
 }
 
-// One fill however many wait.
+// Concurrent readers share one fill.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn two_hundred_readers_fetch_each_chunk_once() {
     for memory in [0, 1 << 20] {
@@ -203,7 +203,7 @@ async fn two_hundred_readers_fetch_each_chunk_once() {
             reader.await.unwrap();
         }
         let bytes = log.source(0).bytes.len() as u64;
-        // And the indexes once.
+        // One more GET fetches the indexes.
         assert_eq!(
             store.gets() - before,
             bytes.div_ceil(1024) + 1,
@@ -212,9 +212,9 @@ async fn two_hundred_readers_fetch_each_chunk_once() {
     }
 }
 
-// A reader that leaves does not cancel the fill that others wait for.
+// Other readers may be waiting for the same fill.
 #[tokio::test]
-async fn a_fill_outlives_who_began_it() {
+async fn fill_continues_after_its_reader_is_cancelled() {
     let (store, bucket) = faulty();
     let log = Log::regular(1, 2);
     let partition = lead(&tier(small(&bucket)), id(0), 0).await;
@@ -238,23 +238,23 @@ async fn read_ahead_crosses_segments() {
     let (store, bucket) = faulty();
     let log = Log::regular(6, 8);
     let mut options = small(&bucket);
-    // No cache: what is there was fetched ahead.
+    // Disable the cache, so that only read-ahead can provide chunks.
     options.cache_memory_bytes = 0;
     let partition = lead(&tier(options), id(0), 0).await;
     log.upload(&partition).await;
     let first = log.source(0);
     let mut offset = 0;
-    // The last batch of the first segment is left.
+    // Stop before the last batch of the first segment.
     while offset < first.next - 10 {
         offset = assert_reads(&partition, &log, offset, 400, true).await;
     }
     assert_eq!(offset, first.next - 10);
-    // Let the fetches that were started come in.
+    // Let the prefetches finish.
     for _ in 0..1000 {
         tokio::task::yield_now().await;
     }
     store.plan(On::Get, "", std::iter::repeat_n(Some(Fault::Denied), 1000));
-    // It and the first batches of the second segment come without the store.
+    // That batch and the start of the second segment are served without the store.
     assert_reads(&partition, &log, offset, 1000, true).await;
 }
 
@@ -277,11 +277,11 @@ async fn a_replay_fetches_each_chunk_once_without_cache() {
         .map(|at| (log.source(at).bytes.len() as u64).div_ceil(2048))
         .sum();
     let gets = store.gets() - before;
-    // The indexes of four segments, and the list that they are in.
+    // The extra GETs fetch the indexes of four segments and their sealed list.
     assert_eq!(gets, chunks + 4 + 1);
 }
 
-/// Reads everything in steps of `max_bytes`; the GETs that this took.
+/// Reads the whole log in steps of `max_bytes` and returns the number of GETs.
 async fn replay(
     log: &Log,
     store: &strandline_bucket::testing::FaultyStore,
@@ -295,9 +295,10 @@ async fn replay(
     store.gets() - before
 }
 
-// F-60: a partition of many small objects gives what has come, not all or nothing of what fits.
+// F-60: a read over many small objects returns the data that has arrived, instead of waiting until
+// it is full.
 #[tokio::test(start_paused = true)]
-async fn many_small_segments_do_not_take_their_time_one_after_the_other() {
+async fn small_segments_are_fetched_concurrently() {
     let (store, bucket) = faulty();
     let log = Log::regular(40, 1);
     let mut options = small(&bucket);
@@ -314,17 +315,17 @@ async fn many_small_segments_do_not_take_their_time_one_after_the_other() {
     let began = tokio::time::Instant::now();
     let mut offset = 0;
     while offset < log.next {
-        // The first segment may take the list and the object.
+        // Each read may wait for a GET or two, but not for all segments.
         let read = assert_reads(&partition, &log, offset, 1 << 20, true);
         offset = tokio::time::timeout(get * 3, read).await.unwrap();
     }
-    // A few until the reader is known as a sequential one, and then many at a time.
+    // The first few GETs are serial. Once the reader counts as sequential, they run concurrently.
     assert!(began.elapsed() < get * 12, "{:?}", began.elapsed());
 }
 
-// What was fetched ahead is here, whether or not somebody waited for it.
+// A prefetched chunk counts as ready even if no reader has awaited it.
 #[tokio::test]
-async fn a_read_goes_through_all_small_segments_that_were_fetched_ahead() {
+async fn one_read_returns_all_prefetched_small_segments() {
     for memory in [0, 1 << 20] {
         let (_, bucket) = faulty();
         let log = Log::regular(40, 1);
@@ -345,9 +346,9 @@ async fn a_read_goes_through_all_small_segments_that_were_fetched_ahead() {
     }
 }
 
-// Each small segment is a request of its own, which others of the broker wait behind.
+// Each small segment costs a request, and too many would delay the broker's other requests.
 #[tokio::test(start_paused = true)]
-async fn a_reader_of_small_segments_is_not_fetched_ahead_without_end() {
+async fn read_ahead_of_small_segments_is_bounded() {
     let (store, bucket) = faulty();
     let log = Log::regular(300, 1);
     let mut options = small(&bucket);
@@ -367,9 +368,9 @@ async fn a_reader_of_small_segments_is_not_fetched_ahead_without_end() {
     assert!((32..=64 + 3).contains(&ahead), "{ahead}");
 }
 
-// Chunks that follow each other come in one request, and each of them once.
+// Consecutive chunks are fetched in one request, and no chunk is fetched twice.
 #[tokio::test]
-async fn a_replay_asks_for_runs_of_chunks() {
+async fn replay_fetches_several_chunks_per_request() {
     let (store, bucket) = faulty();
     let log = Log::regular(4, 64);
     let chunks: u64 = (0..4)
@@ -394,7 +395,7 @@ async fn a_replay_asks_for_runs_of_chunks() {
             .find_map(|line| line.strip_prefix("strandline_cold_fetch_bytes_total "))
             .and_then(|count| count.parse::<u64>().ok())
             .unwrap();
-        // Beside the batches only the indexes of four segments.
+        // Only the batches and the indexes of four segments were fetched.
         assert!(
             fetched >= bytes && fetched < bytes + 4 * 4096,
             "{fetched} of {bytes}"
@@ -405,9 +406,9 @@ async fn a_replay_asks_for_runs_of_chunks() {
     assert!(gets[2] < gets[1] * 2 / 3, "{gets:?}");
 }
 
-// What a run does not bring is fetched chunk by chunk; nobody sees that it failed.
+// Readers do not notice the failure.
 #[tokio::test]
-async fn a_run_that_breaks_off_is_mended() {
+async fn failed_run_falls_back_to_single_chunks() {
     for fault in [Fault::Before, Fault::Cut, Fault::Damage] {
         let (store, bucket) = faulty();
         let log = Log::regular(4, 64);
@@ -416,10 +417,13 @@ async fn a_run_that_breaks_off_is_mended() {
         let partition = lead(&tier(options), id(0), 0).await;
         log.upload(&partition).await;
         let healthy = replay(&log, &store, &partition, 900).await;
-        // Every third request.
+        // Every third request fails.
         let faults = (0..3000).map(|n| (n % 3 == 2).then_some(fault));
         store.plan(On::Get, "", faults);
-        let sick = replay(&log, &store, &partition, 900).await;
-        assert!(sick > healthy, "{fault:?}: {sick} of {healthy}");
+        let with_faults = replay(&log, &store, &partition, 900).await;
+        assert!(
+            with_faults > healthy,
+            "{fault:?}: {with_faults} of {healthy}"
+        );
     }
 }

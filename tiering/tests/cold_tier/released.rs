@@ -1,4 +1,4 @@
-//! Buckets that released versions wrote can be read, and continued.
+//! Tests that buckets written by released versions can be read and appended to.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -13,8 +13,8 @@ fn log() -> Log {
     Log::regular(10, 2)
 }
 
-/// Writes a bucket with everything that the formats know: sealed lists, two leaderships, an aborted transaction,
-/// a gap, and an expired segment whose object waits for its deletion.
+/// Writes a bucket that uses every format feature: sealed lists, two leader epochs, an aborted
+/// transaction, a gap and a pending delete.
 pub(crate) async fn write(bucket: &Arc<Bucket>) {
     let log = log();
     let partition = lead(&tier(small(bucket)), id(0), 2).await;
@@ -63,7 +63,8 @@ fn copy(from: &Path, to: &Path) {
     }
 }
 
-/// `tests/buckets` has a folder for each released version, which `examples/write_bucket.rs` wrote.
+/// `tests/buckets` has a directory for each released version, written by
+/// `examples/write_bucket.rs`.
 #[tokio::test]
 async fn buckets_of_released_versions_can_be_read_and_continued() {
     let buckets = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/buckets");
@@ -94,7 +95,8 @@ async fn buckets_of_released_versions_can_be_read_and_continued() {
         assert_eq!((aborted.len(), aborted[0].last_offset), (1, 150));
         let (snapshot, _) = partition.state_at(160).await.unwrap().unwrap();
         assert_eq!(snapshot, "snapshot 7");
-        // The chain continues, with the segments of the old version in lists of the new one.
+        // Append more segments, so that the old version's entries move into lists in the new
+        // format.
         log.next = end;
         for at in 10..20 {
             log.push(&[crate::support::Spec::plain(10, 20, at * 100)]);
@@ -115,7 +117,7 @@ async fn buckets_of_released_versions_can_be_read_and_continued() {
         again.expire(8000, request).await.unwrap();
         again.expire(1 << 40, request).await.unwrap();
         let left = bucket.list("", None).await.unwrap();
-        // Lists of the newest segments may begin with older ones.
+        // Ignore sealed lists, because a live list may start with expired segments.
         let is_old = |key: &str| {
             let mut bases = (0..200).step_by(20);
             !key.contains("/sealed/") && bases.any(|base| key.contains(&format!("/{base:020}-")))

@@ -1,4 +1,5 @@
-//! Retention over both tiers: first the manifest, later the objects, nothing leaks (S-21, S-22).
+//! Tests of retention: the manifest changes first, objects are deleted later, and none leak (S-21,
+//! S-22).
 
 use std::sync::Arc;
 
@@ -22,14 +23,14 @@ async fn objects(bucket: &strandline_bucket::Bucket) -> (usize, usize) {
 }
 
 #[tokio::test]
-async fn what_expires_goes_after_the_grace_period() {
+async fn expired_objects_are_deleted_after_the_grace_period() {
     for (bucket, _dir) in stores() {
         let log = Log::regular(10, 2);
         let mut options = small(&bucket);
         options.delete_grace_ms = 1000;
         let partition = lead(&tier(options.clone()), id(0), 0).await;
         log.upload(&partition).await;
-        // Ten segments in two lists of four and two inline.
+        // Ten segment objects and two sealed lists.
         assert_eq!(objects(&bucket).await.0, 12);
         let before = partition.view();
         let request = ExpireRequest {
@@ -42,7 +43,7 @@ async fn what_expires_goes_after_the_grace_period() {
         assert_eq!(partition.view().base_offset(), Some(100));
         assert_eq!(partition.view().segment_count(), 5);
         assert_eq!(partition.view().size_in_bytes(), before.size_in_bytes() / 2);
-        // Still there for who reads by an older view.
+        // The objects remain for readers with an older view.
         assert_eq!(objects(&bucket).await.0, 12);
         assert!(matches!(
             partition.read(104, 100, true).await,
@@ -67,7 +68,7 @@ async fn what_expires_goes_after_the_grace_period() {
     }
 }
 
-// A topic that nothing is written to any more loses its last objects too.
+// The last objects of an inactive topic must also be deleted.
 #[tokio::test]
 async fn objects_are_deleted_when_no_segment_is_left() {
     let (_, bucket) = faulty();
@@ -112,7 +113,7 @@ async fn a_clock_that_was_ahead_does_not_postpone_deletions() {
 }
 
 #[tokio::test]
-async fn store_without_space_gets_rid_of_expired_objects_without_the_grace_period() {
+async fn full_store_deletes_expired_objects_without_the_grace_period() {
     for (bucket, _dir) in stores() {
         let log = Log::regular(10, 2);
         let partition = lead(&tier(small(&bucket)), id(0), 0).await;
@@ -134,9 +135,9 @@ async fn store_without_space_gets_rid_of_expired_objects_without_the_grace_perio
     }
 }
 
-// Each commit carries the names of what waits for its deletion.
+// The limit exists because every manifest lists the pending deletes.
 #[tokio::test]
-async fn what_expires_at_once_waits_when_too_much_waits_already() {
+async fn expiry_pauses_at_the_limit_of_pending_deletes() {
     let (_, bucket) = faulty();
     let log = Log::regular(10, 2);
     let mut options = small(&bucket);
@@ -157,12 +158,12 @@ async fn what_expires_at_once_waits_when_too_much_waits_already() {
     assert_eq!(expire(at(105), 999).await, (0, true, Some(60)));
     assert_reads(&partition, &log, 105, 10_000, true).await;
     assert_eq!(expire(at(105), 1000).await, (2, false, Some(100)));
-    // All of it, as the log goes on behind it.
+    // The limit does not apply once the log start reaches the tiered end.
     assert_eq!(expire(at(log.next), 1001).await, (5, false, None));
 }
 
 #[tokio::test]
-async fn everything_may_expire_and_the_log_goes_on() {
+async fn uploads_continue_after_all_segments_expire() {
     let (_, bucket) = faulty();
     let log = Log::regular(6, 2);
     let partition = lead(&tier(small(&bucket)), id(0), 0).await;
@@ -179,7 +180,7 @@ async fn everything_may_expire_and_the_log_goes_on() {
     let expired = partition.expire(1 << 40, all).await.unwrap();
     assert_eq!((expired.log_start_offset, expired.segments), (100, 5));
     assert_eq!(partition.highest_offset(), None);
-    // What lies below the log start is not uploaded again.
+    // Segments below the log start are not uploaded again.
     let old = partition.upload(Arc::new(log.source(4)), log.next, 0).await;
     assert!(matches!(old, Err(TieringError::Overlap { .. })));
     partition
@@ -210,12 +211,12 @@ async fn old_manifests_are_pruned_after_their_grace() {
         .unwrap();
     let (_, manifests) = objects(&bucket).await;
     assert!(manifests <= 7, "{manifests}");
-    // The chain is whole for who opens it now.
+    // A new process still sees all segments.
     let again = lead(&tier(small(&bucket)), id(0), 0).await;
     assert_eq!(again.view().segment_count(), 31);
 }
 
-/// A step of a partition's life.
+/// An operation on a partition.
 #[derive(Debug, Clone, Copy)]
 enum Step {
     Upload,
@@ -237,7 +238,7 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// What must be true of a partition: which segments are held, and the log start.
+/// The expected state of a partition: its tiered segments and log start offset.
 struct Model {
     log: Log,
     first: usize,
@@ -313,13 +314,13 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 40, ..ProptestConfig::default() })]
 
     #[test]
-    fn any_history_follows_the_model(steps in prop::collection::vec(step(), 1..60)) {
+    fn random_operations_match_the_model(steps in prop::collection::vec(step(), 1..60)) {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         runtime.block_on(run(steps));
     }
 }
 
-#[expect(clippy::too_many_lines, reason = "one case after the other")]
+#[expect(clippy::too_many_lines, reason = "one match arm per step")]
 async fn run(steps: Vec<Step>) {
     let (_, bucket) = faulty();
     let mut model = Model::new();
@@ -387,7 +388,7 @@ async fn run(steps: Vec<Step>) {
         assert_eq!(expired.log_start_offset, model.log_start);
         model.check(&partition).await;
     }
-    // Everything that left is deleted in the end, and nothing else.
+    // In the end, exactly the expired objects are deleted.
     partition.expire(1 << 40, KEEP).await.unwrap();
     let lists = partition.view().manifest().sealed.len();
     let segments = model.held().len();

@@ -1,4 +1,4 @@
-//! A log to upload from, its model, and tiers over several stores.
+//! Helpers for the cold tier tests: a model log to upload, and tiers on several kinds of store.
 
 use std::io;
 use std::sync::Arc;
@@ -54,7 +54,7 @@ impl SegmentSource for MemorySegment {
     }
 }
 
-/// A batch to make: records, bytes of each value, timestamp of the first, epoch.
+/// Describes a batch to generate. `timestamp` applies to its first record.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Spec {
     pub(crate) records: usize,
@@ -96,7 +96,7 @@ pub(crate) struct Log {
 }
 
 impl Log {
-    /// One segment per list of specs.
+    /// Creates a log with one segment per list of specs.
     pub(crate) fn new(segments: &[Vec<Spec>]) -> Self {
         let mut log = Self::default();
         for specs in segments {
@@ -115,7 +115,7 @@ impl Log {
         self.segments.push(segment);
     }
 
-    /// `segments` segments of `batches` batches of ten records with 20 bytes each.
+    /// Creates a log with `batches` batches per segment. Each batch has ten values of 20 bytes.
     pub(crate) fn regular(segments: usize, batches: usize) -> Self {
         let mut log = Self::default();
         for s in 0..segments {
@@ -157,7 +157,7 @@ impl Log {
         self.segments.iter().flatten()
     }
 
-    /// What a read must return: whole batches from the one that holds `offset`.
+    /// Returns the expected bytes and end offset of a read.
     pub(crate) fn expected(
         &self,
         offset: Offset,
@@ -206,7 +206,7 @@ pub(crate) fn bucket(url: &str) -> Arc<Bucket> {
     Bucket::open(url, options(), &mut Registry::default()).unwrap()
 }
 
-/// Small everything, so that little data crosses all borders.
+/// Returns options with tiny sizes, so that a small log crosses every kind of boundary.
 pub(crate) fn small(bucket: &Arc<Bucket>) -> RemoteTierOptions {
     let mut options = RemoteTierOptions::new(
         Arc::clone(bucket),
@@ -227,7 +227,7 @@ pub(crate) fn tier(options: RemoteTierOptions) -> RemoteTier {
     RemoteTier::open(options, &mut Registry::default()).unwrap()
 }
 
-/// A partition, and the leadership that changes it.
+/// A partition together with its leadership.
 #[derive(Debug)]
 pub(crate) struct Leader {
     pub(crate) partition: Arc<RemotePartition>,
@@ -274,7 +274,7 @@ impl Leader {
     }
 }
 
-/// Opens a partition and leads it.
+/// Opens a partition as the leader for `epoch`.
 pub(crate) async fn lead(tier: &RemoteTier, id: RemotePartitionId, epoch: i32) -> Leader {
     let leadership = Leadership::default();
     leadership.begin(epoch);
@@ -285,14 +285,16 @@ pub(crate) async fn lead(tier: &RemoteTier, id: RemotePartitionId, epoch: i32) -
     }
 }
 
-/// A bucket in memory and one in a directory, which lives as long as the guard.
+/// Returns an in-memory bucket and a local-directory bucket. Dropping the guard deletes the
+/// directory.
 pub(crate) fn stores() -> Vec<(Arc<Bucket>, Option<tempfile::TempDir>)> {
     let dir = tempfile::tempdir().unwrap();
     let local = bucket(&format!("file://{}", dir.path().join("bucket").display()));
     vec![(bucket("memory:"), None), (local, Some(dir))]
 }
 
-/// Reads, and compares; where the read ends. It may end with a segment, when the next one is not there yet.
+/// Checks a read against the model and returns its end offset. The read may stop early at a segment
+/// boundary if the next segment is not fetched yet.
 pub(crate) async fn assert_reads(
     partition: &RemotePartition,
     log: &Log,
@@ -308,8 +310,11 @@ pub(crate) async fn assert_reads(
         let (whole, next) = log.expected(offset, got.len(), min_one);
         let lasts = log.segments.iter().filter_map(|segment| segment.last());
         let mut ends = lasts.map(|batch| batch.header().next_offset());
-        assert!(ends.any(|end| end == next), "it ends within a segment");
-        // F-66: the segment may go on without records.
+        assert!(
+            ends.any(|end| end == next),
+            "a short read ended inside a segment"
+        );
+        // F-66: the segment's offset range may extend past its last record.
         let bases = log.batches().map(|batch| batch.header().base_offset);
         let after = bases.filter(|base| *base >= next).min();
         assert!(after.is_none_or(|base| read.end_offset <= base));

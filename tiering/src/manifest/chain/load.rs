@@ -1,4 +1,4 @@
-//! Finding and reading the newest manifest.
+//! Finds and reads the newest manifest.
 
 use std::sync::Arc;
 
@@ -13,7 +13,8 @@ use crate::wire::TaggedFields;
 
 impl Chain {
     pub(super) async fn newest_number(&self) -> Result<Option<u64>, TieringError> {
-        // Listing from what we know would miss a chain that was deleted and begun again.
+        // List everything. Starting from the known number would miss a chain that was deleted and
+        // recreated.
         let listed = self.bucket.list(&self.keys.manifests(), None).await?;
         Ok(listed
             .iter()
@@ -22,7 +23,7 @@ impl Chain {
     }
 
     pub(super) async fn reload(&self, head: &mut Head) -> Result<(), TieringError> {
-        // The newest may be pruned between the listing and the read only if the chain went on.
+        // If the chain advances, the listed manifest may be pruned before we read it.
         for _ in 0..3 {
             let started = self.now();
             let Some(number) = self.newest_number().await? else {
@@ -43,7 +44,7 @@ impl Chain {
         }
         Err(TieringError::corrupt(
             &self.keys.manifests(),
-            "its newest manifest keeps vanishing",
+            "the newest listed manifest was not found in three attempts",
         ))
     }
 
@@ -51,7 +52,7 @@ impl Chain {
         let bytes = self.bucket.get(key).await?;
         match self.decode(key, &bytes, number) {
             Err(error) if error.is_corruption() => {
-                // Damage on the way here may be gone the second time.
+                // Read again, in case the data was corrupted in transit.
                 let again = self.bucket.get(key).await?;
                 self.decode(key, &again, number)
             }
@@ -75,7 +76,7 @@ impl Chain {
         } else {
             Err(TieringError::corrupt(
                 key,
-                "it is the manifest of another place",
+                "its cluster, topic, partition or number does not match its key",
             ))
         }
     }

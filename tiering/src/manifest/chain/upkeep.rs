@@ -1,4 +1,5 @@
-//! What a commit does on the way to keep the chain short: lists of old segments, old manifests.
+//! Keeps the manifest chain small: moves old segments to sealed lists and prunes old manifests
+//! during a commit.
 
 use strandline_env::random_uuid;
 
@@ -6,8 +7,8 @@ use super::Chain;
 use crate::error::TieringError;
 use crate::manifest::{Manifest, Superseded, encode_sealed};
 
-/// Old manifests worth a request.
-const PRUNE_AT_ONCE: usize = 8;
+/// Minimum number of old manifests to delete together, to save requests.
+const MIN_PRUNE_BATCH: usize = 8;
 
 impl Chain {
     pub(super) async fn seal_old_segments(&self, next: &mut Manifest) -> Result<(), TieringError> {
@@ -17,7 +18,8 @@ impl Chain {
         if let Some((pointer, bytes)) = encode_sealed(next, random_uuid()) {
             let key = self.keys.absolute(&pointer.relative);
             self.bucket.put(&key, bytes.clone()).await?;
-            // The manifest forgets the segments, so a list that cannot be read would lose them all.
+            // Verify the list. The manifest drops these segments, so an unreadable list would lose
+            // them all.
             if self.bucket.get(&key).await? != bytes {
                 return Err(TieringError::corrupt(&key, "it is not what was uploaded"));
             }
@@ -27,10 +29,10 @@ impl Chain {
         Ok(())
     }
 
-    /// Deletes manifests that are old enough. Those that could not be deleted stay listed.
+    /// Deletes manifests that are old enough. If the deletion fails, they stay listed.
     pub(super) async fn prune(&self, next: &mut Manifest, now_ms: i64) {
         for old in &mut next.superseded {
-            // A later time was written by a clock that was ahead.
+            // Clamp times written by a clock that was ahead.
             old.at_ms = old.at_ms.min(now_ms);
         }
         let grace_ms = i64::try_from(self.options.manifest_grace.as_millis()).unwrap_or(i64::MAX);
@@ -43,7 +45,7 @@ impl Chain {
             .filter(|s| old(s))
             .map(|s| s.number)
             .collect();
-        if due.len() < PRUNE_AT_ONCE {
+        if due.len() < MIN_PRUNE_BATCH {
             return;
         }
         let keys: Vec<String> = due
@@ -52,7 +54,7 @@ impl Chain {
             .collect();
         match self.bucket.delete_many(&keys).await {
             Ok(()) => next.superseded.retain(|s| !due.contains(&s.number)),
-            Err(error) => tracing::debug!(%error, "old manifests stay for now"),
+            Err(error) => tracing::debug!(%error, "cannot delete old manifests; will retry"),
         }
     }
 }
