@@ -1,10 +1,11 @@
-//! The primitives of our binary formats: LEB128 varints, zig-zag, length-prefixed text.
+//! Primitives of the binary metadata formats: LEB128 varints, zig-zag integers and length-prefixed
+//! strings.
 //!
-//! Reading never panics and never allocates more than the input is long.
+//! Decoding never panics and never allocates more than the length of the input.
 
 use uuid::Uuid;
 
-/// Bytes that are not what the format says.
+/// An error for input that does not match the format.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
     /// The input ends inside a value.
@@ -13,40 +14,40 @@ pub enum DecodeError {
     /// A varint does not fit its type.
     #[error("a number does not fit its type")]
     Overflow,
-    /// Text that is not UTF-8.
+    /// A string is not valid UTF-8.
     #[error("text is not UTF-8")]
     Utf8,
-    /// A topic name that is not legal (D-1).
-    #[error("an illegal topic name")]
+    /// A topic name is invalid (D-1).
+    #[error("invalid topic name")]
     TopicName,
-    /// An enumeration has no such value.
-    #[error("{what} has no value {value}")]
+    /// A field has an invalid value.
+    #[error("invalid value {value} for {what}")]
     Value {
-        /// The enumeration.
+        /// A description of the field.
         what: &'static str,
         /// The number found.
         value: u64,
     },
-    /// A record that this version does not know: it was written by a newer one.
+    /// The record type is unknown, so a newer Strandline version wrote the record.
     #[error("record type {kind} is unknown to this version")]
     UnknownRecord {
-        /// Number of the type.
+        /// The record type id.
         kind: u64,
     },
-    /// A newer version of a record that we know.
+    /// The record type is known, but its version is too new.
     #[error("{record} has version {version}; this version of the software reads up to {newest}")]
     NewerRecord {
         /// Kafka's name of the record.
         record: &'static str,
         /// The version found.
         version: u64,
-        /// The newest that we read.
+        /// The newest supported version.
         newest: u64,
     },
     /// Bytes are left after the last field.
     #[error("{count} bytes are left after the last field")]
     Trailing {
-        /// How many.
+        /// The number of trailing bytes.
         count: usize,
     },
 }
@@ -78,7 +79,7 @@ impl Writer {
         self.uvarint(value as u64);
     }
 
-    /// Zig-zag.
+    /// Writes a zig-zag encoded integer.
     pub(crate) fn varint(&mut self, value: i64) {
         self.uvarint(((value << 1) ^ (value >> 63)).cast_unsigned());
     }
@@ -104,7 +105,7 @@ impl Writer {
     }
 }
 
-/// Takes values from a buffer.
+/// Reads values from a buffer.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Reader<'a> {
     rest: &'a [u8],
@@ -119,7 +120,7 @@ impl<'a> Reader<'a> {
         self.rest.len()
     }
 
-    /// An error if anything is left.
+    /// Returns an error if unread bytes remain.
     pub(crate) fn finish(self) -> Result<(), DecodeError> {
         match self.rest.len() {
             0 => Ok(()),
@@ -182,7 +183,8 @@ impl<'a> Reader<'a> {
         i16::try_from(self.varint()?).map_err(|_| DecodeError::Overflow)
     }
 
-    /// A count of items that take at least one byte each, so that it cannot exceed the input.
+    /// Reads an item count. Each item takes at least one byte, so the count must not exceed the
+    /// remaining input length.
     pub(crate) fn count(&mut self) -> Result<usize, DecodeError> {
         let count = usize::try_from(self.uvarint()?).map_err(|_| DecodeError::Overflow)?;
         if count > self.rest.len() {
@@ -234,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn hostile_lengths_cost_nothing() {
+    fn invalid_lengths_are_rejected() {
         let mut writer = Writer::default();
         writer.uvarint(u64::MAX);
         assert_eq!(

@@ -1,6 +1,8 @@
-//! What the controller decides: pure functions from an image and a request to records and a reply.
+//! The controller's logic: pure functions that turn an image and a request into records and a
+//! reply.
 //!
-//! No clock, no chance, no I/O; the caller passes what is random. See the crate docs for who calls.
+//! These functions use no clock, randomness or I/O. The caller passes in random values. The crate
+//! documentation shows the path of a request.
 
 pub(crate) mod cluster;
 pub(crate) mod configs;
@@ -16,27 +18,30 @@ use crate::error::RequestError;
 use crate::image::{ConfigMap, ConfigsImage};
 use crate::record::{ConfigResource, Record};
 
-/// Most records that one request of a user may need (D-11).
+/// Maximum number of records that one user request may produce (D-11).
 pub const MAX_RECORDS_PER_USER_OP: usize = 10_000;
 
-/// Records to commit, and the reply for when they are.
+/// The records to commit, and the reply to send after the commit.
 pub(crate) type Decision<T> = Result<(Vec<Record>, T), RequestError>;
 
-/// The settings of a topic that decide about its replicas.
+/// The topic settings that affect the ISR and leader election.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ReplicaRules {
     /// `min.insync.replicas`.
     pub min_in_sync: usize,
-    /// `unclean.leader.election.enable`: a replica may lead that lacks committed records, if no other one can.
+    /// `unclean.leader.election.enable`: a replica that lacks committed records may become leader
+    /// if no other replica can.
     pub may_lose: bool,
 }
 
-/// Knows the configs: their names, types, values and relations. The metadata only stores them.
+/// Validates the names, types, values and combinations of configs. This crate only stores configs.
 pub trait ConfigValidator: Send + Sync + std::fmt::Debug {
-    /// Checks the set of overrides that a resource would have (D-4, D-43, D-44), and returns those of
-    /// them that are to be stored: what a tool writes back as it read it may be accepted and yet be no
-    /// override (D-42). `configs` are the current ones, for values that are inherited from the broker's
-    /// dynamic configs.
+    /// Validates the complete new set of overrides for a resource (D-4, D-43, D-44). Returns the
+    /// overrides to store.
+    ///
+    /// The result may omit accepted entries, such as values that a tool read and wrote back
+    /// unchanged (D-42). `configs` holds the current configs, which supply values inherited from
+    /// dynamic broker configs.
     fn validate(
         &self,
         resource: &ConfigResource,
@@ -44,10 +49,10 @@ pub trait ConfigValidator: Send + Sync + std::fmt::Debug {
         configs: &ConfigsImage,
     ) -> Result<ConfigMap, RequestError>;
 
-    /// The default of a config of type LIST, from which APPEND and SUBTRACT start if there is no
-    /// override (D-41); `None` if the config is not a list.
+    /// Returns the default value of a list config, or `None` if the config is not a list. APPEND
+    /// and SUBTRACT start from this value if there is no override (D-41).
     fn list_default(&self, resource: &ConfigResource, name: &str) -> Option<String>;
 
-    /// What holds for the replicas of topics that do not set it.
+    /// Returns the replica rules for topics that do not override them.
     fn replica_rules(&self) -> ReplicaRules;
 }

@@ -1,4 +1,4 @@
-//! Image + records → image, and what differs between two images.
+//! Applies records to a metadata image and computes the differences between two images.
 
 use std::sync::Arc;
 
@@ -6,7 +6,7 @@ use crate::error::ReplayError;
 use crate::image::{Change, Image, TopicImage};
 use crate::record::{ConfigResource, Record};
 
-/// An image in the making.
+/// An image that records are being applied to.
 #[derive(Debug)]
 pub(crate) struct Delta {
     image: Image,
@@ -19,12 +19,12 @@ impl Delta {
         }
     }
 
-    /// The image so far.
+    /// Returns the image with the records applied so far.
     pub(crate) fn image(&self) -> &Image {
         &self.image
     }
 
-    /// Applies one record. After an error the delta must be thrown away.
+    /// Applies one record. The caller must discard the delta after an error.
     pub(crate) fn replay(&mut self, record: &Record) -> Result<(), ReplayError> {
         let image = &mut self.image;
         match record {
@@ -48,7 +48,7 @@ impl Delta {
         Ok(())
     }
 
-    /// Applies the records of an entry, all or none.
+    /// Applies the records of one log entry atomically.
     pub(crate) fn replay_all(&mut self, records: &[Record]) -> Result<(), ReplayError> {
         let before = self.image.clone();
         for record in records {
@@ -60,7 +60,7 @@ impl Delta {
         Ok(())
     }
 
-    /// The image after the entry at `offset`, inclusive, written in `epoch`.
+    /// Returns the finished image. `offset` and `epoch` identify the last applied entry.
     pub(crate) fn finish(mut self, offset: i64, epoch: u64) -> Image {
         self.image.offset = offset;
         self.image.epoch = epoch;
@@ -69,7 +69,8 @@ impl Delta {
 }
 
 impl Image {
-    /// The image after one more entry of the metadata log with these records. Errors: a record does not fit.
+    /// Returns the image that results from applying `records` as the next log entry. Fails if a
+    /// record is inconsistent with the image.
     pub fn after(&self, records: &[Record]) -> Result<Self, ReplayError> {
         let mut delta = Delta::new(self);
         for record in records {
@@ -79,26 +80,26 @@ impl Image {
     }
 }
 
-/// What differs between two images. A topic that was deleted and created again is in both lists.
+/// The differences between two images. A recreated topic appears in both `deleted` and `created`.
 #[derive(Debug, Default)]
 pub struct ImageChanges {
     /// Topics that exist only in the new image, sorted by name.
     pub created: Vec<Arc<TopicImage>>,
     /// Topics that exist only in the old image, sorted by name.
     pub deleted: Vec<Arc<TopicImage>>,
-    /// Topics whose partitions differ: old, new.
+    /// Topics whose partitions changed, as `(old, new)`.
     pub changed: Vec<(Arc<TopicImage>, Arc<TopicImage>)>,
-    /// Resources whose overrides differ, those of deleted topics included.
+    /// Resources whose overrides changed, including deleted topics.
     pub configs: Vec<ConfigResource>,
-    /// A broker was registered or changed.
+    /// Whether any broker registration changed.
     pub cluster: bool,
-    /// A feature was finalized at another level.
+    /// Whether any finalized feature level changed.
     pub features: bool,
 }
 
 impl ImageChanges {
-    /// Compares two images of one cluster. Costs what differs, plus one pointer comparison per
-    /// about a hundred topics.
+    /// Compares two images of the same cluster. The cost is proportional to the differences, plus
+    /// about one pointer comparison per hundred topics.
     pub fn between(old: &Image, new: &Image) -> Self {
         let mut changes = Self {
             cluster: !new.cluster.is_same(&old.cluster),

@@ -1,5 +1,6 @@
-//! The metadata directory: its lock, to which cluster and node it belongs (`meta.properties`, in Kafka's format), and
-//! its id in the quorum. Rule: A-23.
+//! The metadata directory: its lock, its raft id and its `meta.properties` file.
+//!
+//! `meta.properties` stores the cluster id and the node id in Kafka's format. Rule: A-23.
 
 mod raft_id;
 
@@ -22,7 +23,7 @@ const PROPERTIES: &str = "meta.properties";
 pub(crate) struct Directory {
     path: PathBuf,
     node_id: BrokerId,
-    /// Not set before the cluster is formed.
+    /// Unset until the cluster is formed.
     cluster_id: OnceLock<String>,
     directory_id: String,
     raft_id: Mutex<RaftId>,
@@ -30,8 +31,10 @@ pub(crate) struct Directory {
 }
 
 impl Directory {
-    /// Opens and locks `dir`, which may be new, for this node and cluster. A new directory belongs to no cluster until
-    /// [`Self::join`].
+    /// Opens and locks `dir`, creating it if necessary. Fails if it belongs to another node or to a
+    /// cluster other than `wanted`.
+    ///
+    /// If `wanted` is `None`, a new directory has no cluster id until [`Self::join`] is called.
     pub(crate) fn open(
         dir: &Path,
         node_id: BrokerId,
@@ -48,7 +51,7 @@ impl Directory {
         fs::create_dir_all(dir).map_err(OpenError::io("create", dir))?;
         let lock = lock(dir)?;
         let found = match fs::read_to_string(&path) {
-            Ok(text) => Some(belongs(&path, &text, node_id, wanted.clone())?),
+            Ok(text) => Some(parse_properties(&path, &text, node_id, wanted.clone())?),
             Err(error) if error.kind() == io::ErrorKind::NotFound => None,
             Err(source) => {
                 return Err(OpenError::Io {
@@ -78,20 +81,20 @@ impl Directory {
         Ok(directory)
     }
 
-    /// The cluster that the directory belongs to.
+    /// Returns the id of the cluster that the directory belongs to.
     pub(crate) fn cluster_id(&self) -> Option<&str> {
         self.cluster_id.get().map(String::as_str)
     }
 
-    /// Makes the directory part of a new cluster, unless it belongs to one. Returns the id.
-    pub(crate) fn found_cluster(&self) -> Result<&str, OpenError> {
+    /// Returns the cluster id. Generates and stores a new id if the directory has none.
+    pub(crate) fn ensure_cluster_id(&self) -> Result<&str, OpenError> {
         if self.cluster_id().is_none() {
             self.join(new_id())?;
         }
         Ok(self.cluster_id().unwrap_or_default())
     }
 
-    /// Makes the directory part of a cluster, for ever.
+    /// Assigns the directory to a cluster permanently.
     pub(crate) fn join(&self, cluster_id: String) -> Result<(), OpenError> {
         check_cluster_id(&cluster_id)?;
         if let Some(found) = self.cluster_id() {
@@ -106,24 +109,24 @@ impl Directory {
             };
         }
         write(&self.path, &cluster_id, self.node_id, &self.directory_id)?;
-        self.raft_id.lock().note_place(&self.path)?;
+        self.raft_id.lock().save(&self.path)?;
         let _ = self.cluster_id.set(cluster_id);
         Ok(())
     }
 
-    /// The id in the quorum.
+    /// Returns the id that identifies this directory in the quorum.
     pub(crate) fn raft_id(&self) -> RaftId {
         *self.raft_id.lock()
     }
 
-    /// Votes with this id from now on.
+    /// Stores the raft id that this directory votes with from now on.
     pub(crate) fn set_raft_id(&self, id: RaftId) -> Result<(), OpenError> {
-        id.note_place(&self.path)?;
+        id.save(&self.path)?;
         *self.raft_id.lock() = id;
         Ok(())
     }
 
-    /// Sets the metadata aside that are in the directory, and takes a new id in the quorum.
+    /// Moves the log and the snapshots aside and generates a new raft id.
     pub(crate) fn renew(&self) -> Result<(), OpenError> {
         self.raft_id.lock().renew(&self.path)
     }
@@ -140,20 +143,21 @@ impl Directory {
         &self.directory_id
     }
 
-    /// The lock: it lasts as long as somebody holds it, or until [`Self::unlock`].
+    /// Returns the lock file. The lock is held until the last reference is dropped or
+    /// [`Self::unlock`] is called.
     pub(crate) fn lock(&self) -> Arc<File> {
         Arc::clone(&self.lock)
     }
 
-    /// Gives the directory free.
+    /// Releases the directory lock.
     pub(crate) fn unlock(&self) {
         if let Err(error) = self.lock.unlock() {
-            tracing::warn!(%error, "unlock the metadata directory");
+            tracing::warn!(%error, "cannot unlock the metadata directory");
         }
     }
 }
 
-/// An id as Kafka makes them: random, not zero, not beginning with `-`.
+/// Generates an id in Kafka's format: random, not zero, and not starting with `-`.
 pub(crate) fn new_id() -> String {
     TopicId::random().to_string()
 }
@@ -184,8 +188,9 @@ fn lock(dir: &Path) -> Result<File, OpenError> {
     }
 }
 
-/// Reads the properties and compares; returns cluster id and directory id.
-fn belongs(
+/// Parses `meta.properties` and checks the node id and cluster id. Returns the cluster id and the
+/// directory id.
+fn parse_properties(
     path: &Path,
     text: &str,
     node_id: BrokerId,
@@ -200,11 +205,13 @@ fn belongs(
             .filter_map(|line| line.split_once('='))
             .find(|(name, _)| name.trim() == key)
             .map(|(_, value)| value.trim().to_owned())
-            .ok_or_else(|| bad(format!("there is no {key}")))
+            .ok_or_else(|| bad(format!("{key} is missing")))
     };
     let version = value("version")?;
     if version != "1" {
-        return Err(bad(format!("version is {version}, this version reads 1")));
+        return Err(bad(format!(
+            "format version {version} is not supported, expected 1"
+        )));
     }
     let dir = path.parent().unwrap_or(path).to_path_buf();
     let found = value("node.id")?;
@@ -231,7 +238,7 @@ fn belongs(
     Ok((cluster_id, value("directory.id")?))
 }
 
-/// Writes the properties so that they are whole or not there.
+/// Writes `meta.properties` atomically.
 fn write(
     dir: &Path,
     cluster_id: &str,

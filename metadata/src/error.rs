@@ -1,4 +1,5 @@
-//! The two errors of the crate: why the metadata could not be opened, and why a request was refused.
+//! Errors from controller requests, from opening the metadata directory, and from replaying
+//! records.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -8,7 +9,7 @@ use strandline_types::{BrokerId, TopicId};
 
 use crate::codec::DecodeError;
 
-/// Why a request to the controller was refused, in Kafka's terms. The texts are for the client.
+/// Why a controller request failed, in Kafka's terms. The messages are sent to the client.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 pub enum RequestError {
     /// D-3: TOPIC_ALREADY_EXISTS (36).
@@ -26,16 +27,16 @@ pub enum RequestError {
     /// D-6: INVALID_REPLICA_ASSIGNMENT (39).
     #[error("{0}")]
     InvalidReplicaAssignment(String),
-    /// UNKNOWN_TOPIC_OR_PARTITION (3): no topic of this name.
+    /// UNKNOWN_TOPIC_OR_PARTITION (3): no topic has this name.
     #[error("this server does not host topic '{0}'")]
     UnknownTopicOrPartition(String),
-    /// UNKNOWN_TOPIC_OR_PARTITION (3): the topic has fewer partitions.
+    /// UNKNOWN_TOPIC_OR_PARTITION (3): the topic has no such partition.
     #[error("the topic has no partition {0}")]
     UnknownPartition(i32),
     /// R-18: NO_REASSIGNMENT_IN_PROGRESS (85).
     #[error("the partition is not being reassigned")]
     NoReassignmentInProgress,
-    /// UNKNOWN_TOPIC_ID (100): no topic of this id.
+    /// UNKNOWN_TOPIC_ID (100): no topic has this id.
     #[error("this server does not host the topic with id {0}")]
     UnknownTopicId(TopicId),
     /// D-4, D-41, D-43: INVALID_CONFIG (40).
@@ -50,24 +51,24 @@ pub enum RequestError {
     /// STALE_BROKER_EPOCH (77): a newer registration of the broker exists.
     #[error("broker epoch {given} is not the current epoch {current}")]
     StaleBrokerEpoch {
-        /// What the broker sent.
+        /// The epoch in the request.
         given: i64,
-        /// What is registered.
+        /// The registered epoch.
         current: i64,
     },
-    /// A broker has another bucket than the one with the data of the cluster.
+    /// A broker is configured with a bucket that does not hold the cluster's data.
     #[error(
-        "the bucket of this node, {given}, is not the one where the cluster keeps its data, {known}: set strandline.store.url to that \
-         bucket (all nodes share one, also if it is a directory), or copy it with 'strandline copy-bucket' first"
+        "this node uses the bucket {given}, but the cluster keeps its data in {known}: set strandline.store.url to the cluster's \
+         bucket (all nodes must share one bucket, even if it is a directory), or copy it with 'strandline copy-bucket' first"
     )]
     OtherBucket {
-        /// What the broker uses.
+        /// The URL of the broker's bucket.
         given: String,
-        /// What the cluster uses.
+        /// The URL of the cluster's bucket.
         known: String,
     },
     /// VOTER_NOT_FOUND (127).
-    #[error("node {0} does not vote with this directory")]
+    #[error("node {0} is not a voter with this directory id")]
     VoterNotFound(i32),
     /// BROKER_ID_NOT_REGISTERED (102).
     #[error("broker {0} is not registered")]
@@ -75,21 +76,23 @@ pub enum RequestError {
     /// D-61: INVALID_UPDATE_VERSION (95).
     #[error("{0}")]
     InvalidUpdateVersion(String),
-    /// REQUEST_TIMED_OUT (7): not committed yet; the operation goes on (D-15).
-    #[error("the operation was not committed in time; it may still be")]
+    /// REQUEST_TIMED_OUT (7): the operation is not committed yet but continues (D-15).
+    #[error("the operation was not committed in time; it may still be committed later")]
     Timeout,
-    /// NOT_CONTROLLER (41): another node leads the quorum, or none does; nothing was done.
+    /// NOT_CONTROLLER (41): this node is not the quorum leader. The request had no effect.
     #[error("this node does not lead the metadata quorum")]
     NotController,
-    /// The metadata log failed or was shut down. Whether a write in flight survives is unknown.
+    /// The metadata log failed or was shut down. A write in flight may or may not be committed.
     #[error("the metadata log is not available: {0}")]
     Unavailable(String),
-    /// DUPLICATE_BROKER_REGISTRATION (101): a broker that runs has the same id.
-    #[error("node.id={id} belongs to the running node at {running}: give this one another node.id")]
+    /// DUPLICATE_BROKER_REGISTRATION (101): a running broker has the same id.
+    #[error(
+        "node.id={id} belongs to the running node at {running}: give the new node a different node.id"
+    )]
     BrokerIdInUse {
-        /// `node.id` of both.
+        /// The duplicate `node.id`.
         id: i32,
-        /// Where the earlier one listens.
+        /// The address of the running broker.
         running: String,
     },
 }
@@ -98,11 +101,11 @@ pub enum RequestError {
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
     /// An operation on a file failed.
-    #[error("{action} {}", .path.display())]
+    #[error("cannot {action} {}", .path.display())]
     Io {
-        /// Verb, such as "create".
+        /// The failed operation, such as "create".
         action: &'static str,
-        /// The file or folder.
+        /// The file or directory.
         path: PathBuf,
         /// The cause.
         source: io::Error,
@@ -118,9 +121,9 @@ pub enum OpenError {
     WrongCluster {
         /// The directory.
         path: PathBuf,
-        /// Cluster id found there.
+        /// The cluster id stored in the directory.
         found: String,
-        /// Cluster id that was asked for.
+        /// The expected cluster id.
         expected: String,
     },
     /// The directory belongs to another node.
@@ -128,30 +131,30 @@ pub enum OpenError {
     WrongNode {
         /// The directory.
         path: PathBuf,
-        /// Node id found there.
+        /// The node id stored in the directory.
         found: i32,
-        /// Node id that was asked for.
+        /// The expected node id.
         expected: i32,
     },
-    /// The wanted cluster id is not 16 bytes in URL-safe base64, or is all zero.
+    /// The requested cluster id is not 16 bytes in URL-safe base64, or is all zeros.
     #[error("cluster id '{0}' is not 22 characters of URL-safe base64, or is zero")]
     InvalidClusterId(String),
-    /// `meta.properties` does not say what it must.
+    /// `meta.properties` or `raft-id` has a missing or invalid value.
     #[error("{}: {reason}", .path.display())]
     Properties {
         /// The file.
         path: PathBuf,
-        /// What is wrong.
+        /// A description of the problem.
         reason: String,
     },
-    /// A log or snapshot file is damaged in a place that a crash cannot explain.
+    /// A log or snapshot file has damage that a crash cannot have caused.
     #[error("{} is corrupted at byte {position}: {reason}", .path.display())]
     Corrupt {
         /// The file.
         path: PathBuf,
-        /// Where, in bytes from its start.
+        /// The byte position of the damage in the file.
         position: u64,
-        /// What is wrong.
+        /// A description of the damage.
         reason: String,
     },
     /// A file was written by a newer version of Strandline.
@@ -159,34 +162,36 @@ pub enum OpenError {
     NewerFormat {
         /// The file.
         path: PathBuf,
-        /// Its version.
+        /// The format version of the file.
         found: u32,
-        /// The newest version that we know.
+        /// The newest supported format version.
         newest: u32,
     },
-    /// The directory belongs to a voter of a quorum with others, but the settings name none.
+    /// The directory belongs to a quorum with other voters, but no voters are configured.
     #[error(
-        "this node shares the metadata quorum with others ({0}): set controller.quorum.voters and a CONTROLLER listener"
+        "this node belongs to a metadata quorum with several voters ({0}): set controller.quorum.voters and a CONTROLLER listener"
     )]
     OtherVoters(String),
-    /// This node votes, and has no listener for the other voters.
+    /// This node is a voter but has no controller listener.
     #[error("node {0} is in controller.quorum.voters, and needs a CONTROLLER listener")]
     NoControllerListener(BrokerId),
     /// Two running voters have the same `node.id`.
-    #[error("node.id={id} belongs to the running node at {running}: give this one another node.id")]
+    #[error(
+        "node.id={id} belongs to the running node at {running}: give the new node a different node.id"
+    )]
     NodeIdInUse {
-        /// `node.id` of both.
+        /// The duplicate `node.id`.
         id: BrokerId,
-        /// Where the earlier one answers.
+        /// The address of the running voter.
         running: String,
     },
-    /// The raft node did not come up.
-    #[error("start the metadata quorum: {0}")]
+    /// The raft node failed to start.
+    #[error("cannot start the metadata quorum: {0}")]
     Raft(String),
 }
 
 impl OpenError {
-    /// For `map_err` on a file operation.
+    /// Returns a `map_err` closure that adds the action and the path to an I/O error.
     pub(crate) fn io(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Self {
         let path = path.to_path_buf();
         move |source| Self::Io {
@@ -205,11 +210,11 @@ impl OpenError {
     }
 }
 
-/// A record does not fit the image: the log and the code disagree, and applying it could only make
-/// this node differ from the others.
+/// An error for a record that is inconsistent with the image. The log and the code disagree, and
+/// applying the record could make this node diverge from the other nodes.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ReplayError {
-    /// The bytes are not records that we know.
+    /// The records cannot be decoded.
     #[error(transparent)]
     Decode(#[from] DecodeError),
     /// The record names a topic id that does not exist.
@@ -217,27 +222,29 @@ pub enum ReplayError {
     UnknownTopicId {
         /// Kafka's name of the record.
         record: &'static str,
-        /// The id.
+        /// The unknown topic id.
         topic_id: TopicId,
     },
     /// The record names a partition that does not exist, or creates one out of order.
-    #[error("{record} for partition {partition} of topic id {topic_id}, which has {count}")]
+    #[error(
+        "{record} for partition {partition} of topic id {topic_id}, which has {count} partitions"
+    )]
     PartitionOutOfOrder {
         /// Kafka's name of the record.
         record: &'static str,
         /// The topic.
         topic_id: TopicId,
-        /// Index in the record.
+        /// The partition index in the record.
         partition: i32,
-        /// Partitions that exist.
+        /// The number of existing partitions.
         count: usize,
     },
-    /// A topic is created whose name or id exists.
+    /// The record creates a topic whose name or id already exists.
     #[error("topic {name} ({topic_id}) is created a second time")]
     DuplicateTopic {
-        /// The name.
+        /// The topic name.
         name: String,
-        /// The id.
+        /// The topic id.
         topic_id: TopicId,
     },
     /// The record names a broker that is not registered.

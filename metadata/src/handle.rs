@@ -1,4 +1,4 @@
-//! The handle that the rest of the broker holds: image, subscription, requests.
+//! The `Metadata` handle, through which the broker reads the image and sends controller requests.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -35,30 +35,31 @@ use crate::requests::{
     UnregisterBroker, UpdateFeatures, UpdateListeners, UseBucket,
 };
 
-/// How to open the metadata of a node.
+/// Options for opening a node's metadata.
 #[derive(Debug, Clone)]
 pub struct MetadataOptions {
-    /// `metadata.log.dir`; made if it does not exist.
+    /// `metadata.log.dir`. It is created if it does not exist.
     pub dir: PathBuf,
-    /// `node.id`, not negative. A directory of another node is refused.
+    /// `node.id`, which must not be negative. Opening another node's directory fails.
     pub node_id: BrokerId,
-    /// The cluster that the directory must belong to, or shall belong to if it is new; `None` for
-    /// whatever it belongs to, or a new id.
+    /// The expected cluster id, which is also stored in a new directory. `None` accepts any stored
+    /// id and generates an id for a new cluster.
     pub cluster_id: Option<String>,
     /// Checks configs before they are committed.
     pub validator: Arc<dyn ConfigValidator>,
     /// Features that a new cluster finalizes, with their levels.
     pub bootstrap_features: Vec<(String, i16)>,
-    /// Longest time that a request waits for its commit.
+    /// How long a request waits to be committed.
     pub request_timeout: Duration,
-    /// Log entries after which a snapshot is written.
+    /// Number of log entries between snapshots.
     pub snapshot_entries: u64,
-    /// Measures the wait for commits, and between attempts to write a snapshot. The quorum has its own time.
+    /// The clock for request timeouts and snapshot retries. Raft's own timers do not use it.
     pub clock: Clock,
 }
 
 impl MetadataOptions {
-    /// Options with defaults: no wanted cluster id, no features, 30 s, 5000 entries.
+    /// Creates the default options: any cluster id, no features, a request timeout of 30 s, and a
+    /// snapshot every 5000 entries.
     pub fn new(dir: PathBuf, node_id: BrokerId, validator: Arc<dyn ConfigValidator>) -> Self {
         Self {
             dir,
@@ -73,24 +74,25 @@ impl MetadataOptions {
     }
 }
 
-/// How a node reaches the other voters of the metadata quorum.
+/// Options for connecting to the voters of the metadata quorum.
 #[derive(Debug)]
 pub struct ClusterOptions {
-    /// `controller.quorum.voters`: 1, 3 or 5 voters. A node that is not among them follows what they commit.
+    /// `controller.quorum.voters`: 1, 3 or 5 voters. A node that is not listed is an observer.
     pub voters: Vec<VoterAddress>,
-    /// The bound controller listener of this node; only a voter needs one.
+    /// This node's bound controller listener. Only voters need it.
     pub listener: Option<TcpListener>,
     /// `strandline.cluster.secret`.
     pub secret: Option<ClusterSecret>,
-    /// `broker.session.timeout.ms`: the controller fences a broker that it did not hear for so long.
+    /// `broker.session.timeout.ms`: the controller fences a broker after this long without a
+    /// heartbeat.
     pub session_timeout: Duration,
-    /// Connections and background work run here.
+    /// The task group for connections and background work.
     pub tasks: Tasks,
-    /// Ends them.
+    /// The signal that stops these tasks.
     pub shutdown: Shutdown,
 }
 
-/// The metadata of the cluster. Clones are one handle.
+/// A handle to the cluster metadata. Clones share the same state.
 #[derive(Debug, Clone)]
 pub struct Metadata {
     inner: Arc<Inner>,
@@ -103,14 +105,16 @@ struct Inner {
 }
 
 impl Metadata {
-    /// Opens the directory, takes its lock, and waits until this node leads the quorum, of which it is the only voter, and
-    /// has applied everything that was committed. To be called within a tokio runtime, which then also runs the quorum.
+    /// Opens and locks the metadata directory of a single-voter quorum.
+    ///
+    /// Returns once this node is the leader and has applied all committed entries. Must be called
+    /// within a tokio runtime, which then runs the quorum.
     pub async fn open(options: MetadataOptions) -> Result<Self, OpenError> {
         Self::start(options, None).await
     }
 
-    /// Like [`Self::open`], for a quorum with other voters: forms it together with them, or joins it. Waits as long as it
-    /// takes, and logs what for.
+    /// Like [`Self::open`], but forms or joins a quorum with other nodes. Waits without a timeout
+    /// and logs the reason for the wait.
     pub async fn open_in_cluster(
         options: MetadataOptions,
         cluster: ClusterOptions,
@@ -146,7 +150,7 @@ impl Metadata {
         match metadata
             .inner
             .member
-            .ask_until_decided(Bootstrap { features })
+            .submit_until_decided(Bootstrap { features })
             .await
         {
             Ok(()) => Ok(metadata),
@@ -157,36 +161,36 @@ impl Metadata {
         }
     }
 
-    /// Stable id of the cluster.
+    /// Returns the cluster id, which never changes.
     pub fn cluster_id(&self) -> &str {
-        // It is known before the quorum is opened.
+        // The id is always set before the quorum is opened.
         self.inner.directory.cluster_id().unwrap_or_default()
     }
 
-    /// `directory.id` of the metadata directory.
+    /// Returns the `directory.id` of the metadata directory.
     pub fn directory_id(&self) -> &str {
         self.inner.directory.directory_id()
     }
 
-    /// The newest image: a pointer, no lock.
+    /// Returns the latest image without locking or copying it.
     pub fn image(&self) -> Arc<Image> {
         self.inner.member.image()
     }
 
-    /// Sees each newer image; images in quick succession may be skipped. Compare two of them with
+    /// Subscribes to new images. The receiver may skip intermediate images. Compare two images with
     /// [`ImageChanges::between`](crate::ImageChanges::between).
     pub fn subscribe(&self) -> watch::Receiver<Arc<Image>> {
         self.inner.member.subscribe()
     }
 
-    /// Registers a broker and returns its epoch. A new incarnation fences the previous one and
-    /// begins a new leadership of every partition that the broker leads.
+    /// Registers a broker and returns its epoch. A new incarnation fences the previous incarnation
+    /// and bumps the leader epoch of every partition that the broker leads.
     pub async fn register_broker(&self, request: BrokerRegistration) -> Result<i64, RequestError> {
-        self.inner.member.ask_until_decided(request).await
+        self.inner.member.submit_until_decided(request).await
     }
 
-    /// Says which bucket a broker uses, and from which ones that was copied. Errors: the data of the cluster are in another
-    /// one.
+    /// Reports a broker's bucket. `originals` lists the buckets that it was copied from. Fails if
+    /// the cluster's data is in a different bucket.
     pub async fn use_bucket(
         &self,
         id: BrokerId,
@@ -200,25 +204,27 @@ impl Metadata {
             originals,
             url,
         };
-        self.inner.member.ask_until_decided(request).await
+        self.inner.member.submit_until_decided(request).await
     }
 
-    /// Makes a broker that registered as fenced part of the cluster.
+    /// Unfences a broker that registered as fenced.
     pub async fn unfence_broker(&self, id: BrokerId, epoch: i64) -> Result<(), RequestError> {
-        self.inner.member.ask(UnfenceBroker { id, epoch }).await
+        self.inner.member.submit(UnfenceBroker { id, epoch }).await
     }
 
-    /// Tells the controller that a registered broker runs. One that was fenced becomes part of the cluster again.
+    /// Sends a broker's heartbeat to the controller. This unfences a fenced broker.
     pub async fn heartbeat(&self, id: BrokerId, epoch: i64) -> Result<(), RequestError> {
-        self.inner.member.ask(Heartbeat { id, epoch }).await
+        self.inner.member.submit(Heartbeat { id, epoch }).await
     }
 
-    /// Tells the controller that a broker is about to stop. Others lead its partitions when this returns.
+    /// Starts a broker's controlled shutdown. Returns after leadership has moved to other brokers
+    /// where possible.
     pub async fn begin_stop(&self, id: BrokerId, epoch: i64) -> Result<(), RequestError> {
-        self.inner.member.ask(BeginStop { id, epoch }).await
+        self.inner.member.submit(BeginStop { id, epoch }).await
     }
 
-    /// A leader asks for another ISR of its partitions. The answer has `false` for each one whose state has changed meanwhile.
+    /// Proposes ISR changes for partitions that the broker leads. Returns `false` for each rejected
+    /// proposal, for example if the partition state has since changed.
     pub async fn alter_partitions(
         &self,
         id: BrokerId,
@@ -230,10 +236,10 @@ impl Metadata {
             epoch,
             partitions,
         };
-        self.inner.member.ask(request).await
+        self.inner.member.submit(request).await
     }
 
-    /// Says that replicas of a broker cannot be relied on any more: a disk of it has failed.
+    /// Reports that these replicas of the broker are no longer reliable because a disk has failed.
     pub async fn give_up_replicas(
         &self,
         id: BrokerId,
@@ -245,10 +251,10 @@ impl Metadata {
             epoch,
             partitions,
         };
-        self.inner.member.ask(request).await
+        self.inner.member.submit(request).await
     }
 
-    /// Replaces the listeners with which a running broker registered.
+    /// Replaces the registered listeners of a running broker.
     pub async fn update_listeners(
         &self,
         id: BrokerId,
@@ -257,7 +263,7 @@ impl Metadata {
     ) -> Result<(), RequestError> {
         self.inner
             .member
-            .ask(UpdateListeners {
+            .submit(UpdateListeners {
                 id,
                 epoch,
                 listeners,
@@ -265,16 +271,17 @@ impl Metadata {
             .await
     }
 
-    /// Begins or cancels reassignments. The results are in the order of the request.
+    /// Starts or cancels reassignments. Returns the results in request order.
     pub async fn reassign(
         &self,
         request: Reassign,
     ) -> Result<Vec<Result<(), RequestError>>, RequestError> {
-        self.inner.member.ask(request).await
+        self.inner.member.submit(request).await
     }
 
-    /// Elects leaders of some partitions, or of all. The results are in the order of the request; of all partitions, those that
-    /// had the wanted leader are left out.
+    /// Elects leaders for the given partitions and returns the results in request order.
+    ///
+    /// `None` selects all partitions. The results then omit partitions that needed no election.
     pub async fn elect_leaders(
         &self,
         election: Election,
@@ -284,11 +291,11 @@ impl Metadata {
             election,
             partitions,
         };
-        self.inner.member.ask(request).await
+        self.inner.member.submit(request).await
     }
 
-    /// Says where the logs of a broker end that nobody can lead, as all members of the ISR may have lost records. Returns the
-    /// brokers that have not said it yet.
+    /// Reports a broker's log ends for partitions that have no leader because all ISR members may
+    /// have lost records. Returns the brokers that have not reported yet.
     pub async fn report_log_ends(
         &self,
         id: BrokerId,
@@ -301,11 +308,11 @@ impl Metadata {
             ends,
             known: Vec::new(),
         };
-        self.inner.member.ask(request).await
+        self.inner.member.submit(request).await
     }
 
-    /// Creates topics; one result per topic, in the order of the request. An error as a whole
-    /// (D-11) stands for every topic.
+    /// Creates topics. Returns one result per topic, in request order. A top-level error (D-11)
+    /// applies to every topic.
     pub async fn create_topics(
         &self,
         mut request: CreateTopics,
@@ -313,18 +320,18 @@ impl Metadata {
         for topic in request.topics.iter_mut().filter(|topic| topic.id.is_zero()) {
             topic.id = TopicId::random();
         }
-        self.inner.member.ask(request).await
+        self.inner.member.submit(request).await
     }
 
-    /// Deletes topics with their configs; one result per topic, in the order of the request.
+    /// Deletes topics and their configs. Returns one result per topic, in request order.
     pub async fn delete_topics(
         &self,
         topics: Vec<TopicRef>,
     ) -> Result<PerTopic<DeletedTopic>, RequestError> {
-        self.inner.member.ask(DeleteTopics { topics }).await
+        self.inner.member.submit(DeleteTopics { topics }).await
     }
 
-    /// Adds partitions; one result per topic, in the order of the request.
+    /// Adds partitions. Returns one result per topic, in request order.
     pub async fn create_partitions(
         &self,
         topics: Vec<NewPartitions>,
@@ -334,19 +341,19 @@ impl Metadata {
             topics,
             validate_only,
         };
-        self.inner.member.ask(request).await
+        self.inner.member.submit(request).await
     }
 
-    /// Changes configs; one result per resource, in the order of the request.
+    /// Changes configs. Returns one result per resource, in request order.
     pub async fn alter_configs(
         &self,
         request: AlterConfigs,
     ) -> Result<Vec<Result<(), RequestError>>, RequestError> {
-        self.inner.member.ask(request).await
+        self.inner.member.submit(request).await
     }
 
-    /// Gives a block of producer ids to a registered broker (T-5). Its ids are not below `at_least`, the first id that
-    /// the broker has not seen in use.
+    /// Allocates a block of producer ids to a registered broker (T-5). The block starts at or above
+    /// `at_least`, the first id that the broker has not seen in use.
     pub async fn allocate_producer_ids(
         &self,
         id: BrokerId,
@@ -358,10 +365,11 @@ impl Metadata {
             epoch,
             at_least,
         };
-        self.inner.member.ask(request).await
+        self.inner.member.submit(request).await
     }
 
-    /// Raises the leader epochs of all partitions that a registered broker leads by `by`. Errors: `by` is absurd.
+    /// Adds `by` to the leader epoch of every partition that a registered broker leads. Fails if
+    /// `by` exceeds 100,000.
     pub async fn raise_leader_epochs(
         &self,
         id: BrokerId,
@@ -370,11 +378,11 @@ impl Metadata {
     ) -> Result<(), RequestError> {
         self.inner
             .member
-            .ask(RaiseLeaderEpochs { id, epoch, by })
+            .submit(RaiseLeaderEpochs { id, epoch, by })
             .await
     }
 
-    /// Finalizes features, all or none (D-61).
+    /// Finalizes feature levels atomically (D-61).
     pub async fn update_features(
         &self,
         updates: Vec<FeatureUpdate>,
@@ -384,43 +392,47 @@ impl Metadata {
             updates,
             validate_only,
         };
-        self.inner.member.ask(request).await
+        self.inner.member.submit(request).await
     }
 
-    /// True if this node leads the quorum.
+    /// Returns `true` if this node leads the quorum.
     pub fn is_controller(&self) -> bool {
         self.inner.member.is_controller()
     }
 
-    /// Who votes, who leads, and how far the log of each voter is. The leader knows best, and is asked.
+    /// Returns the voters, the leader and each voter's log position. Queries the leader, which has
+    /// the most accurate view.
     pub async fn describe_quorum(&self) -> QuorumState {
         self.inner.member.describe().await
     }
 
-    /// Removes a voter from the quorum. Errors: there is none with this `node.id` and raft id, or it is the last one.
+    /// Removes a voter from the quorum. Fails if no voter has this `node.id` and raft id, or if it
+    /// is the last voter.
     pub async fn remove_voter(&self, id: BrokerId, raft_id: u64) -> Result<(), RequestError> {
         self.inner.member.remove_voter(id, raft_id).await
     }
 
-    /// Forgets a broker that does not come back.
+    /// Unregisters a broker that is permanently gone.
     pub async fn unregister_broker(&self, id: BrokerId) -> Result<(), RequestError> {
-        self.inner.member.ask(UnregisterBroker { id }).await
+        self.inner.member.submit(UnregisterBroker { id }).await
     }
 
-    /// Waits until the metadata no longer work on this node, and says why: a write to the log
-    /// failed, a record did not fit, or [`Self::shutdown`]. Images can still be read, but nothing
-    /// will change any more; only a restart helps.
+    /// Waits until the local raft node stops and returns the reason, such as a failed log write or
+    /// [`Self::shutdown`]. Never returns on an observer.
+    ///
+    /// The last image stays readable, but it is not updated until the node restarts.
     pub async fn stopped(&self) -> String {
         self.inner.member.stopped().await
     }
 
-    /// Lets another voter lead, if this node does. To be called before the node stops answering others.
+    /// Transfers the quorum leadership to another voter if this node is the leader. Call this
+    /// before the node stops serving other nodes.
     pub async fn hand_over(&self) {
         self.inner.member.hand_over().await;
     }
 
-    /// Waits for the decision under way, then stops the quorum, syncs and closes the log, and
-    /// gives the directory free. Later requests fail with `Unavailable`.
+    /// Waits for the request in progress and stops the quorum. Then syncs and closes the log and
+    /// unlocks the directory. Later requests fail with `Unavailable`.
     pub async fn shutdown(&self) {
         self.inner.member.shutdown().await;
         self.inner.directory.unlock();

@@ -1,6 +1,7 @@
-//! What the cluster knows at one offset of the metadata log: immutable, cheap to clone and compare.
+//! The metadata image: the immutable cluster state at one offset of the metadata log.
 //!
-//! Rules: A-20…A-28 read from here. Invariants M-1…M-6 are in `invariants.rs`.
+//! Images are cheap to clone and compare. They supply the data for rules A-20…A-28. Invariants
+//! M-1…M-6 are in `invariants.rs`.
 
 mod cluster;
 mod configs;
@@ -22,7 +23,7 @@ pub use producer_ids::ProducerIdsImage;
 pub(crate) use sorted_map::Change;
 pub use topics::{TopicImage, TopicsImage};
 
-/// The whole metadata at one offset. A clone costs a few pointers.
+/// All cluster metadata at one offset. Cloning copies only a few pointers.
 #[derive(Debug, Clone)]
 pub struct Image {
     pub(crate) cluster_id: Arc<str>,
@@ -38,7 +39,7 @@ pub struct Image {
 }
 
 impl Image {
-    /// The image before the first record.
+    /// Creates an image with no records applied.
     pub fn empty(cluster_id: &str) -> Self {
         Self {
             cluster_id: cluster_id.into(),
@@ -54,59 +55,59 @@ impl Image {
         }
     }
 
-    /// Stable id of the cluster: 22 characters of URL-safe base64.
+    /// Returns the cluster id: 22 characters of URL-safe base64 that never change.
     pub fn cluster_id(&self) -> &str {
         &self.cluster_id
     }
 
-    /// Offset in the metadata log of the last entry that is in this image, inclusive; -1 before the
-    /// first. It only grows.
+    /// Returns the offset of the last log entry in this image, or -1 if there is none. Later images
+    /// have higher offsets.
     pub fn offset(&self) -> i64 {
         self.offset
     }
 
-    /// Epoch of the controller that wrote that entry.
+    /// Returns the epoch of the controller that wrote the last entry.
     pub fn epoch(&self) -> u64 {
         self.epoch
     }
 
-    /// How often an operator recovered the quorum from one survivor.
+    /// Returns how many times an operator has recovered the quorum from a surviving voter.
     pub fn generation(&self) -> u64 {
         self.generation
     }
 
-    /// The bucket that the brokers share, if they have one.
+    /// Returns the cluster's bucket, if any.
     pub fn bucket(&self) -> Option<&BucketRecord> {
         self.bucket.as_deref()
     }
 
-    /// Brokers.
+    /// Returns the registered brokers.
     pub fn cluster(&self) -> &ClusterImage {
         &self.cluster
     }
 
-    /// Topics and partitions.
+    /// Returns the topics and their partitions.
     pub fn topics(&self) -> &TopicsImage {
         &self.topics
     }
 
-    /// Config overrides of topics, brokers and others.
+    /// Returns the config overrides of all resources.
     pub fn configs(&self) -> &ConfigsImage {
         &self.configs
     }
 
-    /// Which producer ids are given away.
+    /// Returns the state of producer id allocation.
     pub fn producer_ids(&self) -> ProducerIdsImage {
         self.producer_ids
     }
 
-    /// Finalized features.
+    /// Returns the finalized features.
     pub fn features(&self) -> &FeaturesImage {
         &self.features
     }
 
-    /// Calls `each` with records that rebuild this image from an empty one, in an order that can be
-    /// replayed. The body of a snapshot.
+    /// Calls `each` with the records that rebuild this image, in replay order. These records form
+    /// the body of a snapshot.
     pub(crate) fn for_each_record(&self, mut each: impl FnMut(Record)) {
         if self.generation > 0 {
             each(Record::Generation(GenerationRecord {

@@ -1,11 +1,12 @@
-//! Predicates that hold in every image: M-1…M-6. Checked by tests and before a snapshot is written.
+//! Checks the image invariants M-1…M-6. The check runs in tests and before each snapshot is
+//! written.
 
 use std::collections::HashSet;
 
 use crate::error::ReplayError;
 use crate::image::{Image, PartitionImage};
 
-/// Checks an image; costs a walk over all partitions.
+/// Checks the invariants of an image. Visits every partition.
 pub fn check(image: &Image) -> Result<(), ReplayError> {
     let mut ids = HashSet::new();
     for topic in image.topics().iter() {
@@ -29,7 +30,7 @@ pub fn check(image: &Image) -> Result<(), ReplayError> {
         let is_topic = resource.kind == crate::record::ConfigResourceType::Topic;
         if configs.is_empty() || (is_topic && image.topics().by_name(&resource.name).is_none()) {
             return Err(ReplayError::Invariant(
-                "M-6: overrides belong to something and are not empty",
+                "M-6: overrides belong to an existing resource and are not empty",
             ));
         }
     }
@@ -46,7 +47,7 @@ fn check_partition(partition: &PartitionImage, factor: usize) -> Result<(), Repl
     }
     if !isr.is_distinct() || isr.iter().any(|id| !replicas.contains(id)) {
         return Err(ReplayError::Invariant(
-            "M-4: the ISR is a distinct part of the replicas",
+            "M-4: the ISR is a subset of the replicas without duplicates",
         ));
     }
     if partition
@@ -57,7 +58,7 @@ fn check_partition(partition: &PartitionImage, factor: usize) -> Result<(), Repl
     }
     if partition.leader_epoch < 0 || partition.partition_epoch < partition.leader_epoch {
         return Err(ReplayError::Invariant(
-            "M-4: each new leader epoch is a new partition epoch",
+            "M-4: each new leader epoch increments the partition epoch",
         ));
     }
     Ok(())

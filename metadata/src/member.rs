@@ -1,4 +1,4 @@
-//! This node's part in the quorum: it votes, or it follows what the voters commit.
+//! Dispatches metadata operations by this node's role in the quorum: voter or observer.
 
 use std::sync::Arc;
 
@@ -12,17 +12,17 @@ use crate::quorum::Quorum;
 use crate::raft::{Leadership, QuorumState};
 use crate::requests::Request;
 
-/// A node of the cluster.
+/// This node's role in the quorum.
 #[derive(Debug)]
 pub(crate) enum Member {
-    /// It votes, and may lead.
+    /// The node votes and can become the leader.
     Voter(Arc<Quorum>),
-    /// It only follows.
+    /// The node only replicates committed entries.
     Observer(Arc<Observer>),
 }
 
 impl Member {
-    /// The newest image: a pointer, no lock.
+    /// Returns the latest image without locking or copying it.
     pub(crate) fn image(&self) -> Arc<Image> {
         match self {
             Self::Voter(quorum) => quorum.node.image(),
@@ -30,7 +30,7 @@ impl Member {
         }
     }
 
-    /// Sees each newer image, though not every one between.
+    /// Subscribes to new images. The receiver may skip intermediate images.
     pub(crate) fn subscribe(&self) -> watch::Receiver<Arc<Image>> {
         match self {
             Self::Voter(quorum) => quorum.node.subscribe(),
@@ -38,26 +38,26 @@ impl Member {
         }
     }
 
-    /// Has a request decided by the leader, and waits until the image here has the result.
-    pub(crate) async fn ask<R: Request>(&self, request: R) -> Result<R::Reply, RequestError> {
+    /// Submits a request to the leader and waits until the local image contains the result.
+    pub(crate) async fn submit<R: Request>(&self, request: R) -> Result<R::Reply, RequestError> {
         match self {
-            Self::Voter(quorum) => quorum.ask(request).await,
-            Self::Observer(observer) => observer.ask(request).await,
+            Self::Voter(quorum) => quorum.submit(request).await,
+            Self::Observer(observer) => observer.submit(request).await,
         }
     }
 
-    /// Repeats a request that a start needs until a controller has decided it.
-    pub(crate) async fn ask_until_decided<R: Request>(
+    /// Retries a request until a controller accepts or rejects it. Used during startup.
+    pub(crate) async fn submit_until_decided<R: Request>(
         &self,
         request: R,
     ) -> Result<R::Reply, RequestError> {
         match self {
-            Self::Voter(quorum) => quorum.ask_until_decided(request).await,
-            Self::Observer(observer) => observer.ask_until_decided(request).await,
+            Self::Voter(quorum) => quorum.submit_until_decided(request).await,
+            Self::Observer(observer) => observer.submit_until_decided(request).await,
         }
     }
 
-    /// True if this node leads the quorum.
+    /// Returns `true` if this node leads the quorum.
     pub(crate) fn is_controller(&self) -> bool {
         match self {
             Self::Voter(quorum) => matches!(quorum.node.leadership(), Leadership::Here(_)),
@@ -65,7 +65,7 @@ impl Member {
         }
     }
 
-    /// The members of the quorum, as its leader knows them.
+    /// Returns the leader's view of the quorum.
     pub(crate) async fn describe(&self) -> QuorumState {
         match self {
             Self::Voter(quorum) => quorum.describe().await,
@@ -73,7 +73,7 @@ impl Member {
         }
     }
 
-    /// Has the leader remove a voter.
+    /// Requests that the leader remove a voter.
     pub(crate) async fn remove_voter(
         &self,
         id: BrokerId,
@@ -85,23 +85,23 @@ impl Member {
         }
     }
 
-    /// Waits until this node no longer follows the metadata, and says why.
+    /// Waits until this node stops replicating the metadata, and returns the reason.
     pub(crate) async fn stopped(&self) -> String {
         match self {
             Self::Voter(quorum) => quorum.node.stopped().await,
-            // It pulls until the broker stops.
+            // An observer keeps pulling until the broker stops.
             Self::Observer(_) => std::future::pending().await,
         }
     }
 
-    /// Lets another voter lead, if this node does.
+    /// Transfers the quorum leadership to another voter if this node is the leader.
     pub(crate) async fn hand_over(&self) {
         if let Self::Voter(quorum) = self {
             quorum.node.hand_over().await;
         }
     }
 
-    /// Leaves everything on the disk as a clean stop leaves it.
+    /// Writes pending state to disk for a clean shutdown.
     pub(crate) async fn shutdown(&self) {
         match self {
             Self::Voter(quorum) => quorum.shutdown().await,

@@ -1,10 +1,15 @@
-//! A broker that does not vote: pulls what the quorum has committed, and sends its requests to the controller.
+//! The observer: a non-voting broker that pulls committed metadata and forwards requests to the
+//! controller.
 //!
-//! **Consistency.** The image only moves forward, except to a new generation of the quorum, which replaces any other.
-//! **Crash safety.** The image on disk may be older than the last one in memory. A start waits until it has everything that was
-//! committed.
-//! **Retries.** Voters are asked in turn; one that has news is asked again. So a voter that was cut off from the others holds
-//! nothing up, and a leader counts only if no newer one is known. A batch that arrives twice is behind the image and is left out.
+//! **Consistency.** The image offset never decreases within a quorum generation. An image from a
+//! newer generation always replaces the current image.
+//!
+//! **Crash safety.** The image on disk may be older than the image in memory. Startup waits until
+//! the observer has all committed entries.
+//!
+//! **Retries.** The observer polls the voters in turn and stays with a voter while it returns new
+//! entries. A partitioned voter therefore cannot stall the observer. A reported leader is ignored
+//! if a newer leader is known. Entries that the image already contains are never applied again.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,19 +23,19 @@ use crate::error::{OpenError, RequestError};
 use crate::image::Image;
 use crate::peers::Peers;
 use crate::quorum::retry::until_decided;
-use crate::quorum::{ask_status, call_leader, describe_at, remove_voter_at, unless_replaced};
+use crate::quorum::{call_leader, describe_at, fetch_status, remove_voter_at, unless_replaced};
 use crate::raft::{
-    ImageStore, KnownLeader, PULL_WAIT, Published, QuorumState, pull_request, take_pulled,
+    ImageStore, KnownLeader, PULL_WAIT, Published, QuorumState, apply_pull_response, pull_request,
 };
 use crate::requests::{CatchUp, Request};
 
-/// How long a voter may take to answer; it may wait for news.
+/// Timeout for a pull, including the time that the voter waits for new entries.
 const PULL_TIMEOUT: Duration = Duration::from_secs(5).saturating_add(PULL_WAIT);
 
-/// Wait after a round in which no voter answered.
-const RETRY: Duration = Duration::from_millis(100);
+/// Backoff before retrying when no leader is available.
+const RETRY_BACKOFF: Duration = Duration::from_millis(100);
 
-/// Entries after which the image is written to the disk.
+/// Number of entries between writes of the image to disk.
 const ENTRIES_PER_SNAPSHOT: i64 = 5000;
 
 /// The metadata of a broker that does not vote.
@@ -39,14 +44,14 @@ pub(crate) struct Observer {
     peers: Peers,
     voters: Vec<VoterAddress>,
     published: Published,
-    /// The newest leader that a voter named.
+    /// The newest leader that any voter has reported.
     leader: watch::Sender<Option<KnownLeader>>,
     store: Mutex<ImageStore>,
     request_timeout: Duration,
 }
 
 impl Observer {
-    /// Opens the image on disk, and returns when everything that is committed is in it.
+    /// Loads the image from disk and waits until it has caught up with all committed entries.
     pub(crate) async fn open(
         directory: &Arc<Directory>,
         voters: Vec<VoterAddress>,
@@ -55,10 +60,10 @@ impl Observer {
         (tasks, shutdown): (&Tasks, &Shutdown),
     ) -> Result<Arc<Self>, OpenError> {
         let cluster_id = find_cluster(&peers, &voters).await;
-        let of = Arc::clone(directory);
+        let directory = Arc::clone(directory);
         let opened = tokio::task::spawn_blocking(move || {
-            of.join(cluster_id.clone())?;
-            ImageStore::open(of.path(), &cluster_id)
+            directory.join(cluster_id.clone())?;
+            ImageStore::open(directory.path(), &cluster_id)
         });
         let (store, image) = opened
             .await
@@ -71,11 +76,11 @@ impl Observer {
             store: Mutex::new(store),
             request_timeout,
         });
-        let (of, until) = (Arc::clone(&observer), shutdown.clone());
+        let (puller, until) = (Arc::clone(&observer), shutdown.clone());
         tasks.spawn("pull the metadata", async move {
-            until.run_until(of.pull()).await;
+            until.run_until(puller.pull()).await;
         });
-        let caught_up = observer.ask_until_decided(CatchUp).await;
+        let caught_up = observer.submit_until_decided(CatchUp).await;
         caught_up.map_err(|error| OpenError::Raft(error.to_string()))?;
         Ok(observer)
     }
@@ -88,55 +93,59 @@ impl Observer {
         self.published.subscribe()
     }
 
-    /// Has a request decided by the leader, and waits until the image here has the result.
-    pub(crate) async fn ask<R: Request>(&self, request: R) -> Result<R::Reply, RequestError> {
-        let asked = async {
+    /// Submits a request to the leader and waits until the local image contains the result.
+    pub(crate) async fn submit<R: Request>(&self, request: R) -> Result<R::Reply, RequestError> {
+        let call = async {
             let mut leader = self.leader.subscribe();
             loop {
                 let known = leader.borrow_and_update().clone();
                 if let Some(KnownLeader { address, .. }) = known {
-                    let asked =
+                    let call =
                         call_leader(&self.peers, &address, request.clone(), self.request_timeout);
                     let replaced = async {
-                        // An error means that the broker stops.
+                        // An error means that the broker is shutting down.
                         let _ = leader.changed().await;
                     };
-                    let answer = unless_replaced::<R, _>(asked, replaced, &self.peers.clock);
-                    match answer.await {
+                    let response = unless_replaced::<R, _>(call, replaced, &self.peers.clock);
+                    match response.await {
                         Err(RequestError::NotController) => {}
                         Err(error) => return Err(error),
-                        Ok(answer) => {
+                        Ok(response) => {
                             let mut images = self.subscribe();
-                            let _ = images.wait_for(|i| i.offset() >= answer.offset).await;
-                            return answer.result;
+                            let _ = images.wait_for(|i| i.offset() >= response.offset).await;
+                            return response.result;
                         }
                     }
                 }
-                // The next pull tells who leads.
-                let _ = self.peers.clock.timeout(RETRY, leader.changed()).await;
+                // The next pull reports the current leader.
+                let _ = self
+                    .peers
+                    .clock
+                    .timeout(RETRY_BACKOFF, leader.changed())
+                    .await;
             }
         };
         let clock = &self.peers.clock;
         clock
-            .timeout(self.request_timeout, asked)
+            .timeout(self.request_timeout, call)
             .await
             .unwrap_or(Err(RequestError::Timeout))
     }
 
-    /// As [`Observer::ask`], without a time limit.
-    pub(crate) async fn ask_until_decided<R: Request>(
+    /// Like [`Observer::submit`], but without a timeout.
+    pub(crate) async fn submit_until_decided<R: Request>(
         &self,
         request: R,
     ) -> Result<R::Reply, RequestError> {
         until_decided(
-            || self.ask(request.clone()),
+            || self.submit(request.clone()),
             std::future::pending(),
             &self.peers.clock,
         )
         .await
     }
 
-    /// Who votes, as the leader says.
+    /// Returns the leader's view of the quorum.
     pub(crate) async fn describe(&self) -> QuorumState {
         let leader = self.leader.borrow().clone();
         match leader {
@@ -146,7 +155,7 @@ impl Observer {
         .unwrap_or_default()
     }
 
-    /// Has the leader remove a voter.
+    /// Requests that the leader remove a voter.
     pub(crate) async fn remove_voter(
         &self,
         id: BrokerId,
@@ -157,7 +166,7 @@ impl Observer {
         remove_voter_at(&self.peers, &leader.address, id, raft_id).await
     }
 
-    /// Follows the quorum for ever.
+    /// Pulls from the voters until cancelled.
     async fn pull(&self) {
         loop {
             let mut has_leader = false;
@@ -165,19 +174,20 @@ impl Observer {
                 while self.pull_from(&voter.address, &mut has_leader).await {}
             }
             if !has_leader {
-                self.peers.clock.sleep(RETRY).await;
+                self.peers.clock.sleep(RETRY_BACKOFF).await;
             }
         }
     }
 
-    /// True if the voter had news. Sets `has_leader` if it knows a leader.
+    /// Pulls once and returns `true` if the image advanced. Sets `has_leader` if the voter reports
+    /// a leader.
     async fn pull_from(&self, address: &str, has_leader: &mut bool) -> bool {
         let image = self.image();
         let request = pull_request(&image);
-        let Ok(answer) = self.peers.client(address).call(request, PULL_TIMEOUT).await else {
+        let Ok(response) = self.peers.client(address).call(request, PULL_TIMEOUT).await else {
             return false;
         };
-        let pulled = match take_pulled(&answer, &image) {
+        let pulled = match apply_pull_response(&response, &image) {
             Ok(pulled) => pulled,
             Err(error) => {
                 tracing::warn!(voter = address, %error, "cannot use the metadata that a voter sent");
@@ -197,35 +207,35 @@ impl Observer {
         };
         let image = Arc::new(image);
         self.published.publish(Arc::clone(&image));
-        self.keep(&image, ENTRIES_PER_SNAPSHOT).await;
+        self.save(&image, ENTRIES_PER_SNAPSHOT).await;
         true
     }
 
-    /// Writes the image to the disk if it is newer than the one there by at least `entries`.
-    async fn keep(&self, image: &Arc<Image>, entries: i64) {
+    /// Writes the image to disk if it is at least `entries` entries ahead of the stored image.
+    async fn save(&self, image: &Arc<Image>, entries: i64) {
         let mut store = self.store.lock().await;
-        if let Err(error) = store.keep(image, entries).await {
-            tracing::warn!(%error, "the metadata image could not be written; the next start pulls more");
+        if let Err(error) = store.save(image, entries).await {
+            tracing::warn!(%error, "cannot write the metadata image to disk; the next startup will fetch the missing entries from the voters");
         }
     }
 
     /// Writes the newest image to the disk.
     pub(crate) async fn shutdown(&self) {
-        self.keep(&self.image(), 1).await;
+        self.save(&self.image(), 1).await;
     }
 }
 
-/// Asks the voters for the id of their cluster until one knows it.
+/// Polls the voters until one of them reports the cluster id.
 async fn find_cluster(peers: &Peers, voters: &[VoterAddress]) -> String {
     loop {
         for voter in voters {
-            let status = ask_status(peers, &voter.address, Duration::from_secs(1)).await;
+            let status = fetch_status(peers, &voter.address, Duration::from_secs(1)).await;
             let status = status.filter(|status| status.has_quorum);
             if let Some(id) = status.and_then(|status| status.cluster_id) {
                 return id;
             }
         }
-        tracing::debug!("no voter of the metadata quorum answers yet");
-        peers.clock.sleep(RETRY).await;
+        tracing::debug!("no voter of the metadata quorum has responded yet");
+        peers.clock.sleep(RETRY_BACKOFF).await;
     }
 }

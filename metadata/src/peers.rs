@@ -1,4 +1,5 @@
-//! Connections to the controller listeners of other nodes: one for each address, shared by all who call.
+//! A pool of connections to other nodes' controller listeners, with one shared connection per
+//! address.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -9,13 +10,13 @@ use strandline_env::Clock;
 use strandline_peer::{PeerClient, PeerOptions};
 use strandline_types::VoterAddress;
 
-/// First byte of a message between voters, for `raft/messages.rs`.
+/// First byte of a raft message. See `raft/messages.rs`.
 pub(crate) const RAFT: u8 = 1;
-/// First byte of a message in JSON, for `quorum/messages.rs`.
+/// First byte of a JSON control message. See `quorum/messages.rs`.
 pub(crate) const CONTROL: u8 = 2;
-/// First byte of a message of a broker that does not vote, for `raft/pull.rs`.
+/// First byte of an observer's pull request. See `raft/pull.rs`.
 pub(crate) const PULL: u8 = 4;
-/// First and only byte of a message that is answered with nothing.
+/// The only byte of a ping. The response is empty.
 pub(crate) const PING: u8 = 3;
 
 /// Connections to other nodes. Clones share them.
@@ -24,7 +25,7 @@ pub(crate) struct Peers {
     options: PeerOptions,
     /// `controller.quorum.voters`.
     voters: Arc<[VoterAddress]>,
-    /// Measures how long to wait for other nodes.
+    /// The clock for timeouts of calls to other nodes.
     pub(crate) clock: Clock,
     clients: Arc<Mutex<HashMap<String, PeerClient>>>,
 }
@@ -45,9 +46,11 @@ impl Peers {
         }
     }
 
-    /// The `host:port` of a member of the quorum, which the membership stores as `id@host:port`. The settings are newer than
-    /// the membership: all addresses may have changed while the cluster was stopped. `None` for a voter that has always
-    /// been alone.
+    /// Returns the `host:port` of a quorum member that is stored as `id@host:port`. Returns `None`
+    /// for a standalone voter, which has no address.
+    ///
+    /// A configured address takes precedence over the stored address, because all addresses may
+    /// have changed while the cluster was stopped.
     pub(crate) fn address_of(&self, member: &str) -> Option<String> {
         let member: VoterAddress = member.parse().ok()?;
         let in_settings = self
@@ -57,7 +60,7 @@ impl Peers {
         Some(in_settings.unwrap_or(&member).address.clone())
     }
 
-    /// The connection to `address`, which is opened when it is first used.
+    /// Returns the client for `address`. It connects on first use.
     pub(crate) fn client(&self, address: &str) -> PeerClient {
         let mut clients = self.clients.lock();
         let client = clients.entry(address.to_owned());

@@ -1,17 +1,18 @@
-//! The quorum as the rest of a node sees it: requests are decided by the voter that leads, wherever they are made.
+//! Routes a voter's controller requests to the quorum leader, which decides and commits them.
 //!
-//! **Consistency.** The leader takes one decision at a time, each on an image that has every earlier one (M-7), and
-//! commits it under the leadership that it was taken under. A node that asked returns when its own image has what was
-//! answered (M-8).
-//! **Cancellation.** A request whose caller goes away, or whose time is over, is still decided and committed, and
-//! nothing overtakes it (D-15).
+//! **Consistency.** The leader handles one request at a time, using an image that contains all
+//! earlier decisions (M-7). The commit fails if the leadership has changed since the decision. A
+//! request returns only after the requesting node's image contains the result (M-8).
+//!
+//! **Cancellation.** A request is still decided and committed if its caller cancels it or it times
+//! out. Later requests cannot overtake it (D-15).
 
 mod brokers;
 mod calls;
-mod entrance;
+mod duplicate_ids;
 mod formation;
+mod joiner;
 pub(crate) mod messages;
-mod namesakes;
 mod options;
 pub(crate) mod retry;
 mod returning;
@@ -32,25 +33,25 @@ use crate::controller::ConfigValidator;
 use crate::error::RequestError;
 use crate::peers::Peers;
 use crate::quorum::brokers::Sessions;
-use crate::quorum::messages::{Answer, Call, decode_answer, encode, encode_answer};
+use crate::quorum::messages::{Answer, Call, decode_json, encode, encode_response};
 use crate::raft::{Leadership, QuorumState, RaftNode};
-use crate::requests::{Answers, CatchUp, Request};
+use crate::requests::{CatchUp, Request, RequestHandler};
 
-pub(crate) use calls::ask_status;
+pub(crate) use calls::fetch_status;
 pub(crate) use options::StartOptions;
 pub(crate) use start::{open_alone, open_cluster};
 
-/// Wait before a leader that did not answer is asked again.
-const RETRY: Duration = Duration::from_millis(50);
+/// Backoff before retrying a request that the leader did not handle.
+const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 
-/// How long the answer of a leader is waited for after it was replaced.
-const LATE_ANSWER: Duration = Duration::from_millis(100);
+/// How long to keep waiting for a response after the leader has changed.
+const LATE_RESPONSE_TIMEOUT: Duration = Duration::from_millis(100);
 
-/// How long a change of the voters may take.
+/// Timeout for removing a voter.
 const REMOVE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How long a node that stops waits for the decision under way.
-const LAST_DECISION: Duration = Duration::from_secs(2);
+/// How long shutdown waits for the request in progress.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How long the leader may take to describe the quorum.
 const DESCRIBE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -61,7 +62,7 @@ pub(crate) struct Quorum {
     pub(crate) node: RaftNode,
     peers: Peers,
     validator: Arc<dyn ConfigValidator>,
-    /// Held from a decision to its commit.
+    /// Serializes requests. It is held from the decision until the commit.
     deciding: Arc<Mutex<()>>,
     request_timeout: Duration,
     sessions: Sessions,
@@ -84,32 +85,32 @@ impl Quorum {
         })
     }
 
-    /// Has a request decided by the leader, and waits until the image here has the result.
-    pub(crate) async fn ask<R: Request>(
+    /// Submits a request to the leader and waits until the local image contains the result.
+    pub(crate) async fn submit<R: Request>(
         self: &Arc<Self>,
         request: R,
     ) -> Result<R::Reply, RequestError> {
-        let asked = self.ask_leader(request);
+        let pending = self.submit_to_leader(request);
         let clock = &self.peers.clock;
         clock
-            .timeout(self.request_timeout, asked)
+            .timeout(self.request_timeout, pending)
             .await
             .unwrap_or(Err(RequestError::Timeout))
     }
 
-    async fn ask_leader<R: Request>(
+    async fn submit_to_leader<R: Request>(
         self: &Arc<Self>,
         request: R,
     ) -> Result<R::Reply, RequestError> {
         loop {
             let leadership = self.node.leadership();
-            let answer = match &leadership {
+            let response = match &leadership {
                 Leadership::Here(_) => self.decide(request.clone()).await,
                 Leadership::At(address) => {
-                    let asked =
+                    let pending =
                         call_leader(&self.peers, address, request.clone(), self.request_timeout);
                     let replaced = self.node.leadership_changed(&leadership);
-                    unless_replaced::<R, _>(asked, replaced, &self.peers.clock).await
+                    unless_replaced::<R, _>(pending, replaced, &self.peers.clock).await
                 }
                 Leadership::Unknown => {
                     tokio::select! {
@@ -118,11 +119,11 @@ impl Quorum {
                     }
                 }
             };
-            match answer {
-                // Nothing was done: the next leader is asked.
+            match response {
+                // The request is safe to retry with the next leader.
                 Err(RequestError::NotController) => {
                     let changed = self.node.leadership_changed(&leadership);
-                    let _ = self.peers.clock.timeout(RETRY, changed).await;
+                    let _ = self.peers.clock.timeout(RETRY_BACKOFF, changed).await;
                 }
                 Err(error) => return Err(error),
                 Ok(Answer { offset, result }) => {
@@ -133,32 +134,33 @@ impl Quorum {
         }
     }
 
-    /// Waits until a leader is known and the image of this node has all that is committed now. Errors: this node stopped.
+    /// Waits until a leader is known and the local image contains all entries committed so far.
+    /// Fails if this node stops.
     async fn catch_up(self: &Arc<Self>) -> Result<(), RequestError> {
-        self.ask_until_decided(CatchUp).await
+        self.submit_until_decided(CatchUp).await
     }
 
-    /// As [`Quorum::ask`], without a time limit.
-    pub(crate) async fn ask_until_decided<R: Request>(
+    /// Like [`Quorum::submit`], but without a timeout.
+    pub(crate) async fn submit_until_decided<R: Request>(
         self: &Arc<Self>,
         request: R,
     ) -> Result<R::Reply, RequestError> {
         retry::until_decided(
-            || self.ask(request.clone()),
+            || self.submit(request.clone()),
             self.node.stopped(),
             &self.peers.clock,
         )
         .await
     }
 
-    /// Waits until the image of this node has the entry at `offset`.
+    /// Waits until the local image contains the entry at `offset`.
     async fn wait_for(&self, offset: i64) {
         let mut images = self.node.subscribe();
-        // An error means that the node stops.
+        // An error means that the node is shutting down.
         let _ = images.wait_for(|image| image.offset() >= offset).await;
     }
 
-    /// Has the leader remove a voter.
+    /// Requests that the leader remove a voter.
     pub(crate) async fn remove_voter(
         &self,
         id: BrokerId,
@@ -167,7 +169,7 @@ impl Quorum {
         match self.node.leadership() {
             Leadership::At(address) => remove_voter_at(&self.peers, &address, id, raft_id).await,
             _ => {
-                // Without a majority it is never committed.
+                // Use a timeout, because the change never commits without a majority.
                 let removed = self.node.remove_voter(id.0, raft_id);
                 let removed = self.peers.clock.timeout(REMOVE_TIMEOUT, removed).await;
                 removed.unwrap_or(Err(RequestError::Timeout))
@@ -175,13 +177,13 @@ impl Quorum {
         }
     }
 
-    /// The members of the quorum, if this node leads it.
+    /// Returns the quorum state if this node is the leader.
     fn state_as_leader(&self) -> Option<QuorumState> {
         let leads = matches!(self.node.leadership(), Leadership::Here(_));
         leads.then(|| self.node.state())
     }
 
-    /// The members of the quorum, as the leader knows them; as this node does if there is no leader.
+    /// Returns the leader's view of the quorum, or the local view if the leader is unavailable.
     pub(crate) async fn describe(&self) -> QuorumState {
         if let Leadership::At(address) = self.node.leadership()
             && let Some(state) = describe_at(&self.peers, &address).await
@@ -191,16 +193,17 @@ impl Quorum {
         self.node.state()
     }
 
-    /// Takes one decision as the leader and commits it. `NotController` if this node does not lead, or no longer.
+    /// Decides and commits one request. Fails with `NotController` if this node is not the leader.
     async fn decide<R: Request>(
         self: &Arc<Self>,
         mut request: R,
     ) -> Result<Answer<R::Reply>, RequestError> {
         let now = self.peers.clock.instant();
-        self.sessions.note(&mut request, &self.node.image(), now);
+        self.sessions
+            .observe_request(&mut request, &self.node.image(), now);
         let quorum = Arc::clone(self);
         let deciding = Arc::clone(&self.deciding);
-        // A task of its own: if the caller goes away, the lock must stay until the commit.
+        // Use a separate task so that the lock is held until the commit even if the caller cancels.
         let task = strandline_env::spawn("change the metadata", async move {
             let _deciding = deciding.lock_owned().await;
             let Leadership::Here(leader) = quorum.node.leadership() else {
@@ -213,7 +216,8 @@ impl Quorum {
                     Ok(reply)
                 }
                 decided => {
-                    // A commit proves that the image was the newest one. This needs another proof.
+                    // A commit would prove that the image was current. With nothing to commit,
+                    // confirm the leadership instead.
                     quorum.node.confirm_leadership().await?;
                     decided.map(|(_, reply)| reply)
                 }
@@ -222,37 +226,41 @@ impl Quorum {
             Ok(Answer { offset, result })
         });
         match task.join().await {
-            None => Err(RequestError::Unavailable("the node stops".to_owned())),
+            None => Err(RequestError::Unavailable(
+                "the node is shutting down".to_owned(),
+            )),
             Some(Err(panic)) => Err(RequestError::Unavailable(panic.to_string())),
             Some(Ok(decided)) => decided,
         }
     }
 
-    /// Waits for the decision under way, and stops.
+    /// Waits for the request in progress, then stops the raft node.
     pub(crate) async fn shutdown(&self) {
-        // Without a majority a decision is never committed.
+        // Use a timeout, because the request never commits without a majority.
         let _deciding = self
             .peers
             .clock
-            .timeout(LAST_DECISION, self.deciding.lock())
+            .timeout(SHUTDOWN_TIMEOUT, self.deciding.lock())
             .await;
         self.node.shutdown().await;
     }
 }
 
-/// Waits for the answer of a leader, but not for long after it was replaced: it may be frozen or cut off. `NotController` if the
-/// request can be sent to the next one.
+/// Waits for the leader's response, but gives up shortly after a leader change. The old leader may
+/// be frozen or partitioned.
+///
+/// Fails with `NotController` if the request is safe to retry with the new leader.
 pub(crate) async fn unless_replaced<R: Request, T>(
-    answer: impl Future<Output = Result<T, RequestError>>,
+    response: impl Future<Output = Result<T, RequestError>>,
     replaced: impl Future<Output = ()>,
     clock: &Clock,
 ) -> Result<T, RequestError> {
-    let mut answer = std::pin::pin!(answer);
+    let mut response = std::pin::pin!(response);
     tokio::select! {
-        answer = &mut answer => return answer,
+        response = &mut response => return response,
         () = replaced => {}
     }
-    let late = clock.timeout(LATE_ANSWER, answer).await;
+    let late = clock.timeout(LATE_RESPONSE_TIMEOUT, response).await;
     late.unwrap_or(Err(if R::IS_REPEATABLE {
         RequestError::NotController
     } else {
@@ -260,8 +268,10 @@ pub(crate) async fn unless_replaced<R: Request, T>(
     }))
 }
 
-/// Has the node at `address` decide a request. `NotController` if it does not lead or was not reached, so that the request
-/// can be sent again.
+/// Sends a request to the leader at `address`.
+///
+/// Fails with `NotController` if the request is safe to retry, for example because that node is
+/// unreachable or is not the leader.
 pub(crate) async fn call_leader<R: Request>(
     peers: &Peers,
     address: &str,
@@ -271,16 +281,16 @@ pub(crate) async fn call_leader<R: Request>(
     let unavailable = |error: &dyn std::fmt::Display| RequestError::Unavailable(error.to_string());
     let call = encode(&Call::Ask(request.into_any())).map_err(|error| unavailable(&error))?;
     match peers.client(address).call(call, timeout).await {
-        Ok(answer) => match decode_answer::<Answer<R::Reply>>(&answer) {
+        Ok(response) => match decode_json::<Answer<R::Reply>>(&response) {
             Ok(Answer {
                 result: Err(RequestError::NotController),
                 ..
             }) => Err(RequestError::NotController),
-            Ok(answer) => Ok(answer),
+            Ok(response) => Ok(response),
             Err(error) => Err(unavailable(&error)),
         },
         Err(error) if !error.may_have_happened() || R::IS_REPEATABLE => {
-            tracing::debug!(controller = address, %error, "the controller did not answer");
+            tracing::debug!(controller = address, %error, "the controller did not respond");
             Err(RequestError::NotController)
         }
         Err(PeerError::Lost(_)) => Err(RequestError::Timeout),
@@ -288,7 +298,7 @@ pub(crate) async fn call_leader<R: Request>(
     }
 }
 
-/// Has the node at `address` remove a voter.
+/// Requests that the node at `address` remove a voter.
 pub(crate) async fn remove_voter_at(
     peers: &Peers,
     address: &str,
@@ -301,29 +311,30 @@ pub(crate) async fn remove_voter_at(
         raft_id,
     };
     let call = encode(&call).map_err(|error| unavailable(&error))?;
-    let answer = peers.client(address).call(call, REMOVE_TIMEOUT).await;
-    let answer = answer.map_err(|error| unavailable(&error))?;
-    let answer: Answer<()> = decode_answer(&answer).map_err(|error| unavailable(&error))?;
-    answer.result
+    let response = peers.client(address).call(call, REMOVE_TIMEOUT).await;
+    let response = response.map_err(|error| unavailable(&error))?;
+    let response: Answer<()> = decode_json(&response).map_err(|error| unavailable(&error))?;
+    response.result
 }
 
-/// The members of the quorum, as the node at `address` knows them if it leads.
+/// Fetches the quorum state from `address`. Returns `None` if that node is unreachable or is not
+/// the leader.
 pub(crate) async fn describe_at(peers: &Peers, address: &str) -> Option<QuorumState> {
     let call = encode(&Call::Describe).ok()?;
-    let answer = peers.client(address).call(call, DESCRIBE_TIMEOUT).await;
-    decode_answer(&answer.ok()?).ok()?
+    let response = peers.client(address).call(call, DESCRIBE_TIMEOUT).await;
+    decode_json(&response.ok()?).ok()?
 }
 
-impl Answers for Arc<Quorum> {
-    async fn answer<R: Request>(&self, request: R) -> Vec<u8> {
-        let answer = async {
+impl RequestHandler for Arc<Quorum> {
+    async fn handle_request<R: Request>(&self, request: R) -> Vec<u8> {
+        let response = async {
             if let Some(registration) = (&request as &dyn Any).downcast_ref() {
-                self.refuse_namesake(registration).await?;
+                self.reject_duplicate_id(registration).await?;
             }
             self.decide(request).await
         };
-        let answer = answer.await;
-        encode_answer(&answer.unwrap_or_else(|error| Answer {
+        let response = response.await;
+        encode_response(&response.unwrap_or_else(|error| Answer {
             offset: -1,
             result: Err(error),
         }))

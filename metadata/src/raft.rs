@@ -1,4 +1,4 @@
-//! The only door to openraft: a replicated log of record batches, and the image that they build.
+//! The replicated metadata log and its state machine. This is the only module that uses openraft.
 
 mod encoding;
 mod failover;
@@ -19,7 +19,7 @@ mod wal;
 #[cfg(feature = "testing")]
 pub(crate) use messages::{decode_reply, decode_request, encode_reply, encode_request};
 pub(crate) use node::{Leadership, RaftNode, RaftNodeOptions};
-pub(crate) use pull::{ImageStore, KnownLeader, PULL_WAIT, pull_request, take_pulled};
+pub(crate) use pull::{ImageStore, KnownLeader, PULL_WAIT, apply_pull_response, pull_request};
 pub(crate) use receiver::refuse;
 pub use recover::Recovered;
 pub(crate) use recover::recover;

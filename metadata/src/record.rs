@@ -1,7 +1,8 @@
 //! Records of the metadata log, with Kafka's names.
 //!
-//! A record is a fact that was decided; applying it never fails on a healthy image and needs no
-//! judgement. Their bytes are in `record/encoding.rs` and `docs/formats/metadata-log.md`.
+//! A record describes a change that the controller has already decided. Applying it involves no
+//! further decisions and never fails on a consistent image. For the encoding, see
+//! `record/encoding.rs` and `docs/formats/metadata-log.md`.
 
 mod encoding;
 
@@ -14,7 +15,7 @@ use strandline_types::BrokerList;
 
 pub(crate) use encoding::{decode_records, encode_record, encode_records};
 
-/// How a listener is secured; the numbers are Kafka's.
+/// The security protocol of a listener. The numbers are Kafka's ids.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum SecurityProtocol {
     /// No encryption, no authentication (0).
@@ -28,7 +29,7 @@ pub enum SecurityProtocol {
 }
 
 impl SecurityProtocol {
-    /// Kafka's number.
+    /// Returns Kafka's id for this protocol.
     pub fn id(self) -> i16 {
         match self {
             Self::Plaintext => 0,
@@ -38,7 +39,7 @@ impl SecurityProtocol {
         }
     }
 
-    /// The protocol with Kafka's number `id`.
+    /// Returns the protocol with this Kafka id.
     pub fn from_id(id: i16) -> Option<Self> {
         [
             Self::Plaintext,
@@ -51,7 +52,7 @@ impl SecurityProtocol {
     }
 }
 
-/// Where clients reach a broker.
+/// An advertised listener of a broker.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Listener {
     /// Name of the listener, upper case as in `listeners`.
@@ -60,14 +61,14 @@ pub struct Listener {
     pub host: String,
     /// Advertised port.
     pub port: u16,
-    /// How it is secured.
+    /// The listener's security protocol.
     pub security_protocol: SecurityProtocol,
 }
 
-/// A range of levels of a feature that a broker supports.
+/// The range of levels that a broker supports for one feature.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SupportedFeature {
-    /// Such as `transaction.version`.
+    /// The feature name, such as `transaction.version`.
     pub name: String,
     /// Lowest level, inclusive.
     pub min: i16,
@@ -75,21 +76,21 @@ pub struct SupportedFeature {
     pub max: i16,
 }
 
-/// What a config belongs to; the numbers are those of the protocol (D-30).
+/// The type of a config resource (D-30). The numbers are the ids in the Kafka protocol.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum ConfigResourceType {
     /// A topic (2).
     Topic,
-    /// A broker by id, or all brokers by the empty name (4).
+    /// One broker, or all brokers if the name is empty (4).
     Broker,
-    /// A subscription of client metrics (16).
+    /// A client metrics subscription (16).
     ClientMetrics,
     /// A group (32).
     Group,
 }
 
 impl ConfigResourceType {
-    /// The protocol's number.
+    /// Returns the protocol id of this type.
     pub fn id(self) -> i8 {
         match self {
             Self::Topic => 2,
@@ -99,7 +100,8 @@ impl ConfigResourceType {
         }
     }
 
-    /// The type with the protocol's number `id`; BROKER_LOGGER (8) is not kept in the metadata.
+    /// Returns the type with this protocol id. Returns `None` for BROKER_LOGGER (8), which is not
+    /// stored in the metadata.
     pub fn from_id(id: i8) -> Option<Self> {
         [Self::Topic, Self::Broker, Self::ClientMetrics, Self::Group]
             .into_iter()
@@ -107,17 +109,17 @@ impl ConfigResourceType {
     }
 }
 
-/// Something that has configs: a topic by name, a broker by id, or `""` for all brokers.
+/// A resource that has configs, such as a topic or a broker.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ConfigResource {
-    /// What it is.
+    /// The resource type.
     pub kind: ConfigResourceType,
-    /// Its name.
+    /// The resource name, such as a topic name, a broker id, or `""` for all brokers.
     pub name: String,
 }
 
 impl ConfigResource {
-    /// The configs of a topic.
+    /// Returns the resource for a topic's configs.
     pub fn topic(name: &str) -> Self {
         Self {
             kind: ConfigResourceType::Topic,
@@ -125,7 +127,7 @@ impl ConfigResource {
         }
     }
 
-    /// The dynamic configs of one broker.
+    /// Returns the resource for one broker's dynamic configs.
     pub fn broker(id: BrokerId) -> Self {
         Self {
             kind: ConfigResourceType::Broker,
@@ -133,7 +135,7 @@ impl ConfigResource {
         }
     }
 
-    /// The dynamic defaults of all brokers.
+    /// Returns the resource for the dynamic defaults of all brokers.
     pub fn default_broker() -> Self {
         Self {
             kind: ConfigResourceType::Broker,
@@ -142,108 +144,110 @@ impl ConfigResource {
     }
 }
 
-/// A broker announced itself; replaces an older registration of the same id.
+/// Registers a broker, replacing any older registration with the same id.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RegisterBrokerRecord {
     /// `node.id`.
     pub broker_id: BrokerId,
-    /// Grows with each registration of any broker.
+    /// The broker epoch, which increases with each new incarnation of the broker.
     pub broker_epoch: i64,
-    /// Chosen by the process at its start.
+    /// A random id that the broker process chooses at startup.
     pub incarnation_id: Uuid,
-    /// Where clients reach it.
+    /// The broker's advertised listeners.
     pub listeners: Vec<Listener>,
     /// `broker.rack`.
     pub rack: Option<String>,
-    /// Not (yet) part of the cluster: no leaderships, not shown to clients.
+    /// Whether the broker is fenced. A fenced broker is hidden from clients and cannot act as
+    /// leader.
     pub fenced: bool,
-    /// `directory.id`s of its log dirs.
+    /// The `directory.id` of each log directory.
     pub log_dirs: Vec<Uuid>,
-    /// What its version can do.
+    /// The feature levels that the broker supports.
     pub features: Vec<SupportedFeature>,
 }
 
-/// A broker is no longer registered.
+/// Unregisters a broker.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct UnregisterBrokerRecord {
     /// The broker.
     pub broker_id: BrokerId,
-    /// Its epoch until then.
+    /// The broker's last epoch.
     pub broker_epoch: i64,
 }
 
-/// Something changed about a registered broker.
+/// Changes the state of a registered broker.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BrokerRegistrationChangeRecord {
     /// The broker.
     pub broker_id: BrokerId,
-    /// Its current epoch.
+    /// The broker's current epoch.
     pub broker_epoch: i64,
-    /// Fence or unfence it.
+    /// Whether the broker is now fenced. `None` means unchanged.
     pub fenced: Option<bool>,
-    /// It wants to stop.
+    /// Whether the broker is now shutting down. `None` means unchanged.
     pub in_controlled_shutdown: Option<bool>,
 }
 
-/// A topic exists from now on, without partitions yet.
+/// Creates a topic without partitions.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TopicRecord {
-    /// Its name.
+    /// The topic name.
     pub name: TopicName,
-    /// Its id, never used before.
+    /// The topic id, which was never used before.
     pub topic_id: TopicId,
 }
 
-/// The next partition of a topic.
+/// Adds the next partition to a topic.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PartitionRecord {
     /// The topic.
     pub topic_id: TopicId,
-    /// Index; the first is 0 and there are no gaps.
+    /// The partition index. Indexes start at 0 and have no gaps.
     pub partition: i32,
-    /// Assignment, preferred leader first.
+    /// The assigned replicas, with the preferred leader first.
     pub replicas: BrokerList,
     /// In-sync replicas.
     pub isr: BrokerList,
     /// Leader, or `None` if no replica can lead.
     pub leader: Option<BrokerId>,
-    /// Number of the leadership.
+    /// The leader epoch.
     pub leader_epoch: LeaderEpoch,
-    /// Number of this state.
+    /// The partition epoch.
     pub partition_epoch: i32,
-    /// Replicas that left the ISR and have all that is committed.
+    /// Replicas that left the ISR but have all committed records.
     pub eligible: BrokerList,
     /// The reassignment in progress.
     pub reassignment: Option<Box<Reassignment>>,
-    /// Brokers whose replicas a reassignment removed.
+    /// Brokers that a reassignment removed from this partition.
     pub former: BrokerList,
-    /// The epoch of an unclean election, until the ISR changes again.
+    /// The leader epoch of an unclean election. The next ISR change clears it.
     pub unclean_epoch: Option<LeaderEpoch>,
 }
 
-/// A partition changed; its partition epoch grows by one.
+/// Changes a partition and increments its partition epoch. Fields that are `None` stay
+/// unchanged.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PartitionChangeRecord {
     /// The topic.
     pub topic_id: TopicId,
-    /// Index.
+    /// The partition index.
     pub partition: i32,
     /// A new assignment.
     pub replicas: Option<BrokerList>,
     /// New in-sync replicas.
     pub isr: Option<BrokerList>,
-    /// A new leadership: `Some(None)` takes the leader away. The leader epoch grows by one.
+    /// The new leader, or `Some(None)` for no leader. Setting this increments the leader epoch.
     pub leader: Option<Option<BrokerId>>,
-    /// Replicas that left the ISR and have all that is committed.
+    /// Replicas that left the ISR but have all committed records.
     pub eligible: Option<BrokerList>,
-    /// A new reassignment: `Some(None)` ends the one in progress.
+    /// The new reassignment, or `Some(None)` to end the reassignment in progress.
     pub reassignment: Option<Option<Box<Reassignment>>>,
-    /// The new leader may lack committed records.
+    /// Whether the new leader may lack committed records.
     pub is_unclean: bool,
 }
 
 impl PartitionChangeRecord {
-    /// A change of nothing.
+    /// Creates a record that changes no field.
     pub fn of(topic_id: TopicId, partition: i32) -> Self {
         Self {
             topic_id,
@@ -258,101 +262,102 @@ impl PartitionChangeRecord {
     }
 }
 
-/// Every partition that a broker leads begins a new leadership of the same broker: leader epoch and
-/// partition epoch grow by one. So a restart costs one record, however many partitions there are.
+/// Increments the leader epoch and the partition epoch of every partition that a broker leads. A
+/// restart therefore needs only one record, regardless of the number of partitions.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BrokerLeadershipsRecord {
     /// The broker.
     pub broker_id: BrokerId,
 }
 
-/// A topic ceased to exist, with its partitions and its configs.
+/// Deletes a topic with its partitions and configs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RemoveTopicRecord {
     /// The topic.
     pub topic_id: TopicId,
 }
 
-/// One config of a resource was set, or removed.
+/// Sets or removes one config of a resource.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConfigRecord {
-    /// What it belongs to.
+    /// The resource that the config belongs to.
     pub resource: ConfigResource,
     /// Name of the config.
     pub name: String,
-    /// `None` removes it.
+    /// The new value, or `None` to remove the config.
     pub value: Option<String>,
 }
 
-/// A feature was finalized at a level.
+/// Finalizes a feature level.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FeatureLevelRecord {
     /// Name of the feature.
     pub name: String,
-    /// 0 removes it.
+    /// The new level, or 0 to remove the feature.
     pub level: i16,
 }
 
-/// Producer ids below `next_producer_id` are given away (T-5).
+/// Marks the producer ids below `next_producer_id` as allocated (T-5).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ProducerIdsRecord {
-    /// Who received the block.
+    /// The broker that received the block.
     pub broker_id: BrokerId,
-    /// Its epoch then.
+    /// The broker's epoch at that time.
     pub broker_epoch: i64,
-    /// First id of the next block, exclusive end of this one.
+    /// The exclusive end of this block, which is the first id of the next block.
     pub next_producer_id: i64,
 }
 
-/// An operator restarted the quorum from one survivor. What other directories have of earlier generations is void.
+/// Records that an operator recovered the quorum from a surviving voter. This invalidates the older
+/// metadata in all other directories.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GenerationRecord {
-    /// Grows with each recovery; 0 until the first.
+    /// The number of recoveries so far.
     pub generation: u64,
 }
 
-/// Which bucket the brokers share.
+/// Sets the bucket that all brokers share.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BucketRecord {
-    /// What its mark says.
+    /// The id stored in the bucket's marker object.
     pub id: Uuid,
-    /// `strandline.store.url` of the broker that named it: for messages.
+    /// The `strandline.store.url` of the broker that reported the bucket. Used in error messages.
     pub url: String,
 }
 
 /// One record of the metadata log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Record {
-    /// A broker announced itself.
+    /// Registers a broker.
     RegisterBroker(RegisterBrokerRecord),
-    /// A broker is no longer registered.
+    /// Unregisters a broker.
     UnregisterBroker(UnregisterBrokerRecord),
-    /// Something changed about a broker.
+    /// Changes the state of a registered broker.
     BrokerRegistrationChange(BrokerRegistrationChangeRecord),
-    /// A broker leads its partitions anew.
+    /// Increments the epochs of all partitions that a broker leads.
     BrokerLeaderships(BrokerLeadershipsRecord),
-    /// A topic exists.
+    /// Creates a topic.
     Topic(TopicRecord),
-    /// A partition exists.
+    /// Adds a partition.
     Partition(PartitionRecord),
-    /// A partition changed.
+    /// Changes a partition.
     PartitionChange(PartitionChangeRecord),
-    /// A topic is gone.
+    /// Deletes a topic.
     RemoveTopic(RemoveTopicRecord),
-    /// A config was set or removed.
+    /// Sets or removes a config.
     Config(ConfigRecord),
-    /// A feature was finalized.
+    /// Finalizes a feature level.
     FeatureLevel(FeatureLevelRecord),
-    /// A block of producer ids was given away.
+    /// Allocates a block of producer ids.
     ProducerIds(ProducerIdsRecord),
-    /// The brokers share another bucket.
+    /// Sets the cluster's bucket.
     Bucket(BucketRecord),
-    /// The quorum was recovered.
+    /// Starts a new quorum generation after a recovery.
     Generation(GenerationRecord),
 }
 
 impl Record {
-    /// The name, as Kafka has it where Kafka has one.
+    /// Returns the name of the record type. Types that exist in Kafka have Kafka's name.
     pub fn name(&self) -> &'static str {
         encoding::kind_of(self).name
     }

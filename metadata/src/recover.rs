@@ -1,4 +1,5 @@
-//! `strandline metadata recover`: a new quorum of one voter, made of what a survivor has.
+//! Implements `strandline metadata recover`, which creates a single-voter quorum from a surviving
+//! voter's metadata.
 
 use std::path::Path;
 
@@ -8,14 +9,15 @@ use crate::directory::Directory;
 use crate::error::OpenError;
 use crate::raft::{self, Recovered};
 
-/// Makes the node of a stopped metadata directory the only voter, after the majority of the quorum was lost for good.
-/// Blocks on the disk.
+/// Makes a stopped node the only voter after the majority of the quorum is permanently lost. Blocks
+/// on disk I/O.
 ///
-/// All entries of its log count, also those that may not have been committed. Entries that only the lost voters had are
-/// gone. The other directories of the old quorum join anew when their nodes start.
+/// All entries in the node's log are kept, even if they were not committed. Entries that only the
+/// lost voters had are lost. Other voters of the old quorum rejoin with an empty log when they
+/// start.
 ///
 /// # Errors
-/// The directory is in use, belongs to no cluster or to another node, or cannot be read.
+/// Fails if the directory is in use, cannot be read, has no cluster id, or belongs to another node.
 pub async fn recover(dir: &Path, node_id: BrokerId) -> Result<Recovered, OpenError> {
     let directory = Directory::open(dir, node_id, None)?;
     let Some(cluster_id) = directory.cluster_id().map(str::to_owned) else {

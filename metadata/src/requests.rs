@@ -1,6 +1,6 @@
-//! What can be asked of the controller: each request with its reply and the function that decides it.
+//! Declares all controller requests, each with its reply type and its handler.
 //!
-//! Requests travel as JSON to the node that leads, so that a newer node understands an older one and the reverse.
+//! Requests are sent to the leader as JSON, so older and newer nodes can understand each other.
 
 use std::collections::BTreeSet;
 
@@ -25,34 +25,36 @@ use crate::record::{BucketRecord, FeatureLevelRecord, Listener, Record};
 
 /// A request to the controller.
 pub(crate) trait Request: Serialize + Clone + Send + Sync + 'static {
-    /// What the controller answers.
+    /// The type of the controller's reply.
     type Reply: Serialize + DeserializeOwned + Send + 'static;
 
-    /// True if asking twice does no more than asking once, so that a request whose answer was lost is sent again.
+    /// Whether the request is safe to execute twice. If so, it is retried when its response is
+    /// lost.
     const IS_REPEATABLE: bool;
 
-    /// Decides on the newest image.
+    /// Computes the records and the reply from the latest image.
     fn decide(&self, image: &Image, validator: &dyn ConfigValidator) -> Decision<Self::Reply>;
 
-    /// The request as it travels.
+    /// Converts the request to its wire form.
     fn into_any(self) -> AnyRequest;
 }
 
-/// Declares the requests: type, reply, whether it may be repeated, and how it is decided.
+/// Declares each request with its type, its reply type, whether it is safe to retry, and its
+/// handler.
 macro_rules! requests {
     ($($(#[$doc:meta])* $name:ident($type:ty) -> $reply:ty, $repeatable:expr,
         |$request:ident, $image:ident, $validator:ident| $decide:expr;)*) => {
-        /// Any request, as it travels to the controller.
+        /// The wire form of any controller request.
         #[derive(Debug, Clone, Serialize, Deserialize)]
         pub(crate) enum AnyRequest {
             $($(#[$doc])* $name($type),)*
         }
 
         impl AnyRequest {
-            /// Hands the request to `with`, which knows its type.
-            pub(crate) async fn answer_with<A: Answers>(self, with: &A) -> Vec<u8> {
+            /// Passes the request to `handler` as its concrete type.
+            pub(crate) async fn dispatch<A: RequestHandler>(self, handler: &A) -> Vec<u8> {
                 match self {
-                    $(Self::$name(request) => with.answer(request).await,)*
+                    $(Self::$name(request) => handler.handle_request(request).await,)*
                 }
             }
         }
@@ -71,14 +73,14 @@ macro_rules! requests {
     };
 }
 
-/// Whoever answers requests of other nodes.
-pub(crate) trait Answers {
-    /// Decides a request and encodes the result.
-    fn answer<R: Request>(&self, request: R) -> impl Future<Output = Vec<u8>> + Send;
+/// A handler for controller requests from other nodes.
+pub(crate) trait RequestHandler {
+    /// Handles a request and encodes the result.
+    fn handle_request<R: Request>(&self, request: R) -> impl Future<Output = Vec<u8>> + Send;
 }
 
 requests! {
-    /// Asks for nothing: shows which entries are committed.
+    /// Changes nothing. The response carries the committed offset.
     CatchUp(CatchUp) -> (), true, |_request, _image, _validator| Ok((Vec::new(), ()));
     /// Finalizes the features of a new cluster.
     Bootstrap(Bootstrap) -> (), true, |request, image, _validator| bootstrap(image, &request.features);
@@ -90,12 +92,12 @@ requests! {
         };
     UnfenceBroker(UnfenceBroker) -> (), true,
         |request, image, validator| cluster::unfence(image, request.id, request.epoch, validator);
-    /// A broker says that it runs. One that was fenced is part of the cluster again.
+    /// Renews a broker's session and unfences the broker if necessary.
     Heartbeat(Heartbeat) -> (), true,
         |request, image, validator| cluster::unfence(image, request.id, request.epoch, validator);
     FenceBroker(FenceBroker) -> (), true,
         |request, image, validator| cluster::fence(image, request.id, request.epoch, validator);
-    /// A broker is about to stop.
+    /// Starts a broker's controlled shutdown.
     BeginStop(BeginStop) -> (), true,
         |request, image, validator| {
             cluster::begin_stop(image, request.id, request.epoch, validator)
@@ -104,7 +106,7 @@ requests! {
         |request, image, _validator| {
             partitions::alter(image, (request.id, request.epoch), &request.partitions)
         };
-    /// A disk of a broker has failed.
+    /// Reports replicas on a failed disk.
     GiveUpReplicas(GiveUpReplicas) -> (), true,
         |request, image, _validator| {
             partitions::give_up(image, (request.id, request.epoch), &request.partitions)
@@ -115,7 +117,7 @@ requests! {
         };
     Reassign(Reassign) -> Vec<Result<(), RequestError>>, false,
         |request, image, _validator| reassignments::reassign(image, request);
-    /// A broker says what it has of partitions that nobody can lead.
+    /// Reports a broker's log ends for leaderless partitions.
     ReportLogEnds(ReportLogEnds) -> BTreeSet<BrokerId>, true,
         |request, image, _validator| partitions::elect_longest(image, &request.known);
     UseBucket(UseBucket) -> (), true,
@@ -218,7 +220,7 @@ pub(crate) struct GiveUpReplicas {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct ElectLeaders {
     pub(crate) election: Election,
-    /// Topics and indexes; `None` for all partitions.
+    /// Topic names and partition indexes, or `None` for all partitions.
     pub(crate) partitions: Option<Vec<(String, i32)>>,
 }
 
@@ -227,7 +229,7 @@ pub(crate) struct ReportLogEnds {
     pub(crate) id: BrokerId,
     pub(crate) epoch: i64,
     pub(crate) ends: Vec<ReplicaEnd>,
-    /// What all brokers have said: the controller adds it.
+    /// The reports of all brokers. The controller fills this in.
     #[serde(skip)]
     pub(crate) known: Vec<(BrokerId, i64, ReplicaEnd)>,
 }
@@ -263,8 +265,8 @@ pub(crate) struct UpdateFeatures {
     pub(crate) validate_only: bool,
 }
 
-/// A new cluster finalizes the features that it was opened with. One that has removed all of its features stays without:
-/// it has had a broker (D-61).
+/// Finalizes the initial features of a new cluster (D-61). A cluster with a registered broker is
+/// not new, so features that were removed do not come back.
 fn bootstrap(image: &Image, features: &[(String, i16)]) -> Decision<()> {
     let is_new = image.features().is_empty() && image.cluster().brokers().next().is_none();
     let features = if is_new { features } else { &[] };

@@ -1,4 +1,4 @@
-//! Reads messages of other nodes without a quorum, for the fuzzer.
+//! Lets the fuzzer decode controller listener messages without a running quorum.
 
 use std::fmt::Debug;
 
@@ -6,30 +6,34 @@ use crate::codec::{DecodeError, Reader, Writer};
 use crate::image::Image;
 use crate::invariants;
 use crate::peers::{CONTROL, PULL, RAFT};
-use crate::quorum::messages::{Call, decode_answer, encode};
-use crate::raft::{decode_reply, decode_request, encode_reply, encode_request, take_pulled};
+use crate::quorum::messages::{Call, decode_json, encode};
+use crate::raft::{
+    apply_pull_response, decode_reply, decode_request, encode_reply, encode_request,
+};
 
-/// What a voter answers to a pull. On the wire, answers have no kind: these numbers are only for the fuzzer.
+/// Marks a pull response. Only the fuzzer uses this, because responses have no type byte on the
+/// wire.
 const PULLED: u8 = 5;
-/// What a voter answers to a raft request.
+/// Marks a raft response.
 const RAFT_REPLY: u8 = 6;
 
-/// Reads a message as the node that receives it does. True if it is valid.
+/// Decodes a message as the receiving node would. Returns `true` if it is valid.
 ///
 /// # Panics
 ///
-/// If a valid message changes when it is written and read again, or if it makes an image that breaks an invariant.
+/// Panics if a valid message does not round-trip, or if it produces an image that breaks an
+/// invariant.
 pub fn read_message(bytes: &[u8]) -> bool {
     let Some((kind, body)) = bytes.split_first() else {
         return false;
     };
     match *kind {
-        RAFT => repeats(body, decode_request, |(target, request), out| {
+        RAFT => round_trips(body, decode_request, |(target, request), out| {
             encode_request(*target, request, out);
         }),
-        RAFT_REPLY => repeats(body, decode_reply, encode_reply),
-        CONTROL => decode_answer::<Call>(body).is_ok_and(|call| {
-            let again = encode(&call).map(|bytes| decode_answer::<Call>(&bytes[1..]));
+        RAFT_REPLY => round_trips(body, decode_reply, encode_reply),
+        CONTROL => decode_json::<Call>(body).is_ok_and(|call| {
+            let again = encode(&call).map(|bytes| decode_json::<Call>(&bytes[1..]));
             assert!(matches!(again, Ok(Ok(_))), "{call:?}");
             true
         }),
@@ -37,7 +41,7 @@ pub fn read_message(bytes: &[u8]) -> bool {
             let mut from = Reader::new(body);
             from.varint().is_ok() && from.uvarint().is_ok()
         }
-        PULLED => take_pulled(body, &Image::empty("cluster")).is_ok_and(|pulled| {
+        PULLED => apply_pull_response(body, &Image::empty("cluster")).is_ok_and(|pulled| {
             let checked = pulled
                 .image
                 .map_or(Ok(()), |image| invariants::check(&image));
@@ -48,8 +52,8 @@ pub fn read_message(bytes: &[u8]) -> bool {
     }
 }
 
-/// Reads a message, and checks that it is the same when it is written and read again.
-fn repeats<T: Debug>(
+/// Decodes a message and asserts that it round-trips. Returns `false` if it is invalid.
+fn round_trips<T: Debug>(
     bytes: &[u8],
     read: fn(Reader<'_>) -> Result<T, DecodeError>,
     write: impl Fn(&T, &mut Writer),

@@ -1,4 +1,4 @@
-//! What the tests of this crate share.
+//! Shared fixtures and crate-wide tests of the metadata crate.
 
 pub(crate) mod fixtures;
 mod repeat;

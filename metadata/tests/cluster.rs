@@ -1,4 +1,5 @@
-//! Several voters in one process, on loopback: forming, failing, growing, replacing.
+//! Tests quorum formation, failover, growth and disk replacement with several voters in one
+//! process.
 
 #![allow(clippy::disallowed_methods, reason = "tests may use the real time")]
 #![allow(
@@ -48,9 +49,10 @@ impl ConfigValidator for AnyConfig {
 struct Cluster {
     root: tempfile::TempDir,
     voters: Vec<VoterAddress>,
-    /// Ports are reserved by being bound.
+    /// Listeners that keep the voters' ports reserved.
     reserved: BTreeMap<i32, std::net::TcpListener>,
-    /// Where the brokers of these tests listen, which have no processes: the controller would fence them otherwise.
+    /// A listener for all registered brokers. They have no processes, so the controller would
+    /// otherwise fence them.
     brokers: std::net::TcpListener,
 }
 
@@ -62,7 +64,7 @@ struct Node {
 }
 
 impl Node {
-    /// Stops as a process does that is told to.
+    /// Shuts the node down gracefully.
     async fn stop(self) {
         self.metadata.hand_over().await;
         self.metadata.shutdown().await;
@@ -170,7 +172,7 @@ impl Cluster {
                 security_protocol: strandline_metadata::SecurityProtocol::Plaintext,
             }],
             rack: None,
-            // A restart finds its disk again.
+            // A restarted broker has the same directory id.
             log_dirs: vec![uuid::Uuid::from_u128(id.unsigned_abs().into())],
             features: Vec::new(),
             fenced: false,
@@ -204,8 +206,8 @@ async fn create(metadata: &Metadata, name: &str) -> Result<(), RequestError> {
     metadata.create_topics(request).await?.remove(0).map(drop)
 }
 
-/// Waits until all nodes have the same topics as `of`.
-async fn same_topics(nodes: &BTreeMap<i32, Node>, count: usize) {
+/// Waits until every node has `count` topics.
+async fn wait_for_topics(nodes: &BTreeMap<i32, Node>, count: usize) {
     for node in nodes.values() {
         let mut images = node.metadata.subscribe();
         let all = images.wait_for(|image| image.topics().len() == count);
@@ -244,11 +246,11 @@ async fn three_nodes_form_one_cluster_and_any_of_them_takes_requests() {
             "{again:?}"
         );
     }
-    same_topics(&nodes, 3).await;
+    wait_for_topics(&nodes, 3).await;
     for (_, node) in nodes {
         node.stop().await;
     }
-    // The whole cluster starts again, and has everything.
+    // All topics survive a restart of the whole cluster.
     let nodes = cluster.start_all().await;
     assert_eq!(nodes[&2].metadata.image().topics().len(), 3);
     for (_, node) in nodes {
@@ -271,7 +273,7 @@ async fn a_single_voter_with_a_controller_listener_restarts() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_stopped_controller_is_not_missed_and_catches_up() {
+async fn stopped_controller_fails_over_quickly_and_catches_up_after_restart() {
     let mut cluster = Cluster::new();
     let mut nodes = cluster.start_all().await;
     cluster.register(&nodes[&1].metadata, 1).await;
@@ -294,9 +296,10 @@ async fn a_stopped_controller_is_not_missed_and_catches_up() {
                 );
             }
         }
-        // It missed more entries than the others keep: a snapshot brings it up to date.
+        // The other voters have purged entries that this node missed, so it catches up from a
+        // snapshot.
         nodes.insert(leader, cluster.start(leader).await.unwrap());
-        same_topics(&nodes, count).await;
+        wait_for_topics(&nodes, count).await;
     }
     for (_, node) in nodes {
         node.stop().await;
@@ -305,14 +308,14 @@ async fn a_stopped_controller_is_not_missed_and_catches_up() {
 
 //
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_process_whose_listener_ends_after_its_connections_is_fenced_at_once() {
+async fn broker_is_fenced_quickly_even_if_its_listener_closes_late() {
     let mut cluster = Cluster::new();
     let mut nodes = cluster.start_all().await;
     let leader = nodes[&1].metadata.describe_quorum().await.leader.unwrap().0;
     let gone = if leader == 1 { 2 } else { 1 };
     cluster.register(&nodes[&gone].metadata, gone).await;
     nodes.remove(&gone).unwrap().stop().await;
-    // The controller dials it, and is accepted.
+    // The controller's first probe still succeeds.
     cluster.brokers.accept().unwrap();
     cluster.brokers = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let mut images = nodes[&leader].metadata.subscribe();
@@ -342,7 +345,7 @@ async fn a_broker_is_refused_while_another_one_runs_with_its_id() {
     };
     let refused = tokio::select! {
         refused = cluster.try_register(second, 9) => refused,
-        () = alive => unreachable!("it never ends"),
+        () = alive => unreachable!("the heartbeat loop never ends"),
     };
     let refused = refused.unwrap_err();
     assert!(
@@ -350,7 +353,7 @@ async fn a_broker_is_refused_while_another_one_runs_with_its_id() {
         "{refused}"
     );
     assert_eq!(first.image().cluster().broker(id).unwrap().epoch, epoch);
-    // It stops.
+    // The id becomes available once the first broker starts shutting down.
     first.begin_stop(id, epoch).await.unwrap();
     assert!(cluster.try_register(second, 9).await.unwrap() > epoch);
     for (_, node) in nodes {
@@ -388,7 +391,7 @@ async fn an_emptied_disk_is_replaced_and_a_single_node_grows_to_three() {
 
     let mut nodes = cluster.start_all().await;
     assert_eq!(nodes[&3].metadata.cluster_id(), cluster_id);
-    same_topics(&nodes, 1).await;
+    wait_for_topics(&nodes, 1).await;
     wait_for_voters(&nodes, 3).await;
 
     for id in [2, 1] {
@@ -400,7 +403,7 @@ async fn an_emptied_disk_is_replaced_and_a_single_node_grows_to_three() {
         nodes.insert(id, cluster.start(id).await.unwrap());
         wait_for_voters(&nodes, 3).await;
     }
-    same_topics(&nodes, 3).await;
+    wait_for_topics(&nodes, 3).await;
     for (_, node) in nodes {
         node.stop().await;
     }
@@ -412,7 +415,7 @@ async fn a_survivor_becomes_the_first_voter_of_a_new_quorum() {
     let nodes = cluster.start_all().await;
     cluster.register(&nodes[&1].metadata, 1).await;
     create(&nodes[&1].metadata, "kept").await.unwrap();
-    same_topics(&nodes, 1).await;
+    wait_for_topics(&nodes, 1).await;
     for (_, node) in nodes {
         node.stop().await;
     }
@@ -423,10 +426,10 @@ async fn a_survivor_becomes_the_first_voter_of_a_new_quorum() {
         recovered.await.unwrap()
     };
     assert_eq!(recover().await.topics, 1);
-    // A recovery that was interrupted, or done twice, does no harm.
+    // Repeating a recovery is harmless, for example after an interruption.
     assert_eq!(recover().await.generation, 2);
 
-    // The directory of node 3 is of the old quorum, and that of node 1 is new.
+    // Node 3 has a directory from the old quorum. Node 1 has an empty directory.
     let mut nodes = BTreeMap::new();
     for id in [2, 3, 1] {
         nodes.insert(id, cluster.start(id).await.unwrap());
@@ -434,14 +437,14 @@ async fn a_survivor_becomes_the_first_voter_of_a_new_quorum() {
     wait_for_voters(&nodes, 3).await;
     cluster.register(&nodes[&1].metadata, 1).await;
     create(&nodes[&3].metadata, "new").await.unwrap();
-    same_topics(&nodes, 2).await;
+    wait_for_topics(&nodes, 2).await;
     for (_, node) in nodes {
         node.stop().await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_broker_that_does_not_vote_follows_and_asks() {
+async fn observer_replicates_metadata_and_forwards_requests() {
     let mut cluster = Cluster::new();
     let mut nodes = cluster.start_all().await;
     nodes.insert(4, cluster.start(4).await.unwrap());
@@ -450,10 +453,10 @@ async fn a_broker_that_does_not_vote_follows_and_asks() {
     assert_eq!(quorum.voters.len(), 3);
     create(&nodes[&4].metadata, "own").await.unwrap();
     create(&nodes[&1].metadata, "other").await.unwrap();
-    same_topics(&nodes, 2).await;
+    wait_for_topics(&nodes, 2).await;
 
     nodes.remove(&4).unwrap().stop().await;
-    // More entries than the voters keep.
+    // Write more entries than the voters retain.
     for at in 0..70 {
         create(&nodes[&1].metadata, &format!("t-{at}"))
             .await
@@ -470,7 +473,7 @@ async fn a_broker_that_does_not_vote_follows_and_asks() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_is_removed_for_good() {
+async fn node_can_be_removed_permanently() {
     let mut cluster = Cluster::new();
     let mut nodes = cluster.start_all().await;
     for id in [1, 2, 3] {
@@ -488,21 +491,21 @@ async fn a_node_is_removed_for_good() {
         .find(|voter| voter.node_id == Some(BrokerId(gone)));
     let (id, raft_id) = (BrokerId(gone), voter.unwrap().raft_id);
     let any = nodes[&1].metadata.clone();
-    // The directory belongs to another node.
+    // The raft id does not belong to node 9.
     assert!(any.remove_voter(BrokerId(9), raft_id).await.is_err());
     any.remove_voter(id, raft_id).await.unwrap();
     nodes.remove(&gone).unwrap().stop().await;
     wait_for_voters(&nodes, 2).await;
     any.unregister_broker(id).await.unwrap();
     create(&any, "after").await.unwrap();
-    same_topics(&nodes, 1).await;
+    wait_for_topics(&nodes, 1).await;
     assert!(any.image().cluster().broker(id).is_none());
     for (_, node) in nodes {
         node.stop().await;
     }
 }
 
-/// Waits until every node knows `count` voters, with one for each node.
+/// Waits until every node reports exactly `count` voters with distinct node ids.
 async fn wait_for_voters(nodes: &BTreeMap<i32, Node>, count: usize) {
     let began = Instant::now();
     for node in nodes.values() {

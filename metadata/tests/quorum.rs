@@ -1,4 +1,4 @@
-//! The whole crate through its handle, on a real directory.
+//! Tests a single-voter quorum through the `Metadata` handle, using a real directory.
 
 #![allow(clippy::disallowed_methods, reason = "tests may use the real time")]
 #![allow(
@@ -18,7 +18,7 @@ use strandline_metadata::{
 use strandline_types::BrokerId;
 use uuid::Uuid;
 
-/// Knows `retention.ms` (a number) and `cleanup.policy` (a list).
+/// A validator that accepts `retention.ms` (a number) and `cleanup.policy` (a list).
 #[derive(Debug)]
 struct Validator;
 
@@ -105,7 +105,7 @@ async fn create(metadata: &Metadata, topics: Vec<NewTopic>) {
 
 //
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_restart_keeps_everything_and_begins_new_leaderships() {
+async fn restart_keeps_the_metadata_and_bumps_leader_epochs() {
     let dir = tempfile::tempdir().unwrap();
     let metadata = Metadata::open(options(dir.path())).await.unwrap();
     let cluster_id = metadata.cluster_id().to_owned();
@@ -131,7 +131,7 @@ async fn a_restart_keeps_everything_and_begins_new_leaderships() {
     assert_eq!(
         image.offset(),
         offset + 1,
-        "one entry, however many partitions"
+        "a registration takes one entry for any number of partitions"
     );
     for topic in image.topics().iter() {
         for partition in topic.partitions() {
@@ -176,9 +176,8 @@ async fn the_wrong_directory_is_refused() {
     );
 }
 
-// It starts in well under a second.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn opening_takes_no_election_timeout() {
+async fn open_does_not_wait_for_an_election_timeout() {
     let dir = tempfile::tempdir().unwrap();
     let mut fastest = Duration::MAX;
     for _ in 0..3 {
@@ -188,7 +187,8 @@ async fn opening_takes_no_election_timeout() {
         metadata.register_broker(broker()).await.unwrap();
         metadata.shutdown().await;
     }
-    // Of three, for a machine that stands still at times; an election timeout is a second and more.
+    // Use the fastest of three runs, because the machine may stall. An election timeout would take
+    // at least one second.
     assert!(fastest < Duration::from_millis(500), "{fastest:?}");
 }
 
@@ -208,7 +208,7 @@ async fn a_restart_continues_from_a_snapshot() {
     let metadata = Metadata::open(options.clone()).await.unwrap();
     metadata.register_broker(broker()).await.unwrap();
     let mut count = 0;
-    // The snapshot is written beside the requests.
+    // The snapshot is written in the background.
     while snapshots(dir.path()).is_empty() || count < 50 {
         create(&metadata, vec![topic(&format!("topic-{count}"), 2)]).await;
         count += 1;
@@ -238,7 +238,7 @@ async fn a_restart_continues_from_a_snapshot() {
 
 // D-15
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_request_whose_caller_went_away_is_still_done_and_not_overtaken() {
+async fn cancelled_request_still_completes_in_order() {
     let dir = tempfile::tempdir().unwrap();
     let metadata = Metadata::open(options(dir.path())).await.unwrap();
     metadata.register_broker(broker()).await.unwrap();
@@ -252,7 +252,7 @@ async fn a_request_whose_caller_went_away_is_still_done_and_not_overtaken() {
         drop(abandoned.await);
         let mut replies = metadata.create_topics(request()).await.unwrap();
         let reply = replies.remove(0);
-        // Whichever came first, exactly one of them created it.
+        // Exactly one of the two requests created the topic.
         assert!(
             matches!(reply, Ok(_) | Err(RequestError::TopicAlreadyExists(_))),
             "{reply:?}"
@@ -286,7 +286,7 @@ async fn concurrent_requests_are_decided_one_after_the_other() {
                 .remove(0)
                 .is_ok();
             assert!(metadata.image().topics().by_name("same").is_some());
-            // M-8: what was answered is in the image.
+            // M-8: the image contains the result as soon as the request returns.
             let own = format!("own-{task}");
             create(&metadata, vec![topic(&own, 1)]).await;
             assert!(metadata.image().topics().by_name(&own).is_some());
@@ -309,13 +309,13 @@ async fn concurrent_requests_are_decided_one_after_the_other() {
     );
 }
 
-// Two writers on one directory would be the end of it.
+// Two writers would corrupt the directory.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_handle_that_is_dropped_without_shutdown_keeps_the_lock_while_it_writes() {
+async fn dropped_handle_releases_the_lock_after_its_tasks_end() {
     let dir = tempfile::tempdir().unwrap();
     for _ in 0..5 {
         drop(Metadata::open(options(dir.path())).await.unwrap());
-        // The tasks of the quorum end by themselves; until then the directory is in use.
+        // The directory stays locked until the quorum's tasks have ended.
         loop {
             match Metadata::open(options(dir.path())).await {
                 Ok(metadata) => break metadata.shutdown().await,

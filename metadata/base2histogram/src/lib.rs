@@ -1,10 +1,12 @@
-//! What openraft needs of the crate `base2histogram`, without its tables.
+//! The subset of the `base2histogram` crate that openraft uses, without the lookup tables.
 //!
-//! The original computes, at the first histogram, lookup tables for sixteen widths, of which openraft uses
-//! one: 26 MiB of memory that never goes away, and 40 to 70 ms of every start, in release. openraft records
-//! into its histograms always but shows them only with its feature `runtime-stats`, which we do not use.
-//! So this one has 65 buckets, one per power of two. To be dropped when the original makes its tables
-//! on demand.
+//! The original crate computes lookup tables for sixteen widths when the first histogram is
+//! created. openraft uses only one width. The tables take 26 MiB that is never freed, and add 40 to
+//! 70 ms to every startup of a release build.
+//!
+//! openraft always records into its histograms, but shows them only with the `runtime-stats`
+//! feature. Strandline does not enable that feature, so 65 buckets are enough, one per power of
+//! two. Remove this crate when the original builds its tables on demand.
 
 use std::fmt;
 use std::marker::PhantomData;
@@ -18,7 +20,7 @@ pub struct Histogram<T = ()> {
 }
 
 impl<T> Histogram<T> {
-    /// An empty histogram.
+    /// Creates an empty histogram.
     pub fn new() -> Self {
         Self {
             counts: [0; BUCKETS],
@@ -39,14 +41,14 @@ impl<T> Histogram<T> {
         }
     }
 
-    /// Number of values.
+    /// Returns the number of recorded values.
     pub fn total(&self) -> u64 {
         self.counts
             .iter()
             .fold(0, |sum, count| sum.saturating_add(*count))
     }
 
-    /// The lower bound of the bucket below whose end a share `p` (0 to 1) of the values lies.
+    /// Returns the lower bound of the bucket that contains the quantile `p` (0 to 1).
     pub fn percentile(&self, p: f64) -> u64 {
         let wanted = (self.total() as f64 * p).ceil().max(1.0) as u64;
         let mut seen = 0_u64;
@@ -59,7 +61,7 @@ impl<T> Histogram<T> {
         0
     }
 
-    /// The percentiles that are shown.
+    /// Returns the percentiles that openraft reports.
     pub fn percentile_stats(&self) -> PercentileStats {
         PercentileStats {
             samples: self.total(),
@@ -109,21 +111,21 @@ impl<T> fmt::Debug for Histogram<T> {
 pub struct PercentileStats {
     /// Number of values.
     pub samples: u64,
-    /// 0.1 %.
+    /// The 0.1th percentile.
     pub p0_1: u64,
-    /// 1 %.
+    /// The 1st percentile.
     pub p1: u64,
-    /// 5 %.
+    /// The 5th percentile.
     pub p5: u64,
-    /// 10 %.
+    /// The 10th percentile.
     pub p10: u64,
     /// The median.
     pub p50: u64,
-    /// 90 %.
+    /// The 90th percentile.
     pub p90: u64,
-    /// 99 %.
+    /// The 99th percentile.
     pub p99: u64,
-    /// 99.9 %.
+    /// The 99.9th percentile.
     pub p99_9: u64,
 }
 
@@ -147,12 +149,12 @@ pub struct AsciiChart {
 }
 
 impl AsciiChart {
-    /// Without histograms.
+    /// Creates an empty chart.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// With one more.
+    /// Adds a histogram to the chart.
     #[must_use]
     pub fn add(mut self, name: impl Into<String>, histogram: Histogram) -> Self {
         self.series.push((name.into(), histogram));

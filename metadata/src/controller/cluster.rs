@@ -1,4 +1,5 @@
-//! Registering brokers. Rules.
+//! Controller logic for registering, fencing and unregistering brokers. Rules,
+//!
 
 use std::collections::HashSet;
 
@@ -15,35 +16,39 @@ use crate::record::{
     RegisterBrokerRecord, SupportedFeature, UnregisterBrokerRecord,
 };
 
-/// A broker announces itself.
+/// A request to register a broker.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BrokerRegistration {
     /// `node.id`.
     pub broker_id: BrokerId,
-    /// Chosen at random by the process at its start.
+    /// A random id that the broker process chooses at startup.
     pub incarnation_id: Uuid,
-    /// Where clients reach it.
+    /// The broker's advertised listeners.
     pub listeners: Vec<Listener>,
     /// `broker.rack`.
     pub rack: Option<String>,
-    /// `directory.id`s of its log dirs.
+    /// The `directory.id` of each log directory.
     pub log_dirs: Vec<Uuid>,
-    /// What its version can do.
+    /// The feature levels that the broker supports.
     pub features: Vec<SupportedFeature>,
-    /// It is not ready to serve yet: it will call `unfence_broker`.
+    /// Whether the broker starts fenced. It then calls `unfence_broker` when it is ready to serve.
     pub fenced: bool,
-    /// The greatest broker epoch that its log directories remember, -1 for none. The new epoch is greater, also after
-    /// older metadata were restored.
+    /// The highest broker epoch stored in the log directories, or -1. The new epoch is always
+    /// higher, even after older metadata was restored.
     pub last_epoch: i64,
-    /// Its replicas that have every record that they had, by topic. The others must catch up before they are in sync again: after a
-    /// power cut, on another disk, or from a backup, they may lack some.
+    /// The partitions, by topic, whose replicas on this broker have lost no records.
+    ///
+    /// All other replicas must catch up before they rejoin the ISR. They may lack records after a
+    /// power loss, a disk replacement or a restore from backup.
     #[serde(default)]
     pub vouches_for: Vec<(TopicId, Vec<i32>)>,
 }
 
-/// Registers a broker and returns its epoch. A new incarnation takes the place of the previous one,
-/// which is fenced by the epoch, and begins a new leadership of every partition that the previous
-/// one led: one record, however many they are. The same incarnation again keeps its epoch.
+/// Registers a broker and returns its epoch.
+///
+/// A new incarnation gets a new epoch, which fences the previous incarnation. A single record then
+/// bumps the leader epoch of every partition that the broker leads. An incarnation that registers
+/// again keeps its epoch.
 pub(crate) fn register(
     image: &Image,
     request: &BrokerRegistration,
@@ -51,14 +56,15 @@ pub(crate) fn register(
 ) -> Decision<i64> {
     check_registration(image, request)?;
     let previous = image.cluster().broker(request.broker_id);
-    let again = previous.filter(|broker| broker.incarnation_id == request.incarnation_id);
-    // The offset of the record, or a little less, unless a greater epoch was given out already.
+    let same_incarnation =
+        previous.filter(|broker| broker.incarnation_id == request.incarnation_id);
+    // Derive the epoch from the next log offset, but keep it above the broker's earlier epochs.
     let seen = previous
         .map_or(-1, |broker| broker.epoch)
         .max(request.last_epoch);
     let next = seen.saturating_add(1).max(image.offset() + 1);
-    let broker_epoch = again.map_or(next, |broker| broker.epoch);
-    if again.is_some_and(|broker| is_unchanged(broker, request)) {
+    let broker_epoch = same_incarnation.map_or(next, |broker| broker.epoch);
+    if same_incarnation.is_some_and(|broker| is_unchanged(broker, request)) {
         return Ok((Vec::new(), broker_epoch));
     }
     let mut records = vec![Record::RegisterBroker(RegisterBrokerRecord {
@@ -67,11 +73,11 @@ pub(crate) fn register(
         incarnation_id: request.incarnation_id,
         listeners: request.listeners.clone(),
         rack: request.rack.clone(),
-        fenced: again.map_or(request.fenced, |broker| broker.fenced),
+        fenced: same_incarnation.map_or(request.fenced, |broker| broker.fenced),
         log_dirs: request.log_dirs.clone(),
         features: request.features.clone(),
     })];
-    if again.is_some() {
+    if same_incarnation.is_some() {
         return Ok((records, broker_epoch));
     }
     let broker_id = request.broker_id;
@@ -84,7 +90,7 @@ pub(crate) fn register(
         may_lack_records.then(|| state.doubted(broker_id, may_lead))?
     }));
     let draft = draft(image, &records)?;
-    records.extend(returned(&draft, validator));
+    records.extend(elect_missing_leaders(&draft, validator));
     if draft.topics().has_leader(broker_id) {
         records.push(Record::BrokerLeaderships(BrokerLeadershipsRecord {
             broker_id,
@@ -98,8 +104,9 @@ pub(crate) fn draft(image: &Image, records: &[Record]) -> Result<Image, RequestE
     draft.map_err(|error| RequestError::InvalidRequest(error.to_string()))
 }
 
-/// A broker is part of the cluster again in this image: it may lead what nobody leads.
-pub(crate) fn returned(image: &Image, validator: &dyn ConfigValidator) -> Vec<Record> {
+/// Elects leaders for partitions without a live leader. `image` must already include the broker
+/// that has rejoined.
+pub(crate) fn elect_missing_leaders(image: &Image, validator: &dyn ConfigValidator) -> Vec<Record> {
     let may_lead = |id| image.cluster().is_alive(id);
     change_all(image, validator, |_, state, rules| {
         let unclean = || state.elect_unclean(may_lead).filter(|_| rules.may_lose);
@@ -107,8 +114,12 @@ pub(crate) fn returned(image: &Image, validator: &dyn ConfigValidator) -> Vec<Re
     })
 }
 
-/// Others lead what a broker led, and go on without it.
-fn left(image: &Image, broker_id: BrokerId, validator: &dyn ConfigValidator) -> Vec<Record> {
+/// Moves leadership away from a departing broker and removes it from the ISRs.
+fn fail_over_from(
+    image: &Image,
+    broker_id: BrokerId,
+    validator: &dyn ConfigValidator,
+) -> Vec<Record> {
     let may_lead = may_lead_without(image.cluster(), broker_id);
     change_all(image, validator, |_, state, rules| {
         let unclean = || state.elect_unclean(may_lead).filter(|_| rules.may_lose);
@@ -146,7 +157,7 @@ fn check_registration(image: &Image, request: &BrokerRegistration) -> Result<(),
         let range = request.features.iter().find(|feature| feature.name == name);
         if range.is_none_or(|range| !(range.min..=range.max).contains(&level)) {
             return refuse(format!(
-                "broker {} does not support level {level} of feature '{name}', at which the cluster works",
+                "broker {} does not support level {level} of feature '{name}', which the cluster uses",
                 request.broker_id
             ));
         }
@@ -154,7 +165,7 @@ fn check_registration(image: &Image, request: &BrokerRegistration) -> Result<(),
     Ok(())
 }
 
-/// A running broker opened or closed a listener.
+/// Updates the registration after a running broker opened or closed a listener.
 pub(crate) fn update_listeners(
     image: &Image,
     (broker_id, broker_epoch): (BrokerId, i64),
@@ -177,11 +188,13 @@ pub(crate) fn update_listeners(
     Ok((vec![Record::RegisterBroker(record)], ()))
 }
 
-/// Most leaderships that one request begins.
-const MAX_LEADERSHIPS: u32 = 100_000;
+/// Maximum leader epoch increase in one request.
+const MAX_EPOCH_INCREASE: u32 = 100_000;
 
-/// Begins `times` new leaderships of every partition that the broker leads, one after the other: after older metadata
-/// were restored, their epochs rise above those that logs and bucket have seen.
+/// Adds `times` to the leader epoch of every partition that the broker leads.
+///
+/// After older metadata was restored, this raises the epochs above the epochs stored in the logs
+/// and the bucket.
 pub(crate) fn raise_leader_epochs(
     image: &Image,
     broker_id: BrokerId,
@@ -189,16 +202,16 @@ pub(crate) fn raise_leader_epochs(
     times: u32,
 ) -> Decision<()> {
     check_epoch(image, broker_id, broker_epoch)?;
-    if times > MAX_LEADERSHIPS {
+    if times > MAX_EPOCH_INCREASE {
         return Err(RequestError::InvalidRequest(format!(
-            "leader epochs may rise by {MAX_LEADERSHIPS} at once, not by {times}"
+            "cannot raise leader epochs by {times}: the limit per request is {MAX_EPOCH_INCREASE}"
         )));
     }
     let record = Record::BrokerLeaderships(BrokerLeadershipsRecord { broker_id });
     Ok((vec![record; times as usize], ()))
 }
 
-/// Makes a registered broker part of the cluster.
+/// Unfences a registered broker and elects leaders for partitions that need one.
 pub(crate) fn unfence(
     image: &Image,
     broker_id: BrokerId,
@@ -207,13 +220,17 @@ pub(crate) fn unfence(
 ) -> Decision<()> {
     let mut records = set_fenced(image, broker_id, broker_epoch, false)?;
     if !records.is_empty() {
-        records.extend(returned(&draft(image, &records)?, validator));
+        records.extend(elect_missing_leaders(&draft(image, &records)?, validator));
     }
     Ok((records, ()))
 }
 
-/// A broker says which bucket it uses, and from which ones that was copied. The first broker decides for the cluster. From
-/// then on only a copy can take the bucket's place, and nobody goes back to the original: it lacks what came later.
+/// Checks a broker's bucket and records it as the cluster's bucket. `originals` lists the buckets
+/// that it was copied from.
+///
+/// The first broker sets the cluster's bucket. Once the cluster has topics or other live brokers,
+/// only a copy can replace that bucket. Switching back to the original is rejected, because the
+/// original lacks newer data.
 pub(crate) fn use_bucket(
     image: &Image,
     broker_id: BrokerId,
@@ -229,9 +246,9 @@ pub(crate) fn use_bucket(
             .alive_ids()
             .iter()
             .all(|id| *id == broker_id);
-        let has_no_data = image.topics().is_empty() && is_alone;
-        let has_data = known.id == given.id || originals.contains(&known.id);
-        if !has_data && !has_no_data {
+        let is_cluster_empty = image.topics().is_empty() && is_alone;
+        let is_same_or_copy = known.id == given.id || originals.contains(&known.id);
+        if !is_same_or_copy && !is_cluster_empty {
             return Err(RequestError::OtherBucket {
                 given: given.url.clone(),
                 known: known.url.clone(),
@@ -241,7 +258,7 @@ pub(crate) fn use_bucket(
     Ok((vec![Record::Bucket(given.clone())], ()))
 }
 
-/// Forgets a broker that does not come back. Partitions keep it as their replica.
+/// Unregisters a broker that is permanently gone. It stays in the replica lists of its partitions.
 pub(crate) fn unregister(
     image: &Image,
     broker_id: BrokerId,
@@ -254,7 +271,7 @@ pub(crate) fn unregister(
         broker_epoch: broker.epoch,
     };
     let mut records = vec![Record::UnregisterBroker(record)];
-    records.extend(left(image, broker_id, validator));
+    records.extend(fail_over_from(image, broker_id, validator));
     let may_lead = may_lead_without(image.cluster(), broker_id);
     records.extend(change_all(
         &draft(image, &records)?,
@@ -267,7 +284,8 @@ pub(crate) fn unregister(
     Ok((records, ()))
 }
 
-/// A broker is about to stop: others lead its partitions, and nobody waits for it.
+/// Starts a controlled shutdown. Moves leadership away from the broker and removes it from
+/// the ISRs.
 pub(crate) fn begin_stop(
     image: &Image,
     broker_id: BrokerId,
@@ -286,11 +304,11 @@ pub(crate) fn begin_stop(
             in_controlled_shutdown: Some(true),
         },
     )];
-    records.extend(left(image, broker_id, validator));
+    records.extend(fail_over_from(image, broker_id, validator));
     Ok((records, ()))
 }
 
-/// Takes a broker out of the cluster, until its next heartbeat or registration.
+/// Fences a broker until its next heartbeat or registration.
 pub(crate) fn fence(
     image: &Image,
     broker_id: BrokerId,
@@ -299,7 +317,7 @@ pub(crate) fn fence(
 ) -> Decision<()> {
     let mut records = set_fenced(image, broker_id, broker_epoch, true)?;
     if !records.is_empty() {
-        records.extend(left(image, broker_id, validator));
+        records.extend(fail_over_from(image, broker_id, validator));
     }
     Ok((records, ()))
 }
@@ -323,7 +341,7 @@ fn set_fenced(
     Ok(vec![Record::BrokerRegistrationChange(record)])
 }
 
-/// The broker, if it is registered with this epoch.
+/// Returns the broker if it is registered with this epoch.
 pub(crate) fn check_epoch(
     image: &Image,
     broker_id: BrokerId,

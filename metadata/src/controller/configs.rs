@@ -1,32 +1,32 @@
-//! Changing configs. Rules: D-40…D-45.
+//! Controller logic for changing configs. Rules: D-40…D-45.
 
 use std::collections::HashSet;
 
 use serde::{Deserialize, Serialize};
 use strandline_types::{BrokerId, TopicName};
 
-use crate::controller::cluster::{draft, returned};
+use crate::controller::cluster::{draft, elect_missing_leaders};
 use crate::controller::partitions::UNCLEAN;
 use crate::controller::{ConfigValidator, Decision};
 use crate::error::RequestError;
 use crate::image::{ConfigMap, Image};
 use crate::record::{ConfigRecord, ConfigResource, ConfigResourceType, Record};
 
-/// What to do with one config (D-41); the numbers are the protocol's.
+/// An operation on one config (D-41). The numbers are the ids in the Kafka protocol.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ConfigOp {
-    /// Set the value (0).
+    /// Sets the value (0).
     Set,
-    /// Go back to the default (1).
+    /// Resets the config to its default (1).
     Delete,
-    /// Add to a list what is not in it yet (2).
+    /// Adds items to a list unless they are already present (2).
     Append,
-    /// Take out of a list (3).
+    /// Removes items from a list (3).
     Subtract,
 }
 
 impl ConfigOp {
-    /// The operation with the protocol's number `id`.
+    /// Returns the operation with this protocol id.
     pub fn from_id(id: i8) -> Option<Self> {
         match id {
             0 => Some(Self::Set),
@@ -38,12 +38,12 @@ impl ConfigOp {
     }
 }
 
-/// One change of one config.
+/// A change to one config.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ConfigChange {
     /// Name of the config.
     pub name: String,
-    /// What to do.
+    /// The operation to apply.
     pub op: ConfigOp,
     /// The value; ignored for DELETE.
     pub value: Option<String>,
@@ -52,9 +52,9 @@ pub struct ConfigChange {
 /// How to change the configs of one resource.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ConfigAlteration {
-    /// IncrementalAlterConfigs: only what is named.
+    /// IncrementalAlterConfigs: changes only the listed configs.
     Incremental(Vec<ConfigChange>),
-    /// AlterConfigs: exactly these overrides and no others (D-42).
+    /// AlterConfigs: replaces all overrides (D-42).
     Replace(Vec<(String, Option<String>)>),
 }
 
@@ -63,11 +63,11 @@ pub enum ConfigAlteration {
 pub struct AlterConfigs {
     /// The resources with their changes.
     pub resources: Vec<(ConfigResource, ConfigAlteration)>,
-    /// Check, but change nothing (D-45).
+    /// Whether to validate the request without applying it (D-45).
     pub validate_only: bool,
 }
 
-/// Decides the request; one result per resource, in its order.
+/// Handles a config change request. Returns one result per resource, in request order.
 pub(crate) fn alter_configs(
     image: &Image,
     request: &AlterConfigs,
@@ -97,14 +97,14 @@ pub(crate) fn alter_configs(
     let is_unclean =
         |record: &Record| matches!(record, Record::Config(config) if config.name == UNCLEAN);
     if records.iter().any(is_unclean) {
-        // Partitions without a leader may have one now.
-        let led = returned(&draft(image, &records)?, validator);
+        // An unclean election may now be allowed for partitions without a leader.
+        let led = elect_missing_leaders(&draft(image, &records)?, validator);
         records.extend(led);
     }
     Ok((records, replies))
 }
 
-/// The overrides that a resource would have afterwards.
+/// Returns the overrides that a resource would have after `alteration`.
 pub fn altered(
     image: &Image,
     resource: &ConfigResource,
@@ -151,7 +151,8 @@ fn alter(
         .collect())
 }
 
-/// D-43: the resource must exist, a broker must be named by its number or be all of them.
+/// Checks that the resource exists (D-43). A broker's name must be its id, or empty for all
+/// brokers.
 fn check_resource(image: &Image, resource: &ConfigResource) -> Result<(), RequestError> {
     let name = resource.name.as_str();
     match resource.kind {
@@ -168,7 +169,7 @@ fn check_resource(image: &Image, resource: &ConfigResource) -> Result<(), Reques
                 RequestError::InvalidRequest(format!("broker id '{name}' is not a number"))
             })?;
             if id < 0 || BrokerId(id).to_string() != name {
-                let text = format!("broker id '{name}' is not a broker id");
+                let text = format!("broker id '{name}' is not valid");
                 return Err(RequestError::InvalidRequest(text));
             }
             image.cluster().broker(BrokerId(id)).ok_or_else(|| {
@@ -183,7 +184,7 @@ fn check_resource(image: &Image, resource: &ConfigResource) -> Result<(), Reques
     }
 }
 
-/// D-42: the overrides are these and no others.
+/// Builds the map that replaces all overrides (D-42).
 fn replacement(entries: &[(String, Option<String>)]) -> Result<ConfigMap, RequestError> {
     let mut target = ConfigMap::new();
     for (name, value) in entries {
@@ -195,7 +196,7 @@ fn replacement(entries: &[(String, Option<String>)]) -> Result<ConfigMap, Reques
     Ok(target)
 }
 
-/// D-41.
+/// Applies incremental changes to the current overrides (D-41).
 fn incremental(
     resource: &ConfigResource,
     current: &ConfigMap,

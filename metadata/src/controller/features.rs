@@ -1,4 +1,4 @@
-//! Finalizing features. Rules: D-60, D-61.
+//! Controller logic for finalizing feature levels. Rules: D-60, D-61.
 
 use std::collections::HashSet;
 
@@ -16,11 +16,11 @@ pub struct FeatureUpdate {
     pub name: String,
     /// The level to finalize; 0 removes the feature.
     pub level: i16,
-    /// A level below the current one is allowed.
+    /// Whether the new level may be lower than the current level.
     pub allow_downgrade: bool,
 }
 
-/// Decides an UpdateFeatures request: all or nothing (D-61).
+/// Handles an UpdateFeatures request atomically (D-61).
 pub(crate) fn update(
     image: &Image,
     updates: &[FeatureUpdate],
@@ -42,10 +42,10 @@ pub(crate) fn update(
         let current = image.features().level(name);
         if *level < current && !allow_downgrade {
             return refuse(format!(
-                "feature '{name}' has level {current}, {level} is a downgrade"
+                "feature '{name}' has level {current}, and the request does not allow a downgrade to {level}"
             ));
         }
-        // Every broker must be able to work at the level.
+        // Every broker must support the level.
         for broker in image.cluster().brokers() {
             let range = broker.features.iter().find(|feature| feature.name == *name);
             let (min, max) = range.map_or((0, 0), |range| (range.min, range.max));

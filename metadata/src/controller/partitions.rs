@@ -1,5 +1,7 @@
-//! Who leads partitions and who is in sync, when brokers come and go and when leaders ask. The decisions are those of
-//! `strandline_replication`; here they become records. Rules.
+//! Controller logic for leader elections and ISR changes.
+//!
+//! `strandline_replication` computes the new partition states, and this module turns them into
+//! records. Rules.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +18,8 @@ use crate::record::{PartitionChangeRecord, Record};
 const MIN_IN_SYNC: &str = "min.insync.replicas";
 pub(crate) const UNCLEAN: &str = "unclean.leader.election.enable";
 
-/// The record that makes `next` of a partition. It also finishes a reassignment that is ready.
+/// Returns the record that moves a partition to the state `next`. The record also completes a
+/// reassignment that is ready.
 pub(super) fn record(
     topic_id: TopicId,
     index: i32,
@@ -33,7 +36,8 @@ fn change(
     next: PartitionState,
 ) -> PartitionChangeRecord {
     let before = old.state();
-    // Before a reassignment finishes: it may choose a leader that joins the ISR in this very change.
+    // Check this first. Completing a reassignment may choose a leader that joins the ISR in this
+    // same change.
     let is_unclean = next
         .leader
         .is_some_and(|id| !before.isr.contains(&id) && !before.eligible.contains(&id));
@@ -51,7 +55,9 @@ fn change(
     }
 }
 
-/// Changes every partition for which `change` has a next state. It gets the topic's id and the index, the state, and the rules of the topic.
+/// Returns a record for every replicated partition for which `change` returns a new state.
+///
+/// `change` receives the topic id and partition index, the current state, and the topic's rules.
 pub(crate) fn change_all(
     image: &Image,
     validator: &dyn ConfigValidator,
@@ -62,7 +68,7 @@ pub(crate) fn change_all(
     for topic in image.topics().iter() {
         let mut rules = None;
         for (index, partition) in (0..).zip(topic.partitions()) {
-            // Nobody can take the place of the only replica.
+            // A single replica has no other replica to fail over to.
             if partition.replicas.len() < 2 {
                 continue;
             }
@@ -75,9 +81,10 @@ pub(crate) fn change_all(
     records
 }
 
-/// The rules of a topic. A leader that knows another `min.insync.replicas` corrects what follows from this one.
+/// Returns the replica rules of a topic. If the partition leader uses a different
+/// `min.insync.replicas`, the leader corrects the eligible replicas with its next ISR proposal.
 fn rules_of(image: &Image, topic: &TopicImage, default: ReplicaRules) -> ReplicaRules {
-    // The cluster's defaults in the image may be newer than those that this node has applied.
+    // The cluster defaults in the image may be newer than the defaults that this node has applied.
     let layers = [
         image.configs().topic(topic.name()),
         image.configs().default_broker(),
@@ -96,7 +103,7 @@ fn rules_of(image: &Image, topic: &TopicImage, default: ReplicaRules) -> Replica
     }
 }
 
-/// Brokers that may lead, if `leaving` is not one of them.
+/// Returns a predicate that accepts every live broker except `leaving`.
 pub(crate) fn may_lead_without(
     cluster: &ClusterImage,
     leaving: BrokerId,
@@ -104,39 +111,40 @@ pub(crate) fn may_lead_without(
     move |id| id != leaving && cluster.is_alive(id)
 }
 
-/// Where a replica's log ends.
+/// The end of a replica's log, as reported by its broker.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct ReplicaEnd {
     /// The topic.
     pub topic_id: TopicId,
     /// Index of the partition.
     pub partition: i32,
-    /// The state in which the broker saw it. What was true in an earlier one no longer counts.
+    /// The partition epoch at the time of the report. Reports for older epochs are ignored.
     pub partition_epoch: i32,
-    /// Epoch of the last record, -1 for none.
+    /// The leader epoch of the last record, or -1 if there is none.
     pub epoch: i32,
-    /// Offset after it.
+    /// The offset after the last record.
     pub offset: i64,
 }
 
-/// A leader proposes who is in sync with it.
+/// An ISR change proposed by a partition leader.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct AlterPartition {
     /// The topic.
     pub topic_id: TopicId,
     /// Index of the partition.
     pub partition: i32,
-    /// Epoch of the leadership.
+    /// The leader epoch of the proposing leader.
     pub leader_epoch: i32,
-    /// The state that the proposal changes.
+    /// The partition epoch that the proposal is based on.
     pub partition_epoch: i32,
-    /// The new members of the ISR, each with its broker epoch.
+    /// All members of the proposed ISR, each with its broker epoch.
     pub members: Vec<(BrokerId, i64)>,
-    /// The leader will commit records with these members.
+    /// Whether the leader will commit records with this ISR. If not, removed replicas stay
+    /// eligible.
     pub commits: bool,
 }
 
-/// Decides what leaders propose; false for each proposal that is refused.
+/// Handles a leader's ISR proposals. The reply holds `false` for each rejected proposal.
 pub(crate) fn alter(
     image: &Image,
     (leader, epoch): (BrokerId, i64),
@@ -145,7 +153,7 @@ pub(crate) fn alter(
     check_epoch(image, leader, epoch)?;
     if !image.cluster().is_alive(leader) {
         return Err(RequestError::InvalidRequest(format!(
-            "broker {leader} is fenced or stops"
+            "broker {leader} is fenced or shutting down"
         )));
     }
     let may_join = |id: BrokerId, epoch: i64| {
@@ -163,7 +171,7 @@ pub(crate) fn alter(
         let state = partition.state();
         let next = state.altered(leader, &proposal.members, proposal.commits, may_join);
         if let Err(AlterError::Malformed) = next {
-            tracing::error!(topic = %topic.name(), ?proposal, "a leader proposes an ISR that cannot be");
+            tracing::error!(topic = %topic.name(), ?proposal, "rejected an invalid ISR proposed by the partition leader");
         }
         let next = next.ok()?;
         Some(record(topic.id(), proposal.partition, partition, next))
@@ -178,8 +186,11 @@ pub(crate) fn alter(
     Ok((records, accepted))
 }
 
-/// A broker reports that replicas of it have failed: other replicas lead, and leaders no longer wait for these. Where no other replica
-/// can lead now, nothing changes: an operator may repair the failed one.
+/// Handles a broker's report of failed replicas. Moves leadership away from them and removes them
+/// from the ISR.
+///
+/// A partition stays unchanged if no other replica can lead it, because an operator may still
+/// repair the failed replica.
 pub(crate) fn give_up(
     image: &Image,
     (broker, epoch): (BrokerId, i64),
@@ -195,7 +206,8 @@ pub(crate) fn give_up(
             .unwrap_or(state)
             .finish_reassignment();
         let leader = next.leader.filter(|leader| *leader != broker)?;
-        // A new leader epoch voids the earlier fetches of the replica, which may now delete its log.
+        // A new leader epoch invalidates the replica's earlier fetches, so the replica may now
+        // delete its log.
         Some(Record::PartitionChange(PartitionChangeRecord {
             leader: Some(Some(leader)),
             ..change(*topic_id, *index, partition, next)
@@ -204,8 +216,10 @@ pub(crate) fn give_up(
     Ok((records.collect(), ()))
 }
 
-/// All members of some partitions may have lost records: the longest log continues. `ends` has what each broker said in the run with
-/// this epoch. Returns the brokers that have not said yet what they have.
+/// Elects the replica with the longest log in partitions where all replicas may have lost records.
+///
+/// `ends` holds the reported log ends, each with the id and epoch of the reporting broker. The
+/// reply lists the brokers that have not reported yet.
 pub(crate) fn elect_longest(
     image: &Image,
     ends: &[(BrokerId, i64, ReplicaEnd)],
@@ -215,17 +229,19 @@ pub(crate) fn elect_longest(
         Some((topic, topic.partition(index)?))
     };
     let mut known: BTreeMap<(TopicId, i32), BTreeMap<BrokerId, LogEnd>> = BTreeMap::new();
-    for (from, epoch, said) in ends {
+    for (from, epoch, report) in ends {
         let broker = image.cluster().broker(*from);
-        let partition = find(said.topic_id, said.partition);
+        let partition = find(report.topic_id, report.partition);
         let is_current = broker.is_some_and(|broker| broker.epoch == *epoch)
-            && partition.is_some_and(|(_, known)| known.partition_epoch == said.partition_epoch);
+            && partition.is_some_and(|(_, known)| known.partition_epoch == report.partition_epoch);
         if is_current {
             let end = LogEnd {
-                epoch: said.epoch,
-                offset: said.offset,
+                epoch: report.epoch,
+                offset: report.offset,
             };
-            let ends = known.entry((said.topic_id, said.partition)).or_default();
+            let ends = known
+                .entry((report.topic_id, report.partition))
+                .or_default();
             ends.insert(*from, end);
         }
     }
@@ -235,7 +251,7 @@ pub(crate) fn elect_longest(
             continue;
         };
         let state = partition.state();
-        // An administrator unregisters brokers that do not come back.
+        // Do not wait for brokers that an administrator has unregistered.
         let is_gone = |id: BrokerId| image.cluster().broker(id).is_none();
         let end_of = |id| {
             let nothing = LogEnd {
@@ -255,7 +271,7 @@ pub(crate) fn elect_longest(
         if ends.values().any(|end| end.offset > 0) {
             tracing::warn!(
                 topic = %topic.name(), partition = index, leader = ?next.leader,
-                "no replica is sure to have all committed records: the longest log continues"
+                "no replica is known to have all committed records: electing the replica with the longest log; records may be lost"
             );
         }
         records.push(record(topic_id, index, partition, next));
@@ -263,29 +279,31 @@ pub(crate) fn elect_longest(
     Ok((records, awaited))
 }
 
-/// Which leader an administrator wants.
+/// The type of election that an administrator requests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Election {
-    /// The first replica of the assignment.
+    /// Elects the first replica of the assignment.
     Preferred,
-    /// Any replica, if no other can lead, although it may lack committed records.
+    /// Elects any live replica if the partition has no live leader. The replica may lack committed
+    /// records.
     Unclean,
 }
 
-/// What became of an election.
+/// The result of an election.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Elected {
-    /// The partition has another leader.
+    /// A new leader was elected.
     Yes,
-    /// It has the wanted leader.
+    /// The partition already has a suitable leader.
     NotNeeded,
-    /// The wanted replica cannot lead.
+    /// No suitable replica can become leader.
     NotPossible,
     /// There is no such partition.
     Unknown,
 }
 
-/// Elects leaders of some partitions, or of all. Of all, only those are told that needed an election.
+/// Elects leaders for the given partitions. `None` selects all partitions, and the reply
+/// then omits partitions that needed no election.
 pub(crate) fn elect(
     image: &Image,
     election: Election,

@@ -1,15 +1,18 @@
-//! Where new replicas go: round the brokers, and to as many racks as there are.
+//! Rack-aware, round-robin placement of new replicas.
 
 use std::collections::BTreeMap;
 
 use strandline_types::{BrokerId, BrokerList};
 
-/// A broker that may get replicas, with its `broker.rack`. Those without one count as one rack.
+/// A broker that can receive replicas, with its `broker.rack`. All brokers without a rack count as
+/// one rack.
 pub(crate) type Candidate<'a> = (BrokerId, Option<&'a str>);
 
-/// Replicas for `count` partitions on `brokers` (sorted, distinct), beginning with the broker
-/// at place `first`. Leaders go round, and each round shifts the followers, so that the partitions
-/// of a broker have their followers on different brokers. `None` if there are too few brokers.
+/// Assigns replicas for `count` partitions. Returns `None` if there are too few brokers.
+///
+/// `brokers` must be sorted and distinct. Leaders are assigned round-robin, starting at index
+/// `first`. The followers shift in each round, so partitions with the same leader get different
+/// followers.
 pub(crate) fn place(
     brokers: &[Candidate<'_>],
     count: usize,
@@ -20,7 +23,7 @@ pub(crate) fn place(
     if replication_factor == 0 || replication_factor > total {
         return None;
     }
-    let brokers = racks_in_turn(brokers);
+    let brokers = alternate_racks(brokers);
     let replicas = |partition: usize| {
         let (leader, shift) = (first % total + partition, partition / total);
         let others = (0..total - 1).map(|at| leader + 1 + (shift + at) % (total - 1));
@@ -38,8 +41,9 @@ pub(crate) fn place(
     Some((0..count).map(replicas).collect())
 }
 
-/// The first broker of each rack, then the second of each, and so on: neighbours are in different racks.
-fn racks_in_turn<'a>(brokers: &[Candidate<'a>]) -> Vec<Candidate<'a>> {
+/// Orders brokers so that racks alternate: the first broker of each rack, then the second, and so
+/// on.
+fn alternate_racks<'a>(brokers: &[Candidate<'a>]) -> Vec<Candidate<'a>> {
     let mut seen: BTreeMap<Option<&str>, usize> = BTreeMap::new();
     let mut ordered: Vec<_> = brokers
         .iter()

@@ -1,4 +1,4 @@
-//! Giving away blocks of producer ids. Rule: T-5.
+//! Controller logic for allocating blocks of producer ids. Rule: T-5.
 
 use serde::{Deserialize, Serialize};
 use strandline_types::{BrokerId, ProducerId};
@@ -8,10 +8,10 @@ use crate::error::RequestError;
 use crate::image::Image;
 use crate::record::{ProducerIdsRecord, Record};
 
-/// Ids per block.
+/// Number of producer ids in a block.
 pub const PRODUCER_ID_BLOCK_SIZE: i64 = 1000;
 
-/// Producer ids that one broker may give away, and nobody else.
+/// A range of producer ids reserved for one broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProducerIdBlock {
     /// First id.
@@ -20,8 +20,10 @@ pub struct ProducerIdBlock {
     pub count: i64,
 }
 
-/// Gives the next block to a registered broker. Its ids are not below `at_least`: after older metadata were restored,
-/// the broker knows of ids that the image does not.
+/// Allocates the next block to a registered broker.
+///
+/// The block starts at or above `at_least`. After older metadata was restored, the broker may have
+/// seen ids that the image does not record.
 pub(crate) fn allocate(
     image: &Image,
     broker_id: BrokerId,
@@ -31,7 +33,7 @@ pub(crate) fn allocate(
     cluster::check_epoch(image, broker_id, broker_epoch)?;
     let next = image.producer_ids().next_producer_id();
     let first = if at_least > next {
-        // The rest of a block may be in use, too.
+        // Skip to the next block, because the rest of this block may also be in use.
         let blocks = at_least / PRODUCER_ID_BLOCK_SIZE;
         blocks
             .saturating_add(1)
@@ -39,9 +41,9 @@ pub(crate) fn allocate(
     } else {
         next
     };
-    let next_producer_id = first
-        .checked_add(PRODUCER_ID_BLOCK_SIZE)
-        .ok_or_else(|| RequestError::Unavailable("all producer ids are given away".to_owned()))?;
+    let next_producer_id = first.checked_add(PRODUCER_ID_BLOCK_SIZE).ok_or_else(|| {
+        RequestError::Unavailable("no producer ids are left to allocate".to_owned())
+    })?;
     let record = ProducerIdsRecord {
         broker_id,
         broker_epoch,

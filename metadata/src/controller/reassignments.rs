@@ -1,4 +1,4 @@
-//! Begins and cancels reassignments for an administrator. Rules: D-11, R-18.
+//! Controller logic for starting and cancelling partition reassignments. Rules: D-11, R-18.
 
 use std::collections::HashSet;
 
@@ -6,29 +6,29 @@ use serde::{Deserialize, Serialize};
 use strandline_replication::{CancelError, PartitionState};
 use strandline_types::{BrokerId, BrokerList};
 
-use crate::controller::topics::{check_replicas, check_room};
+use crate::controller::topics::{check_record_limit, check_replicas};
 use crate::controller::{Decision, MAX_RECORDS_PER_USER_OP, partitions};
 use crate::error::RequestError;
 use crate::image::Image;
 use crate::record::Record;
 
-/// An administrator moves partitions.
+/// A request to reassign partitions.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Reassign {
-    /// The reply has one result for each.
+    /// The partitions to reassign. The reply has one result per partition.
     pub partitions: Vec<NewReplicas>,
-    /// False refuses a target with another number of replicas.
+    /// Whether a reassignment may change the replication factor.
     pub may_change_factor: bool,
 }
 
-/// The replicas that one partition should have.
+/// The target replicas of one partition.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct NewReplicas {
     /// Name of the topic.
     pub topic: String,
     /// Index of the partition.
     pub partition: i32,
-    /// `None` cancels the reassignment in progress.
+    /// The new replicas, or `None` to cancel the reassignment in progress.
     pub target: Option<Vec<BrokerId>>,
 }
 
@@ -46,11 +46,11 @@ pub(crate) fn reassign(
         };
         results.push(record.map(|record| records.extend(record)));
     }
-    check_room(records.len(), MAX_RECORDS_PER_USER_OP)?;
+    check_record_limit(records.len(), MAX_RECORDS_PER_USER_OP)?;
     Ok((records, results))
 }
 
-/// `None` if nothing changes.
+/// Returns the record for one partition, or `None` if nothing changes.
 fn decide(
     image: &Image,
     wanted: &NewReplicas,

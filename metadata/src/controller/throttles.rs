@@ -1,7 +1,8 @@
 //! Removes the throttles of a partition when its reassignment ends. Rules: R-19.
 //!
-//! A forgotten throttle would slow down every later recovery of these replicas. The rates of the brokers stay: they limit only the
-//! replicas that a topic lists, and a tool may just have set them for its next reassignment.
+//! A leftover throttle would slow down every later recovery of these replicas. The brokers'
+//! throttle rates are kept. They only apply to replicas that a topic lists, and a tool may have
+//! just set them for its next reassignment.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,13 +12,14 @@ use crate::controller::Decision;
 use crate::image::Image;
 use crate::record::{ConfigRecord, ConfigResource, Record};
 
-/// Topic settings that list `partition:broker`.
+/// The topic configs that list throttled replicas as `partition:broker`.
 const THROTTLED_REPLICAS: [&str; 2] = [
     "leader.replication.throttled.replicas",
     "follower.replication.throttled.replicas",
 ];
 
-/// Adds to a decision the records that remove the throttles of the reassignments that it ends. Any change of an ISR may end one.
+/// Appends records that remove the throttles of every reassignment that `decision` ends. Any ISR
+/// change can end a reassignment.
 pub(crate) fn lift<T>(image: &Image, decision: Decision<T>) -> Decision<T> {
     let (mut changes, reply) = decision?;
     let mut ended: BTreeMap<TopicId, BTreeSet<i32>> = BTreeMap::new();
@@ -42,7 +44,8 @@ pub(crate) fn lift<T>(image: &Image, decision: Decision<T>) -> Decision<T> {
     Ok((changes, reply))
 }
 
-/// The record that removes partitions from one list. `None` if it names none of them.
+/// Returns the record that removes `partitions` from the config `name`, or `None` if the config
+/// lists none of them.
 fn without(
     image: &Image,
     topic_id: TopicId,

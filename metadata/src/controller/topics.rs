@@ -1,4 +1,5 @@
-//! Creating, deleting and growing topics: the requests. The rules are in the files below.
+//! Request and result types for creating topics, deleting topics and adding partitions. The
+//! submodules implement the rules.
 
 mod assignment;
 mod create;
@@ -13,7 +14,7 @@ use strandline_types::{BrokerId, TopicId, TopicName};
 use crate::error::RequestError;
 use crate::image::{ConfigMap, Image, TopicImage};
 
-pub(super) use assignment::{check_replicas, check_room};
+pub(super) use assignment::{check_record_limit, check_replicas};
 pub(crate) use create::create_topics;
 pub(crate) use delete::delete_topics;
 pub(crate) use grow::create_partitions;
@@ -21,18 +22,18 @@ pub(crate) use grow::create_partitions;
 /// One topic of a CreateTopics request, as the client sent it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewTopic {
-    /// Its name, not checked yet.
+    /// The topic name, not yet validated.
     pub name: String,
     /// Number of partitions; -1 for the default, or if there are assignments (D-12, D-5).
     pub num_partitions: i32,
     /// Replication factor; -1 for the default, or if there are assignments.
     pub replication_factor: i16,
-    /// Manual assignment: partition and its replicas (D-6). Empty for an automatic one.
+    /// The replicas of each partition (D-6). Empty for automatic assignment.
     pub assignments: Vec<(i32, Vec<BrokerId>)>,
-    /// Overrides; a null value is refused (D-4).
+    /// Config overrides. A null value is rejected (D-4).
     pub configs: Vec<(String, Option<String>)>,
-    /// The id that it shall have; zero for a new one. A request that is repeated with the same id finds its own topic and
-    /// succeeds again.
+    /// The topic id to use, or zero to generate an id. A retry with the same id finds the topic
+    /// that it created and succeeds again.
     #[serde(default)]
     pub id: TopicId,
 }
@@ -42,44 +43,44 @@ pub struct NewTopic {
 pub struct CreateTopics {
     /// The topics.
     pub topics: Vec<NewTopic>,
-    /// Check, but create nothing (D-13).
+    /// Whether to validate the request without creating topics (D-13).
     pub validate_only: bool,
-    /// What -1 partitions stand for: `num.partitions`.
+    /// `num.partitions`, used if a topic specifies -1.
     pub default_num_partitions: i32,
-    /// What replication factor -1 stands for: `default.replication.factor`.
+    /// `default.replication.factor`, used if a topic specifies -1.
     pub default_replication_factor: i16,
 }
 
-/// A topic that was created, or could be (D-13).
+/// A topic that was created, or that passed a validate-only request (D-13).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CreatedTopic {
-    /// Its name.
+    /// The topic name.
     pub name: TopicName,
-    /// Its id; a random one if nothing was created.
+    /// The topic id. It is random for a validate-only request.
     pub topic_id: TopicId,
     /// Number of partitions.
     pub num_partitions: i32,
-    /// Replicas of each.
+    /// Number of replicas per partition.
     pub replication_factor: i16,
-    /// Its overrides.
+    /// The topic's config overrides.
     pub configs: ConfigMap,
 }
 
 /// A topic to delete.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum TopicRef {
-    /// By name.
+    /// Selects the topic by name.
     Name(String),
-    /// By id.
+    /// Selects the topic by id.
     Id(TopicId),
 }
 
 /// A topic that was deleted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DeletedTopic {
-    /// Its name.
+    /// The topic name.
     pub name: TopicName,
-    /// Its id.
+    /// The topic id.
     pub topic_id: TopicId,
 }
 
@@ -88,7 +89,7 @@ pub struct DeletedTopic {
 pub struct NewPartitions {
     /// Name of the topic.
     pub name: String,
-    /// Partitions that it shall have in all.
+    /// The new total number of partitions.
     pub count: i32,
     /// Replicas of each partition that is added; `None` for an automatic assignment.
     pub assignments: Option<Vec<Vec<BrokerId>>>,
@@ -108,7 +109,7 @@ fn find<'a>(image: &'a Image, topic: &TopicRef) -> Result<&'a TopicImage, Reques
     .map(AsRef::as_ref)
 }
 
-/// What occurs more than once.
+/// Returns the items that occur more than once.
 fn repeated<T: std::hash::Hash + Eq + Copy>(items: impl IntoIterator<Item = T>) -> HashSet<T> {
     let mut seen = HashSet::new();
     items

@@ -21,7 +21,7 @@ fn names(topics: &[Arc<TopicImage>]) -> Vec<&str> {
 }
 
 #[test]
-fn changes_name_what_differs_and_nothing_else() {
+fn image_changes_list_exactly_the_differences() {
     let mut old = brokers(3);
     for name in ["a", "b", "c", "d"] {
         old = with_topic(&old, new_topic(name, 2, 2));
@@ -54,9 +54,9 @@ fn changes_name_what_differs_and_nothing_else() {
     assert!(none.created.is_empty() && none.deleted.is_empty() && none.changed.is_empty());
 }
 
-// with the topic its configs go, so that a new topic of the name begins without them.
+// a new topic with the same name must not inherit the old configs.
 #[test]
-fn a_removed_topic_takes_its_configs_along() {
+fn deleting_a_topic_removes_its_configs() {
     let image = with_topic(&brokers(1), new_topic("a", 1, 1));
     let image = apply(&image, &[config("a", "number", Some("1"))]);
     assert_eq!(image.configs().topic("a").unwrap().len(), 1);
@@ -74,7 +74,7 @@ fn a_removed_topic_takes_its_configs_along() {
 
 //
 #[test]
-fn a_new_leadership_touches_only_what_the_broker_leads() {
+fn epoch_bump_affects_only_partitions_that_the_broker_leads() {
     let image = with_topic(&brokers(2), new_topic("a", 4, 1));
     let record = Record::BrokerLeaderships(BrokerLeadershipsRecord {
         broker_id: BrokerId(1),
@@ -117,7 +117,7 @@ fn an_image_is_rebuilt_from_its_records() {
 }
 
 #[test]
-fn records_that_do_not_fit_are_refused() {
+fn inconsistent_records_are_rejected() {
     let image = with_topic(&brokers(1), new_topic("a", 1, 1));
     let topic_id = image.topics().by_name("a").unwrap().id();
     let refused = |record: Record| Delta::new(&image).replay(&record).unwrap_err();

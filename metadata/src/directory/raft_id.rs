@@ -1,9 +1,11 @@
-//! The id of a metadata directory in the quorum, in the file `raft-id`.
+//! The `raft-id` file, which identifies a metadata directory in the quorum.
 //!
-//! A voter is its disk, not its `node.id`: a disk that lost entries, or an empty one in the place of a full one, must
-//! not vote as if it still had what it acknowledged. So each directory gets a random id when it is made. The file also
-//! remembers which file `meta.properties` is, as a copy or a restored backup is another one. A new owner or new
-//! permissions change nothing.
+//! A voter is identified by its directory and not by its `node.id`. An emptied or rolled-back disk
+//! has lost entries that it acknowledged, so it must not vote under the old id. Each directory
+//! therefore gets a random id when it is created.
+//!
+//! The file also stores a fingerprint of `meta.properties` to detect copies and restored backups.
+//! Changing the owner or the permissions does not change the fingerprint.
 
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -17,18 +19,17 @@ use crate::error::OpenError;
 
 const FILE: &str = "raft-id";
 
-/// The id, and whether the directory may vote with it.
+/// A raft id, and whether the directory may vote with it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct RaftId {
-    /// The id.
     pub(crate) id: u64,
-    /// The directory was copied or restored. It may lack entries that it acknowledged, so that it must not vote with this
-    /// id if there are other voters.
+    /// Whether the directory was copied or restored. A copy may lack entries that it acknowledged,
+    /// so it must not vote with this id if there are other voters.
     pub(crate) is_copy: bool,
 }
 
 impl RaftId {
-    /// Reads the id of a directory, or gives one to a new directory.
+    /// Reads the directory's raft id, or generates an id for a new directory.
     pub(super) fn open(dir: &Path, node_id: BrokerId) -> Result<Self, OpenError> {
         let path = dir.join(FILE);
         let text = match fs::read_to_string(&path) {
@@ -40,7 +41,7 @@ impl RaftId {
                 let legacy = u64::try_from(node_id.0).unwrap_or_default();
                 let id = if has_log { legacy } else { random() };
                 let new = Self { id, is_copy: false };
-                new.note_place(dir)?;
+                new.save(dir)?;
                 return Ok(new);
             }
             Err(source) => {
@@ -59,10 +60,10 @@ impl RaftId {
             })
         };
         let id = parse(lines.next().unwrap_or_default())?;
-        let noted = lines.next().unwrap_or_default();
+        let stored = lines.next().unwrap_or_default();
         let found = Self {
             id,
-            is_copy: !noted.is_empty() && noted != place(dir),
+            is_copy: !stored.is_empty() && stored != fingerprint(dir),
         };
         if let Some(old) = lines.next() {
             found.set_aside(dir, parse(old)?)?;
@@ -70,7 +71,7 @@ impl RaftId {
         Ok(found)
     }
 
-    /// The same id, for a directory that has all that there is although it was copied.
+    /// Clears `is_copy`. Use this only if the copy is known to hold all existing metadata.
     pub(crate) fn accepted(self) -> Self {
         Self {
             is_copy: false,
@@ -78,7 +79,7 @@ impl RaftId {
         }
     }
 
-    /// A new id for the same directory.
+    /// Generates a new id for the same directory.
     pub(crate) fn next(self) -> Self {
         Self {
             id: random(),
@@ -86,8 +87,8 @@ impl RaftId {
         }
     }
 
-    /// Remembers where the directory is now.
-    pub(super) fn note_place(self, dir: &Path) -> Result<(), OpenError> {
+    /// Writes the id with the directory's current fingerprint.
+    pub(super) fn save(self, dir: &Path) -> Result<(), OpenError> {
         self.write(dir, "")
     }
 
@@ -95,7 +96,7 @@ impl RaftId {
         let (path, tmp) = (dir.join(FILE), dir.join("raft-id.tmp"));
         let write = || {
             let mut file = File::create(&tmp)?;
-            write!(file, "{}\n{}\n{more}", self.id, place(dir))?;
+            write!(file, "{}\n{}\n{more}", self.id, fingerprint(dir))?;
             file.sync_all()?;
             fs::rename(&tmp, &path)?;
             File::open(dir)?.sync_all()
@@ -103,10 +104,11 @@ impl RaftId {
         write().map_err(OpenError::io("write", &path))
     }
 
-    /// Sets log and snapshots aside as `replaced-<id>`, and takes a new id.
+    /// Moves the log and the snapshots to `replaced-<id>` and generates a new id.
     ///
-    /// **Crash safety.** The file has the new id and the old one until everything is set aside. A start in between goes on
-    /// with that before it opens the log: nothing votes with the old id and without its log.
+    /// **Crash safety.** The file holds both ids until the move is complete. After a crash, the
+    /// next startup finishes the move before it opens the log. The node therefore never votes with
+    /// the old id after losing the old log.
     pub(super) fn renew(&mut self, dir: &Path) -> Result<(), OpenError> {
         let new = self.next();
         new.write(dir, &format!("{}\n", self.id))?;
@@ -115,7 +117,7 @@ impl RaftId {
         Ok(())
     }
 
-    /// Moves what belongs to the id `old` out of the way, and forgets that id.
+    /// Moves the log and the snapshots of the id `old` aside, then removes that id from the file.
     fn set_aside(self, dir: &Path, old: u64) -> Result<(), OpenError> {
         let aside = dir.join(format!("replaced-{old}"));
         fs::create_dir_all(&aside).map_err(OpenError::io("create", &aside))?;
@@ -128,21 +130,23 @@ impl RaftId {
                 _ => {}
             }
         }
-        self.note_place(dir)
+        self.save(dir)
     }
 }
 
-/// Never so small that it could be a `node.id` of version 0.1.
+/// Generates a raft id. The top bit is set so that the id cannot collide with a `node.id`, which
+/// version 0.1 used as its raft id.
 fn random() -> u64 {
     strandline_env::random::<u64>() | 1 << 63
 }
 
-/// Identifies `meta.properties` in a way that a copy does not share; empty if there is none yet.
-fn place(dir: &Path) -> String {
+/// Returns the inode number and timestamps of `meta.properties`, which differ in a copy. Returns an
+/// empty string if the file does not exist.
+fn fingerprint(dir: &Path) -> String {
     fs::metadata(dir.join(super::PROPERTIES)).map_or_else(
         |_| String::new(),
         |file| {
-            // Some file systems do not know when a file was made.
+            // Some file systems do not record the creation time.
             let made = file.created().ok();
             let made = made.and_then(|at| at.duration_since(SystemTime::UNIX_EPOCH).ok());
             let made = made.unwrap_or_default().as_nanos();
@@ -169,9 +173,9 @@ mod tests {
         let first = RaftId::open(&one, NODE).unwrap();
         assert!(first.id > u64::from(u32::MAX) && !first.is_copy);
         fs::write(one.join(super::super::PROPERTIES), "x").unwrap();
-        first.note_place(&one).unwrap();
+        first.save(&one).unwrap();
         assert_eq!(RaftId::open(&one, NODE).unwrap(), first);
-        // As `chmod` and `chown` do.
+        // `chmod` and `chown` must not make the directory look like a copy.
         let private = fs::Permissions::from_mode(0o600);
         fs::set_permissions(one.join(super::super::PROPERTIES), private).unwrap();
         assert_eq!(RaftId::open(&one, NODE).unwrap(), first);
@@ -180,7 +184,7 @@ mod tests {
         }
         let copy = RaftId::open(&other, NODE).unwrap();
         assert!(copy.is_copy && copy.id == first.id);
-        copy.accepted().note_place(&other).unwrap();
+        copy.accepted().save(&other).unwrap();
         assert!(!RaftId::open(&other, NODE).unwrap().is_copy);
     }
 
@@ -223,7 +227,7 @@ mod tests {
             assert_eq!(RaftId::open(dir.path(), NODE).unwrap(), new);
             assert!(!dir.path().join("snapshots").try_exists().unwrap());
             assert!(aside.join("snapshots/file").try_exists().unwrap());
-            // What comes later belongs to the new id.
+            // A log created later belongs to the new id and must stay in place.
             fs::create_dir_all(dir.path().join("log")).unwrap();
         }
         assert!(dir.path().join("log").try_exists().unwrap());

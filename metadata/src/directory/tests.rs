@@ -8,12 +8,12 @@ fn open(dir: &Path, wanted: Option<&str>) -> Result<Directory, OpenError> {
 
 //
 #[test]
-fn ids_are_made_once() {
+fn ids_are_stable_across_restarts() {
     let dir = tempfile::tempdir().unwrap();
     let first = open(dir.path(), None).unwrap();
     assert_eq!(first.cluster_id(), None);
     let (cluster, directory) = (
-        first.found_cluster().unwrap().to_owned(),
+        first.ensure_cluster_id().unwrap().to_owned(),
         first.directory_id().to_owned(),
     );
     assert_eq!((cluster.len(), directory.len()), (22, 22));
@@ -32,7 +32,7 @@ fn ids_are_made_once() {
 }
 
 #[test]
-fn a_wanted_id_is_taken_and_a_bad_one_refused() {
+fn requested_cluster_id_is_used_only_if_valid() {
     let dir = tempfile::tempdir().unwrap();
     for bad in [
         "",
@@ -50,7 +50,7 @@ fn a_wanted_id_is_taken_and_a_bad_one_refused() {
 }
 
 #[test]
-fn a_directory_is_opened_once() {
+fn locked_directory_cannot_be_opened() {
     let dir = tempfile::tempdir().unwrap();
     let first = open(dir.path(), None).unwrap();
     assert!(matches!(open(dir.path(), None), Err(OpenError::Locked(_))));
@@ -59,7 +59,7 @@ fn a_directory_is_opened_once() {
 }
 
 #[test]
-fn what_kafka_wrote_is_read_and_what_is_missing_is_named() {
+fn kafka_properties_are_parsed_and_missing_keys_reported() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("meta.properties");
     let whole = format!("#\n#Thu\nnode.id=3\nversion=1\ncluster.id={ID}\ndirectory.id={ID}\n");

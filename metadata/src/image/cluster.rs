@@ -1,4 +1,4 @@
-//! Registered brokers. Rules.
+//! The registered brokers in a metadata image. Rules.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,31 +17,33 @@ use crate::record::{
 pub struct BrokerImage {
     /// `node.id`.
     pub id: BrokerId,
-    /// Grows with each registration; a request with an older one is refused.
+    /// The broker epoch, which increases with each registration. Requests with an older epoch are
+    /// rejected.
     pub epoch: i64,
-    /// The process that registered.
+    /// The id of the process that registered.
     pub incarnation_id: Uuid,
-    /// Where clients reach it.
+    /// The broker's advertised listeners.
     pub listeners: Vec<Listener>,
     /// `broker.rack`.
     pub rack: Option<String>,
-    /// Not part of the cluster: not shown to clients, leads nothing.
+    /// Whether the broker is fenced. A fenced broker is hidden from clients and cannot act as
+    /// leader.
     pub fenced: bool,
-    /// It wants to stop.
+    /// Whether the broker is shutting down.
     pub in_controlled_shutdown: bool,
-    /// `directory.id`s of its log dirs.
+    /// The `directory.id` of each log directory.
     pub log_dirs: Vec<Uuid>,
-    /// What its version can do.
+    /// The feature levels that the broker supports.
     pub features: Vec<SupportedFeature>,
 }
 
 impl BrokerImage {
-    /// The listener of this name.
+    /// Returns the listener with this name.
     pub fn listener(&self, name: &str) -> Option<&Listener> {
         self.listeners.iter().find(|listener| listener.name == name)
     }
 
-    /// May hold leaderships and be shown to clients.
+    /// Returns `true` if the broker is neither fenced nor shutting down, so it may lead partitions.
     pub fn is_alive(&self) -> bool {
         !self.fenced && !self.in_controlled_shutdown
     }
@@ -54,22 +56,22 @@ pub struct ClusterImage {
 }
 
 impl ClusterImage {
-    /// The broker of this id.
+    /// Returns the broker with this id.
     pub fn broker(&self, id: BrokerId) -> Option<&Arc<BrokerImage>> {
         self.brokers.get(&id)
     }
 
-    /// All registered brokers, sorted by id.
+    /// Returns all registered brokers, sorted by id.
     pub fn brokers(&self) -> impl Iterator<Item = &Arc<BrokerImage>> {
         self.brokers.values()
     }
 
-    /// Brokers that clients may be told of, sorted by id.
+    /// Returns the brokers that are visible to clients, sorted by id.
     pub fn unfenced_brokers(&self) -> impl Iterator<Item = &Arc<BrokerImage>> {
         self.brokers.values().filter(|broker| !broker.fenced)
     }
 
-    /// Ids of the brokers that may receive replicas, sorted.
+    /// Returns the sorted ids of the brokers that are neither fenced nor shutting down.
     pub fn alive_ids(&self) -> Vec<BrokerId> {
         self.brokers
             .values()
@@ -78,12 +80,12 @@ impl ClusterImage {
             .collect()
     }
 
-    /// True if the broker is registered and may lead.
+    /// Returns `true` if the broker is registered and may lead.
     pub fn is_alive(&self, id: BrokerId) -> bool {
         self.broker(id).is_some_and(|broker| broker.is_alive())
     }
 
-    /// True if both are the same version of the area, without looking inside.
+    /// Returns `true` if both images share the same broker map. Compares only pointers.
     pub(crate) fn is_same(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.brokers, &other.brokers)
     }

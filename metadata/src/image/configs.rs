@@ -1,4 +1,4 @@
-//! Config overrides per resource. Rules: D-31, D-33, D-41, D-42.
+//! The config overrides in a metadata image. Rules: D-31, D-33, D-41, D-42.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,37 +8,37 @@ use strandline_types::BrokerId;
 use crate::image::sorted_map::{Change, SortedMap};
 use crate::record::{ConfigRecord, ConfigResource, Record};
 
-/// Names and values that were set explicitly on one resource, sorted.
+/// The config overrides of one resource, sorted by name.
 pub type ConfigMap = BTreeMap<String, String>;
 
-/// What was set explicitly; defaults and static settings are not here.
+/// The config overrides of all resources. Excludes defaults and static settings.
 #[derive(Debug, Clone, Default)]
 pub struct ConfigsImage {
     resources: SortedMap<ConfigResource, Arc<ConfigMap>>,
 }
 
 impl ConfigsImage {
-    /// Overrides of a resource; `None` if it has none.
+    /// Returns the overrides of a resource, or `None` if it has none.
     pub fn get(&self, resource: &ConfigResource) -> Option<&Arc<ConfigMap>> {
         self.resources.get(resource)
     }
 
-    /// Overrides of a topic.
+    /// Returns the overrides of a topic.
     pub fn topic(&self, name: &str) -> Option<&Arc<ConfigMap>> {
         self.get(&ConfigResource::topic(name))
     }
 
-    /// Dynamic configs of one broker.
+    /// Returns the dynamic configs of one broker.
     pub fn broker(&self, id: BrokerId) -> Option<&Arc<ConfigMap>> {
         self.get(&ConfigResource::broker(id))
     }
 
-    /// Dynamic defaults of all brokers.
+    /// Returns the dynamic defaults for all brokers.
     pub fn default_broker(&self) -> Option<&Arc<ConfigMap>> {
         self.get(&ConfigResource::default_broker())
     }
 
-    /// All resources with overrides, sorted by type and name.
+    /// Returns all resources with overrides, sorted by type and name.
     pub fn iter(&self) -> impl Iterator<Item = (&ConfigResource, &Arc<ConfigMap>)> {
         self.resources.iter()
     }

@@ -1,30 +1,30 @@
-//! Finalized features. Rules: D-60, D-61.
+//! The finalized features in a metadata image. Rules: D-60, D-61.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::record::{FeatureLevelRecord, Record};
 
-/// Levels at which the cluster works.
+/// The cluster's finalized feature levels.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct FeaturesImage {
     levels: Arc<BTreeMap<String, i16>>,
 }
 
 impl FeaturesImage {
-    /// The finalized level; 0 if the feature is not finalized.
+    /// Returns the finalized level, or 0 if the feature is not finalized.
     pub fn level(&self, name: &str) -> i16 {
         self.levels.get(name).copied().unwrap_or(0)
     }
 
-    /// All finalized features, sorted by name.
+    /// Returns all finalized features, sorted by name.
     pub fn iter(&self) -> impl Iterator<Item = (&str, i16)> {
         self.levels
             .iter()
             .map(|(name, level)| (name.as_str(), *level))
     }
 
-    /// True if no feature is finalized.
+    /// Returns `true` if no feature is finalized.
     pub fn is_empty(&self) -> bool {
         self.levels.is_empty()
     }

@@ -5,75 +5,78 @@ use strandline_types::{BrokerId, BrokerList, LeaderEpoch, TopicId};
 
 use crate::record::{PartitionChangeRecord, PartitionRecord};
 
-/// How many removed replicas a partition remembers.
+/// Maximum number of former replicas stored per partition.
 const MAX_FORMER: usize = 16;
 
-/// One partition: 72 bytes with up to five replicas.
+/// The metadata of one partition. It takes 72 bytes for up to five replicas.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PartitionImage {
-    /// Assignment, preferred leader first.
+    /// The assigned replicas, with the preferred leader first.
     pub replicas: BrokerList,
     /// In-sync replicas.
     pub isr: BrokerList,
     /// Leader, or `None` if no replica can lead.
     pub leader: Option<BrokerId>,
-    /// Grows by one with each leadership.
+    /// The leader epoch, which increases by one with each election.
     pub leader_epoch: LeaderEpoch,
-    /// Grows by one with each change.
+    /// The partition epoch, which increases by one with each change.
     pub partition_epoch: i32,
-    rare: Option<Box<Rare>>,
+    rare: Option<Box<RareFields>>,
 }
 
 /// The fields that are empty in most partitions.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-struct Rare {
+struct RareFields {
     eligible: BrokerList,
     reassignment: Option<Box<Reassignment>>,
-    /// The replica that was removed last comes first.
+    /// Former replicas, most recently removed first.
     former: BrokerList,
     unclean_epoch: Option<LeaderEpoch>,
 }
 
-impl Rare {
+impl RareFields {
     fn unless_empty(self) -> Option<Box<Self>> {
         (self != Self::default()).then(|| Box::new(self))
     }
 }
 
 impl PartitionImage {
-    /// Replicas that left the ISR and have all that is committed.
+    /// Returns the replicas that left the ISR but have all committed records.
     pub fn eligible(&self) -> &[BrokerId] {
         self.rare.as_ref().map_or(&[], |rare| &rare.eligible)
     }
 
-    /// The reassignment in progress.
+    /// Returns the reassignment in progress.
     pub fn reassignment(&self) -> Option<&Reassignment> {
         self.rare.as_ref()?.reassignment.as_deref()
     }
 
-    /// Brokers whose replicas a reassignment removed. Only these may delete their logs: a broker that is merely missing from the
-    /// replicas may see metadata from an old backup.
+    /// Returns the brokers that a reassignment removed from this partition.
+    ///
+    /// Only these brokers may delete their logs. Absence from `replicas` is not enough, because the
+    /// metadata may come from an old backup.
     pub fn former_replicas(&self) -> &[BrokerId] {
         self.rare.as_ref().map_or(&[], |rare| &rare.former)
     }
 
-    /// The epoch in which the leader was elected although it was neither in sync nor eligible. `None` once a follower has joined it.
+    /// Returns the leader epoch of an unclean election, in which the leader was neither in sync nor
+    /// eligible. Returns `None` after the next ISR change.
     pub fn unclean_epoch(&self) -> Option<LeaderEpoch> {
         self.rare.as_ref()?.unclean_epoch
     }
 
-    /// False if only one broker ever held the partition.
+    /// Returns `true` if more than one broker holds or has held the partition.
     pub fn had_other_replicas(&self) -> bool {
         self.replicas.len() > 1 || !self.former_replicas().is_empty()
     }
 
-    /// Number of replicas, without those that a reassignment is adding.
+    /// Returns the number of replicas, excluding replicas that a reassignment is adding.
     pub fn replication_factor(&self) -> usize {
         self.reassignment()
             .map_or(self.replicas.len(), |moving| moving.original.len())
     }
 
-    /// The same partition, as replication sees it.
+    /// Returns the partition in the form that `strandline_replication` uses.
     pub fn state(&self) -> PartitionState {
         PartitionState {
             replicas: self.replicas.clone(),
@@ -85,7 +88,7 @@ impl PartitionImage {
     }
 
     pub(super) fn of(record: &PartitionRecord) -> Self {
-        let rare = Rare {
+        let rare = RareFields {
             eligible: record.eligible.clone(),
             reassignment: record.reassignment.clone(),
             former: record.former.clone(),

@@ -1,11 +1,11 @@
-//! Which producer ids are given away. Rule: T-5.
+//! The state of producer id allocation in a metadata image. Rule: T-5.
 
 use strandline_types::{BrokerId, ProducerId};
 
 use crate::error::ReplayError;
 use crate::record::{ProducerIdsRecord, Record};
 
-/// Producer ids below `next_producer_id` are given away and never given again.
+/// Tracks allocated producer ids. Ids below `next_producer_id` are never allocated again.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct ProducerIdsImage {
     next: ProducerId,
@@ -13,7 +13,7 @@ pub struct ProducerIdsImage {
 }
 
 impl ProducerIdsImage {
-    /// First id of the next block.
+    /// Returns the first id of the next block.
     pub fn next_producer_id(self) -> ProducerId {
         self.next
     }

@@ -1,19 +1,19 @@
-//! A sorted map whose clone is one pointer and whose update copies about √n entries.
+//! A copy-on-write sorted map: cloning copies one pointer, and an update copies about √n entries.
 //!
-//! Entries lie in chunks behind `Arc`s. A clone shares all chunks; the first change after a clone
-//! copies the list of chunks and one chunk. Two versions are compared by skipping the chunks that
-//! they share, so that a difference costs what changed, not what exists.
+//! Entries are stored in reference-counted chunks, which clones share. The first change after a
+//! clone copies the chunk list and one chunk. Comparing two versions skips shared chunks, so the
+//! cost depends mainly on the number of changes.
 
 use std::borrow::Borrow;
 use std::collections::HashSet;
 use std::sync::Arc;
 
-/// Chunks split at this many entries.
+/// A chunk is split when it exceeds this many entries.
 const MAX_CHUNK: usize = 128;
 
 type Chunk<K, V> = Arc<Vec<(K, V)>>;
 
-/// See the module. No chunk is empty.
+/// A copy-on-write sorted map. Chunks are never empty.
 #[derive(Debug, Clone)]
 pub(crate) struct SortedMap<K, V> {
     chunks: Arc<Vec<Chunk<K, V>>>,
@@ -25,7 +25,7 @@ pub(crate) struct SortedMap<K, V> {
 pub(crate) enum Change<'a, K, V> {
     Added(&'a K, &'a V),
     Removed(&'a K, &'a V),
-    /// Old value, new value. They may be equal: the chunk was copied, the entry need not have changed.
+    /// An entry in a copied chunk, with its old and new value. The two values may be equal.
     Touched(&'a K, &'a V, &'a V),
 }
 
@@ -52,7 +52,7 @@ impl<K: Ord + Clone, V: Clone> SortedMap<K, V> {
         chunk.get(at).map(|(_, value)| value)
     }
 
-    /// A value to change in place; copies what is shared.
+    /// Returns a mutable reference to a value. Copies the value's chunk if it is shared.
     pub(crate) fn get_mut<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<&mut V>
     where
         K: Borrow<Q>,
@@ -112,7 +112,7 @@ impl<K: Ord + Clone, V: Clone> SortedMap<K, V> {
             .flat_map(|chunk| chunk.iter().map(|(k, v)| (k, v)))
     }
 
-    /// Entries from `key` on, inclusive.
+    /// Returns the entries whose keys are greater than or equal to `key`.
     pub(crate) fn iter_from<'a, Q: Ord + ?Sized>(
         &'a self,
         key: &'a Q,
@@ -128,7 +128,7 @@ impl<K: Ord + Clone, V: Clone> SortedMap<K, V> {
             .skip_while(move |(k, _)| (*k).borrow() < key)
     }
 
-    /// Changes every value, in order. Copies everything that is shared.
+    /// Calls `change` on every entry in key order. Copies all shared chunks.
     pub(crate) fn for_each_mut(&mut self, mut change: impl FnMut(&K, &mut V)) {
         for chunk in Arc::make_mut(&mut self.chunks) {
             for (key, value) in Arc::make_mut(chunk) {
@@ -137,7 +137,7 @@ impl<K: Ord + Clone, V: Clone> SortedMap<K, V> {
         }
     }
 
-    /// What differs from an `old` version, sorted by key.
+    /// Returns the differences from `old`, sorted by key.
     pub(crate) fn changes_since<'a>(&'a self, old: &'a Self) -> Vec<Change<'a, K, V>> {
         if Arc::ptr_eq(&self.chunks, &old.chunks) {
             return Vec::new();
@@ -163,7 +163,7 @@ impl<K: Ord + Clone, V: Clone> SortedMap<K, V> {
         }
     }
 
-    /// Index of the first chunk whose last key is not below `key`.
+    /// Returns the index of the first chunk whose last key is at least `key`.
     fn chunk_of<Q: Ord + ?Sized>(&self, key: &Q) -> usize
     where
         K: Borrow<Q>,
@@ -173,8 +173,8 @@ impl<K: Ord + Clone, V: Clone> SortedMap<K, V> {
     }
 }
 
-/// Entries of the chunks of `map` that `other` does not share. An entry of such a chunk cannot be in
-/// a shared one, since keys are unique within a map.
+/// Returns the entries in the chunks that `map` does not share with `other`. Keys are unique within
+/// a map, so these keys cannot also be in a shared chunk.
 fn own_entries<'a, K, V>(
     map: &'a SortedMap<K, V>,
     other: &SortedMap<K, V>,
@@ -214,7 +214,7 @@ mod tests {
                 prop_assert_eq!(version.len(), expected.len());
                 prop_assert!(version.iter().eq(expected.iter()));
                 prop_assert!(version.iter_from(&300).eq(expected.range(300..)));
-                // The difference to the newest, applied to the old version, gives the newest.
+                // Applying the changes to the old version must produce the latest version.
                 let mut rebuilt = expected.clone();
                 for change in map.changes_since(version) {
                     match change {

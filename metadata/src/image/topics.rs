@@ -1,4 +1,4 @@
-//! Topics and their partitions. Rules, D-2, R-9.
+//! The topics and partitions in a metadata image. Rules, D-2, R-9.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -22,27 +22,27 @@ pub struct TopicImage {
 }
 
 impl TopicImage {
-    /// Its name.
+    /// Returns the topic name.
     pub fn name(&self) -> &TopicName {
         &self.name
     }
 
-    /// Its id.
+    /// Returns the topic id.
     pub fn id(&self) -> TopicId {
         self.id
     }
 
-    /// The partitions; a partition's index is its place.
+    /// Returns the partitions in index order.
     pub fn partitions(&self) -> &[PartitionImage] {
         &self.partitions
     }
 
-    /// The partition of this index.
+    /// Returns the partition with this index.
     pub fn partition(&self, index: i32) -> Option<&PartitionImage> {
         self.partitions.get(usize::try_from(index).ok()?)
     }
 
-    /// Replicas of the first partition; 0 if there is none.
+    /// Returns the replication factor of the first partition, or 0 if there are no partitions.
     pub fn replication_factor(&self) -> usize {
         self.partitions
             .first()
@@ -50,7 +50,7 @@ impl TopicImage {
     }
 }
 
-/// Removed topics that are remembered: 160 KB in memory, and about as much in a snapshot.
+/// Number of deleted topic ids to keep. They take 160 KB in memory and about as much in a snapshot.
 const REMEMBERED_REMOVALS: usize = 10_000;
 
 /// All topics.
@@ -58,56 +58,58 @@ const REMEMBERED_REMOVALS: usize = 10_000;
 pub struct TopicsImage {
     by_name: SortedMap<TopicName, Arc<TopicImage>>,
     by_id: SortedMap<TopicId, TopicName>,
-    /// Names that contain a dot, by their form with underscores (D-2).
+    /// Topic names that contain a dot, keyed by the name with dots replaced by underscores (D-2).
     dotted: SortedMap<Box<str>, TopicName>,
     partition_count: usize,
-    /// Ids of the topics that were removed last, oldest first.
+    /// Ids of the most recently deleted topics, oldest first.
     removed: Arc<VecDeque<TopicId>>,
 }
 
 impl TopicsImage {
-    /// The topic of this name.
+    /// Returns the topic with this name.
     pub fn by_name(&self, name: &str) -> Option<&Arc<TopicImage>> {
         self.by_name.get(name)
     }
 
-    /// The topic of this id.
+    /// Returns the topic with this id.
     pub fn by_id(&self, id: TopicId) -> Option<&Arc<TopicImage>> {
         self.by_name(self.by_id.get(&id)?)
     }
 
-    /// True if the topic of this id was removed, and is one of the last 10,000 that were. So a log directory that
-    /// was away can tell a deleted topic from one that the metadata lost.
+    /// Returns `true` if this topic is among the 10,000 most recently deleted topics.
+    ///
+    /// When an offline log directory returns, this distinguishes deleted topics from topics whose
+    /// metadata was lost.
     pub fn was_removed(&self, id: TopicId) -> bool {
         self.removed.contains(&id)
     }
 
-    /// All topics, sorted by name.
+    /// Returns all topics, sorted by name.
     pub fn iter(&self) -> impl Iterator<Item = &Arc<TopicImage>> {
         self.by_name.iter().map(|(_, topic)| topic)
     }
 
-    /// Topics from `name` on, inclusive, sorted by name: for a paging cursor.
+    /// Returns the topics in name order, starting at `name`. Used for pagination.
     pub fn iter_from<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a Arc<TopicImage>> {
         self.by_name.iter_from(name).map(|(_, topic)| topic)
     }
 
-    /// Number of topics.
+    /// Returns the number of topics.
     pub fn len(&self) -> usize {
         self.by_name.len()
     }
 
-    /// True if there is no topic.
+    /// Returns `true` if there are no topics.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// Number of partitions of all topics.
+    /// Returns the total number of partitions.
     pub fn partition_count(&self) -> usize {
         self.partition_count
     }
 
-    /// The existing topic that metrics could not tell from a new `name` (D-2).
+    /// Returns the existing topic that would have the same metric names as `name` (D-2).
     pub fn colliding(&self, name: &TopicName) -> Option<&TopicName> {
         let key = name.collision_key();
         let literal = self.by_name.get(key.as_str()).map(|topic| topic.name());
@@ -116,7 +118,7 @@ impl TopicsImage {
             .filter(|other| *other != name)
     }
 
-    /// True if any topic has a partition that this broker leads.
+    /// Returns `true` if this broker leads any partition.
     pub(crate) fn has_leader(&self, broker: BrokerId) -> bool {
         self.iter()
             .any(|topic| topic.partitions.iter().any(|p| p.leader == Some(broker)))
@@ -227,7 +229,8 @@ impl TopicsImage {
     }
 
     pub(crate) fn records(&self, each: &mut impl FnMut(Record)) {
-        // First, while no topic can have the name. Every version can replay these two.
+        // Encode each deleted id as a creation and a removal, which every version can replay. Emit
+        // them first so that the placeholder name cannot collide with a real topic.
         if let Ok(name) = TopicName::new("removed") {
             for topic_id in self.removed.iter().copied() {
                 let name = name.clone();
@@ -278,7 +281,7 @@ fn out_of_order(
 mod tests {
     use super::*;
 
-    // An image costs bytes per partition.
+    // This size determines an image's memory use per partition.
     #[test]
     fn a_partition_is_72_bytes() {
         assert!(
@@ -289,7 +292,7 @@ mod tests {
     }
 
     #[test]
-    fn last_removed_topics_are_remembered_also_by_a_snapshot() {
+    fn recently_deleted_topic_ids_survive_a_snapshot() {
         let topic = |n: usize| TopicId(uuid::Uuid::from_u128(n as u128 + 1));
         let mut topics = TopicsImage::default();
         for n in 0..=REMEMBERED_REMOVALS {

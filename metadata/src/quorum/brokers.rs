@@ -1,8 +1,9 @@
-//! The controller fences brokers that are gone, so that clients no longer look for them. Rules: R-16.
+//! Tracks broker sessions and fences dead brokers so that clients stop using them. Rules: R-16.
 //!
-//! A process that ended is fenced at once: its connections end, and the operating system refuses a new one. A broker that is
-//! merely silent is fenced after `broker.session.timeout.ms`. A new controller dials every broker, as it did not see which
-//! connections ended before.
+//! The controller fences a broker immediately if its process has exited: its connections close and
+//! the operating system refuses new connections. An unresponsive broker is fenced after
+//! `broker.session.timeout.ms`. A new controller probes every broker, because it has not seen
+//! earlier disconnects.
 
 use std::any::Any;
 use std::collections::HashMap;
@@ -26,53 +27,56 @@ use crate::record::Listener;
 use crate::requests::{FenceBroker, Heartbeat, ReportLogEnds};
 
 /// How long a broker may take to accept a connection.
-const DIAL_TIMEOUT: Duration = Duration::from_millis(250);
+const PROBE_TIMEOUT: Duration = Duration::from_millis(250);
 
-/// Until a broker that still accepted connections, and was not heard since, is dialled again.
-const DIAL_AGAIN: Duration = Duration::from_millis(50);
+/// Interval between probes of a broker that may have exited. Probing stops at its next heartbeat.
+const PROBE_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Time between two looks at the sessions.
-const LOOK: Duration = Duration::from_millis(250);
+/// Interval between checks for expired sessions.
+const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
-/// The last heartbeat of a broker, or its registration.
+/// A broker's latest heartbeat or registration.
 #[derive(Debug, Clone, Copy)]
-struct Heard {
+struct LastContact {
     at: Instant,
-    /// Its connections did not end since.
+    /// Whether the broker has stayed connected since then.
     is_connected: bool,
 }
 
-/// What the controller knows of the brokers besides the metadata. It is not replicated: a new controller begins without it.
+/// The controller's in-memory state about brokers. It is not replicated, so a new controller starts
+/// without it.
 #[derive(Debug, Default)]
 pub(crate) struct Sessions {
-    heard: Mutex<HashMap<BrokerId, Heard>>,
-    /// The controller before this one, and when it was heard last: the silence that ended its leadership counts.
+    contacts: Mutex<HashMap<BrokerId, LastContact>>,
+    /// The previous controller and the time of its last message. Its session timeout runs from that
+    /// time and not from the election.
     predecessor: Mutex<Option<(BrokerId, Instant)>>,
     /// Nodes whose last connection ended.
-    lost: Mutex<Vec<BrokerId>>,
-    lost_some: Notify,
+    disconnected: Mutex<Vec<BrokerId>>,
+    on_disconnect: Notify,
     /// When the controller last restarted all sessions.
     restarted: Mutex<Option<Instant>>,
-    /// Where the logs of partitions end that nobody can lead, as brokers said it with these epochs.
+    /// Each broker's epoch and the log ends that it reported for leaderless partitions.
     ends: Mutex<HashMap<BrokerId, (i64, Vec<ReplicaEnd>)>>,
 }
 
 impl Sessions {
-    /// Notes what a request says beside what it asks for, and adds what is known from others.
-    pub(crate) fn note(&self, request: &mut dyn Any, image: &Image, now: Instant) {
+    /// Updates the sessions from a heartbeat or registration. Stores a log end report and adds the
+    /// reports of all brokers to the request.
+    pub(crate) fn observe_request(&self, request: &mut dyn Any, image: &Image, now: Instant) {
         if let Some(Heartbeat { id, epoch }) = request.downcast_ref() {
             match image.cluster().broker(*id) {
                 Some(broker) if broker.epoch > *epoch => tracing::info!(
                     broker = id.0,
                     epoch,
                     current = broker.epoch,
-                    "refused a heartbeat of an earlier process: another one has registered with the same node.id"
+                    "rejected a heartbeat from an old broker process: a newer process has registered with the same node.id"
                 ),
-                _ => self.heard(*id, now),
+                _ => self.record_contact(*id, now),
             }
         }
         if let Some(BrokerRegistration { broker_id, .. }) = request.downcast_ref() {
-            self.heard(*broker_id, now);
+            self.record_contact(*broker_id, now);
         }
         if let Some(report) = request.downcast_mut::<ReportLogEnds>() {
             let mut ends = self.ends.lock();
@@ -84,41 +88,47 @@ impl Sessions {
         }
     }
 
-    /// A broker said that it runs.
-    fn heard(&self, id: BrokerId, now: Instant) {
-        let heard = Heard {
+    /// Records a heartbeat or registration.
+    fn record_contact(&self, id: BrokerId, now: Instant) {
+        let heard = LastContact {
             at: now,
             is_connected: true,
         };
-        self.heard.lock().insert(id, heard);
+        self.contacts.lock().insert(id, heard);
     }
 
     pub(super) fn was_heard_after(&self, id: BrokerId, moment: Instant) -> bool {
-        let heard = self.heard.lock().get(&id).copied();
+        let heard = self.contacts.lock().get(&id).copied();
         heard.is_some_and(|heard| heard.at > moment)
     }
 
-    /// False if the connections of a broker ended after it was heard last. `None` if it was never heard.
+    /// Returns whether the broker has stayed connected since its last contact, or `None` if there
+    /// was no contact.
     pub(super) fn is_connected(&self, id: BrokerId) -> Option<bool> {
-        let heard = self.heard.lock().get(&id).copied();
+        let heard = self.contacts.lock().get(&id).copied();
         heard.map(|heard| heard.is_connected)
     }
 
-    /// All connections of a node ended. If another node with its id is connected, either may have sent the last heartbeat.
-    pub(crate) fn lost(&self, id: BrokerId, has_namesake: bool) {
-        if let Some(heard) = self.heard.lock().get_mut(&id) {
-            heard.is_connected &= has_namesake;
+    /// Records that a node's last connection ended.
+    ///
+    /// If another node with the same id is still connected, the session stays connected. Either
+    /// node may have sent the last heartbeat.
+    pub(crate) fn record_disconnect(&self, id: BrokerId, has_duplicate_id: bool) {
+        if let Some(heard) = self.contacts.lock().get_mut(&id) {
+            heard.is_connected &= has_duplicate_id;
         }
-        let mut lost = self.lost.lock();
+        let mut lost = self.disconnected.lock();
         if !lost.contains(&id) {
             lost.push(id);
         }
-        self.lost_some.notify_one();
+        self.on_disconnect.notify_one();
     }
 
-    /// When the broker was heard last, counted from `since` at the earliest.
+    /// Returns the time from which a broker's session timeout runs: its last contact or the
+    /// election time `since`, whichever is later. The previous controller's timeout may start
+    /// before `since`.
     fn last_heard(&self, id: BrokerId, since: Instant) -> Instant {
-        let heard = self.heard.lock().get(&id).map(|heard| heard.at);
+        let heard = self.contacts.lock().get(&id).map(|heard| heard.at);
         let began = match *self.predecessor.lock() {
             Some((predecessor, heard)) if predecessor == id => heard.min(since),
             _ => since,
@@ -131,19 +141,19 @@ impl Sessions {
     ///
     /// The controller was frozen or cut off during such a gap, so healthy brokers look silent.
     fn restart_after_gap(&self, gap: Range<Instant>, timeout: Duration) {
-        if gap.end - gap.start > LOOK + timeout / 3 {
+        if gap.end - gap.start > CHECK_INTERVAL + timeout / 3 {
             *self.restarted.lock() = Some(gap.end);
         }
     }
 }
 
 impl Quorum {
-    /// Runs until the node is dropped by its owner: fences brokers while this node is the controller.
+    /// Fences dead brokers whenever this node is the controller. Runs until cancelled.
     pub(crate) async fn watch_brokers(self: Arc<Self>, own: BrokerId, timeout: Duration) {
         loop {
             let leadership = self.node.leadership();
             if matches!(leadership, Leadership::Here(_)) {
-                let watched = self.fence_lost(own, timeout);
+                let watched = self.fence_dead_brokers(own, timeout);
                 tokio::select! {
                     () = watched => {}
                     () = self.node.leadership_changed(&leadership) => {}
@@ -154,8 +164,8 @@ impl Quorum {
         }
     }
 
-    /// Fences what is gone, for ever.
-    async fn fence_lost(self: &Arc<Self>, own: BrokerId, timeout: Duration) {
+    /// Fences brokers whose process has exited or whose session has expired. Runs until cancelled.
+    async fn fence_dead_brokers(self: &Arc<Self>, own: BrokerId, timeout: Duration) {
         let clock = &self.peers.clock;
         let since = clock.instant();
         *self.sessions.predecessor.lock() = self.predecessor();
@@ -168,7 +178,7 @@ impl Quorum {
         let silent = async {
             let mut confirmed = since;
             loop {
-                clock.sleep(timeout.min(LOOK)).await;
+                clock.sleep(timeout.min(CHECK_INTERVAL)).await;
                 if self.node.confirm_leadership().await.is_err() {
                     continue;
                 }
@@ -177,7 +187,7 @@ impl Quorum {
                     .restart_after_gap(previous..confirmed, timeout);
                 for broker in others() {
                     if clock.since(self.sessions.last_heard(broker.id, since)) > timeout {
-                        self.fence(&broker, "it was not heard for broker.session.timeout.ms")
+                        self.fence(&broker, "no heartbeat within broker.session.timeout.ms")
                             .await;
                     }
                 }
@@ -191,25 +201,26 @@ impl Quorum {
             loop {
                 let brokers = others().into_iter();
                 let brokers = brokers.filter(|broker| suspects.contains_key(&broker.id));
-                self.fence_ended(brokers.collect()).await;
-                // The connections of a process can end a little before its listeners do.
+                self.fence_exited(brokers.collect()).await;
+                // Keep probing: an exiting process may close its connections shortly before its
+                // listeners.
                 suspects.retain(|id, lost| !self.sessions.was_heard_after(*id, *lost));
                 let again = if suspects.is_empty() {
-                    LOOK
+                    CHECK_INTERVAL
                 } else {
-                    DIAL_AGAIN
+                    PROBE_INTERVAL
                 };
                 let _ = clock
-                    .timeout(again, self.sessions.lost_some.notified())
+                    .timeout(again, self.sessions.on_disconnect.notified())
                     .await;
-                let lost = std::mem::take(&mut *self.sessions.lost.lock());
+                let lost = std::mem::take(&mut *self.sessions.disconnected.lock());
                 suspects.extend(lost.into_iter().map(|id| (id, clock.instant())));
             }
         };
         join(ended, silent).await;
     }
 
-    /// The controller before this one, and when it was heard last.
+    /// Returns the previous controller and the time of its last message.
     fn predecessor(&self) -> Option<(BrokerId, Instant)> {
         let (raft_id, heard) = self.node.last_leader()?;
         let voters = self.node.voters();
@@ -218,35 +229,38 @@ impl Quorum {
         Some((address.node_id, heard))
     }
 
-    /// Fences those of the brokers whose processes have ended.
-    async fn fence_ended(self: &Arc<Self>, brokers: Vec<Arc<BrokerImage>>) {
+    /// Probes the brokers and fences each broker whose process has exited.
+    async fn fence_exited(self: &Arc<Self>, brokers: Vec<Arc<BrokerImage>>) {
         join_all(brokers.iter().map(async |broker| {
-            if self.has_ended(broker).await {
+            if self.has_exited(broker).await {
                 self.fence(broker, "its process has ended").await;
             }
         }))
         .await;
     }
 
-    /// True if listeners of a broker refuse connections and none accepts one. Some may be for clients elsewhere, and their address
-    /// leads nowhere from here. So if some are silent, the same must be true once more.
-    async fn has_ended(&self, broker: &BrokerImage) -> bool {
-        let asked = for_others(&broker.listeners);
+    /// Returns `true` if at least one of the broker's listeners refuses connections and none
+    /// accepts them.
+    ///
+    /// A listener for external clients may be unreachable from this node. If any listener is
+    /// unreachable, a second probe must confirm the result.
+    async fn has_exited(&self, broker: &BrokerImage) -> bool {
+        let listeners = listeners_to_probe(&broker.listeners);
         for _ in 0..2 {
-            let dialled = asked.iter().map(async |listener| {
+            let probed = listeners.iter().map(async |listener| {
                 let address = if listener.host.contains(':') {
                     format!("[{}]:{}", listener.host, listener.port)
                 } else {
                     format!("{}:{}", listener.host, listener.port)
                 };
-                self.peers.client(&address).probe(DIAL_TIMEOUT).await
+                self.peers.client(&address).probe(PROBE_TIMEOUT).await
             });
-            let answers = join_all(dialled).await;
-            let are = |what| answers.iter().filter(|answer| **answer == what).count();
-            if are(Reachability::Refused) == 0 || are(Reachability::Listening) > 0 {
+            let results = join_all(probed).await;
+            let count = |what| results.iter().filter(|response| **response == what).count();
+            if count(Reachability::Refused) == 0 || count(Reachability::Listening) > 0 {
                 return false;
             }
-            if are(Reachability::Silent) == 0 {
+            if count(Reachability::Silent) == 0 {
                 return true;
             }
         }
@@ -258,7 +272,7 @@ impl Quorum {
             id: broker.id,
             epoch: broker.epoch,
         };
-        match self.decide(request).await.map(|answer| answer.result) {
+        match self.decide(request).await.map(|response| response.result) {
             Ok(Ok(())) => tracing::warn!(broker = broker.id.0, reason, "fenced a broker"),
             // The broker registered again, or another node is the controller now.
             Ok(Err(error)) | Err(error) => {
@@ -268,8 +282,9 @@ impl Quorum {
     }
 }
 
-/// The listeners that another machine can reach: on loopback, this one would answer. All, if there are no others.
-fn for_others(listeners: &[Listener]) -> Vec<&Listener> {
+/// Returns the non-loopback listeners, because a loopback probe would reach the controller's own
+/// machine. Returns all listeners if they are all on loopback.
+fn listeners_to_probe(listeners: &[Listener]) -> Vec<&Listener> {
     let is_loopback = |listener: &&Listener| {
         let address = listener.host.parse::<IpAddr>();
         listener.host == "localhost" || address.is_ok_and(|address| address.is_loopback())
@@ -284,7 +299,7 @@ mod tests {
     use crate::record::SecurityProtocol;
 
     #[test]
-    fn loopback_listeners_are_not_dialled_from_another_machine() {
+    fn loopback_listeners_are_probed_only_if_there_are_no_others() {
         let listeners = |hosts: &[&str]| -> Vec<Listener> {
             let listener = |host: &&str| Listener {
                 name: (*host).to_owned(),
@@ -294,7 +309,7 @@ mod tests {
             };
             hosts.iter().map(listener).collect()
         };
-        for (hosts, dialled) in [
+        for (hosts, probed) in [
             (
                 &["localhost", "broker-1", "10.0.0.1"][..],
                 &["broker-1", "10.0.0.1"][..],
@@ -302,28 +317,28 @@ mod tests {
             (&["127.0.0.1", "::1"], &["127.0.0.1", "::1"]),
         ] {
             let listeners = listeners(hosts);
-            let found: Vec<_> = for_others(&listeners)
+            let found: Vec<_> = listeners_to_probe(&listeners)
                 .iter()
                 .map(|l| l.host.as_str())
                 .collect();
-            assert_eq!(found, dialled);
+            assert_eq!(found, probed);
         }
     }
 
     #[test]
-    fn a_session_begins_with_the_controller_or_the_last_heartbeat() {
+    fn session_timeout_runs_from_the_election_or_the_last_heartbeat() {
         let (sessions, id) = (Sessions::default(), BrokerId(1));
-        let (clock, hands) = strandline_env::Clock::manual(0);
+        let (clock, control) = strandline_env::Clock::manual(0);
         let began = clock.instant();
         assert_eq!(sessions.last_heard(id, began), began);
-        hands.advance(Duration::from_secs(1));
+        control.advance(Duration::from_secs(1));
         let heard = clock.instant();
-        sessions.heard(id, heard);
+        sessions.record_contact(id, heard);
         assert_eq!(sessions.last_heard(id, began), heard);
-        hands.advance(Duration::from_secs(1));
+        control.advance(Duration::from_secs(1));
         let newer = clock.instant();
         assert_eq!(sessions.last_heard(id, newer), newer);
-        // The one that led until now was silent before.
+        // The previous controller's session runs from its last message before the election.
         *sessions.predecessor.lock() = Some((id, heard));
         assert_eq!(sessions.last_heard(id, newer), heard);
     }

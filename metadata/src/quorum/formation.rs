@@ -1,68 +1,75 @@
-//! How nodes with empty directories become a cluster, decided from what they say of themselves.
+//! Decides whether a voter with an empty directory forms a cluster, joins a cluster or waits.
 //!
-//! **Consistency.** Only the first voter forms a cluster, and only once every listed voter has answered that its
-//! directory is empty. So a node that lost its disk never forms a second cluster beside the one that it belonged to.
+//! **Consistency.** Only the voter with the lowest node id forms a cluster, and only after every
+//! configured voter has reported an empty directory. A node that lost its disk therefore never
+//! forms a second cluster.
 
 use std::collections::BTreeMap;
 use strandline_types::VoterAddress;
 
 use crate::quorum::messages::Status;
 
-/// What a node does next on its way into a quorum.
+/// The next step for a voter with an empty directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Step {
-    /// A quorum exists: ask it. The addresses are those of its known leader first, then of its members.
+    /// A quorum exists, and this node should join it.
     Join {
-        /// The cluster.
+        /// The cluster id.
         cluster_id: String,
-        /// `host:port` of controller listeners.
-        ask: Vec<String>,
+        /// The `host:port` of the controller listeners to try: reported leaders first, then the
+        /// members.
+        addresses: Vec<String>,
     },
     /// This node forms the cluster.
     Form {
-        /// The id that a voter already has, from an earlier attempt or from its settings.
+        /// The cluster id, if a voter already has one from an earlier attempt or from its settings.
         cluster_id: Option<String>,
         /// All voters, by raft id.
         voters: BTreeMap<u64, String>,
     },
-    /// Ask again. The text says for what this node waits.
+    /// This node must retry later. The text describes the event that it is waiting for.
     Wait(String),
-    /// The nodes do not fit together. The text says why; only an operator can change it.
+    /// The voters' settings or directories conflict, and an operator must fix them. The text
+    /// describes the conflict.
     Conflict(String),
 }
 
-/// Decides what `own` does next. `answers` are those of the other voters, `None` for one that did not answer.
+/// Returns the next step for the voter `own`. `statuses` holds the status of each other voter, or
+/// `None` if it did not respond.
 pub(crate) fn next_step(
     own: &Status,
     voters: &[VoterAddress],
-    answers: &[(VoterAddress, Option<Status>)],
+    statuses: &[(VoterAddress, Option<Status>)],
 ) -> Step {
-    let answered = || {
-        answers
+    let responses = || {
+        statuses
             .iter()
             .filter_map(|(voter, status)| Some((voter, status.as_ref()?)))
     };
-    for (voter, status) in answered() {
+    for (voter, status) in responses() {
         if status.node_id != voter.node_id.0 {
             return Step::Conflict(format!(
-                "node {} answers at {}, where controller.quorum.voters expects node {}",
+                "found node {} at {}, but controller.quorum.voters expects node {}",
                 status.node_id, voter.address, voter.node_id
             ));
         }
     }
-    let mut members = answered()
+    let mut members = responses()
         .filter(|(_, status)| status.has_quorum)
         .peekable();
     if let Some((_, first)) = members.peek() {
         let cluster_id = first.cluster_id.clone().unwrap_or_default();
-        let mut ask = Vec::new();
+        let mut addresses = Vec::new();
         for (voter, status) in members {
-            ask.splice(0..0, status.leader.clone());
-            ask.push(voter.address.clone());
+            addresses.splice(0..0, status.leader.clone());
+            addresses.push(voter.address.clone());
         }
-        return Step::Join { cluster_id, ask };
+        return Step::Join {
+            cluster_id,
+            addresses,
+        };
     }
-    for (voter, status) in answered() {
+    for (voter, status) in responses() {
         if status.voters != own.voters {
             return Step::Conflict(format!(
                 "controller.quorum.voters differs: '{}' here, '{}' on node {}",
@@ -72,30 +79,30 @@ pub(crate) fn next_step(
             ));
         }
     }
-    let ids = answered().map(|(_, status)| status).chain([own]);
+    let ids = responses().map(|(_, status)| status).chain([own]);
     let mut ids: Vec<_> = ids.filter_map(|status| status.cluster_id.clone()).collect();
     ids.sort();
     ids.dedup();
     if ids.len() > 1 {
         return Step::Conflict(format!(
-            "the voters have directories of different clusters: {}",
+            "the voters' metadata directories belong to different clusters: {}",
             ids.join(", ")
         ));
     }
-    let missing: Vec<_> = answers
+    let missing: Vec<_> = statuses
         .iter()
         .filter(|(_, status)| status.is_none())
         .map(|(voter, _)| voter.to_string())
         .collect();
     if !missing.is_empty() {
-        return Step::Wait(format!("the voters {} to answer", missing.join(", ")));
+        return Step::Wait(format!("the voters {} to respond", missing.join(", ")));
     }
     let first = voters.iter().min_by_key(|voter| voter.node_id);
     if let Some(first) = first.filter(|first| first.node_id.0 != own.node_id) {
         return Step::Wait(format!("node {} to form the cluster", first.node_id));
     }
     let raft_id = |voter: &VoterAddress| {
-        let other = answered().find(|(of, _)| *of == voter);
+        let other = responses().find(|(of, _)| *of == voter);
         other.map_or(own.raft_id, |(_, status)| status.raft_id)
     };
     Step::Form {
@@ -126,7 +133,7 @@ mod tests {
         }
     }
 
-    /// What node `own` does when the others say this; a missing one does not answer.
+    /// Returns the next step for node `own`. Voters missing from `others` do not respond.
     fn step(own: i32, others: Vec<Status>) -> Step {
         let of = |voter: VoterAddress| {
             let status = others
@@ -156,14 +163,14 @@ mod tests {
     }
 
     #[test]
-    fn a_missing_voter_is_waited_for_and_named() {
+    fn formation_waits_for_a_missing_voter_and_reports_it() {
         let Step::Wait(text) = step(1, vec![empty(2)]) else {
             panic!("did not wait");
         };
         assert!(text.contains("3@host3:9093"), "{text}");
     }
 
-    // A disk that was emptied.
+    // The disk of node 1 was wiped.
     #[test]
     fn a_node_without_data_joins_the_cluster_that_exists() {
         let mut member = empty(2);
@@ -171,24 +178,24 @@ mod tests {
         member.leader = Some("host3:9093".to_owned());
         let joined = Step::Join {
             cluster_id: "c".to_owned(),
-            ask: vec!["host3:9093".to_owned(), "host2:9093".to_owned()],
+            addresses: vec!["host3:9093".to_owned(), "host2:9093".to_owned()],
         };
         assert_eq!(step(1, vec![member]), joined);
     }
 
     #[test]
     fn an_unfinished_attempt_keeps_its_cluster_id() {
-        let mut told = empty(3);
-        told.cluster_id = Some("c".to_owned());
-        let formed = step(1, vec![empty(2), told.clone()]);
+        let mut with_id = empty(3);
+        with_id.cluster_id = Some("c".to_owned());
+        let formed = step(1, vec![empty(2), with_id.clone()]);
         assert!(matches!(formed, Step::Form { cluster_id: Some(id), .. } if id == "c"));
         let mut other = empty(2);
         other.cluster_id = Some("d".to_owned());
-        assert!(matches!(step(1, vec![other, told]), Step::Conflict(_)));
+        assert!(matches!(step(1, vec![other, with_id]), Step::Conflict(_)));
     }
 
     #[test]
-    fn nodes_with_other_settings_are_named() {
+    fn different_voter_lists_are_reported_as_a_conflict() {
         let mut other = empty(2);
         other.voters.pop();
         let Step::Conflict(text) = step(1, vec![other, empty(3)]) else {

@@ -1,4 +1,4 @@
-//! What nodes say to each other on the controller listener, besides raft. See `docs/formats/controller-protocol.md`.
+//! The JSON control messages of the controller listener. See `docs/formats/controller-protocol.md`.
 
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
@@ -8,68 +8,69 @@ use crate::error::RequestError;
 use crate::peers::CONTROL;
 use crate::requests::AnyRequest;
 
-/// A request of another node.
+/// A request from another node.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) enum Call {
-    /// Who are you, and do you know a leader? Answer: [`Status`].
+    /// Requests the node's identity and its known leader. Response: [`Status`].
     Status,
-    /// The first voter forms the cluster. Answer: `Result<(), String>`.
+    /// Announces that the first voter is forming the cluster. Response: `Result<(), String>`.
     Form {
         /// Id of the new cluster.
         cluster_id: String,
     },
-    /// A node wants to vote, or to continue voting. Answer: [`Joined`].
+    /// Requests to join or rejoin the quorum. Response: [`Joined`].
     Join {
-        /// Id of its metadata directory.
+        /// The raft id of the joining node.
         raft_id: u64,
         /// `id@host:port`.
         voter: String,
-        /// Index of the last entry in its log.
+        /// The index of the last entry in the joining node's log.
         last_entry: Option<u64>,
     },
-    /// An operator removes a voter. Answer: [`Answer`] without a reply.
+    /// Removes a voter for an operator. Response: [`Answer`] with an empty reply.
     RemoveVoter {
-        /// Its `node.id`.
+        /// The voter's `node.id`.
         node_id: i32,
-        /// Id of its metadata directory.
+        /// The voter's raft id.
         raft_id: u64,
     },
-    /// Who votes, and how far is each? Answer: [`QuorumState`](crate::QuorumState), or null if this node does not lead.
+    /// Requests the voters and their log positions. Response: [`QuorumState`](crate::QuorumState),
+    /// or null if the receiver is not the leader.
     Describe,
-    /// For the controller. Answer: [`Answer`].
+    /// Carries a controller request. Response: [`Answer`].
     Ask(AnyRequest),
 }
 
-/// What a voter says of itself.
+/// The status that a voter reports.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Status {
     /// `node.id`.
     pub(crate) node_id: i32,
-    /// Id of its metadata directory.
+    /// The raft id of the voter's metadata directory.
     pub(crate) raft_id: u64,
     /// The cluster that the directory belongs to.
     pub(crate) cluster_id: Option<String>,
-    /// How often its quorum was recovered from one survivor.
+    /// How many times the quorum was recovered from a surviving voter.
     #[serde(default)]
     pub(crate) generation: u64,
-    /// Offset of its image, -1 for none: everything up to there is committed.
+    /// The offset of the voter's image, or -1. All entries up to this offset are committed.
     pub(crate) offset: i64,
-    /// Its log names the voters of a quorum.
+    /// Whether the voter's log contains a quorum membership.
     pub(crate) has_quorum: bool,
-    /// Its `controller.quorum.voters`.
+    /// The voter's `controller.quorum.voters` setting.
     pub(crate) voters: Vec<String>,
-    /// `host:port` of the controller listener of the leader that it knows.
+    /// The `host:port` of the leader's controller listener, if known.
     pub(crate) leader: Option<String>,
 }
 
-/// What became of [`Call::Join`].
+/// The response to [`Call::Join`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Joined {
     /// The node belongs to the quorum.
     Member,
-    /// Its log is shorter than it was: it has to join with a new raft id and an empty log.
+    /// The node's log has lost entries. The node must rejoin with a new raft id and an empty log.
     LostEntries,
-    /// Ask this node, or another one later.
+    /// The receiver is not the leader. The node should try another voter or retry later.
     NotLeader,
     /// The node may not join.
     Refused(String),
@@ -77,31 +78,32 @@ pub(crate) enum Joined {
     IdInUse(String),
 }
 
-/// The controller's answer.
+/// The controller's response.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Answer<T> {
-    /// Offset of the image on which the answer is based; the caller waits until its own image has it (M-8).
+    /// The offset of the image that the response is based on. The caller waits until its own image
+    /// reaches this offset (M-8).
     pub(crate) offset: i64,
-    /// The reply, or why the request was refused.
+    /// The reply, or the reason why the request failed.
     pub(crate) result: Result<T, RequestError>,
 }
 
-/// Encodes a message.
+/// Encodes a request.
 pub(crate) fn encode(call: &Call) -> Result<Bytes, serde_json::Error> {
     let mut out = vec![CONTROL];
     serde_json::to_writer(&mut out, call)?;
     Ok(out.into())
 }
 
-/// Encodes an answer. An error becomes an empty answer, which nobody can read.
-pub(crate) fn encode_answer(answer: &impl Serialize) -> Vec<u8> {
-    serde_json::to_vec(answer).unwrap_or_else(|error| {
-        tracing::error!(%error, "encode an answer of the controller");
+/// Encodes a response. On failure it returns no bytes, which the receiver then fails to decode.
+pub(crate) fn encode_response(response: &impl Serialize) -> Vec<u8> {
+    serde_json::to_vec(response).unwrap_or_else(|error| {
+        tracing::error!(%error, "cannot encode a controller response");
         Vec::new()
     })
 }
 
-/// Decodes an answer.
-pub(crate) fn decode_answer<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, serde_json::Error> {
+/// Decodes the JSON body of a response or request.
+pub(crate) fn decode_json<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, serde_json::Error> {
     serde_json::from_slice(bytes)
 }

@@ -1,4 +1,4 @@
-//! What every way to start a voter needs.
+//! Options and steps shared by standalone and cluster startup.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use crate::peers::Peers;
 use crate::quorum::Quorum;
 use crate::raft::{RaftNode, RaftNodeOptions};
 
-/// What both ways to start need.
+/// Options for starting a node, either standalone or in a cluster.
 #[derive(Debug, Clone)]
 pub(crate) struct StartOptions {
     pub(crate) directory: Arc<Directory>,
@@ -26,7 +26,7 @@ impl StartOptions {
     pub(super) async fn open_node(&self, peers: &Peers) -> Result<Arc<Quorum>, OpenError> {
         let directory = Arc::clone(&self.directory);
         let found =
-            tokio::task::spawn_blocking(move || directory.found_cluster().map(str::to_owned));
+            tokio::task::spawn_blocking(move || directory.ensure_cluster_id().map(str::to_owned));
         let cluster_id = found
             .await
             .map_err(|error| OpenError::Raft(error.to_string()))??;
@@ -42,7 +42,8 @@ impl StartOptions {
         Ok(Quorum::new(node.await?, peers.clone(), validator, timeout))
     }
 
-    /// The only voter has everything that there is, also if its directory was copied.
+    /// Lets a copied directory keep its raft id. This is safe for a sole voter, because no other
+    /// voter has newer metadata.
     pub(super) async fn accept_copy(&self) -> Result<(), OpenError> {
         let directory = Arc::clone(&self.directory);
         if !directory.raft_id().is_copy {

@@ -1,79 +1,83 @@
-//! How a voter with a log returns to its quorum, decided from what the other voters say.
+//! Decides how a voter with an existing log rejoins its quorum, based on the other voters' status.
 //!
-//! A voter that was rolled back, copied or emptied joins with a new id and an empty log ([`RaftId`](crate::directory::RaftId)),
-//! but only once a leader has answered: if all voters were restored from backups, nothing may be thrown away.
+//! A voter that was rolled back, copied or wiped joins with an empty log and a new
+//! [`RaftId`](crate::directory::RaftId). It moves its old log aside only after a leader has
+//! responded. Without a leader, that log may be the last copy of the metadata, for example if all
+//! voters were restored from backups.
 
 use strandline_types::VoterAddress;
 
 use crate::quorum::messages::Status;
 
-/// Why a voter does not vote yet.
+/// The reason logged while a possibly outdated voter waits.
 const OUTDATED: &str = "this metadata directory is a copy or was restored, and other voters may have newer metadata: waiting for them. If \
-                        they are lost for good, 'strandline metadata recover' makes this node the first of a new quorum";
+                        they are permanently lost, run 'strandline metadata recover' to start a new quorum from this node";
 
-/// What this node knows of its own log.
+/// The state of this node's log.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct OwnLog {
-    /// How often its quorum was recovered from one survivor.
+    /// How many times the quorum was recovered from a surviving voter.
     pub(super) generation: u64,
     /// Index of the last entry, -1 for none.
     pub(super) last_entry: i64,
-    /// The directory was copied or restored.
+    /// Whether the directory was copied or restored.
     pub(super) is_copy: bool,
-    /// The log names no other voter.
+    /// Whether this node is the only voter in its log.
     pub(super) votes_alone: bool,
 }
 
-/// What this node does next.
+/// The next step for a rejoining voter.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Return {
-    /// It votes with the log that it has.
+pub(super) enum RejoinStep {
+    /// Vote with the existing log.
     Enter,
-    /// It sets its log aside, and joins with a new id.
+    /// Move the log aside and join with a new id.
     Renew,
-    /// It asks one of these leaders to let it continue.
+    /// Send a join request to one of these leaders.
     Join(Vec<String>),
-    /// It asks the others again, for this reason.
+    /// Poll the other voters again. The text is the reason for waiting.
     Wait(String),
 }
 
-/// Decides from the answers of all other voters; `None` if one did not answer.
-pub(super) fn how_to_return(own: &OwnLog, answers: &[(VoterAddress, Option<Status>)]) -> Return {
-    let answered = || {
-        let answered = answers.iter();
-        answered.filter_map(|(voter, status)| Some((voter, status.as_ref()?)))
+/// Returns the next step. `statuses` holds the status of each other voter, or `None` if it did not
+/// respond.
+pub(super) fn rejoin_step(own: &OwnLog, statuses: &[(VoterAddress, Option<Status>)]) -> RejoinStep {
+    let responses = || {
+        let responses = statuses.iter();
+        responses.filter_map(|(voter, status)| Some((voter, status.as_ref()?)))
     };
-    let members = || answered().filter(|(_, status)| status.has_quorum);
+    let members = || responses().filter(|(_, status)| status.has_quorum);
     if let Some((voter, status)) = members().find(|(_, s)| s.generation > own.generation) {
-        // Nothing is given up before the newer quorum works.
+        // Keep the log until the newer quorum has a leader.
         return match status.leader {
-            Some(_) => Return::Renew,
-            None => Return::Wait(format!(
-                "waiting for {voter}, where the metadata were recovered, to lead"
+            Some(_) => RejoinStep::Renew,
+            None => RejoinStep::Wait(format!(
+                "the metadata was recovered on {voter}: waiting for that node to become the leader"
             )),
         };
     }
-    // After a restart a node names the last leader that it knew. Only the leader itself knows that it leads.
+    // A restarted node may report a stale leader. Trust only nodes that report themselves as the
+    // leader.
     let leaders = || members().filter(|(voter, s)| s.leader.as_ref() == Some(&voter.address));
     if let Some((voter, _)) = leaders().find(|(_, s)| s.generation < own.generation) {
-        return Return::Wait(format!(
-            "the metadata were recovered here, but {voter} still leads the quorum that was thought lost. To go back to that \
-             quorum, empty this metadata directory; to go on with what was recovered, stop the other voters"
+        return RejoinStep::Wait(format!(
+            "the metadata was recovered on this node, but {voter} still leads the old quorum. To rejoin the old \
+             quorum, empty this metadata directory; to keep the recovered metadata, stop the other voters"
         ));
     }
     if leaders().next().is_some() {
         if own.is_copy || own.votes_alone {
-            return Return::Renew;
+            return RejoinStep::Renew;
         }
-        return Return::Join(leaders().map(|(voter, _)| voter.address.clone()).collect());
+        return RejoinStep::Join(leaders().map(|(voter, _)| voter.address.clone()).collect());
     }
-    // An old state may name fewer voters than there are.
+    // An outdated log may list fewer voters than the quorum now has.
     let is_outdated = own.votes_alone && members().any(|(_, s)| s.offset > own.last_entry);
-    let is_only_copy = own.votes_alone && answered().count() == answers.len();
+    let is_only_copy = own.votes_alone && responses().count() == statuses.len();
     if is_outdated || own.is_copy && !is_only_copy {
-        return Return::Wait(OUTDATED.to_owned());
+        return RejoinStep::Wait(OUTDATED.to_owned());
     }
-    Return::Enter
+    RejoinStep::Enter
 }
 
 #[cfg(test)]
@@ -91,8 +95,8 @@ mod tests {
         format!("h{node}:9093")
     }
 
-    /// An answer of a voter with a log up to 100 and no leader, changed by `change`.
-    fn answer(node: i32, change: impl FnOnce(&mut Status)) -> (VoterAddress, Option<Status>) {
+    /// Returns the status of a voter at offset 100 with no leader, after applying `change`.
+    fn voter_status(node: i32, change: impl FnOnce(&mut Status)) -> (VoterAddress, Option<Status>) {
         let mut status = Status {
             node_id: node,
             raft_id: 7,
@@ -109,7 +113,7 @@ mod tests {
     }
 
     fn silent(node: i32) -> (VoterAddress, Option<Status>) {
-        (answer(node, |_| ()).0, None)
+        (voter_status(node, |_| ()).0, None)
     }
 
     fn leads(node: i32) -> impl FnOnce(&mut Status) {
@@ -117,68 +121,74 @@ mod tests {
     }
 
     #[test]
-    fn a_restarted_voter_votes_at_once_or_asks_the_leader() {
-        assert_eq!(how_to_return(&OWN, &[silent(2), silent(3)]), Return::Enter);
-        // What node 3 says of node 2 may be old.
-        let old = [silent(2), answer(3, leads(2))];
-        assert_eq!(how_to_return(&OWN, &old), Return::Enter);
-        let led = [answer(2, leads(2)), answer(3, leads(2))];
-        assert_eq!(how_to_return(&OWN, &led), Return::Join(vec![address(2)]));
+    fn restarted_voter_sends_a_join_request_only_if_a_leader_responds() {
+        assert_eq!(
+            rejoin_step(&OWN, &[silent(2), silent(3)]),
+            RejoinStep::Enter
+        );
+        // Node 3 reports node 2 as the leader, but that may be stale.
+        let old = [silent(2), voter_status(3, leads(2))];
+        assert_eq!(rejoin_step(&OWN, &old), RejoinStep::Enter);
+        let led = [voter_status(2, leads(2)), voter_status(3, leads(2))];
+        assert_eq!(rejoin_step(&OWN, &led), RejoinStep::Join(vec![address(2)]));
     }
 
     #[test]
-    fn a_copy_gives_its_log_up_only_for_a_leader() {
+    fn copied_directory_keeps_its_log_until_a_leader_responds() {
         let copy = OwnLog {
             is_copy: true,
             ..OWN
         };
-        let led = [answer(2, leads(2)), silent(3)];
-        assert_eq!(how_to_return(&copy, &led), Return::Renew);
+        let led = [voter_status(2, leads(2)), silent(3)];
+        assert_eq!(rejoin_step(&copy, &led), RejoinStep::Renew);
         for others in [
             [silent(2), silent(3)],
-            [answer(2, |_| ()), answer(3, |_| ())],
+            [voter_status(2, |_| ()), voter_status(3, |_| ())],
         ] {
-            assert!(matches!(how_to_return(&copy, &others), Return::Wait(_)));
+            assert!(matches!(rejoin_step(&copy, &others), RejoinStep::Wait(_)));
         }
     }
 
     #[test]
-    fn an_old_state_of_a_single_voter_never_leads_beside_the_others() {
+    fn outdated_standalone_voter_never_forms_a_second_quorum() {
         for is_copy in [false, true] {
             let old = OwnLog {
                 is_copy,
                 votes_alone: true,
                 ..OWN
             };
-            let led = [answer(2, leads(2)), silent(3)];
-            assert_eq!(how_to_return(&old, &led), Return::Renew);
-            let newer = [answer(2, |s| s.offset = 101), answer(3, |s| s.offset = 101)];
-            assert!(matches!(how_to_return(&old, &newer), Return::Wait(_)));
-            // New nodes, which know nothing: a single node grows.
+            let led = [voter_status(2, leads(2)), silent(3)];
+            assert_eq!(rejoin_step(&old, &led), RejoinStep::Renew);
+            let newer = [
+                voter_status(2, |s| s.offset = 101),
+                voter_status(3, |s| s.offset = 101),
+            ];
+            assert!(matches!(rejoin_step(&old, &newer), RejoinStep::Wait(_)));
+            // The other nodes are empty, so a single-node cluster is being expanded.
             let empty = |status: &mut Status| status.has_quorum = false;
-            let grown = [answer(2, empty), answer(3, empty)];
-            assert_eq!(how_to_return(&old, &grown), Return::Enter);
+            let grown = [voter_status(2, empty), voter_status(3, empty)];
+            assert_eq!(rejoin_step(&old, &grown), RejoinStep::Enter);
         }
     }
 
     #[test]
-    fn the_newer_generation_wins_once_it_is_led() {
+    fn newer_generation_wins_once_it_has_a_leader() {
         let recovered = |leader: Option<i32>| {
-            answer(2, |status| {
+            voter_status(2, |status| {
                 status.generation = 1;
                 status.leader = leader.map(address);
             })
         };
-        let waits = how_to_return(&OWN, &[recovered(None), answer(3, leads(3))]);
-        assert!(matches!(waits, Return::Wait(_)));
-        let renews = how_to_return(&OWN, &[recovered(Some(2)), answer(3, leads(3))]);
-        assert_eq!(renews, Return::Renew);
+        let waits = rejoin_step(&OWN, &[recovered(None), voter_status(3, leads(3))]);
+        assert!(matches!(waits, RejoinStep::Wait(_)));
+        let renews = rejoin_step(&OWN, &[recovered(Some(2)), voter_status(3, leads(3))]);
+        assert_eq!(renews, RejoinStep::Renew);
         let own = OwnLog {
             generation: 1,
             votes_alone: true,
             ..OWN
         };
-        let beside_old = how_to_return(&own, &[answer(2, leads(2)), silent(3)]);
-        assert!(matches!(beside_old, Return::Wait(why) if why.contains("still leads")));
+        let beside_old = rejoin_step(&own, &[voter_status(2, leads(2)), silent(3)]);
+        assert!(matches!(beside_old, RejoinStep::Wait(why) if why.contains("still leads")));
     }
 }

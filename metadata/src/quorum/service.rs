@@ -1,4 +1,4 @@
-//! Answers other nodes on the controller listener, from the moment it opens: also before there is a quorum.
+//! Handles requests on the controller listener, even before a quorum exists.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,14 +14,14 @@ use crate::directory::Directory;
 use crate::error::RequestError;
 use crate::peers::{CONTROL, PULL, Peers, RAFT};
 use crate::quorum::Quorum;
-use crate::quorum::calls::ask_status;
-use crate::quorum::messages::{Answer, Call, Joined, Status, decode_answer, encode_answer};
+use crate::quorum::calls::fetch_status;
+use crate::quorum::messages::{Answer, Call, Joined, Status, decode_json, encode_response};
 use crate::raft::{Leadership, LostEntries, refuse};
 
-/// How long a member may take to show that it still runs.
+/// Timeout for checking whether a quorum member is still running.
 const MEMBER_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// What a voter answers to other nodes. Clones are one.
+/// A voter's handler for requests from other nodes. Clones share the same state.
 #[derive(Debug, Clone)]
 pub(crate) struct ControllerService(Arc<Inner>);
 
@@ -33,8 +33,9 @@ struct Inner {
     directory: Arc<Directory>,
     peers: Peers,
     quorum: watch::Sender<Option<Arc<Quorum>>>,
-    /// False until it is clear that this node may vote: raft messages are refused.
-    takes_part: AtomicBool,
+    /// Whether raft messages are handled. They are rejected until this node is known to be allowed
+    /// to vote.
+    is_raft_enabled: AtomicBool,
 }
 
 impl ControllerService {
@@ -50,29 +51,29 @@ impl ControllerService {
             directory,
             peers,
             quorum: watch::Sender::new(None),
-            takes_part: AtomicBool::new(false),
+            is_raft_enabled: AtomicBool::new(false),
         }))
     }
 
-    /// From now on other nodes reach this voter; `None` takes it away again.
+    /// Sets the voter that handles requests. `None` removes it and disables raft messages.
     pub(crate) fn set_quorum(&self, quorum: Option<Arc<Quorum>>) {
         if quorum.is_none() {
-            self.0.takes_part.store(false, Ordering::Release);
+            self.0.is_raft_enabled.store(false, Ordering::Release);
         }
         self.0.quorum.send_replace(quorum);
     }
 
-    /// Raft messages are handled from now on.
-    pub(crate) fn take_part(&self) {
-        self.0.takes_part.store(true, Ordering::Release);
+    /// Starts accepting raft messages.
+    pub(crate) fn enable_raft(&self) {
+        self.0.is_raft_enabled.store(true, Ordering::Release);
     }
 
-    /// True if raft messages are handled.
-    pub(crate) fn takes_part(&self) -> bool {
-        self.0.takes_part.load(Ordering::Acquire)
+    /// Returns `true` if raft messages are handled.
+    pub(crate) fn is_raft_enabled(&self) -> bool {
+        self.0.is_raft_enabled.load(Ordering::Acquire)
     }
 
-    /// What this node says of itself.
+    /// Returns this node's status.
     pub(crate) fn status(&self) -> Status {
         let quorum = self.0.quorum.borrow().clone();
         let leader = quorum.as_ref().and_then(|q| match q.node.leadership() {
@@ -96,19 +97,19 @@ impl ControllerService {
         self.0.directory.cluster_id().is_some() && self.0.quorum.borrow().is_none()
     }
 
-    async fn answer(self, request: Bytes) -> Vec<u8> {
+    async fn handle(self, request: Bytes) -> Vec<u8> {
         let Some((kind, body)) = request.split_first() else {
             return Vec::new();
         };
         match *kind {
             RAFT => {
                 let quorum = self.0.quorum.borrow().clone();
-                match quorum.filter(|_| self.takes_part()) {
+                match quorum.filter(|_| self.is_raft_enabled()) {
                     Some(quorum) => quorum.node.receive(request.slice_ref(body)).await,
                     None => refuse("this node does not vote yet"),
                 }
             }
-            CONTROL => match decode_answer::<Call>(body) {
+            CONTROL => match decode_json::<Call>(body) {
                 Ok(call) => self.control(call).await,
                 Err(error) => {
                     tracing::warn!(%error, "another node sent a request that this version cannot read");
@@ -120,45 +121,45 @@ impl ControllerService {
                 match quorum {
                     Some(quorum) => quorum
                         .node
-                        .answer_pull(request.slice(1..))
+                        .handle_pull(request.slice(1..))
                         .await
                         .unwrap_or_default(),
                     None => Vec::new(),
                 }
             }
-            // PING, and what a newer version may send.
+            // Pings and unknown message types from newer versions get an empty response.
             _ => Vec::new(),
         }
     }
 
     async fn control(self, call: Call) -> Vec<u8> {
         match call {
-            // A node that opens its log does not know yet what is in it. It would look like one without a log.
+            // Report no status while the log is being opened. The node would appear to have no log.
             Call::Status if self.is_opening() => Vec::new(),
-            Call::Status => encode_answer(&self.status()),
-            Call::Form { cluster_id } => encode_answer(&self.form(cluster_id).await),
+            Call::Status => encode_response(&self.status()),
+            Call::Form { cluster_id } => encode_response(&self.form(cluster_id).await),
             Call::Join {
                 raft_id,
                 voter,
                 last_entry,
-            } => encode_answer(&self.join(raft_id, voter, last_entry).await),
+            } => encode_response(&self.join(raft_id, voter, last_entry).await),
             Call::RemoveVoter { node_id, raft_id } => {
                 let quorum = self.0.quorum.borrow().clone();
                 let result = match quorum {
                     Some(quorum) => quorum.node.remove_voter(node_id, raft_id).await,
                     None => Err(RequestError::NotController),
                 };
-                encode_answer(&Answer { offset: -1, result })
+                encode_response(&Answer { offset: -1, result })
             }
             Call::Describe => {
                 let quorum = self.0.quorum.borrow().clone();
-                encode_answer(&quorum.and_then(|quorum| quorum.state_as_leader()))
+                encode_response(&quorum.and_then(|quorum| quorum.state_as_leader()))
             }
             Call::Ask(request) => {
                 let quorum = self.0.quorum.borrow().clone();
                 match quorum {
-                    Some(quorum) => request.answer_with(&quorum).await,
-                    None => encode_answer(&Answer::<()> {
+                    Some(quorum) => request.dispatch(&quorum).await,
+                    None => encode_response(&Answer::<()> {
                         offset: -1,
                         result: Err(RequestError::NotController),
                     }),
@@ -167,7 +168,8 @@ impl ControllerService {
         }
     }
 
-    /// The first voter forms the cluster: answers once this node is ready to receive its log.
+    /// Joins the cluster that the first voter is forming. Returns once this node is ready to
+    /// replicate the log.
     async fn form(&self, cluster_id: String) -> Result<(), String> {
         let directory = Arc::clone(&self.0.directory);
         let joined = tokio::task::spawn_blocking(move || directory.join(cluster_id)).await;
@@ -178,13 +180,13 @@ impl ControllerService {
         let opened = quorum.wait_for(Option::is_some).await;
         let opened = opened.map_err(|error| error.to_string())?.clone();
         let Some(quorum) = opened else {
-            return Err("it stops".to_owned());
+            return Err("the node is shutting down".to_owned());
         };
         let is_member = quorum.node.is_initialized().await;
         if is_member.map_err(|error| error.to_string())? {
-            return Err("it belongs to a quorum already".to_owned());
+            return Err("the node already belongs to a quorum".to_owned());
         }
-        self.take_part();
+        self.enable_raft();
         Ok(())
     }
 
@@ -200,9 +202,9 @@ impl ControllerService {
         let added = match quorum.node.readmit(raft_id, &voter, last_entry).await {
             Ok(Some(Ok(()))) => return Joined::Member,
             Ok(Some(Err(LostEntries))) => return Joined::LostEntries,
-            Ok(None) => match self.running_namesake(&quorum, &address).await {
+            Ok(None) => match self.running_duplicate(&quorum, &address).await {
                 Some(other) => {
-                    tracing::warn!(%address, running = other, "refused a voter: a running node has the same node.id");
+                    tracing::warn!(%address, running = other, "rejected a voter: a running node has the same node.id");
                     return Joined::IdInUse(other);
                 }
                 None => quorum.node.add_learner(raft_id, &voter).await,
@@ -211,7 +213,7 @@ impl ControllerService {
         };
         match added {
             Ok(()) => {
-                tracing::info!(voter, raft_id, "a node joins the metadata quorum");
+                tracing::info!(voter, raft_id, "a node is joining the metadata quorum");
                 Joined::Member
             }
             Err(RequestError::NotController) => Joined::NotLeader,
@@ -219,16 +221,17 @@ impl ControllerService {
         }
     }
 
-    /// A member of the quorum with the same `node.id` that runs with its own directory: one of the two is a mistake.
-    async fn running_namesake(&self, quorum: &Quorum, of: &VoterAddress) -> Option<String> {
+    /// Returns the address of a running member that has the same `node.id` as `joining` but a
+    /// different directory. One of the two nodes is then misconfigured.
+    async fn running_duplicate(&self, quorum: &Quorum, joining: &VoterAddress) -> Option<String> {
         for member in quorum.node.voters() {
             let Ok(voter) = member.address.parse::<VoterAddress>() else {
                 continue;
             };
-            if voter.node_id != of.node_id {
+            if voter.node_id != joining.node_id {
                 continue;
             }
-            let status = ask_status(&self.0.peers, &voter.address, MEMBER_TIMEOUT).await;
+            let status = fetch_status(&self.0.peers, &voter.address, MEMBER_TIMEOUT).await;
             if status.is_some_and(|status| status.raft_id == member.raft_id) {
                 return Some(voter.address);
             }
@@ -242,7 +245,7 @@ impl PeerService for ControllerService {
         let ours = self.0.directory.cluster_id();
         match (ours, peer.cluster_id.as_deref()) {
             (Some(ours), Some(theirs)) if ours != theirs => Err(format!(
-                "node {} belongs to cluster {theirs}, and node {} to cluster {ours}",
+                "node {} belongs to cluster {theirs}, but node {} belongs to cluster {ours}",
                 peer.node_id, self.0.own.node_id
             )),
             _ => Ok(()),
@@ -251,12 +254,14 @@ impl PeerService for ControllerService {
 
     fn call(&self, _peer: NodeIdentity, request: Bytes) -> BoxFuture<'static, Bytes> {
         let service = self.clone();
-        Box::pin(async move { Bytes::from(service.answer(request).await) })
+        Box::pin(async move { Bytes::from(service.handle(request).await) })
     }
 
-    fn disconnected(&self, peer: &NodeIdentity, has_namesake: bool) {
+    fn disconnected(&self, peer: &NodeIdentity, has_duplicate_id: bool) {
         if let Some(quorum) = &*self.0.quorum.borrow() {
-            quorum.sessions.lost(BrokerId(peer.node_id), has_namesake);
+            quorum
+                .sessions
+                .record_disconnect(BrokerId(peer.node_id), has_duplicate_id);
         }
     }
 }

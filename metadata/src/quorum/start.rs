@@ -1,4 +1,4 @@
-//! How a voter starts: alone, or as a part of a quorum that exists or is formed.
+//! Starts a node as a standalone voter, as a voter in a cluster, or as an observer.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,15 +14,15 @@ use crate::member::Member;
 use crate::observer::Observer;
 use crate::peers::Peers;
 use crate::quorum::Quorum;
-use crate::quorum::entrance::Entrance;
+use crate::quorum::joiner::Joiner;
 use crate::quorum::options::StartOptions;
 use crate::quorum::service::ControllerService;
-use crate::quorum::upkeep::{correct_address, give_way};
+use crate::quorum::upkeep::{correct_address, stop_if_superseded};
 
-/// Largest message between nodes: the longest entry with room for its frame.
+/// Maximum size of a message between nodes: the largest log entry plus room for framing.
 const MAX_MESSAGE_BYTES: usize = 80 * 1024 * 1024;
 
-/// Opens a quorum of one voter, and returns when it leads.
+/// Opens a single-voter quorum and waits until this node is the leader.
 pub(crate) async fn open_alone(options: &StartOptions) -> Result<Arc<Quorum>, OpenError> {
     let peers = Peers::new(PeerOptions::default(), &[], options.clock.clone());
     let quorum = options.open_node(&peers).await?;
@@ -52,8 +52,9 @@ pub(crate) async fn open_alone(options: &StartOptions) -> Result<Arc<Quorum>, Op
     }
 }
 
-/// Opens a node of a cluster: a voter if the settings name it as one. Returns when a leader is known and the image here has
-/// all that was committed.
+/// Opens a cluster node. It is a voter if the settings list it, and an observer otherwise.
+///
+/// Returns once a leader is known and the local image contains all committed entries.
 pub(crate) async fn open_cluster(
     options: &StartOptions,
     cluster: ClusterOptions,
@@ -99,37 +100,37 @@ async fn open_voter(
         tasks.clone(),
         shutdown.clone(),
     );
-    let entrance = Entrance {
+    let joiner = Joiner {
         options,
         own,
         voters: cluster.voters,
         peers,
         service,
     };
-    let quorum = entrance.enter().await?;
+    let quorum = joiner.enter().await?;
     options.accept_copy().await?;
-    quorum.node.take_part();
-    entrance.service.take_part();
+    quorum.node.enable_timers();
+    joiner.service.enable_raft();
     let raft_id = options.directory.raft_id().id;
-    run_beside(&quorum, &entrance, &tasks, &shutdown);
-    let (of, until, own) = (
+    spawn_background_tasks(&quorum, &joiner, &tasks, &shutdown);
+    let (voter, until, own) = (
         Arc::clone(&quorum),
         shutdown.clone(),
         options.directory.node_id(),
     );
     tasks.spawn("watch the brokers", async move {
         until
-            .run_until(of.watch_brokers(own, cluster.session_timeout))
+            .run_until(voter.watch_brokers(own, cluster.session_timeout))
             .await;
     });
     if let Err(error) = quorum.catch_up().await {
         quorum.node.shutdown().await;
         return Err(OpenError::Raft(error.to_string()));
     }
-    let (of, address) = (Arc::clone(&quorum), entrance.own.to_string());
+    let (voter, address) = (Arc::clone(&quorum), joiner.own.to_string());
     tasks.spawn("correct the address of this voter", async move {
         shutdown
-            .run_until(correct_address(&of, raft_id, address))
+            .run_until(correct_address(&voter, raft_id, address))
             .await;
     });
     Ok(quorum)
@@ -149,19 +150,23 @@ fn peer_options(directory: &Arc<Directory>, cluster: &ClusterOptions) -> PeerOpt
     }
 }
 
-/// What a voter does beside answering requests.
-fn run_beside(quorum: &Arc<Quorum>, entrance: &Entrance<'_>, tasks: &Tasks, shutdown: &Shutdown) {
-    let (of, until) = (Arc::clone(quorum), shutdown.clone());
+fn spawn_background_tasks(
+    quorum: &Arc<Quorum>,
+    joiner: &Joiner<'_>,
+    tasks: &Tasks,
+    shutdown: &Shutdown,
+) {
+    let (voter, until) = (Arc::clone(quorum), shutdown.clone());
     tasks.spawn("watch the controller", async move {
-        until.run_until(of.node.watch_leader()).await;
+        until.run_until(voter.node.watch_leader()).await;
     });
-    let (of, until) = (Arc::clone(quorum), shutdown.clone());
-    tasks.spawn("settle the voters", async move {
-        until.run_until(of.node.settle_voters()).await;
+    let (voter, until) = (Arc::clone(quorum), shutdown.clone());
+    tasks.spawn("promote learners", async move {
+        until.run_until(voter.node.promote_learners()).await;
     });
-    let (of, until) = (Arc::clone(quorum), shutdown.clone());
-    let others: Vec<_> = entrance.others().cloned().collect();
+    let (voter, until) = (Arc::clone(quorum), shutdown.clone());
+    let others: Vec<_> = joiner.others().cloned().collect();
     tasks.spawn("look for a newer quorum", async move {
-        until.run_until(give_way(&of, &others)).await;
+        until.run_until(stop_if_superseded(&voter, &others)).await;
     });
 }

@@ -1,25 +1,27 @@
-//! What a voter looks after while it belongs to the quorum.
+//! Background tasks that detect a newer quorum generation and update a voter's stored address.
 
 use std::time::Duration;
 
 use strandline_types::VoterAddress;
 
 use crate::quorum::Quorum;
-use crate::quorum::calls::{ask_status, call_voter};
-use crate::quorum::entrance::{ASK_AGAIN, STATUS_TIMEOUT};
+use crate::quorum::calls::{call_voter, fetch_status};
+use crate::quorum::joiner::{POLL_INTERVAL, STATUS_TIMEOUT};
 use crate::quorum::messages::{Call, Joined};
 use crate::raft::Leadership;
 
-/// Time between two looks for a newer quorum.
-const LOOK_FOR_NEWER: Duration = Duration::from_secs(5);
+/// Interval between checks for a newer quorum generation.
+const GENERATION_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Stops this node if another voter leads a newer generation of the quorum: `strandline metadata recover` was run there, and
-/// the two did not reach each other when this node started. It joins the newer one at its next start.
-pub(super) async fn give_way(quorum: &Quorum, others: &[VoterAddress]) {
+/// Stops this node if another voter leads a newer generation of the quorum.
+///
+/// This happens if `strandline metadata recover` ran on a node that was unreachable when this node
+/// started. This node joins the newer generation at its next startup.
+pub(super) async fn stop_if_superseded(quorum: &Quorum, others: &[VoterAddress]) {
     loop {
-        quorum.peers.clock.sleep(LOOK_FOR_NEWER).await;
+        quorum.peers.clock.sleep(GENERATION_CHECK_INTERVAL).await;
         for voter in others {
-            let status = ask_status(&quorum.peers, &voter.address, STATUS_TIMEOUT).await;
+            let status = fetch_status(&quorum.peers, &voter.address, STATUS_TIMEOUT).await;
             let is_newer = status.is_some_and(|status| {
                 status.generation > quorum.node.image().generation()
                     && status.leader.as_ref() == Some(&voter.address)
@@ -36,8 +38,9 @@ pub(super) async fn give_way(quorum: &Quorum, others: &[VoterAddress]) {
     }
 }
 
-/// Corrects the address that the quorum remembers of this node, if it changed: one voter alone has none. Others need it to
-/// reach the leader.
+/// Updates this node's address in the quorum membership if it has changed. A formerly standalone
+/// voter has no stored address. Other nodes need the address to reach this node when it is the
+/// leader.
 pub(super) async fn correct_address(quorum: &Quorum, raft_id: u64, address: String) {
     loop {
         let members = quorum.node.voters();
@@ -45,7 +48,7 @@ pub(super) async fn correct_address(quorum: &Quorum, raft_id: u64, address: Stri
         if stored.is_none_or(|member| member.address == address) {
             return;
         }
-        let told = match quorum.node.leadership() {
+        let result = match quorum.node.leadership() {
             Leadership::Here(_) => {
                 let changed = quorum.node.readmit(raft_id, &address, Some(u64::MAX)).await;
                 changed.map(drop).map_err(|error| error.to_string())
@@ -61,12 +64,12 @@ pub(super) async fn correct_address(quorum: &Quorum, raft_id: u64, address: Stri
             }
             Leadership::Unknown => Ok(()),
         };
-        if let Err(error) = told {
+        if let Err(error) = result {
             tracing::debug!(
                 error,
-                "the quorum did not take the address of this node yet"
+                "cannot update this node's address in the quorum yet; retrying"
             );
         }
-        quorum.peers.clock.sleep(ASK_AGAIN).await;
+        quorum.peers.clock.sleep(POLL_INTERVAL).await;
     }
 }

@@ -1,4 +1,5 @@
-//! Bytes of log ids, votes, memberships and entries. See `docs/formats/metadata-log.md`.
+//! Encodes and decodes raft log ids, votes, memberships and entries. See
+//! `docs/formats/metadata-log.md`.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,8 +1,9 @@
-//! Elects a new leader as soon as the process of the old one is gone, instead of after the election timeout.
+//! Starts an election as soon as the quorum leader's process exits, without waiting for the
+//! election timeout.
 //!
-//! Each voter holds a connection to the leader. When it ends, the voter dials the leader: if the operating system
-//! refuses the connection, nothing listens there any more. In every other case the election timeout decides. An election
-//! is always safe in Raft; this only decides when to begin one.
+//! Each voter holds a connection to the leader and probes the leader when that connection ends. A
+//! refused probe means that the process has exited. In all other cases the election timeout
+//! applies. Elections are always safe in Raft, so this module only affects their timing.
 
 use std::time::Duration;
 
@@ -17,40 +18,46 @@ use crate::peers::PING;
 use crate::raft::RaftNode;
 use crate::raft::types::TypeConfig;
 
-/// How long a leader may take to answer a ping or a dial.
-const PATIENCE: Duration = Duration::from_secs(1);
+/// Timeout for pinging or probing the leader.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Wait before the next look at a leader that still accepts connections.
-const RECHECK: Duration = Duration::from_millis(20);
+/// Delay before checking the leader again.
+const RECHECK_INTERVAL: Duration = Duration::from_millis(20);
 
-/// The second voter waits this long for the first one to be elected, the third one twice as long.
-const TURN: Duration = Duration::from_millis(100);
+/// Staggers elections: the second voter waits this long, the third voter twice as long, and so on.
+const ELECTION_STAGGER: Duration = Duration::from_millis(100);
 
 impl RaftNode {
-    /// Runs until the node is dropped by its owner: elects a leader when there is none after a start, and when the
-    /// process of the leader has ended.
+    /// Starts an election if there is no leader after startup, and whenever the leader's process
+    /// exits. Runs until cancelled.
     pub(crate) fn watch_leader(&self) -> BoxFuture<'_, ()> {
         Box::pin(async {
-            self.elect_first().await;
+            self.elect_until_leader_known().await;
             loop {
                 let metrics = self.raft.metrics().borrow_watched().clone();
                 match self.leader_of(&metrics) {
                     Some(client) => self.follow(&client, &metrics).await,
                     None if metrics.current_leader.is_none() => {
-                        // Another voter asks for votes. If it is not elected soon, the next one tries.
-                        let elected = self.metrics_beyond(&metrics);
-                        if self.peers.clock.timeout(2 * TURN, elected).await.is_err() {
-                            self.elect_first().await;
+                        // Another voter is a candidate. If it does not win soon, this node tries.
+                        let elected = self.leader_or_members_changed(&metrics);
+                        if self
+                            .peers
+                            .clock
+                            .timeout(2 * ELECTION_STAGGER, elected)
+                            .await
+                            .is_err()
+                        {
+                            self.elect_until_leader_known().await;
                         }
                     }
-                    None => self.metrics_beyond(&metrics).await,
+                    None => self.leader_or_members_changed(&metrics).await,
                 }
             }
         })
     }
 
-    /// While nobody leads, asks for a pre-vote again and again, which disturbs no leader.
-    async fn elect_first(&self) {
+    /// Repeats pre-votes until a leader is known. A pre-vote does not disrupt an existing leader.
+    async fn elect_until_leader_known(&self) {
         loop {
             let metrics = self.raft.metrics().borrow_watched().clone();
             if metrics.current_leader.is_some() {
@@ -59,16 +66,16 @@ impl RaftNode {
             if is_voter(&metrics) && self.raft.trigger().elect(true).await.is_err() {
                 return;
             }
-            let turn = TURN * (1 + self.rank(&metrics));
+            let turn = ELECTION_STAGGER * (1 + self.rank(&metrics));
             let _ = self
                 .peers
                 .clock
-                .timeout(turn, self.metrics_beyond(&metrics))
+                .timeout(turn, self.leader_or_members_changed(&metrics))
                 .await;
         }
     }
 
-    /// The connection to the leader, if that is another node and this one may be elected.
+    /// Returns the client for the leader if this node is a voter and another node is the leader.
     fn leader_of(&self, metrics: &RaftMetrics<TypeConfig>) -> Option<PeerClient> {
         let leader = metrics
             .current_leader
@@ -81,18 +88,18 @@ impl RaftNode {
         Some(self.peers.client(&address))
     }
 
-    /// Returns when the leader changed, or when it should be looked at again.
+    /// Watches the leader. Returns when the leader changes or needs to be checked again.
     async fn follow(&self, leader: &PeerClient, known: &RaftMetrics<TypeConfig>) {
         let ended = async {
             // Opens the connection if there is none.
             if leader
-                .call(Bytes::from_static(&[PING]), PATIENCE)
+                .call(Bytes::from_static(&[PING]), PROBE_TIMEOUT)
                 .await
                 .is_ok()
             {
                 leader.disconnected().await;
             }
-            leader.probe(PATIENCE).await
+            leader.probe(PROBE_TIMEOUT).await
         };
         let reachability = tokio::select! {
             reachability = ended => reachability,
@@ -101,20 +108,20 @@ impl RaftNode {
         if reachability == Reachability::Refused {
             tracing::warn!(
                 leader = known.current_leader,
-                "the controller's process is gone: electing another one"
+                "the controller's process is gone: electing a new controller"
             );
-            self.succeed(known).await;
+            self.take_over(known).await;
         }
         let _ = self
             .peers
             .clock
-            .timeout(RECHECK, self.leader_changed(known))
+            .timeout(RECHECK_INTERVAL, self.leader_changed(known))
             .await;
     }
 
-    /// Tries to become the leader after `known`, when it is this node's turn.
-    async fn succeed(&self, known: &RaftMetrics<TypeConfig>) {
-        let turn = TURN * self.rank(known);
+    /// Waits for this node's turn, then tries to replace the leader in `known`.
+    async fn take_over(&self, known: &RaftMetrics<TypeConfig>) {
+        let turn = ELECTION_STAGGER * self.rank(known);
         if self
             .peers
             .clock
@@ -124,17 +131,21 @@ impl RaftNode {
         {
             return;
         }
-        // To openraft this is the leader's wish to be succeeded: other voters then do not wait until its lease ends.
+        // Present this to openraft as a leadership transfer, so the other voters do not wait for
+        // the old leader's lease to expire.
         let request = TransferLeaderRequest::new(known.vote, known.id, None);
         match self.raft.handle_transfer_leader(request).await {
             Ok(Ok(())) => {}
-            Ok(Err(refused)) => tracing::info!(%refused, "not elected"),
-            // `RaftNode::stopped` reports it.
+            Ok(Err(refused)) => {
+                tracing::info!(%refused, "this node could not take over as controller")
+            }
+            // The node has stopped. `RaftNode::stopped` reports the reason.
             Err(_stopped) => {}
         }
     }
 
-    /// Position of this node among the voters that are not the leader, so that they do not all begin at once.
+    /// Returns this node's position among the voters other than the leader. It is used to stagger
+    /// elections.
     fn rank(&self, metrics: &RaftMetrics<TypeConfig>) -> u32 {
         let voters = metrics.membership_config.membership().voter_ids();
         let before = voters.filter(|id| *id < metrics.id && Some(*id) != metrics.current_leader);
@@ -150,8 +161,8 @@ impl RaftNode {
         }
     }
 
-    /// Waits until leader or membership differ from `known`.
-    pub(super) async fn metrics_beyond(&self, known: &RaftMetrics<TypeConfig>) {
+    /// Waits until the leader or the membership differs from `known`.
+    pub(super) async fn leader_or_members_changed(&self, known: &RaftMetrics<TypeConfig>) {
         let mut metrics = self.raft.metrics();
         loop {
             {

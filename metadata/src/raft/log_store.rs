@@ -1,10 +1,13 @@
-//! openraft's log on our write-ahead log: entries, vote, committed, truncations and purges in one
-//! sequence of frames.
+//! Implements openraft's log storage on top of the write-ahead log.
 //!
-//! **Consistency.** The index in memory changes in the order in which frames are queued, under one
-//! lock; so what is read is what will be durable, and the order in the file is the order of the calls.
-//! **Crash safety.** Entries and votes are acknowledged after `fdatasync`. `committed` is not synced: it
-//! only saves work after a restart.
+//! Entries, votes, commit positions, truncations and purges form one sequence of frames.
+//!
+//! **Consistency.** One lock covers both updating the in-memory index and queueing frames. Reads
+//! therefore return exactly the data that will become durable, and frames are written in call
+//! order.
+//!
+//! **Crash safety.** Entries and votes are acknowledged after `fdatasync`. `committed` is not
+//! synced, because it only saves work after a restart.
 
 mod index;
 mod recovery;
@@ -37,14 +40,14 @@ const COMMITTED: u8 = 3;
 const TRUNCATE: u8 = 4;
 const PURGE: u8 = 5;
 
-/// Sizes; tests make them small.
+/// Size limits of the log store. Tests use small values.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct LogStoreOptions {
-    /// A file is full beyond this many bytes.
+    /// The file size at which the log rolls to a new file.
     pub(crate) file_bytes: u64,
-    /// Entries kept in memory, in bytes.
+    /// The size of the entry cache in bytes.
     pub(crate) cache_bytes: usize,
-    /// Most bytes of entries that one read for a follower returns.
+    /// Maximum number of bytes in one read for a follower.
     pub(crate) read_bytes: usize,
 }
 
@@ -69,28 +72,29 @@ struct Shared {
     options: LogStoreOptions,
     state: Mutex<State>,
     wal: Wal,
-    /// Lock of the directory: whoever forgets to stop the node must not have two writers.
+    /// Holds the directory lock. This prevents a second writer if the node is dropped without a
+    /// shutdown.
     _lock: Option<Arc<File>>,
 }
 
-/// What the frames that were queued so far add up to.
+/// The state of the log, including all queued frames.
 #[derive(Debug, Default)]
 struct State {
     index: Index,
     vote: Option<Vote>,
     committed: Option<LogId>,
     purged: Option<LogId>,
-    /// Where the next frame goes.
+    /// The number of the file that receives the next frame.
     file: u64,
     position: u64,
     next_seq: u64,
-    /// Bytes of entries since the log was opened.
+    /// Total size of the entries appended since the log was opened.
     appended_bytes: u64,
 }
 
 impl LogStore {
-    /// Opens the log in `dir`, which exists; creates it if it is empty.
-    /// The `lock` is held as long as anything of the log is in use.
+    /// Opens the log in the existing directory `dir`, or creates a log if the directory is empty.
+    /// Holds `lock` until the last clone is dropped.
     pub(crate) fn open(
         dir: &Path,
         options: LogStoreOptions,
@@ -107,18 +111,18 @@ impl LogStore {
         })
     }
 
-    /// Syncs everything and ends the writer thread. Blocks; later writes fail.
+    /// Syncs the log and blocks until the writer thread exits. Later writes fail.
     pub(crate) fn stop(&self) {
         self.shared.wal.stop();
     }
 
-    /// Index of the last entry, or of the last one that was purged.
+    /// Returns the index of the last entry. If the log is empty, returns the last purged index.
     pub(crate) fn last_index(&self) -> Option<u64> {
         let state = self.shared.state.lock();
         state.index.last().or(state.purged).map(|id| id.index)
     }
 
-    /// Bytes of entries appended since the log was opened.
+    /// Returns the total size of the entries appended since the log was opened.
     pub(crate) fn appended_bytes(&self) -> u64 {
         self.shared.state.lock().appended_bytes
     }
@@ -149,13 +153,15 @@ impl LogStore {
             .map_err(|_| io::Error::other("the metadata log is shut down"))?
     }
 
-    /// The entries in `range`, at least one and at most about `max_bytes`.
+    /// Reads the entries in `range`, up to about `max_bytes`. The first entry is returned even if
+    /// it is larger.
     pub(crate) fn read(
         &self,
         range: impl RangeBounds<u64>,
         max_bytes: usize,
     ) -> io::Result<Vec<Entry>> {
-        // Bytes are taken under the lock, decoded outside; a file stays readable after its removal.
+        // Collect the entries under the lock and decode them outside it. An open file stays
+        // readable after it is deleted.
         let slots = {
             let mut state = self.shared.state.lock();
             let start = match range.start_bound() {
@@ -181,7 +187,8 @@ impl LogStore {
 }
 
 impl State {
-    /// Gives the next frame its place, beginning a new file first if this one is full.
+    /// Adds the write job for a frame and returns the frame's location. Rolls first if the current
+    /// file is full.
     fn place(
         &mut self,
         kind: u8,
@@ -197,8 +204,8 @@ impl State {
                 number: self.file,
                 first_seq: self.next_seq,
             });
-            // So that older files can go: what they said about the state is said again.
-            for (kind, body) in self.head() {
+            // Repeat the current state in the new file so that older files can be deleted.
+            for (kind, body) in self.state_frames() {
                 self.push_frame(kind, body, None, jobs);
             }
         }
@@ -230,7 +237,7 @@ impl State {
         location
     }
 
-    fn head(&self) -> Vec<(u8, Bytes)> {
+    fn state_frames(&self) -> Vec<(u8, Bytes)> {
         let mut frames = Vec::new();
         frames.extend(
             self.vote
@@ -330,13 +337,13 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         let mut jobs = Vec::new();
         let mut done: Option<crate::raft::wal::Done> =
             Some(Box::new(move |result| callback.io_completed(result)));
-        // It could not be read again.
+        // Recovery would not be able to read an oversized entry.
         if entries.iter().any(|(_, body)| body.len() > MAX_BODY_LEN) {
             return Err(io::Error::other("an entry of the metadata log is too long"));
         }
         let count = entries.len();
         for (at, (log_id, body)) in entries.into_iter().enumerate() {
-            // One acknowledgement, of the last entry, stands for all.
+            // Acknowledging the last entry acknowledges all of them.
             let done = if at + 1 == count { done.take() } else { None };
             state.appended_bytes += body.len() as u64;
             let location = state.place(ENTRY, body.clone(), done, options.file_bytes, &mut jobs);

@@ -1,7 +1,7 @@
-//! Bytes of the messages that voters send each other. See `docs/formats/controller-protocol.md`.
+//! Encodes and decodes the raft messages between voters. See `docs/formats/controller-protocol.md`.
 //!
-//! Each request names the raft id that it is meant for: after a disk was replaced, another voter may answer at the
-//! same address.
+//! Each request carries the raft id of its target. After a disk replacement, a different voter may
+//! listen at the same address.
 
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, TransferLeaderError, TransferLeaderRequest,
@@ -18,18 +18,18 @@ use crate::raft::types::{LogId, SnapshotMeta, TypeConfig, Vote};
 type Append = AppendEntriesRequest<TypeConfig>;
 type Appended = AppendEntriesResponse<TypeConfig>;
 
-/// A request of one voter to another.
+/// A request from one voter to another.
 #[derive(Debug)]
 pub(crate) enum RaftRequest {
-    /// Entries of the leader, or a heartbeat without any.
+    /// Replicates the leader's entries. A request without entries is a heartbeat.
     Append(Append),
-    /// A candidate asks for a vote.
+    /// Requests a vote for a candidate.
     Vote(VoteRequest<TypeConfig>),
-    /// A node asks whether it would be elected.
+    /// Checks whether the sender would win an election.
     PreVote(VoteRequest<TypeConfig>),
     /// A part of the leader's snapshot.
     Snapshot(SnapshotPart),
-    /// The leader hands its role to another voter.
+    /// Transfers the leadership to another voter.
     TransferLeader(TransferLeaderRequest<TypeConfig>),
 }
 
@@ -38,28 +38,29 @@ pub(crate) enum RaftRequest {
 pub(crate) struct SnapshotPart {
     /// Vote of the leader.
     pub(crate) vote: Vote,
-    /// What the snapshot contains.
+    /// The last log id and the membership in the snapshot.
     pub(crate) meta: SnapshotMeta,
     /// Position of the first byte in the file.
     pub(crate) position: u64,
     /// Length of the whole file.
     pub(crate) total: u64,
-    /// The bytes.
+    /// The content of this part.
     pub(crate) bytes: Vec<u8>,
 }
 
-/// The answer to a [`RaftRequest`].
+/// The response to a [`RaftRequest`].
 #[derive(Debug)]
 pub(crate) enum RaftReply {
-    /// To `Append`.
+    /// The response to `Append`.
     Appended(Appended),
-    /// To `Vote` and `PreVote`.
+    /// The response to `Vote` and `PreVote`.
     Voted(VoteResponse<TypeConfig>),
-    /// To `Snapshot`: vote of the receiver. The sender stops if it is higher than its own.
+    /// The response to `Snapshot`, with the receiver's vote. The sender aborts if this vote is
+    /// higher than its own.
     Snapshot(Vote),
-    /// To `TransferLeader`.
+    /// The response to `TransferLeader`.
     Transferred(TransferLeaderResponse<TypeConfig>),
-    /// The request was not handled, with the reason.
+    /// The request was rejected for the given reason.
     Refused(String),
 }
 
@@ -118,7 +119,7 @@ pub(crate) fn encode_request(target: u64, request: &RaftRequest, out: &mut Write
     }
 }
 
-/// Decodes a request, and the raft id that it is meant for.
+/// Decodes a request and the raft id of its target.
 pub(crate) fn decode_request(mut from: Reader<'_>) -> Result<(u64, RaftRequest), DecodeError> {
     let target = from.uvarint()?;
     let request = match from.u8()? {
@@ -156,7 +157,7 @@ fn read_append(from: &mut Reader<'_>) -> Result<Append, DecodeError> {
     let mut next = prev_log_id.map_or(0, |id: LogId| id.index.saturating_add(1));
     for _ in 0..count {
         let entry = decode_entry(from.bytes()?)?;
-        // openraft relies on it; a hole would end the process that receives it.
+        // openraft requires consecutive indexes. A gap would crash the receiving process.
         if next != entry.log_id.index {
             return Err(DecodeError::Value {
                 what: "the sequence of entries",
@@ -186,7 +187,6 @@ fn read_vote_request(from: &mut Reader<'_>) -> Result<VoteRequest<TypeConfig>, D
     Ok(request)
 }
 
-/// Encodes a reply.
 pub(crate) fn encode_reply(reply: &RaftReply, out: &mut Writer) {
     match reply {
         RaftReply::Appended(reply) => {
@@ -237,7 +237,6 @@ pub(crate) fn encode_reply(reply: &RaftReply, out: &mut Writer) {
     }
 }
 
-/// Decodes a reply.
 pub(crate) fn decode_reply(mut from: Reader<'_>) -> Result<RaftReply, DecodeError> {
     let reply = match from.u8()? {
         APPEND => RaftReply::Appended(match from.u8()? {

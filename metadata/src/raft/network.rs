@@ -1,7 +1,8 @@
-//! How voters reach each other: openraft's requests as messages over the controller listener.
+//! Implements openraft's network interface by sending messages to the other voters' controller
+//! listeners.
 //!
-//! **Retries.** openraft repeats what fails. Every request may arrive twice or late; openraft's receiving side allows
-//! for it.
+//! **Retries.** openraft retries failed requests. Its receiving side tolerates duplicate and late
+//! requests.
 
 use std::future::Future;
 use std::time::Duration;
@@ -22,17 +23,17 @@ use crate::raft::messages::{RaftReply, RaftRequest, SnapshotPart, decode_reply, 
 use crate::raft::snapshot::SnapshotFile;
 use crate::raft::types::{TypeConfig, Vote};
 
-/// How long entries may take to reach the other voter's disk. Longer than openraft's own limit, which is a heartbeat:
-/// a slow disk would otherwise be sent the same entries again and again.
+/// Timeout for writing entries to another voter's disk. openraft's own timeout is only one
+/// heartbeat interval, which would keep resending the same entries to a slow disk.
 const APPEND_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How long one part of a snapshot may take; the last one includes its installation.
+/// Timeout for one part of a snapshot. For the last part, it includes installing the snapshot.
 const SNAPSHOT_PART_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Bytes of a snapshot in one message.
+/// Maximum number of snapshot bytes per message.
 const SNAPSHOT_PART_BYTES: usize = 1024 * 1024;
 
-/// Makes connections to voters.
+/// Creates connections to voters.
 #[derive(Debug, Clone)]
 pub(crate) struct VoterNetwork {
     peers: Peers,
@@ -58,11 +59,11 @@ impl RaftNetworkFactory<TypeConfig> for VoterNetwork {
     }
 }
 
-/// The way to one voter.
+/// A connection to one voter.
 #[derive(Debug)]
 pub(crate) struct VoterConnection {
     target: u64,
-    /// `None` if the voter has no address: it was alone when it joined, and has not told its address yet.
+    /// `None` if the voter used to be standalone and has not reported its address yet.
     client: Option<PeerClient>,
 }
 
@@ -71,7 +72,7 @@ type RpcResult<T> = Result<T, RPCError<TypeConfig>>;
 impl VoterConnection {
     async fn call(&self, request: &RaftRequest, timeout: Duration) -> RpcResult<RaftReply> {
         let Some(client) = &self.client else {
-            return Err(unreachable("its address is not known"));
+            return Err(unreachable("the voter's address is unknown"));
         };
         let mut message = crate::codec::Writer::default();
         message.u8(RAFT);
@@ -81,12 +82,14 @@ impl VoterConnection {
         match decode_reply(Reader::new(&reply)) {
             Ok(RaftReply::Refused(reason)) => Err(unreachable(&reason)),
             Ok(reply) => Ok(reply),
-            Err(error) => Err(unreachable(&format!("its answer cannot be read: {error}"))),
+            Err(error) => Err(unreachable(&format!(
+                "cannot decode the voter's response: {error}"
+            ))),
         }
     }
 }
 
-/// openraft waits longer before it tries an unreachable node again.
+/// Creates an `Unreachable` error, which makes openraft back off before it retries.
 fn unreachable(reason: &str) -> RPCError<TypeConfig> {
     Unreachable::<TypeConfig>::from_string(reason).into()
 }
@@ -101,7 +104,9 @@ fn failed(error: &PeerError) -> RPCError<TypeConfig> {
 }
 
 fn unexpected(reply: &RaftReply) -> RPCError<TypeConfig> {
-    unreachable(&format!("it answered another question: {reply:?}"))
+    unreachable(&format!(
+        "the voter sent the wrong type of response: {reply:?}"
+    ))
 }
 
 impl RaftNetworkV2<TypeConfig> for VoterConnection {

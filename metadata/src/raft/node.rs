@@ -24,40 +24,41 @@ use crate::raft::state_machine::{Published, StateMachine};
 use crate::raft::types::{LeaderId, RecordBatch, TypeConfig};
 use crate::record::{Record, encode_records};
 
-/// Longest time that a start without other voters may take.
+/// Timeout for startup steps that do not depend on other voters.
 const START_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Bytes of entries after which a snapshot is due, however few the entries are (Kafka:
+/// Number of appended bytes that triggers a snapshot regardless of the entry count (Kafka:
 /// `metadata.log.max.record.bytes.between.snapshots`).
 const SNAPSHOT_BYTES: u64 = 20 * 1024 * 1024;
 
-/// Longest entry, in bytes: far below what the log can hold, far above what a request needs.
+/// Maximum entry size in bytes. It is well below the log's frame limit and well above the size of a
+/// normal request.
 const MAX_ENTRY_BYTES: usize = 64 * 1024 * 1024;
 
-/// How to open a node.
+/// Options for opening a raft node.
 #[derive(Debug, Clone)]
 pub(crate) struct RaftNodeOptions {
-    /// Its folder; `log/` and `snapshots/` are made in it.
+    /// The directory in which `log/` and `snapshots/` are created.
     pub(crate) dir: PathBuf,
-    /// Its id, which belongs to this folder for ever.
+    /// The raft id of the directory.
     pub(crate) id: u64,
-    /// The cluster.
+    /// The cluster id.
     pub(crate) cluster_id: String,
-    /// Entries after which a snapshot is due.
+    /// Number of entries between snapshots.
     pub(crate) snapshot_entries: u64,
-    /// Lock of the folder, held as long as the log is in use.
+    /// The directory lock, held as long as the log is in use.
     pub(crate) lock: Option<Arc<fs::File>>,
     /// Connections to the other voters.
     pub(crate) peers: Peers,
 }
 
-/// Who leads the quorum, as far as a node knows.
+/// A node's view of the quorum leadership.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Leadership {
-    /// This node, and its image contains every committed entry. Writes name the leadership, so that they fail if it
-    /// has ended since.
+    /// This node is the leader, and its image contains every committed entry. Writes carry the
+    /// `LeaderId`, so they fail if the leadership has since ended.
     Here(LeaderId),
-    /// The voter whose controller listener has this address.
+    /// The leader is the voter whose controller listener has this address.
     At(String),
     /// No leader is known, or this node was elected and has not applied all entries yet.
     Unknown,
@@ -65,8 +66,8 @@ pub(crate) enum Leadership {
 
 /// A running raft node.
 ///
-/// What uses openraft answers with a boxed future: the compiler then builds openraft in this crate, once, and not
-/// again in every crate that waits for one of them.
+/// Methods that call openraft return boxed futures. openraft's generic code is then compiled once
+/// in this crate, and not in every crate that awaits these methods.
 #[derive(Debug)]
 pub(crate) struct RaftNode {
     pub(super) raft: Raft<TypeConfig, StateMachine>,
@@ -100,7 +101,7 @@ impl RaftNode {
             )
             .await
             .map_err(failed)?;
-            // What openraft tells of itself is empty until it runs: a voter would look like a node without a log.
+            // Wait for openraft's first metrics. Until then, a voter would appear to have no log.
             let runs = raft.wait(Some(START_TIMEOUT));
             runs.metrics(|m| m.last_log_index >= last, "the node runs")
                 .await
@@ -116,13 +117,13 @@ impl RaftNode {
         })
     }
 
-    /// True if the log contains a membership: the node belongs to a quorum.
+    /// Returns `true` if the log contains a membership: the node belongs to a quorum.
     pub(crate) fn is_initialized(&self) -> BoxFuture<'_, Result<bool, OpenError>> {
         Box::pin(async { self.raft.is_initialized().await.map_err(failed) })
     }
 
-    /// Forms a new quorum with these voters, by raft id; the texts are [`VoterAddress`](crate::VoterAddress)es, or
-    /// empty for a voter that is alone.
+    /// Forms a new quorum. `voters` maps each raft id to a [`VoterAddress`](crate::VoterAddress)
+    /// string, which is empty for a standalone voter.
     pub(crate) fn initialize(
         &self,
         voters: BTreeMap<u64, String>,
@@ -134,28 +135,28 @@ impl RaftNode {
         })
     }
 
-    /// Takes part in a quorum with other voters: sends heartbeats and watches those of the leader. A lone voter does not
-    /// need it, and costs nothing while it is idle.
-    pub(crate) fn take_part(&self) {
+    /// Enables the heartbeat and election timers. A standalone voter leaves them off, so it uses no
+    /// CPU while idle.
+    pub(crate) fn enable_timers(&self) {
         self.raft.runtime_config().tick(true);
     }
 
-    /// Index of the last entry in the log.
+    /// Returns the index of the last entry in the log.
     pub(crate) fn last_entry(&self) -> Option<u64> {
         self.store.last_index()
     }
 
-    /// Leads a quorum without other voters: elected at once.
+    /// Elects this node immediately as the leader of a single-voter quorum.
     pub(crate) fn lead_alone(&self) -> BoxFuture<'_, Result<(), OpenError>> {
         Box::pin(async {
-            // Nobody else can lead, so there is no timeout to wait for.
+            // There is no other candidate, so skip the election timeout.
             self.raft.trigger().elect(false).await.map_err(failed)?;
             let wait = self.raft.wait(Some(START_TIMEOUT));
             let leads = wait
                 .metrics(|m| m.state == ServerState::Leader, "this node leads")
                 .await;
             leads.map_err(failed)?;
-            // Nothing may be read before what was committed before the stop is applied again.
+            // Reapply all entries committed before the restart before allowing reads.
             self.raft
                 .wait_for_recovery(Some(START_TIMEOUT))
                 .await
@@ -164,7 +165,7 @@ impl RaftNode {
         })
     }
 
-    /// `host:port` of the controller listener of this node.
+    /// Returns the `host:port` of this node's controller listener.
     pub(super) fn own_address(&self) -> Option<String> {
         let metrics = self.raft.metrics().borrow_watched().clone();
         let membership = metrics.membership_config.membership();
@@ -172,22 +173,22 @@ impl RaftNode {
         self.peers.address_of(&node.addr)
     }
 
-    /// The newest applied image.
+    /// Returns the latest applied image.
     pub(crate) fn image(&self) -> Arc<Image> {
         self.published.image()
     }
 
-    /// Sees each newer image, though not every one between.
+    /// Subscribes to new images. The receiver may skip intermediate images.
     pub(crate) fn subscribe(&self) -> watch::Receiver<Arc<Image>> {
         self.published.subscribe()
     }
 
-    /// The raft term that this node is in.
+    /// Returns this node's current raft term.
     pub(super) fn term(&self) -> u64 {
         self.raft.metrics().borrow_watched().current_term
     }
 
-    /// Who leads now.
+    /// Returns this node's view of the current leader.
     pub(crate) fn leadership(&self) -> Leadership {
         let metrics = self.raft.metrics().borrow_watched().clone();
         let Some(leader) = metrics.current_leader else {
@@ -199,7 +200,8 @@ impl RaftNode {
             let address = node.and_then(|node| self.peers.address_of(&node.addr));
             return address.map_or(Leadership::Unknown, Leadership::At);
         }
-        // A leader begins with an entry of its own; once that is applied, so is everything before it.
+        // A new leader first appends its own entry. Once that entry is applied, all earlier entries
+        // are applied too.
         match metrics.last_applied {
             Some(applied)
                 if metrics.vote.committed && applied.leader_id == metrics.vote.leader_id =>
@@ -210,26 +212,27 @@ impl RaftNode {
         }
     }
 
-    /// Raft id of the last other leader, and when it was heard last.
+    /// Returns the raft id of the last leader that contacted this node, and the time of that
+    /// contact.
     pub(crate) fn last_leader(&self) -> Option<(u64, Instant)> {
         self.receiver.last_leader()
     }
 
-    /// Waits until [`Self::leadership`] differs from `known`, or something else about the quorum changed.
+    /// Waits until [`Self::leadership`] differs from `known`.
     pub(crate) fn leadership_changed<'a>(&'a self, known: &'a Leadership) -> BoxFuture<'a, ()> {
         Box::pin(async move {
             let mut metrics = self.raft.metrics();
             while self.leadership() == *known {
                 if metrics.changed().await.is_err() {
-                    // The node stopped: `Self::stopped` says why.
+                    // The node has stopped. `Self::stopped` reports the reason.
                     std::future::pending::<()>().await;
                 }
             }
         })
     }
 
-    /// Commits records as the given leader, all or none, and waits until the published image has them. Fails with
-    /// `NotController` if the leadership has ended before they were written.
+    /// Commits records atomically as `leader` and waits until the published image contains them.
+    /// Fails with `NotController` if the leadership ends before they are written.
     pub(crate) fn commit(
         &self,
         leader: LeaderId,
@@ -247,14 +250,14 @@ impl RaftNode {
         }
         let unavailable =
             |error: &dyn std::fmt::Display| RequestError::Unavailable(error.to_string());
-        let (responder, answer) = ProgressResponder::complete_only();
+        let (responder, response) = ProgressResponder::complete_only();
         let write = self.raft.write(RecordBatch(records));
         let sent = write.with_leader(leader).responder(responder).await;
         sent.map_err(|error| unavailable(&error))?;
-        let answer = answer
-            .await
-            .map_err(|_| unavailable(&"the leadership ended while the request was committed"))?;
-        match answer {
+        let response = response.await.map_err(|_| {
+            unavailable(&"the leadership ended while the request was being committed")
+        })?;
+        match response {
             Ok(written) => written.data.map_err(RequestError::InvalidRequest)?,
             Err(ClientWriteError::ForwardToLeader(_)) => return Err(RequestError::NotController),
             Err(error) => return Err(unavailable(&error)),
@@ -263,7 +266,8 @@ impl RaftNode {
         Ok(())
     }
 
-    /// The policy of openraft counts entries; an entry of ours may have thousands of records.
+    /// Triggers a snapshot based on appended bytes. openraft's policy only counts entries, but one
+    /// entry may hold thousands of records.
     async fn snapshot_if_due(&self) {
         use std::sync::atomic::Ordering::Relaxed;
         let appended = self.store.appended_bytes();
@@ -272,15 +276,16 @@ impl RaftNode {
         }
         self.snapshotted_bytes.store(appended, Relaxed);
         if let Err(error) = self.raft.trigger().snapshot().await {
-            tracing::warn!(%error, "ask for a metadata snapshot");
+            tracing::warn!(%error, "cannot trigger a metadata snapshot");
         }
     }
 
-    /// Makes sure that no other node leads by now: a majority has answered this leader a moment ago, or does so at once.
+    /// Confirms that a majority still accepts this node as the leader. Contacts the voters unless
+    /// they have acknowledged it recently.
     pub(crate) fn confirm_leadership(&self) -> BoxFuture<'_, Result<(), RequestError>> {
         Box::pin(async {
-            let of_late = LinearizerOption::new(None, true);
-            let confirmed = self.raft.ensure_linearizable(of_late).await;
+            let option = LinearizerOption::new(None, true);
+            let confirmed = self.raft.ensure_linearizable(option).await;
             confirmed.map(drop).map_err(|error| {
                 tracing::debug!(%error, "this node may no longer be the controller");
                 RequestError::NotController
@@ -288,13 +293,13 @@ impl RaftNode {
         })
     }
 
-    /// Answers a message of another voter.
+    /// Handles a message from another voter and returns the response.
     pub(crate) fn receive(&self, message: bytes::Bytes) -> BoxFuture<'static, Vec<u8>> {
         let receiver = self.receiver.clone();
         Box::pin(async move { receiver.receive(&message).await })
     }
 
-    /// Waits until the node no longer works, and says why.
+    /// Waits until the raft node stops, and returns the reason.
     pub(crate) fn stopped(&self) -> BoxFuture<'_, String> {
         Box::pin(async {
             let stopped = |m: &openraft::RaftMetrics<TypeConfig>| m.running_state.is_err();
@@ -313,23 +318,23 @@ impl RaftNode {
     pub(crate) fn shutdown(&self) -> BoxFuture<'_, ()> {
         Box::pin(async {
             if let Err(error) = self.raft.shutdown().await {
-                tracing::error!(%error, "stop the metadata quorum");
+                tracing::error!(%error, "cannot stop the metadata quorum cleanly");
             }
             let store = self.store.clone();
             if let Err(error) = tokio::task::spawn_blocking(move || store.stop()).await {
-                tracing::error!(%error, "close the metadata log");
+                tracing::error!(%error, "cannot close the metadata log");
             }
         })
     }
 }
 
 fn open_files(options: &RaftNodeOptions) -> Result<(LogStore, StateMachine), OpenError> {
-    let folder = |name: &str| {
+    let create_dir = |name: &str| {
         let path = options.dir.join(name);
         fs::create_dir_all(&path).map_err(OpenError::io("create", &path))?;
         Ok::<PathBuf, OpenError>(path)
     };
-    let (log, snapshots) = (folder("log")?, folder("snapshots")?);
+    let (log, snapshots) = (create_dir("log")?, create_dir("snapshots")?);
     crate::raft::wal::sync_dir(&options.dir).map_err(OpenError::io("sync", &options.dir))?;
     let (snapshots, found) = SnapshotStore::open(&snapshots, &options.cluster_id)?;
     let store = LogStore::open(&log, LogStoreOptions::default(), options.lock.clone())?;
@@ -350,10 +355,10 @@ fn config(snapshot_entries: u64) -> Result<Arc<Config>, OpenError> {
         election_timeout_max: 1000,
         install_snapshot_timeout: 10_000,
         enable_pre_vote: Some(true),
-        // `RaftNode::take_part` switches them on.
+        // `RaftNode::enable_timers` enables the ticks.
         enable_tick: false,
-        // A leader sends entries before they are on its own disk. After a restart it could send others at the same
-        // place in the same term, so it must be elected again.
+        // A restarted leader must be elected again. It sends entries before they are on its own
+        // disk, so it could otherwise send different entries with the same index and term.
         enable_leader_restore: Some(false),
         snapshot_policy: SnapshotPolicy::LogsSinceLast(snapshot_entries),
         max_in_snapshot_log_to_keep: 1000.min(snapshot_entries),

@@ -1,4 +1,5 @@
-//! What brokers that do not vote receive: committed entries, or a whole image. See `docs/formats/controller-protocol.md`.
+//! The pull protocol, through which observers fetch committed entries or a full image. See
+//! `docs/formats/controller-protocol.md`.
 
 use std::io;
 use std::path::Path;
@@ -19,16 +20,16 @@ use crate::raft::snapshot::{self, SnapshotStore};
 use crate::raft::types::{LeaderId, LogId, SnapshotMeta};
 use crate::raft::{Leadership, RaftNode};
 
-/// A voter without news waits this long for some.
+/// How long a voter waits for new entries before it responds to a pull.
 pub(crate) const PULL_WAIT: Duration = Duration::from_secs(1);
 
-/// Bytes of entries in one answer.
+/// Maximum size of the entries in one response.
 const MAX_BYTES: usize = 4 * 1024 * 1024;
 
 const ENTRIES: u8 = 1;
 const IMAGE: u8 = 2;
 
-/// Asks for what was committed after `image`.
+/// Encodes a request for the entries committed after `image`.
 pub(crate) fn pull_request(image: &Image) -> Bytes {
     let mut out = Writer::default();
     out.u8(PULL);
@@ -37,18 +38,18 @@ pub(crate) fn pull_request(image: &Image) -> Bytes {
     out.out.into()
 }
 
-/// A leader, as a voter knows it. The greater one is the newer one.
+/// A leader reported by a voter. Newer leaders compare as greater.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct KnownLeader {
-    /// Generation of its quorum.
+    /// The quorum generation.
     generation: u64,
-    /// Raft term in which it leads.
+    /// The leader's raft term.
     term: u64,
-    /// `host:port` of its controller listener.
+    /// The `host:port` of the leader's controller listener.
     pub(crate) address: String,
 }
 
-/// What a voter answered.
+/// The result of a pull.
 #[derive(Debug)]
 pub(crate) struct Pulled {
     /// The leader, if the voter knows one.
@@ -57,10 +58,11 @@ pub(crate) struct Pulled {
     pub(crate) image: Option<Image>,
 }
 
-/// Reads an answer to [`pull_request`] and applies it to the image that was asked for.
-pub(crate) fn take_pulled(answer: &[u8], image: &Image) -> Result<Pulled, OpenError> {
+/// Decodes the response to a [`pull_request`] and applies it to the `image` that the request was
+/// made for.
+pub(crate) fn apply_pull_response(response: &[u8], image: &Image) -> Result<Pulled, OpenError> {
     let bad = |error: DecodeError| OpenError::Raft(error.to_string());
-    let mut from = Reader::new(answer);
+    let mut from = Reader::new(response);
     let address = from.opt_str().map_err(bad)?.map(str::to_owned);
     let (generation, term) = (from.uvarint().map_err(bad)?, from.uvarint().map_err(bad)?);
     let leader = address.map(|address| KnownLeader {
@@ -79,7 +81,7 @@ pub(crate) fn take_pulled(answer: &[u8], image: &Image) -> Result<Pulled, OpenEr
         }
         value => {
             return Err(bad(DecodeError::Value {
-                what: "an answer to a pull",
+                what: "a pull response",
                 value: value.into(),
             }));
         }
@@ -103,7 +105,7 @@ fn apply_entries(from: &mut Reader<'_>, image: &Image) -> Result<Option<Image>, 
             });
         }
         if let EntryPayload::Normal(batch) = &entry.payload {
-            // One that does not fit is skipped, as the voters did.
+            // Skip an inconsistent entry, as the voters did.
             let _ = delta.replay_all(&batch.0);
         }
         (offset, epoch) = (index, entry.log_id.leader_id.term);
@@ -112,8 +114,8 @@ fn apply_entries(from: &mut Reader<'_>, image: &Image) -> Result<Option<Image>, 
 }
 
 impl RaftNode {
-    /// Answers a [`pull_request`]; waits for a moment if there is nothing new.
-    pub(crate) fn answer_pull(
+    /// Handles a [`pull_request`]. Waits up to [`PULL_WAIT`] if there are no new entries.
+    pub(crate) fn handle_pull(
         &self,
         request: Bytes,
     ) -> BoxFuture<'_, Result<Vec<u8>, DecodeError>> {
@@ -121,12 +123,12 @@ impl RaftNode {
             let mut from = Reader::new(&request);
             let (after, generation) = (from.varint()?, from.uvarint()?);
             let mut images = self.subscribe();
-            let is_news =
+            let has_changed =
                 |image: &Arc<Image>| image.offset() > after || image.generation() != generation;
             let _ = self
                 .peers
                 .clock
-                .timeout(PULL_WAIT, images.wait_for(is_news))
+                .timeout(PULL_WAIT, images.wait_for(has_changed))
                 .await;
             let image = self.image();
             let mut out = Writer::default();
@@ -162,7 +164,8 @@ impl RaftNode {
         })
     }
 
-    /// The committed entries after an offset, up to another one; `None` if the log no longer has all of them.
+    /// Returns the committed entries in `after + 1..=end`, up to the size limit. Returns `None` if
+    /// some were already purged.
     fn entries_after(&self, after: i64, end: i64) -> Option<Vec<Vec<u8>>> {
         let first = u64::try_from(after.checked_add(1)?).ok()?;
         let Ok(last) = u64::try_from(end) else {
@@ -179,7 +182,7 @@ impl RaftNode {
     }
 }
 
-/// An image as a snapshot, of which only the records count.
+/// Encodes an image as a snapshot without a membership.
 fn encode_image(image: &Image) -> Vec<u8> {
     snapshot::encode(&meta_of(image), image)
 }
@@ -197,12 +200,12 @@ fn meta_of(image: &Image) -> SnapshotMeta {
     }
 }
 
-/// The image of a broker that does not vote, on its disk.
+/// Stores an observer's image on disk.
 #[derive(Debug)]
 pub(crate) struct ImageStore {
     snapshots: Arc<SnapshotStore>,
     /// Generation and offset of the image on disk.
-    kept: (u64, i64),
+    stored: (u64, i64),
 }
 
 impl ImageStore {
@@ -214,22 +217,23 @@ impl ImageStore {
         let image = found.map_or_else(|| Image::empty(cluster_id), |(_, image)| image);
         let store = Self {
             snapshots: Arc::new(snapshots),
-            kept: (image.generation(), image.offset()),
+            stored: (image.generation(), image.offset()),
         };
         Ok((store, image))
     }
 
-    /// Writes an image if it is newer than the one on disk by at least `entries`, or of another generation.
-    pub(crate) async fn keep(&mut self, image: &Arc<Image>, entries: i64) -> io::Result<()> {
-        let (generation, offset) = self.kept;
+    /// Writes `image` if it is at least `entries` entries ahead of the stored image, or if its
+    /// generation differs.
+    pub(crate) async fn save(&mut self, image: &Arc<Image>, entries: i64) -> io::Result<()> {
+        let (generation, offset) = self.stored;
         if generation == image.generation() && image.offset() < offset.saturating_add(entries) {
             return Ok(());
         }
-        let (snapshots, of) = (Arc::clone(&self.snapshots), Arc::clone(image));
-        let write = move || snapshots.put(&meta_of(&of), &encode_image(&of));
+        let (snapshots, latest) = (Arc::clone(&self.snapshots), Arc::clone(image));
+        let write = move || snapshots.put(&meta_of(&latest), &encode_image(&latest));
         let written = tokio::task::spawn_blocking(write).await;
         written.map_err(io::Error::other)??;
-        self.kept = (image.generation(), image.offset());
+        self.stored = (image.generation(), image.offset());
         Ok(())
     }
 }

@@ -1,6 +1,7 @@
 //! Receives the votes, entries and snapshots that other voters send. openraft decides whether to grant or accept them.
 //!
-//! **Crash safety.** A snapshot that is received is a `.tmp` file until it is complete; the next start removes it.
+//! **Crash safety.** An incoming snapshot is written to a `.tmp` file. The next startup removes
+//! that file.
 
 use std::fs::File;
 use std::io::{self, Write};
@@ -22,7 +23,7 @@ use crate::raft::types::{SnapshotMeta, TypeConfig, Vote};
 
 type Snapshot = openraft::type_config::alias::SnapshotOf<TypeConfig, SnapshotFile>;
 
-/// The receiving side of a voter. Clones are one.
+/// The receiving side of a voter. Clones share the same state.
 #[derive(Debug, Clone)]
 pub(crate) struct Receiver {
     raft: Raft<TypeConfig, StateMachine>,
@@ -30,7 +31,7 @@ pub(crate) struct Receiver {
     cluster_id: Arc<str>,
     incoming: Arc<Mutex<Incoming>>,
     clock: Clock,
-    /// Raft id of the last other leader, and when it was heard last.
+    /// The raft id of the last leader that contacted this node, and the time of that contact.
     heard: Arc<parking_lot::Mutex<Option<(u64, Instant)>>>,
 }
 
@@ -42,7 +43,7 @@ struct Incoming {
 }
 
 impl Receiver {
-    /// Received snapshots are put together in the folder `snapshots`.
+    /// Creates a receiver that assembles incoming snapshots in the directory `snapshots`.
     pub(crate) fn new(
         raft: Raft<TypeConfig, StateMachine>,
         id: u64,
@@ -64,12 +65,13 @@ impl Receiver {
         }
     }
 
-    /// Raft id of the last other leader, and when it was heard last.
+    /// Returns the raft id of the last leader that contacted this node, and the time of that
+    /// contact.
     pub(crate) fn last_leader(&self) -> Option<(u64, Instant)> {
         *self.heard.lock()
     }
 
-    /// Answers one message.
+    /// Handles one message and returns the response.
     pub(crate) async fn receive(&self, message: &[u8]) -> Vec<u8> {
         let reply = match decode_request(Reader::new(message)) {
             Ok((target, request)) if target == self.id => self
@@ -77,7 +79,7 @@ impl Receiver {
                 .await
                 .unwrap_or_else(|stopped| RaftReply::Refused(stopped.to_string())),
             Ok((target, _)) => RaftReply::Refused(format!(
-                "the voter {target} is gone: its metadata directory was replaced by that of voter {}",
+                "voter {target} no longer exists: its metadata directory was replaced and now has raft id {}",
                 self.id
             )),
             Err(error) => RaftReply::Refused(format!("the request cannot be read: {error}")),
@@ -106,12 +108,13 @@ impl Receiver {
             }
             RaftRequest::Snapshot(part) => match self.receive_part(part).await? {
                 Ok(vote) => RaftReply::Snapshot(vote),
-                Err(error) => RaftReply::Refused(format!("the snapshot cannot be taken: {error}")),
+                Err(error) => RaftReply::Refused(format!("cannot receive the snapshot: {error}")),
             },
         })
     }
 
-    /// Takes the next part, and installs the snapshot after the last one. Returns this node's vote.
+    /// Stores a snapshot part and installs the snapshot after the last part. Returns this node's
+    /// vote.
     async fn receive_part(
         &self,
         part: SnapshotPart,
@@ -123,7 +126,7 @@ impl Receiver {
         }
         let (vote, is_last) = (part.vote, part.is_last());
         let meta = part.meta.clone();
-        if let Err(error) = incoming.take(part).await {
+        if let Err(error) = incoming.append(part).await {
             return Ok(Err(error));
         }
         if !is_last {
@@ -140,7 +143,8 @@ impl Receiver {
 }
 
 impl Receiver {
-    /// Reads the snapshot once: openraft would stop the node for a damaged one.
+    /// Validates the snapshot before installation. openraft would stop the node if the snapshot
+    /// were corrupt.
     async fn check(&self, path: &Path) -> io::Result<SnapshotFile> {
         let (path, cluster_id) = (path.to_path_buf(), Arc::clone(&self.cluster_id));
         let check = move || {
@@ -160,7 +164,7 @@ impl SnapshotPart {
     }
 }
 
-/// The answer to a raft message that is not handled.
+/// Encodes the response that rejects a raft message.
 pub(crate) fn refuse(reason: &str) -> Vec<u8> {
     encoded(&RaftReply::Refused(reason.to_owned()))
 }
@@ -172,12 +176,12 @@ fn encoded(reply: &RaftReply) -> Vec<u8> {
 }
 
 impl Incoming {
-    async fn take(&mut self, part: SnapshotPart) -> io::Result<()> {
+    async fn append(&mut self, part: SnapshotPart) -> io::Result<()> {
         let key = (part.vote, part.meta, part.position);
         if part.position > 0 && self.current.as_ref() != Some(&key) {
             return Err(io::Error::other("its parts arrived out of order"));
         }
-        // If this fails, the sender begins again.
+        // If the write fails, the sender restarts the transfer.
         self.current = None;
         let (path, len) = (self.path.clone(), part.bytes.len() as u64);
         let write = move || write_at_end(&path, part.position == 0, &part.bytes);

@@ -1,7 +1,7 @@
-//! Makes a snapshot that begins a new quorum, out of the snapshot and the log of one voter.
+//! Builds the first snapshot of a new quorum from the snapshot and log of a surviving voter.
 //!
-//! **Crash safety.** The new snapshot is written first, and is newer than the log. A recovery that was interrupted is done
-//! again by the next one. The old log is kept as `replaced-…`.
+//! **Crash safety.** The new snapshot is written first and is newer than the log. An interrupted
+//! recovery can simply be run again. The old log is kept as `replaced-…`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -18,18 +18,18 @@ use crate::raft::snapshot::{self, SnapshotStore};
 use crate::raft::types::{LeaderId, LogId, Membership, SnapshotMeta, StoredMembership, Vote};
 use crate::record::{GenerationRecord, Record};
 
-/// What a recovery found.
+/// A summary of the recovered metadata.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Recovered {
-    /// Offset of the last entry of the metadata log that was kept.
+    /// The offset of the last recovered log entry.
     pub offset: i64,
-    /// Topics that are known.
+    /// The number of recovered topics.
     pub topics: usize,
-    /// How often this cluster has been recovered.
+    /// How many times this cluster has been recovered.
     pub generation: u64,
 }
 
-/// Makes `raft_id` the only voter of a new quorum that continues with everything in the folder `dir`.
+/// Makes `raft_id` the only voter of a new quorum that starts with all metadata in `dir`.
 pub(crate) async fn recover(
     dir: &Path,
     cluster_id: &str,
@@ -80,7 +80,7 @@ pub(crate) async fn recover(
     })
 }
 
-/// Makes an empty log whose vote is not older than the snapshot.
+/// Creates an empty log whose vote is at least as new as the snapshot.
 async fn begin_log(log: &Path, leader_id: LeaderId) -> Result<(), OpenError> {
     fs::create_dir_all(log).map_err(OpenError::io("create", log))?;
     let mut store = LogStore::open(log, LogStoreOptions::default(), None)?;
@@ -110,7 +110,7 @@ fn replay(
     for entry in entries {
         if let EntryPayload::Normal(batch) = &entry.payload {
             let mut delta = Delta::new(&image);
-            // One that does not fit is skipped, as the voters did.
+            // Skip an inconsistent entry, as the voters did.
             let _ = delta.replay_all(&batch.0);
             image = delta.finish(image.offset(), entry.log_id.leader_id.term);
         }

@@ -1,7 +1,7 @@
-//! Snapshots: one checksummed file that holds the records of an image.
+//! Reads and writes metadata snapshots, which are checksummed files with the records of an image.
 //!
-//! Written as `.tmp`, synced, renamed, folder synced; older ones are removed after that. See
-//! `docs/formats/metadata-snapshot.md`.
+//! A snapshot is written to a `.tmp` file, synced and renamed. The previous snapshot is removed
+//! only after the directory is synced. See `docs/formats/metadata-snapshot.md`.
 
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -29,11 +29,11 @@ const MAGIC: [u8; 8] = *b"STRLMSNP";
 const META: u8 = 16;
 const RECORDS: u8 = 17;
 const END: u8 = 18;
-/// Records are put together into frames of about this many bytes.
+/// Records are grouped into frames of about this many bytes.
 const FRAME_BYTES: usize = 64 * 1024;
 
-/// A snapshot that can be read, here or on its way to another node. It stays readable when a newer one
-/// takes its place.
+/// An open snapshot file, for local reads or for sending to another node. It stays readable after a
+/// newer snapshot replaces it.
 #[derive(Debug, Clone)]
 pub(crate) struct SnapshotFile {
     file: Arc<File>,
@@ -61,7 +61,7 @@ impl SnapshotFile {
     }
 }
 
-/// The folder of snapshots: it holds one, or none.
+/// The snapshot directory, which holds at most one current snapshot.
 #[derive(Debug)]
 pub(crate) struct SnapshotStore {
     dir: PathBuf,
@@ -69,7 +69,7 @@ pub(crate) struct SnapshotStore {
 }
 
 impl SnapshotStore {
-    /// Opens the folder and reads the snapshot in it, if there is one.
+    /// Opens the directory and reads the newest snapshot, if any.
     pub(crate) fn open(
         dir: &Path,
         cluster_id: &str,
@@ -85,7 +85,8 @@ impl SnapshotStore {
                 _ => {}
             }
         }
-        // Names sort by offset. An older one is left if a crash came before its removal.
+        // File names sort by offset. An older snapshot remains if the node crashed before removing
+        // it.
         paths.sort();
         let found = match paths.last() {
             None => None,
@@ -105,7 +106,7 @@ impl SnapshotStore {
         Ok((store, found.map(|(meta, image, _)| (meta, image))))
     }
 
-    /// The current snapshot.
+    /// Opens the current snapshot, if any.
     pub(crate) fn current(&self) -> io::Result<Option<(SnapshotMeta, SnapshotFile)>> {
         match &*self.current.lock() {
             None => Ok(None),
@@ -113,7 +114,7 @@ impl SnapshotStore {
         }
     }
 
-    /// Makes `bytes` the current snapshot, unless a newer one came first. Blocks on the disk.
+    /// Stores `bytes` as the current snapshot unless a newer snapshot exists. Blocks on disk I/O.
     pub(crate) fn put(&self, meta: &SnapshotMeta, bytes: &[u8]) -> io::Result<SnapshotFile> {
         let (index, term) = meta
             .last_log_id
@@ -146,14 +147,14 @@ impl SnapshotStore {
             && old != path
             && let Err(error) = fs::remove_file(&old)
         {
-            // The next start takes the newest.
-            tracing::warn!(path = %old.display(), %error, "an old metadata snapshot stays");
+            // This is harmless, because startup uses the newest snapshot.
+            tracing::warn!(path = %old.display(), %error, "cannot remove an old metadata snapshot; it is no longer used and can be deleted");
         }
         Ok(written)
     }
 }
 
-/// The bytes of a snapshot of `image`.
+/// Encodes `image` as a snapshot.
 pub(crate) fn encode(meta: &SnapshotMeta, image: &Image) -> Vec<u8> {
     let number = meta.last_log_id.map_or(0, |id| id.index);
     let mut out = FileHeader {
@@ -202,7 +203,8 @@ pub(crate) fn encode(meta: &SnapshotMeta, image: &Image) -> Vec<u8> {
     out
 }
 
-/// Reads a snapshot; `path` is for messages. A snapshot of another cluster is refused.
+/// Decodes a snapshot and rejects it if it belongs to another cluster. `path` is only used in error
+/// messages.
 pub(crate) fn decode(
     bytes: &[u8],
     path: &Path,
@@ -231,7 +233,7 @@ pub(crate) fn decode(
     Ok((head.meta, delta.finish(head.offset, head.epoch)))
 }
 
-/// Replays the frames of records up to the last frame, which says how many records there are.
+/// Replays the record frames and checks the record count in the final frame.
 fn decode_body(frames: &mut Frames<'_>, mut delta: Delta) -> Result<Delta, OpenError> {
     let path = frames.path;
     let mut count = 0_u64;
@@ -295,7 +297,7 @@ struct Frames<'a> {
 }
 
 impl<'a> Frames<'a> {
-    /// The next frame and its place.
+    /// Returns the next frame and its position in the file.
     fn next(&mut self) -> Result<(u64, Frame<'a>), OpenError> {
         let place = self.at as u64;
         let reason = match parse_frame(self.bytes.get(self.at..).unwrap_or_default()) {

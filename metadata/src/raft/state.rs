@@ -1,4 +1,4 @@
-//! What the members of the quorum know of each other (DescribeQuorum).
+//! The quorum state that DescribeQuorum reports.
 
 use std::time::Duration;
 
@@ -8,12 +8,12 @@ use strandline_types::{BrokerId, VoterAddress};
 
 use crate::raft::RaftNode;
 
-/// The members of the metadata quorum, as one of them knows them.
+/// One member's view of the metadata quorum.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct QuorumState {
-    /// Who leads, if that is known.
+    /// The leader, if known.
     pub leader: Option<BrokerId>,
-    /// Number of the leadership.
+    /// The current raft term.
     pub epoch: u64,
     /// Offset of the last committed entry, -1 for none.
     pub committed: i64,
@@ -24,22 +24,24 @@ pub struct QuorumState {
 /// A member of the metadata quorum.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct QuorumVoter {
-    /// Its `node.id`; `None` for a voter that has always been alone.
+    /// The member's `node.id`, or `None` for a standalone voter.
     pub node_id: Option<BrokerId>,
-    /// Id of its metadata directory in the quorum.
+    /// The raft id of the member's metadata directory.
     pub raft_id: u64,
-    /// `host:port` of its controller listener, if it has one.
+    /// The `host:port` of the member's controller listener, if any.
     pub address: Option<String>,
-    /// False while it only receives the log.
+    /// `false` for a learner, which only replicates the log.
     pub votes: bool,
-    /// Offset of the last entry on its disk; only the leader knows it.
+    /// The offset of the last entry on the member's disk. Only the leader knows this for other
+    /// members.
     pub last_entry: Option<i64>,
-    /// How long ago it answered the leader; only the leader knows it.
+    /// The time since the member last responded to the leader. Only the leader knows this for other
+    /// members.
     pub heard_ago: Option<Duration>,
 }
 
 impl RaftNode {
-    /// The members of the quorum, as this node knows them.
+    /// Returns this node's view of the quorum.
     pub(crate) fn state(&self) -> QuorumState {
         let metrics = self.raft.metrics().borrow_watched().clone();
         let offset = |index: u64| i64::try_from(index).unwrap_or(i64::MAX);

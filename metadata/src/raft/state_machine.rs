@@ -1,7 +1,7 @@
 //! Applies committed records to the image and publishes it.
 //!
-//! The image lives in memory; it is durable as snapshot plus log. A responder hears of an entry only
-//! after the image with it is published (M-8).
+//! The image is kept in memory and can be rebuilt from the snapshot and the log. A write is
+//! acknowledged only after an image that contains it is published (M-8).
 
 use std::io;
 use std::sync::Arc;
@@ -22,7 +22,7 @@ use crate::raft::types::{Applied, LogId, RecordBatch, SnapshotMeta, StoredMember
 
 type Snapshot = openraft::type_config::alias::SnapshotOf<TypeConfig, SnapshotFile>;
 
-/// Where the newest image is published.
+/// Holds the latest image and notifies subscribers.
 #[derive(Debug, Clone)]
 pub(crate) struct Published {
     current: Arc<ArcSwap<Image>>,
@@ -64,7 +64,7 @@ pub(crate) struct StateMachine {
 }
 
 impl StateMachine {
-    /// Continues from a snapshot, or from the empty image.
+    /// Creates a state machine from a snapshot, or from the empty image if there is no snapshot.
     pub(crate) fn new(
         cluster_id: &str,
         snapshots: SnapshotStore,
@@ -83,12 +83,12 @@ impl StateMachine {
         }
     }
 
-    /// Measures the waits between attempts to write a snapshot with this clock.
+    /// Sets the clock for the backoff between snapshot attempts.
     pub(crate) fn with_clock(self, clock: Clock) -> Self {
         Self { clock, ..self }
     }
 
-    /// Index of the last entry in the image.
+    /// Returns the index of the last applied entry.
     pub(crate) fn last_index(&self) -> Option<u64> {
         self.last_applied.map(|id| id.index)
     }
@@ -166,7 +166,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
                 snapshot::decode(&bytes, data.path(), &cluster_id).map_err(io::Error::other)?;
             if found != expected {
                 return Err(io::Error::other(
-                    "the snapshot is not the one that was announced",
+                    "the snapshot's log id or membership differs from the request",
                 ));
             }
             snapshots.put(&found, &bytes)?;
@@ -186,16 +186,18 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     }
 }
 
-/// Applies the records of an entry. An entry that does not fit is skipped, by every node alike as their images are equal: an
-/// error would stop all voters, and stop them again at each restart.
+/// Applies the records of an entry, or skips the entry if it is inconsistent with the image.
+///
+/// All nodes have the same image, so they all skip the same entries. A fatal error would stop every
+/// voter, and would do so again after each restart.
 fn apply_batch(delta: &mut Delta, batch: &RecordBatch, log_id: LogId) -> Applied {
     delta.replay_all(&batch.0).map_err(|error| {
-        tracing::error!(%log_id, %error, "skipped a metadata entry that does not fit");
-        format!("the change does not fit the metadata: {error}")
+        tracing::error!(%log_id, %error, "skipped a metadata entry that is inconsistent with the current metadata");
+        format!("the change is inconsistent with the current metadata: {error}")
     })
 }
 
-/// Writes a snapshot of an image that no longer changes, beside the state machine.
+/// Writes a snapshot of an immutable image while the state machine keeps running.
 #[derive(Debug)]
 pub(crate) struct SnapshotBuilder {
     meta: SnapshotMeta,
@@ -207,7 +209,8 @@ pub(crate) struct SnapshotBuilder {
 impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuilder {
     type SnapshotData = SnapshotFile;
 
-    /// Tries until it is written: an error would end the node, whose log can go on without.
+    /// Retries until the snapshot is written. An error would stop the node, although the log works
+    /// without a new snapshot.
     async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
         let mut wait = FIRST_SNAPSHOT_WAIT;
         loop {
@@ -223,7 +226,7 @@ impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuilder {
     }
 }
 
-/// Waits after a snapshot that could not be written; doubled each time.
+/// The initial backoff after a failed snapshot. It doubles after each failure.
 const FIRST_SNAPSHOT_WAIT: Duration = Duration::from_secs(1);
 const LONGEST_SNAPSHOT_WAIT: Duration = Duration::from_secs(60);
 
@@ -233,7 +236,7 @@ impl SnapshotBuilder {
         let image = Arc::clone(&self.image);
         let snapshots = Arc::clone(&self.snapshots);
         blocking(move || {
-            // Better no snapshot than one that loses what the log still has.
+            // A broken image must not replace the log, which still has the correct data.
             invariants::check(&image).map_err(io::Error::other)?;
             let bytes = snapshot::encode(&meta, &image);
             let snapshot = snapshots.put(&meta, &bytes)?;

@@ -1,6 +1,6 @@
-//! openraft's type parameters, fixed once.
+//! The openraft type configuration and its type aliases.
 
-// The macro of openraft names its own re-export of the runtime, which is deprecated.
+// openraft's macro uses a deprecated re-export of the runtime.
 #![allow(deprecated)]
 
 use std::fmt;
@@ -34,11 +34,12 @@ impl From<RecordBatch> for Vec<u8> {
     }
 }
 
-/// What became of an entry: its records were applied, or none of them was, with the reason.
+/// The result of applying an entry. On error, none of its records were applied.
 pub(crate) type Applied = Result<(), String>;
 
 openraft::declare_raft_types!(
-    /// Our raft: an id belongs to a metadata directory, one leader per term is not forced.
+    /// The raft types. Node ids identify metadata directories. A leader is identified by its term
+    /// and its node id, because openraft allows successive leaders within one term.
     pub(crate) TypeConfig:
         D = RecordBatch,
         R = Applied,

@@ -1,8 +1,9 @@
-//! Which nodes vote: they join as learners, and become voters once they have the log.
+//! Quorum membership changes: nodes join as learners and become voters once they have caught up.
 //!
-//! **Consistency.** A quorum of two or four survives no more failures than one of one or three, and is easier to lose.
-//! So a new voter waits as a learner until there is another one, and a replaced disk takes the place of its node's
-//! previous one in the same change.
+//! **Consistency.** An even-sized quorum tolerates no more failures than a quorum with one voter
+//! fewer, and it has more voters that can fail. A new node therefore stays a learner until a second
+//! learner is ready. After a disk replacement, a single change swaps the node's old raft id for the
+//! new id.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -17,41 +18,41 @@ use crate::error::RequestError;
 use crate::raft::RaftNode;
 use crate::raft::types::{Membership, TypeConfig};
 
-/// A learner may vote when it lacks at most this many entries.
-const NEARLY: u64 = 100;
+/// A learner can be promoted if it lags by at most this many entries.
+const MAX_LEARNER_LAG: u64 = 100;
 
-/// How often a leader looks whether its learners have the log.
-const LOOK_AT_LEARNERS: Duration = Duration::from_millis(100);
+/// How often the leader checks whether learners have caught up.
+const LEARNER_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
-/// How long another voter may take to show that it runs.
+/// Timeout for probing a possible successor.
 const SUCCESSOR_TIMEOUT: Duration = Duration::from_millis(200);
 
-/// How long a leader that stops waits for its successor.
-const HAND_OVER: Duration = Duration::from_secs(2);
+/// How long a leader waits for the leadership transfer during shutdown.
+const HAND_OVER_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// A node that votes or will vote.
+/// A voter or learner.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Voter {
-    /// Id of its metadata directory.
+    /// The raft id of the member's metadata directory.
     pub(crate) raft_id: u64,
-    /// `id@host:port`; empty for a voter that has always been alone.
+    /// `id@host:port`, or empty for a standalone voter.
     pub(crate) address: String,
-    /// False while it only receives the log.
+    /// `false` for a learner, which only replicates the log.
     pub(crate) votes: bool,
-    /// It leads the quorum.
+    /// Whether this member is the leader.
     pub(crate) leads: bool,
-    /// Index of the last entry that the leader knows to be on its disk; only the leader knows.
+    /// The index of the last entry that the member has acknowledged. Only set on the leader.
     pub(crate) matched: Option<u64>,
 }
 
-/// The metadata directory of a voter lacks entries that it had: it was rolled back.
+/// The error for a voter whose metadata directory was rolled back and has lost entries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct LostEntries;
 
 type ChangeResult = Result<(), RequestError>;
 
 impl RaftNode {
-    /// The members of the quorum, as far as this node knows.
+    /// Returns the quorum members that this node knows.
     pub(crate) fn voters(&self) -> Vec<Voter> {
         let metrics = self.raft.metrics().borrow_watched().clone();
         let membership = metrics.membership_config.membership();
@@ -66,15 +67,17 @@ impl RaftNode {
         membership.nodes().map(voter).collect()
     }
 
-    /// True if this node is the only voter, as far as its log says.
+    /// Returns `true` if this node's log lists no other voter.
     pub(crate) fn votes_alone(&self) -> bool {
         let metrics = self.raft.metrics().borrow_watched().clone();
         let mut voters = metrics.membership_config.membership().voter_ids();
         voters.all(|id| id == metrics.id)
     }
 
-    /// Leader only: lets a known member continue, whose log ends with the entry `last`, and updates its address. `None`
-    /// if the raft id is no member's.
+    /// Readmits a known member and updates its address. Must be called on the leader.
+    ///
+    /// `last` is the index of the member's last entry. Returns `None` if no member has this raft
+    /// id.
     pub(crate) fn readmit<'a>(
         &'a self,
         raft_id: u64,
@@ -98,8 +101,8 @@ impl RaftNode {
         })
     }
 
-    /// Leader only: adds a node as a learner. [`Self::settle_voters`] makes it a voter. Learners that had the same
-    /// `node.id` are removed.
+    /// Adds a learner and removes older learners with the same `node.id`. Must be called on the
+    /// leader. [`Self::promote_learners`] later makes the learner a voter.
     pub(crate) fn add_learner<'a>(
         &'a self,
         raft_id: u64,
@@ -120,7 +123,8 @@ impl RaftNode {
         })
     }
 
-    /// Leader only: removes a voter or learner. Errors: there is none, or it is the last voter.
+    /// Removes a voter or learner. Must be called on the leader. Fails if there is no such member
+    /// or if it is the last voter.
     pub(crate) fn remove_voter(&self, id: i32, raft_id: u64) -> BoxFuture<'_, ChangeResult> {
         Box::pin(async move {
             let members = self.voters();
@@ -161,8 +165,9 @@ impl RaftNode {
         }
     }
 
-    /// Runs until the node is dropped by its owner: while this node leads, makes voters of learners that have the log.
-    pub(crate) fn settle_voters(&self) -> BoxFuture<'_, ()> {
+    /// Promotes learners that have caught up, whenever this node is the leader. Runs until
+    /// cancelled.
+    pub(crate) fn promote_learners(&self) -> BoxFuture<'_, ()> {
         Box::pin(async {
             loop {
                 let metrics = self.raft.metrics().borrow_watched().clone();
@@ -171,31 +176,34 @@ impl RaftNode {
                 let is_settled = membership.learner_ids().next().is_none()
                     && membership.get_joint_config().len() < 2;
                 if !leads || is_settled {
-                    self.metrics_beyond(&metrics).await;
+                    self.leader_or_members_changed(&metrics).await;
                     continue;
                 }
                 let ready = membership.learner_ids().filter(|id| {
                     matched(&metrics, *id).is_some_and(|index| {
-                        index + NEARLY >= metrics.last_log_index.unwrap_or_default()
+                        index + MAX_LEARNER_LAG >= metrics.last_log_index.unwrap_or_default()
                     })
                 });
                 if let Some(voters) = next_voters(membership, &ready.collect()) {
                     tracing::info!(?voters, "changing the voters of the metadata quorum");
                     let change = ChangeMembers::ReplaceAllVoters(voters);
                     if let Err(error) = self.change_members(change, false).await {
-                        tracing::warn!(%error, "the voters of the metadata quorum did not change, will try again");
+                        tracing::warn!(%error, "cannot change the voters of the metadata quorum; retrying");
                     }
                 }
                 let _ = self
                     .peers
                     .clock
-                    .timeout(LOOK_AT_LEARNERS, self.metrics_beyond(&metrics))
+                    .timeout(
+                        LEARNER_CHECK_INTERVAL,
+                        self.leader_or_members_changed(&metrics),
+                    )
                     .await;
             }
         })
     }
 
-    /// If this node leads, another voter takes over before it stops.
+    /// Transfers the leadership to another voter before shutdown, if this node is the leader.
     pub(crate) fn hand_over(&self) -> BoxFuture<'_, ()> {
         Box::pin(async {
             let metrics = self.raft.metrics().borrow_watched().clone();
@@ -208,7 +216,7 @@ impl RaftNode {
             if self.raft.trigger().transfer_leader(next).await.is_err() {
                 return;
             }
-            let wait = self.raft.wait(Some(HAND_OVER));
+            let wait = self.raft.wait(Some(HAND_OVER_TIMEOUT));
             let succeeded =
                 |m: &RaftMetrics<TypeConfig>| m.current_leader.is_some_and(|leader| leader != m.id);
             if wait
@@ -223,7 +231,7 @@ impl RaftNode {
 }
 
 impl RaftNode {
-    /// The running voter with the longest log.
+    /// Returns the running voter with the longest log, excluding this node.
     async fn successor(&self, own: u64) -> Option<u64> {
         let mut others = self.voters();
         others.retain(|voter| voter.votes && voter.raft_id != own);
@@ -248,11 +256,12 @@ fn node_id(address: &str) -> Option<i32> {
     address.split_once('@')?.0.parse().ok()
 }
 
-/// The voters that there should be, if they differ from those that there are. `ready` are learners that have the log.
+/// Returns the new set of voters, or `None` if no change is needed. `ready` holds the learners that
+/// have caught up.
 fn next_voters(membership: &Membership, ready: &BTreeSet<u64>) -> Option<BTreeSet<u64>> {
     let node = |id: &u64| membership.get_node(id).and_then(|node| node_id(&node.addr));
     let configs = membership.get_joint_config();
-    // The last one is where an unfinished change leads to.
+    // During an unfinished membership change, the last config is the target.
     let current = configs.last()?.clone();
     let replaces = |new: &u64, old: &u64| node(new).is_some() && node(new) == node(old);
     let mut voters: BTreeSet<u64> = current
@@ -260,15 +269,15 @@ fn next_voters(membership: &Membership, ready: &BTreeSet<u64>) -> Option<BTreeSe
         .filter(|old| !ready.iter().any(|new| new != *old && replaces(new, old)))
         .copied()
         .collect();
-    let (mut instead, mut additional) = (Vec::new(), Vec::new());
+    let (mut replacements, mut additional) = (Vec::new(), Vec::new());
     for new in ready {
         if current.iter().any(|old| replaces(new, old)) {
-            instead.push(*new);
+            replacements.push(*new);
         } else {
             additional.push(*new);
         }
     }
-    voters.extend(instead);
+    voters.extend(replacements);
     if (voters.len() + additional.len()).is_multiple_of(2) {
         additional.pop();
     }

@@ -1,12 +1,16 @@
 //! The write-ahead log: checksummed frames in numbered files, one writer thread, group commit.
 //!
-//! It knows files and frames, not raft. Positions are given out by [`Wal`]'s owner in the order in
-//! which it calls, so that a frame's place is known before it is written.
+//! This module is independent of raft. The owner of the [`Wal`] assigns positions in call order, so
+//! a frame's position is known before the frame is written.
 //!
-//! **Crash safety.** A frame counts once `fdatasync` has returned for it. Each frame says up to which
-//! frame the log was synced when it was written: so a damaged frame is either the torn end of the last
-//! group (nothing after it claims that it was synced: cut off), or damage to what was durable (refused).
-//! A file is synced as a whole before the next one is created.
+//! **Crash safety.** A frame is durable once `fdatasync` has returned. Each frame stores the number
+//! of the last frame that was synced when it was written. Recovery uses this to classify a damaged
+//! frame:
+//!
+//! - If a later frame shows that it was synced, durable data is corrupt and recovery fails.
+//! - Otherwise it is a torn write in the last group, and recovery truncates the log there.
+//!
+//! Each file is fully synced before the next file is created.
 
 mod file;
 mod frame;

@@ -1,8 +1,9 @@
-//! Bytes of metadata records: type, version, length, fields. See `docs/formats/metadata-log.md`.
+//! Encodes and decodes metadata records as type, version, length and fields. See
+//! `docs/formats/metadata-log.md`.
 //!
-//! A type number is Kafka's API key of the record where Kafka has the record, 1000 and above is ours.
-//! A record that is newer than this code is refused, never skipped: a node that skips a record has
-//! another image than the rest of the cluster.
+//! Records that exist in Kafka use Kafka's API key as their type id. Strandline's own types start
+//! at 1000. A record that is too new for this version is an error. Skipping it would make this
+//! node's image differ from the rest of the cluster.
 
 mod partition;
 
@@ -16,7 +17,7 @@ use crate::record::{
     SupportedFeature, TopicRecord, UnregisterBrokerRecord,
 };
 
-/// Number, newest version and name of a record type.
+/// The id, newest version and name of a record type.
 pub(super) struct Kind {
     id: u64,
     newest: u64,
@@ -125,7 +126,8 @@ pub(super) fn kind_of(record: &Record) -> Kind {
     }
 }
 
-/// The oldest version that has everything in the record, so that older nodes can read what they know.
+/// Returns the oldest version that can represent the record, so that older nodes can read it where
+/// possible.
 fn version_of(record: &Record) -> u64 {
     match record {
         Record::Partition(it) => partition::version(it),
@@ -134,7 +136,7 @@ fn version_of(record: &Record) -> u64 {
     }
 }
 
-/// Bytes of a list of records, without a count: they end where the input ends.
+/// Encodes a list of records. No count is stored, so the list ends where the input ends.
 pub(crate) fn encode_records(records: &[Record]) -> Vec<u8> {
     let mut out = Writer::default();
     for record in records {
@@ -153,7 +155,7 @@ pub(crate) fn encode_record(record: &Record, out: &mut Writer) {
     out.bytes(&fields.out);
 }
 
-/// Reads what [`encode_records`] wrote.
+/// Decodes the output of [`encode_records`].
 pub(crate) fn decode_records(bytes: &[u8]) -> Result<Vec<Record>, DecodeError> {
     let mut reader = Reader::new(bytes);
     let mut records = Vec::new();

@@ -19,8 +19,8 @@ use crate::record::{
 
 pub(crate) const CLUSTER: &str = "AAAAAAAAAAAAAAAAAAAAAQ";
 
-/// Knows `number` (a number), `list` (a list, default `delete`) and refuses `number` below 0. Takes
-/// `fixed`, which is never stored.
+/// A validator that accepts `number` (not negative), `list` (default `delete`),
+/// `unclean.leader.election.enable` and `fixed`. It never stores `fixed`.
 #[derive(Debug)]
 pub(crate) struct Validator;
 
@@ -84,14 +84,14 @@ pub(crate) fn listener() -> Listener {
     }
 }
 
-/// Brokers 0 to `alive` - 1, and one fenced broker, 100.
+/// Returns an image with the live brokers `0..alive` and the fenced broker 100.
 pub(crate) fn brokers(alive: i32) -> Image {
     let mut records: Vec<_> = (0..alive).map(|id| register(id, false)).collect();
     records.push(register(100, true));
     apply(&Image::empty(CLUSTER), &records)
 }
 
-/// The image after one more entry.
+/// Applies `records` as one entry and checks the invariants.
 pub(crate) fn apply(image: &Image, records: &[Record]) -> Image {
     let mut delta = Delta::new(image);
     for record in records {
@@ -111,7 +111,7 @@ pub(crate) fn new_topic(name: &str, num_partitions: i32, replication_factor: i16
     }
 }
 
-/// `image` with one more topic.
+/// Returns `image` with `topic` added.
 pub(crate) fn with_topic(image: &Image, topic: NewTopic) -> Image {
     let request = CreateTopics {
         topics: vec![topic],
@@ -123,7 +123,7 @@ pub(crate) fn with_topic(image: &Image, topic: NewTopic) -> Image {
     apply(image, &records)
 }
 
-#[expect(clippy::too_many_lines, reason = "one case after the other")]
+#[expect(clippy::too_many_lines, reason = "a flat list of cases")]
 pub(crate) fn any_record() -> impl Strategy<Value = Record> {
     let broker = || (0_i32..1000).prop_map(BrokerId);
     let topic_id = || any::<u128>().prop_map(|id| TopicId(Uuid::from_u128(id)));

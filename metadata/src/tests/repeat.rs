@@ -1,7 +1,8 @@
-//! The controller repeats exactly: the same requests lead to the same records and replies, byte for byte.
+//! Tests that the controller is deterministic: the same requests produce identical records and
+//! replies.
 //!
-//! Every hash map has an order of its own, also within one process. If one of them decides the order of an output, two
-//! runs differ.
+//! Each hash map has its own iteration order, even within one process. Two runs differ if any
+//! output depends on that order.
 
 use std::fmt::{Debug, Write as _};
 
@@ -23,7 +24,7 @@ use crate::record::{ConfigResource, ConfigResourceType};
 
 #[derive(Debug, Clone)]
 enum Request {
-    /// Topics by number, with repetitions.
+    /// Creates the topics with these numbers, which may include duplicates.
     Create(Vec<u8>),
     Delete(Vec<u8>),
     Grow(Vec<u8>),

@@ -20,9 +20,9 @@ pub(crate) fn registration(id: i32, incarnation: u128) -> BrokerRegistration {
     }
 }
 
-// a restart is a new leadership, at the price of one record.
+// a restart bumps all leader epochs with one record.
 #[test]
-fn a_new_incarnation_fences_the_previous_one_and_leads_anew() {
+fn new_incarnation_fences_the_old_one_and_bumps_leader_epochs() {
     let image = with_topic(&brokers(1), new_topic("a", 3, 1));
     let (records, epoch) = register(&image, &registration(0, 77), &Validator).unwrap();
     assert_eq!(records.len(), 2);
@@ -39,7 +39,7 @@ fn a_new_incarnation_fences_the_previous_one_and_leads_anew() {
 }
 
 #[test]
-fn the_same_incarnation_again_keeps_its_epoch_and_its_leaderships() {
+fn repeated_registration_keeps_broker_and_leader_epochs() {
     let image = brokers(1);
     let (records, epoch) = register(&image, &registration(0, 77), &Validator).unwrap();
     let image = with_topic(&apply(&image, &records), new_topic("a", 1, 1));
@@ -59,7 +59,7 @@ fn the_same_incarnation_again_keeps_its_epoch_and_its_leaderships() {
 }
 
 #[test]
-fn epochs_grow_over_all_brokers() {
+fn broker_epochs_increase_across_brokers() {
     let mut image = brokers(0);
     let mut last = -1;
     for id in 0..5 {
@@ -72,7 +72,7 @@ fn epochs_grow_over_all_brokers() {
 }
 
 #[test]
-fn a_broker_that_remembers_a_greater_epoch_gets_one_above_it() {
+fn new_broker_epoch_exceeds_the_stored_epoch() {
     let image = brokers(1);
     let mut request = registration(0, 77);
     request.last_epoch = 500;
@@ -84,7 +84,7 @@ fn a_broker_that_remembers_a_greater_epoch_gets_one_above_it() {
 }
 
 #[test]
-fn leader_epochs_rise_by_as_much_as_was_asked() {
+fn leader_epochs_increase_by_the_requested_amount() {
     let image = with_topic(&brokers(1), new_topic("a", 2, 1));
     let (records, ()) = raise_leader_epochs(&image, BrokerId(0), 10, 5).unwrap();
     let image = apply(&image, &records);
@@ -143,7 +143,7 @@ fn bad_registrations_are_refused() {
 }
 
 #[test]
-fn brokers_use_one_bucket_or_move_on_to_its_copy() {
+fn only_a_copy_can_replace_the_cluster_bucket() {
     let bucket = |id, url: &str| BucketRecord {
         id: Uuid::from_u128(id),
         url: url.to_owned(),
@@ -168,7 +168,7 @@ fn brokers_use_one_bucket_or_move_on_to_its_copy() {
 }
 
 #[test]
-fn a_broker_that_is_alone_cannot_leave_the_data_behind() {
+fn single_broker_cannot_switch_buckets_once_topics_exist() {
     let bucket = |id| BucketRecord {
         id: Uuid::from_u128(id),
         url: format!("s3://b/{id}"),

@@ -70,7 +70,7 @@ fn duplicates_and_nulls_are_invalid_requests() {
 
 // D-41
 #[test]
-fn set_and_delete() {
+fn set_adds_an_override_and_delete_removes_it() {
     let set = alter_a(&image(), vec![change("number", ConfigOp::Set, Some("1"))]).unwrap();
     assert_eq!(value(&set, "number").as_deref(), Some("1"));
     let deleted = alter_a(&set, vec![change("number", ConfigOp::Delete, None)]).unwrap();
@@ -80,7 +80,7 @@ fn set_and_delete() {
 
 // D-41
 #[test]
-fn lists_grow_from_their_default_and_shrink() {
+fn append_and_subtract_edit_a_list_starting_from_its_default() {
     let append = |image: &Image, items| {
         alter_a(image, vec![change("list", ConfigOp::Append, Some(items))]).unwrap()
     };
@@ -121,7 +121,7 @@ fn the_legacy_request_replaces_all_overrides() {
 
 // D-42
 #[test]
-fn what_is_accepted_and_is_no_override_is_not_stored() {
+fn config_omitted_by_the_validator_is_not_stored() {
     let entry = |name: &str| (name.to_owned(), Some("1".to_owned()));
     let replace = ConfigAlteration::Replace(vec![entry("number"), entry("fixed")]);
     let (records, replies) = decide(&image(), vec![(ConfigResource::topic("a"), replace)]);
@@ -133,7 +133,7 @@ fn what_is_accepted_and_is_no_override_is_not_stored() {
 
 // D-43
 #[test]
-fn the_resulting_set_is_validated_and_one_failure_spares_the_others() {
+fn invalid_resource_does_not_fail_other_resources() {
     let image = with_topic(&image(), new_topic("b", 1, 1));
     let set =
         |value| ConfigAlteration::Incremental(vec![change("number", ConfigOp::Set, Some(value))]);
@@ -183,7 +183,7 @@ fn broker_configs_belong_to_a_registered_broker_or_to_all() {
 
 // D-45
 #[test]
-fn validate_only_changes_nothing_and_no_change_costs_no_record() {
+fn validate_only_and_unchanged_values_produce_no_records() {
     let set = ConfigAlteration::Incremental(vec![change("number", ConfigOp::Set, Some("1"))]);
     let resources = vec![(ConfigResource::topic("a"), set)];
     let request = AlterConfigs {

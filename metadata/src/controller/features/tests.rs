@@ -11,7 +11,7 @@ fn update_to(level: i16, allow_downgrade: bool) -> FeatureUpdate {
 
 // D-61
 #[test]
-fn a_level_must_be_supported_by_all_and_not_fall_unasked() {
+fn unsupported_levels_and_implicit_downgrades_are_rejected() {
     let image = brokers(2);
     let (records, ()) = update(&image, &[update_to(3, false)], false).unwrap();
     let image = apply(&image, &records);

@@ -13,7 +13,7 @@ fn ids(ids: &[i32]) -> BrokerList {
     ids.iter().copied().map(BrokerId).collect()
 }
 
-/// Three brokers and a topic with one partition that all three have.
+/// Returns an image with three brokers and one partition that is replicated on all of them.
 fn image() -> Image {
     with_topic(&brokers(3), new_topic("a", 1, 3))
 }
@@ -26,7 +26,7 @@ fn epoch(image: &Image, id: BrokerId) -> i64 {
     image.cluster().broker(id).unwrap().epoch
 }
 
-/// The image after the broker was fenced.
+/// Returns the image after fencing the broker.
 fn fenced(image: &Image, id: BrokerId) -> Image {
     let (records, ()) = fence(image, id, epoch(image, id), &Validator).unwrap();
     apply(image, &records)
@@ -46,7 +46,7 @@ fn the_next_replica_leads_when_a_broker_is_gone_or_stops() {
     );
     let (records, ()) = begin_stop(&before, leader, epoch(&before, leader), &Validator).unwrap();
     assert_eq!(partition(&apply(&before, &records)), next);
-    // Another one leaves: it has everything, and may lead later.
+    // The second leader leaves. It has all committed records, so it stays eligible.
     let second = next.leader.unwrap();
     let last = fenced(&after, second);
     assert_eq!(partition(&last).eligible(), [second]);
@@ -60,7 +60,7 @@ fn a_broker_that_may_lack_records_is_not_in_sync() {
     let (records, _) = register(&before, &request, &Validator).unwrap();
     let after = apply(&before, &records);
     assert!(!partition(&after).isr.contains(&leader));
-    // One that has everything continues as the leader, in a new leadership.
+    // A broker that lost no records remains leader with a new leader epoch.
     let topic_id = before.topics().by_name("a").unwrap().id();
     request.vouches_for = vec![(topic_id, vec![0])];
     let (records, _) = register(&before, &request, &Validator).unwrap();
@@ -73,7 +73,7 @@ fn a_broker_that_may_lack_records_is_not_in_sync() {
 }
 
 #[test]
-fn a_replica_on_a_failed_disk_leads_no_more() {
+fn replica_on_a_failed_disk_loses_leadership() {
     let before = image();
     let leader = partition(&before).leader.unwrap();
     let topic_id = before.topics().by_name("a").unwrap().id();
@@ -82,7 +82,8 @@ fn a_replica_on_a_failed_disk_leads_no_more() {
     let after = apply(&before, &records);
     let next = partition(&after);
     assert!(next.leader.is_some_and(|next| next != leader) && !next.isr.contains(&leader));
-    // The replica has fetched since, and the leader may be proposing it for the ISR.
+    // A repeated report bumps the leader epoch, because the leader may be proposing the replica for
+    // the ISR again.
     let (records, ()) = give_up(&after, failed, &[(topic_id, 0)]).unwrap();
     let again = apply(&after, &records);
     assert_eq!(partition(&again).state(), next.state());
@@ -106,7 +107,7 @@ fn the_last_replica_leads_again_when_it_returns() {
     }
     let last = BrokerId(2);
     assert_eq!(partition(&now).leader, Some(last));
-    // An eligible one returns first.
+    // An eligible replica returns first.
     let first = partition(&now).eligible()[0];
     let (records, ()) = unfence(&now, first, epoch(&now, first), &Validator).unwrap();
     let now = apply(&now, &records);
@@ -125,7 +126,7 @@ fn an_unclean_election_takes_place_when_it_is_allowed() {
     for id in [0, 1, 2] {
         now = fenced(&now, BrokerId(id));
     }
-    // It returns without its records.
+    // Broker 0 returns without its records.
     let (records, _) = register(&now, &registration(0, 99), &Validator).unwrap();
     let now = apply(&now, &records);
     assert_eq!(partition(&now).leader, Some(BrokerId(2)));
@@ -145,7 +146,7 @@ fn an_unclean_election_takes_place_when_it_is_allowed() {
 
 //
 #[test]
-fn a_leader_changes_the_isr_of_the_state_that_it_knows() {
+fn isr_change_requires_the_leader_and_current_epochs() {
     let before = image();
     let leader = partition(&before).leader.unwrap();
     let other = BrokerId((leader.0 + 1) % 3);
@@ -157,7 +158,7 @@ fn a_leader_changes_the_isr_of_the_state_that_it_knows() {
         members: vec![(leader, -1), (other, epoch(&before, other))],
         commits: true,
     };
-    let ask = |image: &Image, from: BrokerId, proposal: &AlterPartition| {
+    let propose = |image: &Image, from: BrokerId, proposal: &AlterPartition| {
         alter(
             image,
             (from, epoch(image, from)),
@@ -165,18 +166,18 @@ fn a_leader_changes_the_isr_of_the_state_that_it_knows() {
         )
         .unwrap()
     };
-    let (records, accepted) = ask(&before, leader, &proposal);
+    let (records, accepted) = propose(&before, leader, &proposal);
     let after = apply(&before, &records);
     assert_eq!((accepted, partition(&after).isr.len()), (vec![true], 2));
-    // Once more, and from a broker that does not lead.
-    assert_eq!(ask(&after, leader, &proposal), (vec![], vec![false]));
-    assert_eq!(ask(&before, other, &proposal), (vec![], vec![false]));
+    // A repeated proposal is rejected, and so is a proposal from a follower.
+    assert_eq!(propose(&after, leader, &proposal), (vec![], vec![false]));
+    assert_eq!(propose(&before, other, &proposal), (vec![], vec![false]));
 }
 
 #[test]
-fn the_longest_log_continues_when_all_may_have_lost_records() {
+fn longest_log_is_elected_when_all_replicas_may_have_lost_records() {
     let mut now = image();
-    // Their power was cut at the same time.
+    // All brokers lose power at the same time.
     for id in [0, 1, 2] {
         now = fenced(&now, BrokerId(id));
     }
@@ -204,7 +205,7 @@ fn the_longest_log_continues_when_all_may_have_lost_records() {
         awaited.into_iter().map(|id| id.0).collect::<Vec<_>>()
     };
     assert_eq!(waits_for(&ends[..2]), [2]);
-    // What it said in an earlier run, or of an earlier state.
+    // Reports with an old broker epoch or partition epoch are ignored.
     let mut old = ends.clone();
     old[2].1 -= 1;
     old[1].2.partition_epoch -= 1;

@@ -3,7 +3,7 @@ use crate::tests::fixtures::{apply, brokers};
 
 // T-5
 #[test]
-fn blocks_follow_each_other_and_need_the_current_broker_epoch() {
+fn blocks_are_consecutive_and_need_the_current_broker_epoch() {
     let mut image = brokers(1);
     for block in 0..3 {
         let (records, reply) = allocate(&image, BrokerId(0), 10, 0).unwrap();

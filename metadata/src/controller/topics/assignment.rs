@@ -1,4 +1,4 @@
-//! Which brokers hold the partitions of a request. Rules: D-6, D-7, D-11, A-26.
+//! Computes and validates replica assignments for new partitions. Rules: D-6, D-7, D-11, A-26.
 
 use strandline_types::TopicId;
 
@@ -9,13 +9,13 @@ use crate::image::Image;
 use crate::record::{PartitionRecord, Record};
 use strandline_types::BrokerList;
 
-/// D-7.
+/// Assigns replicas automatically (D-7).
 pub(super) fn auto_replicas(
     image: &Image,
     count: usize,
     factor: usize,
 ) -> Result<Vec<BrokerList>, RequestError> {
-    let (mut brokers, away): (Vec<_>, Vec<_>) = image
+    let (mut brokers, offline): (Vec<_>, Vec<_>) = image
         .cluster()
         .brokers()
         .partition(|broker| broker.is_alive());
@@ -23,9 +23,10 @@ pub(super) fn auto_replicas(
         let text = "no broker is alive".to_owned();
         return Err(RequestError::InvalidReplicationFactor(text));
     }
-    // Brokers that are away catch up when they are back. Each partition also has all that are here.
+    // If too few brokers are alive, place the remaining replicas on offline brokers. These replicas
+    // catch up when their brokers return.
     let missing = factor.saturating_sub(brokers.len());
-    brokers.extend(away.into_iter().take(missing));
+    brokers.extend(offline.into_iter().take(missing));
     brokers.sort_unstable_by_key(|broker| broker.id);
     let candidates = brokers
         .iter()
@@ -40,7 +41,7 @@ pub(super) fn auto_replicas(
     })
 }
 
-/// D-6 for each list.
+/// Validates a manual assignment (D-6).
 pub(super) fn check_assignments(
     image: &Image,
     assignments: &[BrokerList],
@@ -62,7 +63,7 @@ pub(super) fn check_assignments(
     Ok(())
 }
 
-/// D-6 for one list. `what` names it in the error.
+/// Validates one replica list (D-6). `what` describes the list in the error message.
 pub(crate) fn check_replicas(
     image: &Image,
     replicas: &BrokerList,
@@ -80,8 +81,8 @@ pub(crate) fn check_replicas(
     Err(RequestError::InvalidReplicaAssignment(text))
 }
 
-/// D-11.
-pub(crate) fn check_room(needed: usize, room: usize) -> Result<(), RequestError> {
+/// Checks that the request stays within the record limit (D-11).
+pub(crate) fn check_record_limit(needed: usize, room: usize) -> Result<(), RequestError> {
     if needed <= room {
         return Ok(());
     }
@@ -90,7 +91,8 @@ pub(crate) fn check_room(needed: usize, room: usize) -> Result<(), RequestError>
     )))
 }
 
-/// Partitions from index `first` on. Fenced replicas are not in the ISR, the first other one leads.
+/// Returns the records for new partitions, starting at index `first`. The live replicas form the
+/// ISR, and the first of them is the leader.
 pub(super) fn new_partitions(
     image: &Image,
     topic_id: TopicId,

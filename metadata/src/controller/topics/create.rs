@@ -1,9 +1,9 @@
-//! CreateTopics. Rules: D-1…D-8, D-11…D-13.
+//! Controller logic for CreateTopics. Rules: D-1…D-8, D-11…D-13.
 
 use strandline_types::{TopicId, TopicName};
 
 use crate::controller::topics::assignment::{
-    auto_replicas, check_assignments, check_room, new_partitions,
+    auto_replicas, check_assignments, check_record_limit, new_partitions,
 };
 use crate::controller::topics::{
     CreateTopics, CreatedTopic, NewTopic, PerTopic, duplicate_topic, repeated,
@@ -15,7 +15,7 @@ use crate::image::{ConfigMap, Image};
 use crate::record::{ConfigRecord, ConfigResource, Record, TopicRecord};
 use strandline_types::BrokerList;
 
-/// Decides a CreateTopics request. `new_id` gives an id that was never used.
+/// Handles a CreateTopics request. `new_id` must return an id that was never used.
 pub(crate) fn create_topics(
     image: &Image,
     request: &CreateTopics,
@@ -34,7 +34,8 @@ pub(crate) fn create_topics(
         let room = MAX_RECORDS_PER_USER_OP - records.len();
         match create_topic(draft.image(), request, topic, room, validator, &mut new_id) {
             Ok((new, reply)) => {
-                // Later topics of the request collide with earlier ones (D-2), and see their load.
+                // Later topics in the request must see this topic, for name collisions (D-2) and
+                // for replica placement.
                 for record in &new {
                     draft
                         .replay(record)
@@ -43,7 +44,7 @@ pub(crate) fn create_topics(
                 records.extend(new);
                 replies.push(Ok(reply));
             }
-            // D-11 is about the whole request.
+            // Exceeding the record limit fails the whole request (D-11).
             Err(error @ RequestError::PolicyViolation(_)) => return Err(error),
             Err(error) => replies.push(Err(error)),
         }
@@ -105,7 +106,7 @@ fn create_topic(
     Ok((records, reply))
 }
 
-/// The topic, if this request has created it already.
+/// Returns the topic if an earlier attempt of this request created it.
 fn created_before(image: &Image, topic: &NewTopic) -> Option<CreatedTopic> {
     let found = image.topics().by_name(&topic.name)?;
     (found.id() == topic.id).then(|| CreatedTopic {
@@ -176,11 +177,11 @@ fn new_replicas(
         )));
     }
     let count = usize::try_from(partitions).unwrap_or(usize::MAX);
-    check_room(count, room)?;
+    check_record_limit(count, room)?;
     auto_replicas(image, count, usize::try_from(factor).unwrap_or(0))
 }
 
-/// D-5, D-6.
+/// Validates a manual assignment and returns it in partition order (D-5, D-6).
 fn manual_replicas(
     image: &Image,
     topic: &NewTopic,
@@ -192,7 +193,7 @@ fn manual_replicas(
                 .to_owned(),
         ));
     }
-    check_room(topic.assignments.len(), room)?;
+    check_record_limit(topic.assignments.len(), room)?;
     let mut by_partition: Vec<Option<BrokerList>> = vec![None; topic.assignments.len()];
     for (partition, brokers) in &topic.assignments {
         let slot = usize::try_from(*partition)

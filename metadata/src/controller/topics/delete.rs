@@ -1,4 +1,4 @@
-//! DeleteTopics.
+//! Controller logic for DeleteTopics.
 
 use crate::controller::Decision;
 use crate::controller::topics::{
@@ -7,7 +7,7 @@ use crate::controller::topics::{
 use crate::image::Image;
 use crate::record::{Record, RemoveTopicRecord};
 
-/// Decides a DeleteTopics request (9.3).
+/// Handles a DeleteTopics request (9.3).
 pub(crate) fn delete_topics(
     image: &Image,
     topics: &[TopicRef],

@@ -1,9 +1,9 @@
-//! CreatePartitions.
+//! Controller logic for CreatePartitions.
 
 use strandline_types::{CONSUMER_OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC};
 
 use crate::controller::topics::assignment::{
-    auto_replicas, check_assignments, check_room, new_partitions,
+    auto_replicas, check_assignments, check_record_limit, new_partitions,
 };
 use crate::controller::topics::{
     NewPartitions, PerTopic, TopicRef, duplicate_topic, find, repeated,
@@ -13,7 +13,7 @@ use crate::error::RequestError;
 use crate::image::Image;
 use crate::record::Record;
 
-/// Decides a CreatePartitions request (9.2).
+/// Handles a CreatePartitions request (9.2).
 pub(crate) fn create_partitions(
     image: &Image,
     topics: &[NewPartitions],
@@ -49,25 +49,25 @@ fn grow(image: &Image, new: &NewPartitions, room: usize) -> Result<Vec<Record>, 
         CONSUMER_OFFSETS_TOPIC | TRANSACTION_STATE_TOPIC
     ) {
         return Err(RequestError::InvalidPartitions(format!(
-            "topic '{}' keeps its number of partitions: groups and transactions are found by it",
+            "topic '{}' cannot get more partitions: the partition count maps groups and transactions to their coordinators",
             new.name
         )));
     }
     let current = i32::try_from(topic.partitions().len()).unwrap_or(i32::MAX);
     if new.count <= current {
         return Err(RequestError::InvalidPartitions(format!(
-            "topic '{}' has {current} partitions already; {} would not be more",
+            "topic '{}' already has {current} partitions: the requested count {} is not an increase",
             new.name, new.count
         )));
     }
     let added = usize::try_from(new.count - current).unwrap_or(usize::MAX);
-    check_room(added, room)?;
+    check_record_limit(added, room)?;
     let factor = topic.replication_factor();
     let replicas = match &new.assignments {
         None => auto_replicas(image, added, factor)?,
         Some(given) if given.len() != added => {
             return Err(RequestError::InvalidReplicaAssignment(format!(
-                "{} assignments for {added} new partitions",
+                "the request has {} assignments for {added} new partitions",
                 given.len()
             )));
         }

@@ -67,7 +67,7 @@ fn an_existing_topic_is_refused() {
 
 // 9.1
 #[test]
-fn a_name_given_twice_is_refused_both_times_and_the_others_are_created() {
+fn duplicate_names_are_rejected_without_failing_other_topics() {
     let topics = vec![
         new_topic("a", 1, 1),
         new_topic("b", 1, 1),
@@ -102,7 +102,7 @@ fn bad_configs_are_refused() {
 
 // D-5
 #[test]
-fn assignments_exclude_counts() {
+fn manual_assignment_with_explicit_counts_is_rejected() {
     for (partitions, factor) in [(1, -1), (-1, 1)] {
         let topic = NewTopic {
             num_partitions: partitions,
@@ -159,8 +159,8 @@ fn an_assignment_is_taken_as_given_and_fenced_replicas_are_not_in_the_isr() {
 
 // D-7
 #[test]
-fn a_replication_factor_needs_as_many_brokers() {
-    // Two are alive, and one is away.
+fn replication_factor_must_not_exceed_the_broker_count() {
+    // Two brokers are alive and one is fenced.
     assert!(decide(&brokers(2), vec![new_topic("a", 1, 3)])[0].is_ok());
     for factor in [0, -2, 4] {
         let error = refusal(&brokers(2), new_topic("a", 1, factor));
@@ -209,7 +209,7 @@ fn a_request_has_at_most_10000_records() {
 
 // D-12
 #[test]
-fn minus_one_is_the_default() {
+fn minus_one_selects_the_default_partition_count_and_factor() {
     let created = decide(&brokers(3), vec![new_topic("a", -1, -1)])
         .remove(0)
         .unwrap();
@@ -218,7 +218,7 @@ fn minus_one_is_the_default() {
 
 // D-13
 #[test]
-fn validate_only_checks_and_creates_nothing() {
+fn validate_only_reports_errors_without_creating_topics() {
     let image = brokers(1);
     let mut request = request(vec![new_topic("a", 1, 1), new_topic("b", 0, 1)]);
     request.validate_only = true;
@@ -285,7 +285,7 @@ fn a_topic_named_twice_is_not_deleted() {
     }
 }
 
-fn more(name: &str, count: i32, assignments: Option<&[&[i32]]>) -> NewPartitions {
+fn grow_to(name: &str, count: i32, assignments: Option<&[&[i32]]>) -> NewPartitions {
     let ids = |list: &&[i32]| list.iter().copied().map(BrokerId).collect();
     let assignments = assignments.map(|lists| lists.iter().map(ids).collect());
     NewPartitions {
@@ -297,22 +297,22 @@ fn more(name: &str, count: i32, assignments: Option<&[&[i32]]>) -> NewPartitions
 
 // 9.2
 #[test]
-fn a_topic_grows() {
+fn create_partitions_adds_partitions() {
     let image = with_topic(&brokers(2), new_topic("a", 2, 2));
-    let requests = [more("a", 4, Some(&[&[1, 0], &[0, 1]]))];
+    let requests = [grow_to("a", 4, Some(&[&[1, 0], &[0, 1]]))];
     let (records, replies) = create_partitions(&image, &requests, false).unwrap();
     assert_eq!(replies, [Ok(())]);
     let grown = apply(&image, &records);
     let partitions = grown.topics().by_name("a").unwrap().partitions();
     assert_eq!(partitions.len(), 4);
     assert_eq!(partitions[2].leader, Some(BrokerId(1)));
-    let (records, replies) = create_partitions(&image, &[more("a", 3, None)], true).unwrap();
+    let (records, replies) = create_partitions(&image, &[grow_to("a", 3, None)], true).unwrap();
     assert!(records.is_empty() && replies[0].is_ok());
 }
 
 // 9.2
 #[test]
-fn growth_is_checked() {
+fn invalid_create_partitions_requests_are_rejected() {
     let image = with_topic(&brokers(2), new_topic("a", 2, 1));
     let refusal = |request| {
         create_partitions(&image, &[request], false)
@@ -321,7 +321,7 @@ fn growth_is_checked() {
             .remove(0)
     };
     for count in [2, 1, 0, -1] {
-        let error = refusal(more("a", count, None));
+        let error = refusal(grow_to("a", count, None));
         assert!(
             matches!(error, Err(RequestError::InvalidPartitions(_))),
             "{count}"
@@ -329,31 +329,32 @@ fn growth_is_checked() {
     }
     let bad: [&[&[i32]]; 4] = [&[], &[&[0], &[1]], &[&[7]], &[&[0, 1]]];
     for lists in bad {
-        let error = refusal(more("a", 3, Some(lists)));
+        let error = refusal(grow_to("a", 3, Some(lists)));
         assert!(
             matches!(error, Err(RequestError::InvalidReplicaAssignment(_))),
             "{lists:?}"
         );
     }
-    let unknown = refusal(more("x", 3, None));
+    let unknown = refusal(grow_to("x", 3, None));
     assert_eq!(
         unknown,
         Err(RequestError::UnknownTopicOrPartition("x".to_owned()))
     );
-    let twice = [more("a", 3, None), more("a", 4, None)];
+    let twice = [grow_to("a", 3, None), grow_to("a", 4, None)];
     for reply in create_partitions(&image, &twice, false).unwrap().1 {
         assert!(matches!(reply, Err(RequestError::InvalidRequest(_))));
     }
-    let huge = create_partitions(&image, &[more("a", i32::MAX, None)], false);
+    let huge = create_partitions(&image, &[grow_to("a", i32::MAX, None)], false);
     assert!(matches!(huge, Err(RequestError::PolicyViolation(_))));
 }
 
-// Groups and transactions are found by the number of partitions.
+// The partition count determines which coordinator owns a group or transaction.
 #[test]
-fn the_topics_of_the_coordinators_do_not_grow() {
+fn coordinator_topics_reject_new_partitions() {
     for name in ["__consumer_offsets", "__transaction_state"] {
         let image = with_topic(&brokers(1), new_topic(name, 2, 1));
-        let (records, replies) = create_partitions(&image, &[more(name, 3, None)], false).unwrap();
+        let (records, replies) =
+            create_partitions(&image, &[grow_to(name, 3, None)], false).unwrap();
         assert!(records.is_empty());
         assert!(matches!(
             replies[0],
@@ -363,7 +364,7 @@ fn the_topics_of_the_coordinators_do_not_grow() {
 }
 
 #[test]
-fn a_repeated_request_finds_its_own_topic() {
+fn create_topics_retry_with_the_same_id_succeeds() {
     let image = brokers(3);
     let mut topic = new_topic("a", 2, 1);
     topic.id = TopicId::random();

@@ -1,4 +1,4 @@
-//! Where each entry lies, and the newest ones in memory.
+//! The in-memory index of metadata log entries, with a cache of the newest entries.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fs::File;
@@ -11,12 +11,12 @@ use bytes::Bytes;
 use crate::raft::types::LogId;
 use crate::raft::wal::log_path;
 
-/// Place of a frame.
+/// The location of a frame on disk.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Location {
     pub(super) file: u64,
     pub(super) position: u64,
-    /// Of the whole frame.
+    /// The length of the frame, including its header.
     pub(super) len: u64,
     pub(super) seq: u64,
 }
@@ -28,19 +28,19 @@ struct Item {
     cached: Option<Bytes>,
 }
 
-/// Bytes of an entry, or where to read them.
+/// The cached bytes of an entry, or its location on disk.
 #[derive(Debug)]
 pub(super) enum Slot {
     Cached(Bytes),
     OnDisk(Arc<File>, Location),
 }
 
-/// Entries without gaps, oldest first.
+/// An index of consecutive entries, oldest first.
 #[derive(Debug, Default)]
 pub(super) struct Index {
     dir: PathBuf,
     items: VecDeque<Item>,
-    /// Items before this one are not cached.
+    /// The position in `items` of the first cached entry.
     cached_from: usize,
     cached_bytes: usize,
     /// Files opened for reading.
@@ -63,12 +63,12 @@ impl Index {
         self.items.front().map(|item| item.log_id)
     }
 
-    /// Number of the oldest file that holds an entry.
+    /// Returns the number of the oldest file that holds an entry.
     pub(super) fn first_file(&self) -> Option<u64> {
         self.items.front().map(|item| item.location.file)
     }
 
-    /// Adds the next entry, in memory.
+    /// Appends an entry and caches its body.
     pub(super) fn push(&mut self, log_id: LogId, location: Location, body: Bytes) {
         self.cached_bytes += body.len();
         self.items.push_back(Item {
@@ -78,7 +78,7 @@ impl Index {
         });
     }
 
-    /// Adds the next entry, which lies in its file.
+    /// Appends an entry that is already on disk, without caching it.
     pub(super) fn push_recovered(&mut self, log_id: LogId, location: Location) {
         self.items.push_back(Item {
             log_id,
@@ -88,7 +88,8 @@ impl Index {
         self.cached_from = self.items.len();
     }
 
-    /// Lets go of the oldest cached entries beyond `limit` bytes that are in their file.
+    /// Evicts the oldest entries until the cache fits in `limit` bytes. Entries that are not
+    /// written yet stay cached.
     pub(super) fn shrink_cache(&mut self, limit: usize, written: u64) {
         while self.cached_bytes > limit
             && let Some(item) = self.items.get_mut(self.cached_from)
@@ -99,7 +100,7 @@ impl Index {
         }
     }
 
-    /// Removes the entries from `index` on.
+    /// Removes the entry at `index` and all later entries.
     pub(super) fn truncate_from(&mut self, index: u64) {
         while self
             .items
@@ -133,7 +134,8 @@ impl Index {
         self.cached_bytes -= item.cached.as_ref().map_or(0, Bytes::len);
     }
 
-    /// Entries from `start` to `end`, exclusive; after the first, no more than `max_bytes`.
+    /// Returns the entries in `start..end`, up to `max_bytes`. The first entry is returned even if
+    /// it is larger.
     pub(super) fn range(
         &mut self,
         start: u64,

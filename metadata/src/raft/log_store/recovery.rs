@@ -1,4 +1,4 @@
-//! From frames to state, after a start.
+//! Rebuilds the state of the log store from its frames at startup.
 
 use std::path::Path;
 
@@ -9,7 +9,7 @@ use crate::raft::log_store::index::{Index, Location};
 use crate::raft::log_store::{COMMITTED, ENTRY, PURGE, State, TRUNCATE, VOTE};
 use crate::raft::wal::{FILE_HEADER_LEN, FRAME_HEADER_LEN, RecoveredFrame, Wal, recover};
 
-/// Where the first frame of a file lies.
+/// The position of the first frame in a file.
 pub(super) const FIRST_POSITION: u64 = FILE_HEADER_LEN as u64;
 
 pub(super) fn open(dir: &Path) -> Result<(State, Wal), OpenError> {
@@ -19,8 +19,8 @@ pub(super) fn open(dir: &Path) -> Result<(State, Wal), OpenError> {
     };
     let found = recover(dir, |frame| replay(&mut state, &frame))?;
     check(&state, dir)?;
-    if found.cut > 0 {
-        tracing::warn!(dir = %dir.display(), bytes = found.cut, "cut the torn end of the metadata log");
+    if found.truncated_bytes > 0 {
+        tracing::warn!(dir = %dir.display(), bytes = found.truncated_bytes, "truncated an incomplete write at the end of the metadata log");
     }
     state.next_seq = found.next_seq;
     let file = match found.last {
@@ -45,13 +45,16 @@ fn replay(state: &mut State, found: &RecoveredFrame<'_>) -> Result<(), OpenError
     let bad =
         |error: DecodeError| OpenError::corrupt(found.path, found.position, error.to_string());
     match found.frame.kind {
-        // Decoded as a whole: an entry that this version cannot read must be named here, with its
-        // place, not when it is applied.
+        // Decode the whole entry now. An unreadable entry is then reported with its file position
+        // instead of failing later when it is applied.
         ENTRY => {
             let log_id = decode_entry(body).map_err(bad)?.log_id;
             let expected = state.index.last().map(|last| last.index + 1);
             if expected.is_some_and(|expected| expected != log_id.index) {
-                let reason = format!("entry {} follows entry {:?}", log_id.index, expected);
+                let reason = format!(
+                    "found entry {}, expected entry {:?}",
+                    log_id.index, expected
+                );
                 return Err(OpenError::corrupt(found.path, found.position, reason));
             }
             let location = Location {
@@ -64,14 +67,14 @@ fn replay(state: &mut State, found: &RecoveredFrame<'_>) -> Result<(), OpenError
         }
         VOTE => state.vote = Some(decode_vote(body).map_err(bad)?),
         COMMITTED => {
-            state.committed = whole(body, decode_opt_log_id).map_err(bad)?;
+            state.committed = decode_exact(body, decode_opt_log_id).map_err(bad)?;
         }
         TRUNCATE => {
-            let last = whole(body, decode_opt_log_id).map_err(bad)?;
+            let last = decode_exact(body, decode_opt_log_id).map_err(bad)?;
             state.index.truncate_from(last.map_or(0, |id| id.index + 1));
         }
         PURGE => {
-            let purged = whole(body, decode_log_id).map_err(bad)?;
+            let purged = decode_exact(body, decode_log_id).map_err(bad)?;
             state.purged = state.purged.max(Some(purged));
             state.index.purge_to(purged.index);
         }
@@ -83,7 +86,7 @@ fn replay(state: &mut State, found: &RecoveredFrame<'_>) -> Result<(), OpenError
     Ok(())
 }
 
-fn whole<T>(
+fn decode_exact<T>(
     body: &[u8],
     decode: impl FnOnce(&mut Reader<'_>) -> Result<T, DecodeError>,
 ) -> Result<T, DecodeError> {
@@ -93,7 +96,7 @@ fn whole<T>(
     Ok(value)
 }
 
-/// The entries must continue what was purged.
+/// Checks that the first entry directly follows the last purged entry.
 fn check(state: &State, dir: &Path) -> Result<(), OpenError> {
     let Some(first) = state.index.first() else {
         return Ok(());

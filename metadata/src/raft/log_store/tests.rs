@@ -1,4 +1,5 @@
-//! openraft's conformance suite, a model with random histories and crashes, and damage.
+//! Tests the log store with openraft's conformance suite, random histories with crashes, and
+//! corrupted files.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -74,7 +75,7 @@ fn entry(term: u64, index: u64, size: usize) -> Entry {
     }
 }
 
-/// What the log must say.
+/// The expected state of the log.
 #[derive(Debug, Clone, Default, PartialEq)]
 struct Model {
     entries: Vec<Entry>,
@@ -123,7 +124,7 @@ enum Op {
         at: prop::sample::Index,
     },
     Reopen,
-    /// Power loss: the last file ends at any byte.
+    /// Simulates a power loss by truncating the last file at a random byte.
     Crash {
         at: prop::sample::Index,
     },
@@ -143,7 +144,7 @@ fn any_op() -> impl Strategy<Value = Op> {
     ]
 }
 
-/// A log and its model, and what the model was after each frame.
+/// A log, its model, and a copy of the model after each frame.
 struct History {
     dir: TempDir,
     store: LogStore,
@@ -172,7 +173,7 @@ impl History {
             .push((state.file, state.position, self.model.clone()));
     }
 
-    #[expect(clippy::too_many_lines, reason = "one case after the other")]
+    #[expect(clippy::too_many_lines, reason = "a flat list of cases")]
     async fn step(&mut self, op: Op) {
         match op {
             Op::Append { sizes, new_term } => {
@@ -250,7 +251,7 @@ impl History {
         self.model.purged = Some(last);
         self.store.purge(last).await.unwrap();
         self.mark();
-        // Files are removed only after this frame is durable: no crash can take it back.
+        // Files are removed only after this frame is durable, so a crash cannot undo it.
         self.frames.drain(..self.frames.len() - 1);
     }
 
@@ -259,7 +260,8 @@ impl History {
         let last = self.store.shared.state.lock().file;
         let in_last = |frame: &&(u64, u64, Model)| frame.0 == last;
         let Some(first) = self.frames.iter().find(in_last).map(|frame| frame.1) else {
-            // The head of a new file may already say what the frame after it will.
+            // The state frames at the start of a new file may already include the next frame's
+            // change.
             self.store = LogStore::open(self.dir.path(), SMALL, None).unwrap();
             return;
         };
@@ -280,7 +282,7 @@ impl History {
         assert_eq!(
             kept,
             self.frames.last().unwrap().1,
-            "cut at the end of the last whole frame"
+            "the file must end after the last complete frame"
         );
     }
 }
@@ -321,7 +323,7 @@ async fn after_crash(disk: &BTreeMap<u64, Vec<u8>>, file: u64, len: u64) -> Mode
 /// Runs a history, and crashes a copy of it before, inside and after each write.
 async fn crash_at_each_write(ops: Vec<Op>) {
     let mut history = History::new();
-    // It keeps the files that a purge removes, as they go only after its write.
+    // Keep copies of purged files, because they are deleted only after the purge frame is written.
     let mut disk = BTreeMap::new();
     for op in ops.into_iter().filter(|op| !matches!(op, Op::Crash { .. })) {
         let mut before = history.frames.last().unwrap().clone();
@@ -344,7 +346,8 @@ async fn crash_at_each_write(ops: Vec<Op>) {
             let start = if is_new_file { 0 } else { before.1 };
             for len in [start, start.midpoint(end), end - 1] {
                 let found = after_crash(&disk, file, len).await;
-                // The head of a new file may already say what the frame after it will.
+                // The state frames at the start of a new file may already include the next frame's
+                // change.
                 assert!(
                     found == before.2 || is_new_file && found == after.2,
                     "file {file}, {len} bytes: {found:?}"
@@ -433,7 +436,7 @@ async fn writes_after_the_stop_fail() {
     assert!(store.save_vote(&Vote::new(1, 1)).await.is_err());
 }
 
-/// Opens the log after a change to the bytes of one of its files.
+/// Corrupts one of the log's files, then opens the log.
 fn open_damaged(
     dir: &TempDir,
     file: usize,
@@ -447,8 +450,8 @@ fn open_damaged(
 }
 
 #[tokio::test]
-async fn damage_in_the_middle_is_refused_with_its_place() {
-    // One file with many frames: what follows says that the damaged frame was durable.
+async fn corruption_in_the_middle_is_reported_with_its_position() {
+    // Later frames in the same file prove that the damaged frame was durable.
     let dir = tempfile::tempdir().unwrap();
     filled(&dir, LogStoreOptions::default(), 10).await.stop();
     let error = open_damaged(&dir, 0, |bytes| bytes[70] ^= 1).unwrap_err();
@@ -462,7 +465,7 @@ async fn damage_in_the_middle_is_refused_with_its_place() {
         "{text}"
     );
 
-    // The end of a file that is not the last one.
+    // A file other than the last is truncated.
     let dir = tempfile::tempdir().unwrap();
     filled(&dir, SMALL, 60).await.stop();
     let error = open_damaged(&dir, 0, |bytes| bytes.truncate(bytes.len() - 1)).unwrap_err();
@@ -482,7 +485,7 @@ async fn damage_in_the_middle_is_refused_with_its_place() {
 }
 
 #[tokio::test]
-async fn the_header_is_checked_and_a_newer_format_is_named() {
+async fn bad_header_and_newer_format_are_reported() {
     let dir = tempfile::tempdir().unwrap();
     filled(&dir, LogStoreOptions::default(), 3).await.stop();
     let whole = fs::read(&files(&dir)[0]).unwrap();
@@ -526,7 +529,7 @@ async fn an_unfinished_new_file_is_removed() {
     }
 }
 
-/// Bytes of frames as one group would write them after frame `synced`.
+/// Encodes a group of frames as if they were written after frame `synced` became durable.
 fn group(synced: u64, seqs: std::ops::Range<u64>) -> Vec<Vec<u8>> {
     seqs.map(|seq| {
         let body = encode_entry(&entry(1, seq - 1, 2));
@@ -545,7 +548,7 @@ fn group(synced: u64, seqs: std::ops::Range<u64>) -> Vec<Vec<u8>> {
 
 // A power cut may keep the end of an unsynced group and lose its beginning.
 #[tokio::test]
-async fn a_hole_in_the_last_group_is_torn_but_a_hole_before_it_is_damage() {
+async fn unsynced_hole_is_truncated_but_synced_hole_is_corruption() {
     let dir = tempfile::tempdir().unwrap();
     filled(&dir, LogStoreOptions::default(), 3).await.stop();
     let path = files(&dir)[0].clone();
@@ -559,7 +562,7 @@ async fn a_hole_in_the_last_group_is_torn_but_a_hole_before_it_is_damage() {
     store.blocking_append([entry(2, 3, 1)]).await.unwrap();
     store.stop();
 
-    // The same hole, but a later group says that it was synced.
+    // The hole is the same, but a later group proves that it was synced.
     let later = group(6, 7..8);
     fs::write(&path, [whole, torn.concat(), later.concat()].concat()).unwrap();
     let error = LogStore::open(dir.path(), LogStoreOptions::default(), None).unwrap_err();
@@ -567,7 +570,7 @@ async fn a_hole_in_the_last_group_is_torn_but_a_hole_before_it_is_damage() {
 }
 
 #[tokio::test]
-async fn a_record_of_a_newer_version_is_named_with_its_place() {
+async fn newer_record_version_is_reported_with_its_position() {
     let dir = tempfile::tempdir().unwrap();
     filled(&dir, LogStoreOptions::default(), 1).await.stop();
     let mut body = encode_entry(&entry(1, 1, 0));

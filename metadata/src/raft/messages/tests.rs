@@ -22,13 +22,13 @@ fn vote(committed: bool) -> Vote {
     }
 }
 
-fn sent(request: &RaftRequest) -> Result<(u64, RaftRequest), DecodeError> {
+fn round_trip_request(request: &RaftRequest) -> Result<(u64, RaftRequest), DecodeError> {
     let mut out = Writer::default();
     encode_request(7, request, &mut out);
     decode_request(Reader::new(&out.out))
 }
 
-fn answered(reply: &RaftReply) -> RaftReply {
+fn round_trip_reply(reply: &RaftReply) -> RaftReply {
     let mut out = Writer::default();
     encode_reply(reply, &mut out);
     decode_reply(Reader::new(&out.out)).unwrap()
@@ -51,31 +51,31 @@ proptest! {
     #[test]
     fn entries_round_trip(records in prop::collection::vec(any_record(), 0..4)) {
         let request = append(Some(4), &[5, 6], records);
-        let (target, decoded) = sent(&request).unwrap();
+        let (target, decoded) = round_trip_request(&request).unwrap();
         prop_assert_eq!(target, 7);
         prop_assert_eq!(format!("{decoded:?}"), format!("{request:?}"));
     }
 
     #[test]
-    fn hostile_bytes_are_refused(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
+    fn arbitrary_bytes_do_not_panic(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
         let _ = decode_request(Reader::new(&bytes));
         let _ = decode_reply(Reader::new(&bytes));
     }
 }
 
-// openraft asserts that there is none.
+// openraft panics on a gap between entries.
 #[test]
 fn a_hole_between_entries_is_refused() {
-    assert!(sent(&append(Some(4), &[5, 7], Vec::new())).is_err());
-    assert!(sent(&append(Some(4), &[6], Vec::new())).is_err());
-    assert!(sent(&append(None, &[1], Vec::new())).is_err());
-    assert!(sent(&append(None, &[0, 1], Vec::new())).is_ok());
+    assert!(round_trip_request(&append(Some(4), &[5, 7], Vec::new())).is_err());
+    assert!(round_trip_request(&append(Some(4), &[6], Vec::new())).is_err());
+    assert!(round_trip_request(&append(None, &[1], Vec::new())).is_err());
+    assert!(round_trip_request(&append(None, &[0, 1], Vec::new())).is_ok());
 }
 
 #[test]
 fn the_other_requests_round_trip() {
-    let mut asks = VoteRequest::new(vote(false), Some(log_id(9)));
-    asks.leadership_transfer = true;
+    let mut vote_request = VoteRequest::new(vote(false), Some(log_id(9)));
+    vote_request.leadership_transfer = true;
     let nodes = BTreeMap::from([(5, BasicNode::new("1@a:1"))]);
     let membership = Membership::new(vec![[5].into()], nodes).unwrap();
     let part = SnapshotPart {
@@ -89,13 +89,13 @@ fn the_other_requests_round_trip() {
         bytes: vec![1, 2, 3],
     };
     let requests = [
-        RaftRequest::Vote(asks.clone()),
-        RaftRequest::PreVote(asks),
+        RaftRequest::Vote(vote_request.clone()),
+        RaftRequest::PreVote(vote_request),
         RaftRequest::Snapshot(part),
         RaftRequest::TransferLeader(TransferLeaderRequest::new(vote(true), 5, None)),
     ];
     for request in requests {
-        let (_, decoded) = sent(&request).unwrap();
+        let (_, decoded) = round_trip_request(&request).unwrap();
         assert_eq!(format!("{decoded:?}"), format!("{request:?}"));
     }
 }
@@ -121,6 +121,9 @@ fn replies_round_trip() {
         RaftReply::Refused("no".to_owned()),
     ];
     for reply in replies {
-        assert_eq!(format!("{:?}", answered(&reply)), format!("{reply:?}"));
+        assert_eq!(
+            format!("{:?}", round_trip_reply(&reply)),
+            format!("{reply:?}")
+        );
     }
 }

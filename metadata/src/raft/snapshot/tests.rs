@@ -53,7 +53,7 @@ fn a_snapshot_round_trips() {
 }
 
 #[test]
-fn every_damage_is_refused() {
+fn any_corruption_is_detected() {
     let bytes = encode(&meta(9), &with_topic(&brokers(1), new_topic("a", 2, 1)));
     for at in 0..bytes.len() {
         let mut damaged = bytes.clone();
@@ -75,7 +75,7 @@ fn a_snapshot_of_another_cluster_is_refused() {
 }
 
 #[test]
-fn the_newest_snapshot_stays_and_leftovers_go() {
+fn newest_snapshot_is_kept_and_temporary_files_are_removed() {
     let dir = tempfile::tempdir().unwrap();
     let (store, found) = SnapshotStore::open(dir.path(), CLUSTER).unwrap();
     assert!(found.is_none() && store.current().unwrap().is_none());
@@ -90,7 +90,7 @@ fn the_newest_snapshot_stays_and_leftovers_go() {
         "still readable"
     );
     fs::write(dir.path().join("00000000000000000011-1.tmp"), b"half").unwrap();
-    // A crash came before the removal of an older one.
+    // Simulate a crash before an older snapshot was removed.
     fs::write(dir.path().join("00000000000000000001-1.snapshot"), b"old").unwrap();
     let (store, found) = SnapshotStore::open(dir.path(), CLUSTER).unwrap();
     assert_eq!(found.unwrap().0, meta(10));

@@ -36,7 +36,7 @@ fn config(value: &str) -> Record {
 }
 
 #[tokio::test]
-async fn what_is_applied_is_published() {
+async fn applied_entries_are_published() {
     let dir = tempfile::tempdir().unwrap();
     let mut machine = machine(dir.path());
     let published = machine.published();
@@ -50,9 +50,9 @@ async fn what_is_applied_is_published() {
     assert_eq!(image.configs().default_broker().unwrap()["number"], "1");
 }
 
-// It would stop every voter, and again at each restart.
+// A fatal error would stop every voter, and would do so again after each restart.
 #[tokio::test]
-async fn an_entry_that_does_not_fit_is_skipped_as_a_whole() {
+async fn inconsistent_entry_is_skipped_entirely() {
     let dir = tempfile::tempdir().unwrap();
     let mut machine = machine(dir.path());
     let topic_id = strandline_types::TopicId::random();
@@ -108,7 +108,7 @@ async fn a_snapshot_is_built_installed_and_found_again() {
     assert_eq!(again.published().image().cluster().alive_ids().len(), 1);
 }
 
-// The log goes on meanwhile; an error would end the node.
+// An error would stop the node, although the log works without a new snapshot.
 #[tokio::test]
 async fn a_snapshot_that_cannot_be_written_is_tried_again() {
     let dir = tempfile::tempdir().unwrap();

@@ -1,4 +1,4 @@
-//! Names and headers of the numbered files.
+//! File names and headers of the metadata log. Snapshots use the same header.
 
 use std::fs::File;
 use std::io;
@@ -6,18 +6,18 @@ use std::path::{Path, PathBuf};
 
 use crate::error::OpenError;
 
-/// Newest version of the header and of the frames, of log and snapshot.
+/// The newest format version of headers and frames, in both logs and snapshots.
 const VERSION: u32 = 1;
 
-/// Bytes of the header.
+/// Size of the header in bytes.
 pub(crate) const FILE_HEADER_LEN: usize = 32;
 
 /// The first 32 bytes of a log or snapshot file: magic, version, number, first sequence number, CRC.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct FileHeader {
-    /// What kind of file it is.
+    /// Identifies the file type.
     pub(crate) magic: [u8; 8],
-    /// Number of the file among its like.
+    /// The number of a log file, or the index of a snapshot's last entry.
     pub(crate) number: u64,
     /// Sequence number of its first frame.
     pub(crate) first_seq: u64,
@@ -27,7 +27,6 @@ pub(crate) struct FileHeader {
 pub(crate) const LOG_MAGIC: [u8; 8] = *b"STRLMLOG";
 
 impl FileHeader {
-    /// Its bytes.
     pub(crate) fn encode(self) -> [u8; FILE_HEADER_LEN] {
         let mut out = Vec::with_capacity(FILE_HEADER_LEN);
         out.extend_from_slice(&self.magic);
@@ -46,7 +45,7 @@ impl FileHeader {
         let corrupt = |reason| OpenError::corrupt(path, 0, reason);
         let header = bytes
             .first_chunk::<FILE_HEADER_LEN>()
-            .ok_or_else(|| corrupt("the header is cut"))?;
+            .ok_or_else(|| corrupt("the header is truncated"))?;
         let field = |from: usize, len: usize| {
             let mut value = [0; 8];
             for (slot, byte) in value.iter_mut().zip(header.iter().skip(from).take(len)) {
@@ -56,7 +55,7 @@ impl FileHeader {
         };
         if header.first_chunk::<8>() != Some(&magic) {
             return Err(corrupt(
-                "the file does not begin with the magic of its kind",
+                "the file does not start with the expected magic bytes",
             ));
         }
         if u64::from(crc32c::crc32c(header.get(..28).unwrap_or_default())) != field(28, 4) {
@@ -78,12 +77,12 @@ impl FileHeader {
     }
 }
 
-/// Path of log file `number`.
+/// Returns the path of log file `number`.
 pub(crate) fn log_path(dir: &Path, number: u64) -> PathBuf {
     dir.join(format!("{number:020}.log"))
 }
 
-/// The numbers of the log files in `dir`, sorted.
+/// Returns the sorted numbers of the log files in `dir`.
 pub(crate) fn log_numbers(dir: &Path) -> io::Result<Vec<u64>> {
     let mut numbers = Vec::new();
     for entry in std::fs::read_dir(dir)? {
@@ -95,7 +94,7 @@ pub(crate) fn log_numbers(dir: &Path) -> io::Result<Vec<u64>> {
     Ok(numbers)
 }
 
-/// Makes creations, renames and removals in a folder durable.
+/// Makes file creations, renames and removals in a directory durable.
 pub(crate) fn sync_dir(dir: &Path) -> io::Result<()> {
     File::open(dir)?.sync_all()
 }

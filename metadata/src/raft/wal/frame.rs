@@ -1,33 +1,35 @@
-//! One frame: CRC-32C, length, sequence number, synced sequence number, kind, body; little-endian.
+//! Encodes and parses the frames of the metadata log.
+//!
+//! A frame consists of a CRC-32C, the length, the sequence number, the synced sequence number, the
+//! kind and the body. Integers are little-endian.
 
-/// Bytes before the body.
+/// Size of the frame header in bytes.
 pub(crate) const FRAME_HEADER_LEN: usize = 25;
 
-/// Longest body that is believed: a metadata entry is far smaller, and an absurd length must not be
-/// taken for one.
+/// Maximum body length. Real entries are far smaller, so a greater length indicates corruption.
 pub(crate) const MAX_BODY_LEN: usize = 256 * 1024 * 1024;
 
 /// A frame in memory.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Frame<'a> {
-    /// Number of the frame; the next one has the next number.
+    /// The sequence number. Frames are numbered consecutively.
     pub(crate) seq: u64,
-    /// Every frame with a number up to this one was durable when this one was written.
+    /// All frames up to this sequence number were durable when this frame was written.
     pub(crate) synced: u64,
-    /// What the body is.
+    /// The type of the body.
     pub(crate) kind: u8,
     /// The payload.
     pub(crate) body: &'a [u8],
 }
 
-/// What lies at a position.
+/// The result of parsing a frame.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Parsed<'a> {
-    /// A whole frame with a good checksum, and its length in bytes.
+    /// A complete frame with a valid checksum, and its length in bytes.
     Frame(Frame<'a>, usize),
     /// The input ends here.
     End,
-    /// Not a frame; the text says why.
+    /// The bytes are not a valid frame, for the given reason.
     Bad(&'static str),
 }
 
@@ -69,7 +71,7 @@ pub(crate) fn parse_frame(bytes: &[u8]) -> Parsed<'_> {
     };
     let len = u32::from_le_bytes(*len) as usize;
     if len > MAX_BODY_LEN {
-        return Parsed::Bad("the length of the frame is absurd");
+        return Parsed::Bad("the frame length exceeds the limit");
     }
     let Some(body) = body.get(..len) else {
         return Parsed::Bad("the file ends inside a frame");
@@ -89,7 +91,7 @@ pub(crate) fn parse_frame(bytes: &[u8]) -> Parsed<'_> {
 
 const SHORT: &str = "the file ends inside the header of a frame";
 
-/// The sequence number that a frame at the start of `bytes` would have; cheap, unchecked.
+/// Reads the sequence number at the start of `bytes` without validating the frame.
 pub(crate) fn peek_seq(bytes: &[u8]) -> Option<u64> {
     bytes
         .get(8..16)

@@ -1,4 +1,5 @@
-//! Reading the log after a start: cuts a torn end, refuses damage to what was durable.
+//! Reads the write-ahead log at startup, truncates a torn write, and fails if durable data is
+//! corrupt.
 
 use std::fs::{self, File, OpenOptions};
 use std::path::Path;
@@ -10,29 +11,28 @@ use crate::raft::wal::file::{
 };
 use crate::raft::wal::frame::{Frame, Parsed, parse_frame, peek_seq};
 
-/// The log as it was found.
+/// The state of the log after recovery.
 #[derive(Debug)]
 pub(crate) struct Recovered {
-    /// The last file and its number: it receives what comes. `None` for a new log.
+    /// The last file and its number, or `None` for a new log. New frames are appended to this file.
     pub(crate) last: Option<(u64, Arc<File>)>,
-    /// Length of the last file in bytes, without what was cut.
+    /// The length of the last file in bytes, after truncation.
     pub(crate) position: u64,
     /// Sequence number of the next frame.
     pub(crate) next_seq: u64,
-    /// Bytes of a torn end that were cut off.
-    pub(crate) cut: u64,
+    /// The number of bytes truncated because of a torn write.
+    pub(crate) truncated_bytes: u64,
 }
 
 /// A frame found on recovery.
 #[derive(Debug)]
 pub(crate) struct RecoveredFrame<'a> {
-    /// The frame.
     pub(crate) frame: Frame<'a>,
     /// Number of its file.
     pub(crate) file: u64,
-    /// Where it begins there.
+    /// The position of the frame in its file.
     pub(crate) position: u64,
-    /// The file, for messages.
+    /// The file path, for error messages.
     pub(crate) path: &'a Path,
 }
 
@@ -47,14 +47,14 @@ pub(crate) fn recover(
         last: None,
         position: 0,
         next_seq: 1,
-        cut: 0,
+        truncated_bytes: 0,
     };
     let last = numbers.last().copied();
     let mut expected = numbers.first().copied();
     for number in numbers {
         let path = log_path(dir, number);
         if Some(number) != expected {
-            let reason = "the file before this one is missing";
+            let reason = "the previous log file is missing";
             return Err(OpenError::corrupt(&path, 0, reason));
         }
         expected = number.checked_add(1);
@@ -67,8 +67,8 @@ pub(crate) fn recover(
         let file = file.map_err(OpenError::io("open", &path))?;
         if end < bytes.len() {
             let cut = file.set_len(end as u64).and_then(|()| file.sync_all());
-            cut.map_err(OpenError::io("cut", &path))?;
-            found.cut = (bytes.len() - end) as u64;
+            cut.map_err(OpenError::io("truncate", &path))?;
+            found.truncated_bytes = (bytes.len() - end) as u64;
         }
         found.position = end as u64;
         found.last = Some((number, Arc::new(file)));
@@ -76,7 +76,7 @@ pub(crate) fn recover(
     Ok(found)
 }
 
-/// The file must continue the one before it.
+/// Checks that the file directly follows the previous file.
 fn check_header(
     path: &Path,
     bytes: &[u8],
@@ -85,22 +85,22 @@ fn check_header(
 ) -> Result<(), OpenError> {
     let header = FileHeader::decode(bytes, LOG_MAGIC, path)?;
     if header.number != number {
-        let reason = "the file has the number of another one";
+        let reason = "the file number in the header does not match the file name";
         return Err(OpenError::corrupt(path, 0, reason));
     }
     if found.last.is_some() && header.first_seq != found.next_seq {
         return Err(OpenError::corrupt(
             path,
             0,
-            "the file before this one is cut",
+            "the previous log file is truncated",
         ));
     }
     found.next_seq = header.first_seq;
     Ok(())
 }
 
-/// A crash while a file was created leaves one that is no longer than its header: nothing in it can
-/// be durable, since the header is synced before the file is used.
+/// Removes the last file if a crash interrupted its creation. Such a file is no longer than a
+/// header. It holds no durable frames, because the header is synced before the file is used.
 fn drop_unfinished_file(dir: &Path, numbers: &mut Vec<u64>) -> Result<(), OpenError> {
     let Some(&last) = numbers.last() else {
         return Ok(());
@@ -116,7 +116,7 @@ fn drop_unfinished_file(dir: &Path, numbers: &mut Vec<u64>) -> Result<(), OpenEr
     Ok(())
 }
 
-/// Reads the frames of one file; returns where the good ones end.
+/// Reads the frames of one file. Returns the position after the last valid frame.
 fn read_frames(
     path: &Path,
     file: u64,
@@ -151,14 +151,15 @@ fn read_frames(
     }
 }
 
-/// True if a whole frame in `rest` says that frame `seq` was durable when it was written.
+/// Returns `true` if a valid frame in `rest` shows that frame `seq` was already durable.
 fn was_synced(rest: &[u8], seq: u64) -> bool {
     let mut at = 0;
     while let Some(tail) = rest.get(at..) {
         let Some(peeked) = peek_seq(tail) else {
             return false;
         };
-        // Cheap test first: a later frame of this file has a number a little above.
+        // Do the cheap check first: a later frame in this file has a slightly higher sequence
+        // number.
         if peeked > seq
             && peeked - seq <= rest.len() as u64
             && let Parsed::Frame(frame, len) = parse_frame(tail)

@@ -1,7 +1,7 @@
-//! The writer thread: takes what has queued up, writes it with one call, syncs once.
+//! The metadata log's writer thread, which writes all queued frames with one call and syncs once.
 //!
-//! **Retries**: on a full disk it writes the same bytes at the same place until there is space, and acknowledges
-//! nothing before. After any other error, and one of a sync, the log takes nothing any more.
+//! **Retries**: if the disk is full, the thread repeats the same write until it succeeds, and only
+//! then acknowledges it. After any other write error or any sync error, all further writes fail.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
@@ -19,31 +19,31 @@ use crate::error::OpenError;
 use crate::raft::wal::file::{FileHeader, LOG_MAGIC, log_path, sync_dir};
 use crate::raft::wal::frame::{Frame, encode_frame};
 
-/// Blocks are reserved this far ahead, in bytes, without changing the length of the file.
+/// Number of bytes to preallocate. Preallocation does not change the file length.
 const PREALLOCATE: u64 = 512 * 1024;
 
-/// Between two tries to write to a full disk.
+/// Interval between write attempts on a full disk.
 const SPACE_RETRY: Duration = Duration::from_millis(100);
 
-/// Called once the job is durable, or failed.
+/// A callback that runs when a job is durable or has failed.
 pub(crate) type Done = Box<dyn FnOnce(io::Result<()>) + Send>;
 
-/// Work for the writer. Jobs are done in the order in which they were queued.
+/// A job for the writer thread. Jobs run in queue order.
 pub(crate) enum Job {
     /// Append a frame to the current file.
     Write {
         /// Sequence number.
         seq: u64,
-        /// Kind.
+        /// The frame type.
         kind: u8,
-        /// Body.
+        /// The frame's payload.
         body: bytes::Bytes,
-        /// `None`: written, but not synced for its own sake.
+        /// The completion callback. A frame without a callback does not trigger a sync.
         done: Option<Done>,
     },
-    /// Sync the current file and begin the next one.
+    /// Sync the current file and start the next file.
     Roll {
-        /// Its number.
+        /// The number of the new file.
         number: u64,
         /// Sequence number of its first frame.
         first_seq: u64,
@@ -61,19 +61,19 @@ struct Shared {
     queue: Mutex<Queue>,
     wake: Condvar,
     written: AtomicU64,
-    /// The machine's clock, as moving the time of a test frees no space.
+    /// Always the system clock, because advancing a test clock does not free disk space.
     clock: Clock,
 }
 
 impl Shared {
     /// Repeats `step` while the disk is full, until the log is stopped.
-    fn with_space<T>(&self, step: impl Fn() -> io::Result<T>) -> io::Result<T> {
-        let mut is_told = false;
+    fn retry_while_full<T>(&self, step: impl Fn() -> io::Result<T>) -> io::Result<T> {
+        let mut is_logged = false;
         loop {
             match step() {
                 Err(error) if is_disk_full(&error) && !self.queue.lock().stopped => {
-                    if !std::mem::replace(&mut is_told, true) {
-                        tracing::error!(%error, "the metadata log waits for space on its disk");
+                    if !std::mem::replace(&mut is_logged, true) {
+                        tracing::error!(%error, "the disk of the metadata log is full: writes are blocked until space is freed");
                     }
                     self.clock.block_for(SPACE_RETRY);
                 }
@@ -90,7 +90,7 @@ fn is_disk_full(error: &io::Error) -> bool {
     )
 }
 
-/// The log's end that receives. The queue needs no bound: raft has one append in flight, and the
+/// The write side of the log. The queue needs no limit: raft has one append in flight, and the
 /// controller proposes one decision at a time.
 pub(crate) struct Wal {
     shared: Arc<Shared>,
@@ -106,8 +106,10 @@ impl std::fmt::Debug for Wal {
 }
 
 impl Wal {
-    /// Starts the writer behind what was recovered. `file` is the last file, `position` its end,
-    /// `synced` the last frame in it. All that was recovered is synced first.
+    /// Syncs the recovered log and starts the writer thread.
+    ///
+    /// `file` is the last log file and `position` is its end. `synced` is the sequence number of
+    /// its last frame.
     pub(crate) fn start(
         dir: &Path,
         file: Arc<File>,
@@ -143,7 +145,7 @@ impl Wal {
         })
     }
 
-    /// Creates log file `number`; nothing in it counts before its header is durable.
+    /// Creates log file `number` and makes its header durable before any frame is written.
     pub(crate) fn create_file(dir: &Path, number: u64, first_seq: u64) -> io::Result<Arc<File>> {
         let path = log_path(dir, number);
         let mut file = OpenOptions::new()
@@ -165,7 +167,7 @@ impl Wal {
         Ok(Arc::new(file))
     }
 
-    /// Queues jobs, in this order, with nothing between them.
+    /// Queues jobs in order. Jobs from other callers are not interleaved with them.
     pub(crate) fn submit(&self, jobs: impl IntoIterator<Item = Job>) {
         let mut queue = self.shared.queue.lock();
         if queue.stopped {
@@ -179,12 +181,12 @@ impl Wal {
         self.shared.wake.notify_one();
     }
 
-    /// Sequence number up to which frames are in the file, synced or not.
+    /// Returns the sequence number of the last written frame, which may not be synced yet.
     pub(crate) fn written(&self) -> u64 {
         self.shared.written.load(Ordering::Acquire)
     }
 
-    /// Finishes what is queued, syncs and ends the thread. Blocks for that long.
+    /// Finishes the queued jobs, syncs the log, and blocks until the thread exits.
     pub(crate) fn stop(&self) {
         self.shared.queue.lock().stopped = true;
         self.shared.wake.notify_one();
@@ -214,20 +216,20 @@ fn run(shared: &Shared, writer: &mut Writer) {
         if jobs.is_empty() {
             break;
         }
-        // After a failure nothing may follow: what was written is unknown.
+        // After a failure the file content is unknown, so all later jobs must fail.
         if let Some(error) = &failure {
             jobs.into_iter().for_each(|job| fail(job, error));
             continue;
         }
-        failure = writer.round(jobs, shared).err();
+        failure = writer.run_group(jobs, shared).err();
         if let Some(error) = &failure {
-            tracing::error!(%error, dir = %writer.dir.display(), "write the metadata log");
+            tracing::error!(%error, dir = %writer.dir.display(), "cannot write the metadata log: all further writes fail; check the disk and restart this node");
         }
     }
     if failure.is_none()
         && let Err(error) = writer.sync()
     {
-        tracing::error!(%error, dir = %writer.dir.display(), "sync the metadata log");
+        tracing::error!(%error, dir = %writer.dir.display(), "cannot sync the metadata log during shutdown");
     }
 }
 
@@ -240,7 +242,7 @@ fn fail(job: Job, error: &io::Error) {
     }
 }
 
-/// `io::Error` cannot be cloned.
+/// Copies the kind and the message, because `io::Error` is not `Clone`.
 fn copy_of(error: &io::Error) -> io::Error {
     io::Error::new(error.kind(), error.to_string())
 }
@@ -250,15 +252,15 @@ struct Writer {
     file: Arc<File>,
     position: u64,
     reserved: u64,
-    /// Last frame that is durable.
+    /// Sequence number of the last durable frame.
     synced: u64,
-    /// Last frame that is in the file.
+    /// Sequence number of the last written frame.
     last: u64,
 }
 
 impl Writer {
-    /// Does a group of jobs; tells each one how it ended.
-    fn round(&mut self, jobs: Vec<Job>, shared: &Shared) -> io::Result<()> {
+    /// Runs a group of jobs and passes the result to their callbacks.
+    fn run_group(&mut self, jobs: Vec<Job>, shared: &Shared) -> io::Result<()> {
         let mut waiting = Vec::new();
         let result = self.write_group(jobs, shared, &mut waiting);
         let result = result.and_then(|()| {
@@ -333,7 +335,7 @@ impl Writer {
         };
         let len = buffer.len() as u64;
         self.reserve(len);
-        shared.with_space(|| self.file.write_all_at(buffer, self.position))?;
+        shared.retry_while_full(|| self.file.write_all_at(buffer, self.position))?;
         buffer.clear();
         self.position += len;
         self.last = last;
@@ -341,7 +343,7 @@ impl Writer {
         Ok(())
     }
 
-    /// Reserves blocks ahead; a file system that cannot is no reason to fail.
+    /// Preallocates blocks. Ignores errors, because not all file systems support preallocation.
     fn reserve(&mut self, len: u64) {
         if self.position + len <= self.reserved {
             return;
@@ -349,7 +351,7 @@ impl Writer {
         let flags = rustix::fs::FallocateFlags::KEEP_SIZE;
         let ahead = len + PREALLOCATE;
         if let Err(error) = rustix::fs::fallocate(&*self.file, flags, self.position, ahead) {
-            tracing::debug!(%error, "reserve blocks for the metadata log");
+            tracing::debug!(%error, "cannot preallocate blocks for the metadata log");
         }
         self.reserved = self.position + ahead;
     }
@@ -363,7 +365,7 @@ impl Writer {
     }
 
     fn roll(&mut self, number: u64, first_seq: u64, shared: &Shared) -> io::Result<()> {
-        self.file = shared.with_space(|| Wal::create_file(&self.dir, number, first_seq))?;
+        self.file = shared.retry_while_full(|| Wal::create_file(&self.dir, number, first_seq))?;
         self.position = self.file.metadata()?.len();
         self.reserved = 0;
         Ok(())
@@ -399,7 +401,7 @@ mod tests {
     }
 
     #[test]
-    fn full_disk_is_waited_for_and_other_errors_are_not() {
+    fn only_disk_full_errors_are_retried() {
         let (shared, tries) = (shared(), AtomicUsize::new(0));
         let step = || match tries.fetch_add(1, Ordering::Relaxed) {
             0 => Err(rustix::io::Errno::NOSPC.into()),
@@ -407,9 +409,9 @@ mod tests {
             2 => Ok(()),
             _ => Err(rustix::io::Errno::IO.into()),
         };
-        shared.with_space(step).unwrap();
+        shared.retry_while_full(step).unwrap();
         assert_eq!(tries.load(Ordering::Relaxed), 3);
-        assert!(shared.with_space(step).is_err());
+        assert!(shared.retry_while_full(step).is_err());
     }
 
     #[test]
@@ -417,6 +419,6 @@ mod tests {
         let shared = shared();
         shared.queue.lock().stopped = true;
         let full = || Err::<(), _>(rustix::io::Errno::NOSPC.into());
-        assert!(shared.with_space(full).is_err());
+        assert!(shared.retry_while_full(full).is_err());
     }
 }

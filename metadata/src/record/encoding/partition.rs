@@ -1,5 +1,6 @@
-//! Bytes of the two records about partitions. Version 2 adds the eligible replicas, and version 3 reassignments and
-//! unclean elections.
+//! Encodes and decodes `PartitionRecord` and `PartitionChangeRecord`.
+//!
+//! Version 2 adds eligible replicas. Version 3 adds reassignments and unclean elections.
 
 use strandline_replication::Reassignment;
 use strandline_types::{BrokerId, BrokerList, TopicId};
@@ -171,7 +172,7 @@ fn decode_opt_list(from: &mut Reader<'_>) -> Result<Option<BrokerList>, DecodeEr
     }
 }
 
-/// Kafka's sentinel: -1 is "no leader".
+/// Encodes "no leader" as -1, as Kafka does.
 fn encode_leader(leader: Option<BrokerId>, out: &mut Writer) {
     out.varint(leader.map_or(-1, |id| id.0).into());
 }

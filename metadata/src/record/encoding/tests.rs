@@ -14,7 +14,7 @@ proptest! {
     }
 
     #[test]
-    fn hostile_bytes_are_an_error_and_no_panic(
+    fn malformed_bytes_do_not_panic(
         records in prop::collection::vec(any_record(), 1..3),
         noise in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 0..4),
         cut in any::<prop::sample::Index>(),
@@ -30,7 +30,7 @@ proptest! {
 }
 
 #[test]
-fn what_a_newer_version_wrote_is_refused_by_name() {
+fn records_from_newer_versions_return_specific_errors() {
     let unknown = decode_records(&[99, 0, 0]);
     assert_eq!(unknown, Err(DecodeError::UnknownRecord { kind: 99 }));
     let newer = decode_records(&[9, 1, 0]);
@@ -48,7 +48,7 @@ fn what_a_newer_version_wrote_is_refused_by_name() {
     );
 }
 
-// Golden bytes: a change here is a new version of the record, not a new expectation.
+// Do not update these golden bytes. A format change requires a new record version.
 #[test]
 fn bytes_of_version_0_stay_as_they_are() {
     let id = TopicId(uuid::Uuid::from_u128(

@@ -1,4 +1,5 @@
-//! A voter on its way into the quorum: it asks the others who they are until it may vote or receives the log.
+//! The startup loop in which a voter polls the other voters until it can form, join or rejoin the
+//! quorum.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,24 +13,24 @@ use crate::directory::new_id;
 use crate::error::OpenError;
 use crate::peers::Peers;
 use crate::quorum::Quorum;
-use crate::quorum::calls::{ask_status, call_voter};
+use crate::quorum::calls::{call_voter, fetch_status};
 use crate::quorum::formation::{Step, next_step};
 use crate::quorum::messages::{Call, Joined, Status};
 use crate::quorum::options::StartOptions;
-use crate::quorum::returning::{OwnLog, Return, how_to_return};
+use crate::quorum::returning::{OwnLog, RejoinStep, rejoin_step};
 use crate::quorum::service::ControllerService;
 
-/// How long another voter may take to say who it is.
+/// Timeout for a status request to another voter.
 pub(super) const STATUS_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// Wait before the other voters are asked again.
-pub(super) const ASK_AGAIN: Duration = Duration::from_millis(50);
+/// Interval between polls of the other voters.
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Time between log lines about the same obstacle.
-const REMIND: Duration = Duration::from_secs(10);
+/// Minimum interval between log lines with the same reason for waiting.
+const LOG_INTERVAL: Duration = Duration::from_secs(10);
 
-/// A voter on its way into the quorum.
-pub(super) struct Entrance<'a> {
+/// The state of a voter that has not joined the quorum yet.
+pub(super) struct Joiner<'a> {
     pub(super) options: &'a StartOptions,
     pub(super) own: VoterAddress,
     pub(super) voters: Vec<VoterAddress>,
@@ -37,27 +38,29 @@ pub(super) struct Entrance<'a> {
     pub(super) service: ControllerService,
 }
 
-impl Entrance<'_> {
-    /// Opens the node, and returns when it may vote or receives the log of the leader.
+impl Joiner<'_> {
+    /// Opens the raft node and waits until it may vote or replicate the leader's log.
     pub(super) async fn enter(&self) -> Result<Arc<Quorum>, OpenError> {
-        let mut obstacle = Obstacle::new(self.peers.clock.clone());
+        let mut wait_logger = WaitLogger::new(self.peers.clock.clone());
         let mut quorum = None;
         loop {
-            // A node that belongs to a cluster is ready for a leader, even if its log is empty.
+            // Open the raft node as soon as the cluster id is known. It must be ready for a leader
+            // even if its log is empty.
             if quorum.is_none() && self.options.directory.cluster_id().is_some() {
                 quorum = Some(self.options.open_node(&self.peers).await?);
                 self.service.set_quorum(quorum.clone());
             }
-            let answers = self.ask_voters().await;
+            let statuses = self.poll_voters().await;
             let own = self.service.status();
-            // The status has the voters of the log only a moment after the log is opened.
+            // Also check the raft node, because the status briefly lists no voters after the log is
+            // opened.
             let has_log = match &quorum {
                 Some(opened) => own.has_quorum || opened.node.is_initialized().await?,
                 None => false,
             };
             let next = match &quorum {
-                Some(opened) if has_log => self.rejoin(opened, &own, &answers).await?,
-                _ => self.join_or_form(quorum.as_ref(), &own, &answers).await?,
+                Some(opened) if has_log => self.rejoin(opened, &own, &statuses).await?,
+                _ => self.join_or_form(quorum.as_ref(), &own, &statuses).await?,
             };
             match next {
                 Next::Enter => {
@@ -71,16 +74,16 @@ impl Entrance<'_> {
                         quorum.node.shutdown().await;
                     }
                     tracing::warn!(
-                        "the metadata directory lacks entries that it had: this node joins the quorum anew"
+                        "the metadata directory is outdated or a copy: this node moves its log aside and rejoins the quorum with an empty log"
                     );
                     let directory = Arc::clone(&self.options.directory);
                     tokio::task::spawn_blocking(move || directory.renew())
                         .await
                         .map_err(|error| OpenError::Raft(error.to_string()))??;
                 }
-                Next::AskAgain(why) => {
-                    obstacle.note(why);
-                    self.peers.clock.sleep(ASK_AGAIN).await;
+                Next::Retry(why) => {
+                    wait_logger.log(why);
+                    self.peers.clock.sleep(POLL_INTERVAL).await;
                 }
             }
         }
@@ -91,20 +94,20 @@ impl Entrance<'_> {
         self.voters.iter().filter(is_other)
     }
 
-    async fn ask_voters(&self) -> Vec<(VoterAddress, Option<Status>)> {
+    async fn poll_voters(&self) -> Vec<(VoterAddress, Option<Status>)> {
         join_all(self.others().map(async |voter| {
-            let status = ask_status(&self.peers, &voter.address, STATUS_TIMEOUT).await;
+            let status = fetch_status(&self.peers, &voter.address, STATUS_TIMEOUT).await;
             (voter.clone(), status)
         }))
         .await
     }
 
-    /// For a node whose log names a quorum.
+    /// Tries to rejoin the quorum that is recorded in this node's log.
     async fn rejoin(
         &self,
         quorum: &Quorum,
         own: &Status,
-        answers: &[(VoterAddress, Option<Status>)],
+        statuses: &[(VoterAddress, Option<Status>)],
     ) -> Result<Next, OpenError> {
         let last_entry = quorum.node.last_entry();
         let log = OwnLog {
@@ -113,13 +116,14 @@ impl Entrance<'_> {
             is_copy: self.options.directory.raft_id().is_copy,
             votes_alone: quorum.node.votes_alone(),
         };
-        match how_to_return(&log, answers) {
-            Return::Enter => Ok(Next::Enter),
-            Return::Renew => Ok(Next::Renew),
-            Return::Wait(why) => Ok(Next::AskAgain(why)),
-            Return::Join(leaders) => {
-                // Once the leader sends entries, the end of the log says nothing about lost ones.
-                let last_entry = match self.service.takes_part() {
+        match rejoin_step(&log, statuses) {
+            RejoinStep::Enter => Ok(Next::Enter),
+            RejoinStep::Renew => Ok(Next::Renew),
+            RejoinStep::Wait(why) => Ok(Next::Retry(why)),
+            RejoinStep::Join(leaders) => {
+                // Skip the check for lost entries once replication has started. The log end is no
+                // longer a reliable sign of them.
+                let last_entry = match self.service.is_raft_enabled() {
                     true => Some(u64::MAX),
                     false => last_entry,
                 };
@@ -128,47 +132,55 @@ impl Entrance<'_> {
         }
     }
 
-    /// For a node without a log.
+    /// Tries to join or form a quorum when this node has no log.
     async fn join_or_form(
         &self,
         quorum: Option<&Arc<Quorum>>,
         own: &Status,
-        answers: &[(VoterAddress, Option<Status>)],
+        statuses: &[(VoterAddress, Option<Status>)],
     ) -> Result<Next, OpenError> {
-        match next_step(own, &self.voters, answers) {
-            Step::Join { cluster_id, ask } => {
+        match next_step(own, &self.voters, statuses) {
+            Step::Join {
+                cluster_id,
+                addresses,
+            } => {
                 if quorum.is_none() {
-                    self.belong_to(cluster_id).await?;
-                    return Ok(Next::AskAgain("the controller to answer".to_owned()));
+                    self.set_cluster_id(cluster_id).await?;
+                    return Ok(Next::Retry(
+                        "waiting for the controller to respond".to_owned(),
+                    ));
                 }
-                let joined = self.join(&ask, own.raft_id, None).await?;
+                let joined = self.join(&addresses, own.raft_id, None).await?;
                 if matches!(joined, Next::Enter) {
                     // The leader sends the log from now on.
-                    self.service.take_part();
+                    self.service.enable_raft();
                 }
                 Ok(joined)
             }
             Step::Form { cluster_id, voters } => {
                 let Some(quorum) = quorum else {
                     let id = cluster_id.unwrap_or_else(new_id);
-                    self.belong_to(id).await?;
-                    return Ok(Next::AskAgain("the other voters to answer".to_owned()));
+                    self.set_cluster_id(id).await?;
+                    return Ok(Next::Retry(
+                        "waiting for the other voters to respond".to_owned(),
+                    ));
                 };
                 self.form(quorum, own, voters).await
             }
-            Step::Wait(what) => Ok(Next::AskAgain(format!("waiting for {what}"))),
-            Step::Conflict(why) => Ok(Next::AskAgain(why)),
+            Step::Wait(what) => Ok(Next::Retry(format!("waiting for {what}"))),
+            Step::Conflict(why) => Ok(Next::Retry(why)),
         }
     }
 
-    async fn belong_to(&self, cluster_id: String) -> Result<(), OpenError> {
+    async fn set_cluster_id(&self, cluster_id: String) -> Result<(), OpenError> {
         let directory = Arc::clone(&self.options.directory);
         tokio::task::spawn_blocking(move || directory.join(cluster_id))
             .await
             .map_err(|error| OpenError::Raft(error.to_string()))?
     }
 
-    /// Tells all voters the id of the cluster, and begins its log once all of them are ready to receive it.
+    /// Sends the cluster id to all voters. Initializes the log once they are all ready to replicate
+    /// it.
     async fn form(
         &self,
         quorum: &Quorum,
@@ -180,24 +192,24 @@ impl Entrance<'_> {
             let call = Call::Form {
                 cluster_id: cluster_id.clone(),
             };
-            let told: Result<Result<(), String>, String> =
+            let result: Result<Result<(), String>, String> =
                 call_voter(&self.peers, &voter.address, &call).await;
-            if let Err(why) | Ok(Err(why)) = told {
-                return Ok(Next::AskAgain(format!(
+            if let Err(why) | Ok(Err(why)) = result {
+                return Ok(Next::Retry(format!(
                     "{voter} cannot join the new cluster: {why}"
                 )));
             }
         }
         tracing::info!(cluster_id, voters = ?voters.values(), "forming a new cluster");
-        self.service.take_part();
+        self.service.enable_raft();
         quorum.node.initialize(voters).await?;
         Ok(Next::Enter)
     }
 
-    /// Asks one node after the other to let this one vote.
+    /// Sends a join request to each address in turn until it reaches the leader.
     async fn join(
         &self,
-        ask: &[String],
+        addresses: &[String],
         raft_id: u64,
         last_entry: Option<u64>,
     ) -> Result<Next, OpenError> {
@@ -206,7 +218,7 @@ impl Entrance<'_> {
             voter: self.own.to_string(),
             last_entry,
         };
-        for address in ask {
+        for address in addresses {
             match call_voter(&self.peers, address, &call).await {
                 Ok(Joined::Member) => return Ok(Next::Enter),
                 Ok(Joined::LostEntries) => return Ok(Next::Renew),
@@ -215,54 +227,56 @@ impl Entrance<'_> {
                     return Err(OpenError::NodeIdInUse { id, running });
                 }
                 Ok(Joined::Refused(why)) => {
-                    return Ok(Next::AskAgain(format!(
-                        "the controller at {address} refuses this node: {why}"
+                    return Ok(Next::Retry(format!(
+                        "the controller at {address} rejected this node: {why}"
                     )));
                 }
                 Ok(Joined::NotLeader) | Err(_) => {}
             }
         }
-        Ok(Next::AskAgain(
+        Ok(Next::Retry(
             "the quorum has no controller at the moment".to_owned(),
         ))
     }
 }
 
-/// What follows from an attempt to enter the quorum.
+/// The result of an attempt to join the quorum.
 enum Next {
-    /// The node may vote, or receives the log.
+    /// The node may vote or replicate the log.
     Enter,
-    /// Its directory must not vote any more: it gets a new id and an empty log.
+    /// The directory must no longer vote with its id. It gets a new id and an empty log.
     Renew,
-    /// Not yet, with the reason.
-    AskAgain(String),
+    /// The node must retry later for the given reason.
+    Retry(String),
 }
 
-/// Logs why a start takes long: once when the reason changes, and now and then.
-struct Obstacle {
+/// Logs why startup is waiting. It logs whenever the reason changes, and repeats the line
+/// periodically.
+struct WaitLogger {
     clock: Clock,
     since: Instant,
-    told: Option<(String, Instant)>,
+    last_logged: Option<(String, Instant)>,
 }
 
-impl Obstacle {
+impl WaitLogger {
     fn new(clock: Clock) -> Self {
         Self {
             since: clock.instant(),
             clock,
-            told: None,
+            last_logged: None,
         }
     }
 
-    fn note(&mut self, why: String) {
-        let is_known =
-            |(told, at): &(String, Instant)| *told == why && self.clock.since(*at) < REMIND;
-        // Each start waits for a moment.
+    fn log(&mut self, why: String) {
+        let is_repeat = |(logged, at): &(String, Instant)| {
+            *logged == why && self.clock.since(*at) < LOG_INTERVAL
+        };
+        // A short wait is normal at startup and is not logged.
         let is_early = self.clock.since(self.since) < Duration::from_secs(1);
-        if is_early || self.told.as_ref().is_some_and(is_known) {
+        if is_early || self.last_logged.as_ref().is_some_and(is_repeat) {
             return;
         }
         tracing::warn!(reason = why, "not part of the metadata quorum yet");
-        self.told = Some((why, self.clock.instant()));
+        self.last_logged = Some((why, self.clock.instant()));
     }
 }
