@@ -1,18 +1,18 @@
-//! The allocator, and how it gives back what was freed.
+//! The global allocator, and a function that returns freed memory to the operating system.
 #![allow(unsafe_code)]
 
-// Memory that is reserved and never touched costs nothing with this allocator, and small blocks
-// are cheap; see docs/ARCHITECTURE.md.
+// With this allocator, reserved but untouched memory costs nothing and small blocks are cheap. See
+// docs/ARCHITECTURE.md.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-// SAFETY: as mimalloc.h declares it.
+// SAFETY: the signature matches the declaration in mimalloc.h.
 unsafe extern "C" {
     fn mi_collect(force: bool);
 }
 
-/// Gives back all memory that is free, whoever freed it.
+/// Returns all free memory to the operating system, regardless of which thread freed it.
 pub(crate) fn give_back() {
-    // SAFETY: any thread may call it at any time; it takes nothing that is in use.
+    // SAFETY: any thread may call this at any time. It does not release memory that is in use.
     unsafe { mi_collect(true) }
 }

@@ -1,4 +1,4 @@
-//! Which handler serves which API: one match.
+//! Dispatches each request to the handler of its API.
 
 mod add_offsets_to_txn;
 mod add_partitions_to_txn;

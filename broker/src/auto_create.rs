@@ -1,4 +1,4 @@
-//! Creation of topics that a client names before they exist (A-25).
+//! Automatic creation of topics that clients request (A-25).
 
 use std::time::Duration;
 
@@ -8,57 +8,58 @@ use strandline_types::{CONSUMER_OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC, TopicNam
 
 use crate::broker::Broker;
 
-/// One line in a while of what clients are not told.
-static UNTOLD: Throttle = Throttle::new(10_000);
+/// Limits the warnings about creation failures, whose cause clients do not see.
+static FAILURE_LOG: Throttle = Throttle::new(10_000);
 
 /// Limits the log lines about internal topics that wait for brokers.
-static WAITING: Throttle = Throttle::new(10_000);
+static WAITING_LOG: Throttle = Throttle::new(10_000);
 
-/// How long a broker waits for others whose number it does not know.
-const FORMATION: Duration = Duration::from_secs(30);
+/// How long after its start a broker waits for more brokers if the cluster size is unknown.
+const CLUSTER_FORMATION_WAIT: Duration = Duration::from_secs(30);
 
-/// What became of a topic that did not exist when a client named it.
+/// The outcome of automatically creating a topic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum AutoCreation {
-    /// It exists now, or will: the client should ask again.
-    OnItsWay,
-    /// No topic can have this name.
+    /// The topic exists now or will exist soon. The client should retry.
+    InProgress,
+    /// The name is not a legal topic name.
     IllegalName,
-    /// Topics like this one are not created on demand, or the controller refused.
+    /// Automatic creation is not allowed for this topic, or the controller rejected it.
     NotCreated,
 }
 
-/// Creates the topics that may be created, and tells for each what became of it.
+/// Creates the topics that may be created automatically and returns the outcome for each.
 pub(crate) async fn topics(broker: &Broker, names: &[TopicName]) -> Vec<AutoCreation> {
     let mut out = Vec::with_capacity(names.len());
-    let mut untold = None;
+    let mut first_failure = None;
     for name in names {
         let created = if !broker.config.auto_create_topics_enable() {
             out.push(AutoCreation::NotCreated);
             continue;
-        } else if is_coordinators(name) {
+        } else if is_coordinator_topic(name) {
             create_internal(broker, name).await
         } else if name.is_internal() {
-            // The share coordinators, and so their topic, are not served yet.
+            // Share coordinators are not supported yet, so their topic is not created.
             out.push(AutoCreation::NotCreated);
             continue;
         } else {
             create_plain(broker, name).await
         };
         out.push(match created {
-            Ok(()) | Err(RequestError::Timeout) => AutoCreation::OnItsWay,
+            Ok(()) | Err(RequestError::Timeout) => AutoCreation::InProgress,
             Err(RequestError::InvalidTopicName(_)) => AutoCreation::IllegalName,
             Err(error) => {
-                untold.get_or_insert((name, error));
+                first_failure.get_or_insert((name, error));
                 AutoCreation::NotCreated
             }
         });
     }
-    // The client is told no cause, and asks again and again; one request may name many.
-    if let Some((topic, error)) = untold
-        && let Some(more) = UNTOLD.pass(broker.clock.monotonic_ms())
+    // The client does not see the cause, so log it. Limit the lines, because clients retry and may
+    // list many topics.
+    if let Some((topic, error)) = first_failure
+        && let Some(suppressed) = FAILURE_LOG.pass(broker.clock.monotonic_ms())
     {
-        tracing::warn!(%topic, %error, more, "could not create a topic that a client asked for");
+        tracing::warn!(%topic, %error, suppressed, "cannot automatically create a topic: the client sees it as unknown");
     }
     out
 }
@@ -73,20 +74,24 @@ async fn create_plain(broker: &Broker, name: &TopicName) -> Result<(), RequestEr
     create(broker, topic).await
 }
 
-/// A new cluster waits for its brokers, because a topic does not get more replicas by itself. If the voters are not the brokers,
-/// their number is unknown. A cluster with three voters then waits for three brokers, and a smaller one does so only while it forms.
+/// Returns how many brokers to wait for before creating an internal topic.
+///
+/// A new cluster must wait because a topic never gains replicas automatically. With dedicated
+/// controllers, the number of brokers is unknown. A cluster with at least three voters then waits
+/// for three brokers. A smaller cluster does so only during `CLUSTER_FORMATION_WAIT`.
 fn brokers_to_wait_for(broker: &Broker) -> usize {
     let config = broker.config.get();
-    let expects_more = config.voters.len() >= 3 || broker.clock.since(broker.started) < FORMATION;
-    let least = if expects_more && !config.is_voter() {
+    let expects_more =
+        config.voters.len() >= 3 || broker.clock.since(broker.started) < CLUSTER_FORMATION_WAIT;
+    let min_brokers = if expects_more && !config.is_voter() {
         3
     } else {
         1
     };
-    broker.expected_brokers().max(least)
+    broker.expected_brokers().max(min_brokers)
 }
 
-fn is_coordinators(name: &str) -> bool {
+fn is_coordinator_topic(name: &str) -> bool {
     matches!(name, CONSUMER_OFFSETS_TOPIC | TRANSACTION_STATE_TOPIC)
 }
 
@@ -95,7 +100,7 @@ pub(crate) async fn create_consumer_offsets(broker: &Broker) -> Result<(), Reque
     create_internal(broker, CONSUMER_OFFSETS_TOPIC).await
 }
 
-/// Creates a coordinators' topic with its own settings, unless it exists.
+/// Creates `__consumer_offsets` or `__transaction_state` with its own settings, unless it exists.
 pub(crate) async fn create_internal(broker: &Broker, name: &str) -> Result<(), RequestError> {
     let image = broker.metadata.image();
     if image.topics().by_name(name).is_some() {
@@ -103,10 +108,12 @@ pub(crate) async fn create_internal(broker: &Broker, name: &str) -> Result<(), R
     }
     let config = broker.config.get();
     let settings = &config.settings;
-    let most = i16::try_from(brokers_to_wait_for(broker)).unwrap_or(i16::MAX);
+    let max_replicas = i16::try_from(brokers_to_wait_for(broker)).unwrap_or(i16::MAX);
     let topic = if name == TRANSACTION_STATE_TOPIC {
-        let replicas = settings.transaction_state_log_replication_factor.min(most);
-        // What is written must stay: but one replica cannot be two.
+        let replicas = settings
+            .transaction_state_log_replication_factor
+            .min(max_replicas);
+        // Writes must be durable, but the minimum ISR cannot exceed the number of replicas.
         let min_isr = settings
             .transaction_state_log_min_isr
             .min(i32::from(replicas));
@@ -123,7 +130,7 @@ pub(crate) async fn create_internal(broker: &Broker, name: &str) -> Result<(), R
         let partitions = settings.transaction_state_log_num_partitions;
         internal(name, partitions, replicas, &configs)
     } else {
-        let replicas = settings.offsets_topic_replication_factor.min(most);
+        let replicas = settings.offsets_topic_replication_factor.min(max_replicas);
         let configs = [
             ("cleanup.policy", "compact".to_owned()),
             ("compression.type", "producer".to_owned()),
@@ -137,11 +144,11 @@ pub(crate) async fn create_internal(broker: &Broker, name: &str) -> Result<(), R
     };
     let created = create(broker, topic).await;
     if let Err(error @ RequestError::InvalidReplicationFactor(_)) = &created
-        && WAITING.pass(broker.clock.monotonic_ms()).is_some()
+        && WAITING_LOG.pass(broker.clock.monotonic_ms()).is_some()
     {
         tracing::info!(
             topic = name, %error,
-            "groups or transactions wait for more brokers: start them, or lower offsets.topic.replication.factor and \
+            "too few brokers to create a coordinator topic: start more brokers, or lower offsets.topic.replication.factor and \
              transaction.state.log.replication.factor"
         );
     }
@@ -168,7 +175,7 @@ fn internal(
 
 async fn create(broker: &Broker, topic: NewTopic) -> Result<(), RequestError> {
     match broker.create_topic(topic).await {
-        // Somebody else was faster: just as good.
+        // A concurrent request created the topic first.
         Err(RequestError::TopicAlreadyExists(_)) => Ok(()),
         other => other.map(|_| ()),
     }

@@ -1,15 +1,15 @@
-//! What must happen before the first allocation: an allocator that has touched its first block has a huge page.
+//! Disables huge pages before `main`, because the first allocation would already use one.
 //!
-//! Measured: an idle broker is 3 MiB smaller than when the first line of `main` does this.
+//! In measurements, an idle broker uses 3 MiB less than if the first line of `main` does this.
 #![allow(unsafe_code)]
 
-// SAFETY: the section holds pointers to functions without arguments, which the loader calls once, before `main`, on the only
-// thread that there is. The function makes one system call that needs nothing of the runtime; it neither unwinds nor depends
-// on what other functions of the section have done.
+// SAFETY: the section holds pointers to functions without arguments. The loader calls them once
+// before `main`, while only one thread exists. This function makes one system call and does not
+// need the Rust runtime. It neither unwinds nor depends on other functions in the section.
 #[cfg(target_os = "linux")]
 #[used]
 #[unsafe(link_section = ".init_array")]
-static HOLD_BACK: extern "C" fn() = hold_back;
+static DISABLE_HUGE_PAGES: extern "C" fn() = hold_back;
 
 #[cfg(target_os = "linux")]
 extern "C" fn hold_back() {

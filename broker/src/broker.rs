@@ -1,4 +1,4 @@
-//! What all requests share: the parts of a running broker.
+//! The components of a running broker, shared by all requests.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -12,23 +12,24 @@ use strandline_net::{Network, OpenListeners};
 use strandline_telemetry::Throttle;
 use strandline_types::{BrokerId, TopicPartition};
 
-use crate::coordinators::{GroupCoordinators, MarkerWriter, Patience, TransactionCoordinators};
+use crate::coordinators::{GroupCoordinators, MarkerWriter, RetryPolicy, TransactionCoordinators};
 use crate::departures::Departures;
 use crate::fetch_session::FetchSessions;
 use crate::followed::Followed;
 use crate::metrics::BrokerMetrics;
 use crate::settings;
 
-/// A topic that the broker itself creates exists after this time, or the client asks again.
+/// Timeout for topic creation that the broker itself starts. The client retries after a timeout.
 const INTERNAL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A running broker.
 #[derive(Debug)]
 pub(crate) struct Broker {
     pub(crate) node_id: BrokerId,
-    /// Number of this run of the broker.
+    /// Identifies this run of the broker.
     pub(crate) broker_epoch: i64,
-    /// The log directories vouched for their records at the start, and the bucket could not be asked about them.
+    /// At startup, the log directories appeared complete, but the broker could not confirm this
+    /// with the bucket.
     pub(crate) vouches_without_bucket: bool,
     pub(crate) cluster_id: String,
     pub(crate) config: Arc<LiveConfig>,
@@ -50,18 +51,18 @@ pub(crate) struct Broker {
     pub(crate) network: Arc<Network>,
     pub(crate) listeners: OpenListeners,
     pub(crate) metrics: Arc<BrokerMetrics>,
-    /// Files: reads that may touch the disk.
+    /// Pool for reads that may block on the disk.
     pub(crate) io: Pool,
-    /// Background tasks. If one panics, the broker ends with an error.
+    /// Background tasks. If one panics, the broker exits with an error.
     pub(crate) tasks: Tasks,
-    /// Computation: decompression.
+    /// Pool for decompression.
     pub(crate) cpu: Pool,
-    /// Bounds the log lines about cold reads that take long.
+    /// Limits the warnings about slow remote reads.
     pub(crate) slow_bucket: Throttle,
 }
 
 impl Broker {
-    /// What works on the partitions of this broker has this in common.
+    /// Returns the components shared by the tasks that work on this broker's partitions.
     pub(crate) fn host(&self) -> Host {
         Host {
             replicas: Arc::clone(&self.replicas),
@@ -74,30 +75,31 @@ impl Broker {
         }
     }
 
-    /// A cold read was not done in time: said now and then, since clients only see nothing.
-    pub(crate) fn note_slow_bucket(&self, partition: &TopicPartition, wait: Duration) {
-        if let Some(unsaid) = self.slow_bucket.pass(self.clock.monotonic_ms()) {
-            tracing::warn!(%partition, ?wait, unsaid, "the bucket is slow, or does not answer: a fetch got nothing");
+    /// Logs a rate-limited warning that a remote read timed out. Clients only see an empty
+    /// response.
+    pub(crate) fn warn_slow_bucket(&self, partition: &TopicPartition, wait: Duration) {
+        if let Some(suppressed) = self.slow_bucket.pass(self.clock.monotonic_ms()) {
+            tracing::warn!(%partition, ?wait, suppressed, "the bucket is slow or unreachable: a fetch returned no records for this partition");
         }
     }
 
-    /// For how long a request asks again while the last end of its transaction is under way (P-71).
-    pub(crate) fn transaction_patience(&self) -> Patience {
-        settings::add_partitions_to_txn_patience(&self.config.get().settings)
+    /// Returns how a request retries while the previous transaction is still completing (P-71).
+    pub(crate) fn transaction_retry_policy(&self) -> RetryPolicy {
+        settings::add_partitions_to_txn_retry(&self.config.get().settings)
     }
 
-    /// Where fetch sessions get their ids from.
+    /// Returns a generator of fetch session ids.
     pub(crate) fn random_id(&self) -> impl FnMut() -> i32 {
         || strandline_env::random::<i32>() & i32::MAX
     }
 
-    /// Brokers that the cluster has, or will have when it is complete.
+    /// Returns the number of registered brokers, or the expected number if that is higher.
     pub(crate) fn expected_brokers(&self) -> usize {
         let registered = self.metadata.image().cluster().brokers().count();
         registered.max(self.config.get().expected_brokers())
     }
 
-    /// Replicas of a topic that is created without a number.
+    /// Returns the replication factor for topics that do not specify one.
     pub(crate) fn default_replication_factor(&self) -> i16 {
         let config = self.config.get();
         config.replication_factor_for(self.expected_brokers())

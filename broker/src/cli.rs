@@ -1,4 +1,4 @@
-//! Arguments of the program `strandline`.
+//! The command line of the `strandline` program.
 
 use std::ffi::OsString;
 use std::io::Write;
@@ -13,9 +13,9 @@ use strandline_types::BrokerId;
 use crate::copy_bucket;
 use crate::server;
 
-/// Exit code of a wrong setting or argument.
+/// Exit code for an invalid setting or argument.
 const EXIT_USAGE: u8 = 2;
-/// Exit code of a start or run that failed.
+/// Exit code for a failure at startup or while running.
 const EXIT_FAILURE: u8 = 1;
 
 /// A Kafka-compatible broker that is built around object storage.
@@ -24,35 +24,38 @@ const EXIT_FAILURE: u8 = 1;
 struct Cli {
     #[command(subcommand)]
     command: Option<Command>,
-    /// Of `server`, which need not be said.
+    /// Arguments for `server`, the default command.
     #[command(flatten)]
     server: ServerArgs,
 }
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Runs a broker; this is also what happens without a command.
+    /// Runs a broker (the default command).
     Server(ServerArgs),
     /// Prints the table of all settings as Markdown.
     Settings,
-    /// Copies the bucket of a stopped node to another place, for example from a directory to S3.
+    /// Copies the bucket of a stopped node to another location, for example from a directory to S3.
     ///
-    /// Stop every broker that uses the source first, and start none before the command has succeeded. The command may be
-    /// interrupted: run it again, and it continues. The source stays as it is. Both URLs are written as in
-    /// strandline.store.url. The settings strandline.store.s3.* apply to both.
+    /// First stop every broker that uses the source, and keep them stopped until the command
+    /// succeeds. If the command is interrupted, run it again to resume. The source is not changed.
+    /// Both URLs have the format of strandline.store.url, and the strandline.store.s3.* settings
+    /// apply to both.
     ///
-    /// The exit code is 0 only if the target has everything. Then set strandline.store.url to it and start the broker.
+    /// The exit code is 0 only if the copy is complete. Then set strandline.store.url to the target
+    /// and start the broker.
     #[command(name = "copy-bucket")]
     CopyBucket(CopyBucketArgs),
-    /// Works on the metadata of a stopped node.
+    /// Manages the metadata of a stopped node.
     #[command(subcommand)]
     Metadata(MetadataCommand),
 }
 
 #[derive(Debug, Subcommand)]
 enum MetadataCommand {
-    /// Makes this node the only voter of the cluster, after the majority of the voters was lost for good. Changes that only
-    /// the lost voters had are lost. Run it on the node whose metadata are newest, then start that node first.
+    /// Makes this node the only voter after a majority of the voters was permanently lost. Changes
+    /// stored only on the lost voters are lost. Run it on the node with the newest metadata, then
+    /// start that node first.
     Recover(ServerArgs),
 }
 
@@ -68,20 +71,20 @@ struct CopyBucketArgs {
 
 #[derive(Debug, Clone, Args)]
 struct ServerArgs {
-    /// Properties file with Kafka's names.
+    /// Properties file with settings, named as in Kafka.
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
-    /// One setting; wins over the file and the environment.
+    /// Sets one setting, overriding the file and the environment.
     #[arg(long = "set", value_name = "KEY=VALUE")]
     set: Vec<String>,
 }
 
-/// Runs the program; the exit code is 2 for a wrong setting, 1 for a failed start.
+/// Runs the program. The exit code is 2 for an invalid setting and 1 for a failed start.
 pub fn run() -> ExitCode {
     let cli = match Cli::try_parse() {
         Ok(cli) => cli,
         Err(e) => {
-            // The message is all that can be said; there may be nobody to read it.
+            // There is nowhere to report a failure to print.
             let _ = e.print();
             return ExitCode::from(if e.use_stderr() { EXIT_USAGE } else { 0 });
         }
@@ -103,7 +106,7 @@ fn run_server(args: &ServerArgs) -> ExitCode {
         Ok(loaded) => loaded,
         Err(lines) => {
             for line in lines {
-                complain(&line);
+                print_error(&line);
             }
             return ExitCode::from(EXIT_USAGE);
         }
@@ -114,7 +117,7 @@ fn run_server(args: &ServerArgs) -> ExitCode {
     };
     if let Err(e) = strandline_telemetry::init_tracing(format, &loaded.config.strandline.log_level)
     {
-        complain(&e.to_string());
+        print_error(&e.to_string());
         return ExitCode::from(EXIT_USAGE);
     }
     for warning in &loaded.warnings {
@@ -123,11 +126,11 @@ fn run_server(args: &ServerArgs) -> ExitCode {
     match server::run(loaded.config) {
         Ok(()) => ExitCode::SUCCESS,
         Err(e) => {
-            // Who reads the log as JSON finds the cause in it, unless the log is off.
+            // With JSON logs, report the cause as a log line unless logging is off.
             if format == LineFormat::Json && tracing::enabled!(tracing::Level::ERROR) {
-                tracing::error!("{}", chain(&e));
+                tracing::error!("{}", format_error(&e));
             } else {
-                complain(&chain(&e));
+                print_error(&format_error(&e));
             }
             ExitCode::from(EXIT_FAILURE)
         }
@@ -139,7 +142,7 @@ fn recover_metadata(args: &ServerArgs) -> ExitCode {
         Ok(loaded) => loaded.config,
         Err(lines) => {
             for line in lines {
-                complain(&line);
+                print_error(&line);
             }
             return ExitCode::from(EXIT_USAGE);
         }
@@ -148,7 +151,7 @@ fn recover_metadata(args: &ServerArgs) -> ExitCode {
     let runtime = match tokio::runtime::Builder::new_current_thread().build() {
         Ok(runtime) => runtime,
         Err(error) => {
-            complain(&error.to_string());
+            print_error(&error.to_string());
             return ExitCode::from(EXIT_FAILURE);
         }
     };
@@ -166,7 +169,7 @@ fn recover_metadata(args: &ServerArgs) -> ExitCode {
             ExitCode::SUCCESS
         }
         Err(error) => {
-            complain(&chain(&error));
+            print_error(&format_error(&error));
             ExitCode::from(EXIT_FAILURE)
         }
     }
@@ -184,7 +187,7 @@ fn copy_bucket(args: &CopyBucketArgs) -> ExitCode {
         Ok(loaded) => loaded,
         Err(lines) => {
             for line in lines {
-                complain(&line);
+                print_error(&line);
             }
             return ExitCode::from(EXIT_USAGE);
         }
@@ -195,19 +198,20 @@ fn copy_bucket(args: &CopyBucketArgs) -> ExitCode {
             ExitCode::SUCCESS
         }
         Err(error) => {
-            complain(&chain(&error));
+            print_error(&format_error(&error));
             ExitCode::from(EXIT_FAILURE)
         }
     }
 }
 
-/// Reads all layers of settings. Errors: every line that is wrong.
+/// Loads the settings from the file, the environment and the flags. On failure, returns one message
+/// per error.
 fn load(args: &ServerArgs) -> Result<Loaded, Vec<String>> {
     let file = match &args.config {
         None => None,
         Some(path) => {
             let text = std::fs::read_to_string(path)
-                .map_err(|e| vec![format!("read {}: {e}", path.display())])?;
+                .map_err(|e| vec![format!("cannot read {}: {e}", path.display())])?;
             Some((path.display().to_string(), text))
         }
     };
@@ -227,8 +231,8 @@ fn load(args: &ServerArgs) -> Result<Loaded, Vec<String>> {
         .map_err(|errors: ConfigErrors| errors.iter().map(ToString::to_string).collect())
 }
 
-/// An error with its causes, on one line.
-fn chain(error: &dyn std::error::Error) -> String {
+/// Formats an error and its causes on one line.
+fn format_error(error: &dyn std::error::Error) -> String {
     let mut line = error.to_string();
     let mut cause = error.source();
     while let Some(e) = cause {
@@ -241,7 +245,8 @@ fn chain(error: &dyn std::error::Error) -> String {
     line
 }
 
-/// What can be read of the environment. A setting that is no text is wrong, all else is not ours.
+/// Collects the environment variables. Invalid UTF-8 is an error in `STRANDLINE_` variables. Other
+/// variables with invalid UTF-8 are skipped.
 fn environment(
     variables: impl Iterator<Item = (OsString, OsString)>,
 ) -> Result<Vec<(String, String)>, Vec<String>> {
@@ -252,9 +257,7 @@ fn environment(
         match (name.into_string(), value.into_string()) {
             (Ok(name), Ok(value)) => read.push((name, value)),
             _ if shown.starts_with("STRANDLINE_") => {
-                wrong.push(format!(
-                    "environment variable {shown}: must be text in UTF-8"
-                ));
+                wrong.push(format!("environment variable {shown}: must be valid UTF-8"));
             }
             _ => {}
         }
@@ -266,8 +269,8 @@ fn environment(
     }
 }
 
-fn complain(line: &str) {
-    // Standard error may be closed; then nobody wants to know.
+fn print_error(line: &str) {
+    // If standard error is closed, there is nowhere to report that.
     let _ = writeln!(std::io::stderr(), "strandline: {line}");
 }
 
@@ -278,7 +281,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_server_is_started_with_and_without_its_name() {
+    fn server_is_the_default_command() {
         let set = |words: &[&str]| {
             let cli = Cli::try_parse_from([&["strandline"], words].concat()).unwrap();
             match cli.command.unwrap_or(Command::Server(cli.server)) {
@@ -293,18 +296,18 @@ mod tests {
     }
 
     #[test]
-    fn a_setting_in_the_environment_that_is_no_text_is_wrong() {
-        let no_text = || OsString::from_vec(vec![b'a', 0xff]);
+    fn non_utf8_setting_in_the_environment_is_rejected() {
+        let not_utf8 = || OsString::from_vec(vec![b'a', 0xff]);
         let good = ("STRANDLINE_DATA_DIR".into(), "/d".into());
-        let foreign = ("PS1".into(), no_text());
+        let foreign = ("PS1".into(), not_utf8());
         let read = environment([good, foreign].into_iter());
         let expected = vec![("STRANDLINE_DATA_DIR".to_owned(), "/d".to_owned())];
         assert_eq!(read, Ok(expected));
-        let wrong = ("STRANDLINE_DATA_DIR".into(), no_text());
-        let said = environment([wrong].into_iter()).unwrap_err();
+        let wrong = ("STRANDLINE_DATA_DIR".into(), not_utf8());
+        let errors = environment([wrong].into_iter()).unwrap_err();
         assert_eq!(
-            said,
-            ["environment variable STRANDLINE_DATA_DIR: must be text in UTF-8"]
+            errors,
+            ["environment variable STRANDLINE_DATA_DIR: must be valid UTF-8"]
         );
     }
 }

@@ -1,10 +1,10 @@
-//! Metrics about the cluster, as this node knows it; refreshed when they are asked for.
+//! Metrics about this node's view of the cluster, refreshed on each scrape.
 
 use prometheus_client::metrics::gauge::Gauge;
 use strandline_metadata::Metadata;
 use strandline_telemetry::MetricsRegistry;
 
-/// What Kafka's controller counts.
+/// Equivalents of Kafka's controller metrics.
 #[derive(Debug)]
 pub(crate) struct ClusterMetrics {
     active_controller: Gauge,
@@ -33,12 +33,12 @@ impl ClusterMetrics {
         );
         registry.register(
             "strandline_fenced_brokers",
-            "Registered brokers that the controller does not hear",
+            "Registered brokers that the controller has fenced",
             this.fenced_brokers.clone(),
         );
         registry.register(
             "strandline_metadata_offset",
-            "Offset of the metadata that this node follows",
+            "Offset of the newest metadata on this node",
             this.metadata_offset.clone(),
         );
         this

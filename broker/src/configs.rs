@@ -1,4 +1,4 @@
-//! Settings between the metadata, which keeps them, and the config crate, which knows them.
+//! Validates, describes and applies the dynamic settings stored in the metadata.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -16,7 +16,8 @@ use strandline_types::{BrokerId, TopicName};
 
 use crate::broker::Broker;
 
-/// Judges settings for the controller (D-4, D-43, D-44). What is for a single broker is judged by that one before.
+/// Validates settings for the controller (D-4, D-43, D-44). A broker first validates changes to its
+/// own settings.
 pub(crate) struct Validator {
     config: Arc<LiveConfig>,
 }
@@ -33,7 +34,7 @@ impl Validator {
     }
 }
 
-fn texts(errors: &ConfigErrors) -> String {
+fn join_errors(errors: &ConfigErrors) -> String {
     errors
         .iter()
         .map(ToString::to_string)
@@ -58,16 +59,16 @@ impl ConfigValidator for Validator {
                 let previous = configs.get(resource).map(|map| &**map);
                 validate_topic_overrides(previous, overrides, &broker, kind(&resource.name))
                     .map(|_| overrides.clone())
-                    .map_err(|e| RequestError::InvalidConfig(texts(&e)))
+                    .map_err(|e| RequestError::InvalidConfig(join_errors(&e)))
             }
             _ => {
-                let whom = match resource.name.parse::<i32>() {
+                let target = match resource.name.parse::<i32>() {
                     Ok(id) if id == broker.settings.node_id => DynamicFor::Broker,
                     Ok(_) => DynamicFor::OtherBroker,
                     Err(_) => DynamicFor::Cluster,
                 };
-                validate_broker_dynamic(overrides, &broker, whom)
-                    .map_err(|e| RequestError::InvalidRequest(texts(&e)))
+                validate_broker_dynamic(overrides, &broker, target)
+                    .map_err(|e| RequestError::InvalidRequest(join_errors(&e)))
             }
         }
     }
@@ -109,7 +110,7 @@ impl ConfigValidator for Validator {
     }
 }
 
-/// Settings of a topic as clients see them; `None` for all keys.
+/// Describes a topic's settings. If `keys` is `None`, returns all of them.
 pub(crate) fn describe_topic(
     broker: &Broker,
     name: &str,
@@ -119,12 +120,12 @@ pub(crate) fn describe_topic(
     strandline_config::describe_topic(overrides, &broker.config.get(), kind(name), keys)
 }
 
-/// Settings of this broker.
+/// Describes this broker's settings.
 pub(crate) fn describe_broker(broker: &Broker, keys: Option<&[String]>) -> Vec<ConfigEntry> {
     strandline_config::describe_broker(&broker.config.get(), keys)
 }
 
-/// Dynamic settings that all brokers share (D-31).
+/// Describes the dynamic settings that all brokers share (D-31).
 pub(crate) fn describe_default_broker(
     broker: &Broker,
     keys: Option<&[String]>,
@@ -132,7 +133,8 @@ pub(crate) fn describe_default_broker(
     strandline_config::describe_broker_defaults(&broker.config.get(), keys)
 }
 
-/// Puts the dynamic settings in force that an image holds for a broker. False: they were in force before.
+/// Applies the dynamic settings that `image` holds for a broker. Returns `false` if nothing
+/// changed.
 pub(crate) fn follow(config: &LiveConfig, image: &Image, id: BrokerId) -> bool {
     let map = |m: Option<&Arc<ConfigMap>>| m.map(|m| (**m).clone()).unwrap_or_default();
     let errors = config.set_dynamic(DynamicConfigs {
@@ -141,7 +143,7 @@ pub(crate) fn follow(config: &LiveConfig, image: &Image, id: BrokerId) -> bool {
         has_three_brokers: image.cluster().brokers().count() >= 3,
     });
     for error in errors.iter().flat_map(ConfigErrors::iter) {
-        tracing::warn!(%error, "a stored broker setting is not applied");
+        tracing::warn!(%error, "ignoring an invalid dynamic broker setting: change or delete it");
     }
     errors.is_some()
 }

@@ -1,4 +1,4 @@
-//! Drives the pure coordinators over their partitions.
+//! Runs the state machines of the group and transaction coordinators on their partitions.
 
 mod batches;
 mod groups;
@@ -7,8 +7,8 @@ mod shards;
 mod transactions;
 
 pub(crate) use groups::GroupCoordinators;
-pub(crate) use runtime::Surroundings;
+pub(crate) use runtime::RuntimeContext;
 pub(crate) use transactions::{
-    MarkerError, MarkerWriter, Patience, RAISES_EPOCH_TAG, RemoteAdmission, RemoteMarkers,
+    MarkerError, MarkerWriter, RAISES_EPOCH_TAG, RemoteAdmission, RemoteMarkers, RetryPolicy,
     TransactionCoordinators,
 };

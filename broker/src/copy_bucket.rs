@@ -1,4 +1,5 @@
-//! The command `strandline copy-bucket`: opens the two buckets, makes sure that no broker runs on them, and shows progress.
+//! The `strandline copy-bucket` command: opens both buckets, locks out local brokers, and shows
+//! progress.
 
 use std::fs::{File, OpenOptions, TryLockError};
 use std::io::{self, IsTerminal, Write};
@@ -15,39 +16,39 @@ use strandline_tiering::{CopyError, CopyProgress};
 
 use crate::server;
 
-/// Time between two lines of progress in a file or a pipe.
+/// Interval between progress lines in a file or pipe.
 const LINE_INTERVAL: Duration = Duration::from_secs(5);
-/// Time between two changes of the line on a terminal.
+/// Interval between updates of the progress line on a terminal.
 const TERMINAL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Why the command failed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CopyFailure {
-    #[error("start the runtime")]
+    #[error("cannot start the runtime")]
     Runtime(#[source] io::Error),
-    #[error("copy {url} to itself: nothing to do")]
-    SamePlace { url: String },
+    #[error("cannot copy {url} to itself: choose a different target")]
+    SameUrl { url: String },
     #[error("the source {url} is not a directory: check its path")]
     NoDirectory { url: String },
     #[error(
         "a broker uses {}, so its bucket may change during the copy: stop the broker, then repeat the command",
         directory.display()
     )]
-    BrokerRuns { directory: PathBuf },
-    #[error("check {} for a running broker", path.display())]
+    BrokerRunning { directory: PathBuf },
+    #[error("cannot check {} for a running broker", path.display())]
     Lock { path: PathBuf, source: io::Error },
-    #[error("open the object store {url}")]
+    #[error("cannot open the object store {url}")]
     Open {
         url: String,
         source: OpenBucketError,
     },
-    #[error("write to the object store {url}")]
+    #[error("cannot write to the object store {url}")]
     Probe { url: String, source: BucketError },
     #[error(
-        "interrupted: repeat the command to continue. Until it succeeds, no broker starts with {to}"
+        "interrupted: repeat the command to continue. Until it succeeds, brokers cannot use {to}"
     )]
     Interrupted { to: String },
-    #[error("copy {from} to {to}")]
+    #[error("cannot copy {from} to {to}")]
     Copy {
         from: String,
         to: String,
@@ -55,10 +56,10 @@ pub(crate) enum CopyFailure {
     },
 }
 
-/// Copies the bucket at `from` to `to`; returns what to tell the user.
+/// Copies the bucket at `from` to `to` and returns a summary for the user.
 pub(crate) fn run(config: &BrokerConfig, from: &str, to: &str) -> Result<String, CopyFailure> {
     if from.trim_end_matches('/') == to.trim_end_matches('/') {
-        return Err(CopyFailure::SamePlace { url: from.into() });
+        return Err(CopyFailure::SameUrl { url: from.into() });
     }
     let _locks = lock_out_brokers(config, from, to)?;
     let runtime = tokio::runtime::Builder::new_multi_thread()
@@ -86,13 +87,13 @@ async fn copy(config: &BrokerConfig, from: &str, to: &str) -> Result<String, Cop
             source,
         })
     };
-    let screen = Screen::new();
+    let progress_display = ProgressDisplay::new();
     let result = tokio::select! {
         result = copied => result,
         () = &mut stop => Err(CopyFailure::Interrupted { to: to.into() }),
-        never = screen.follow(&progress, &clock) => never,
+        never = progress_display.show(&progress, &clock) => never,
     };
-    screen.end();
+    progress_display.end();
     result?;
     let (objects, bytes) = (load(&progress.all_objects), load(&progress.all_bytes));
     let copied = load(&progress.copied_bytes);
@@ -111,14 +112,15 @@ fn open(config: &BrokerConfig, url: &str, clock: &Clock) -> Result<Arc<Bucket>, 
     })
 }
 
-/// Takes the locks of the metadata directories whose broker may use the source, so that no such broker runs during the copy.
+/// Locks the metadata directories of brokers that may use the source, so that they cannot run
+/// during the copy.
 fn lock_out_brokers(config: &BrokerConfig, from: &str, to: &str) -> Result<Vec<File>, CopyFailure> {
     let mut directories = Vec::new();
     if let Some(path) = from.strip_prefix("file://") {
         if !Path::new(path).is_dir() {
             return Err(CopyFailure::NoDirectory { url: from.into() });
         }
-        // Where it is unless the settings say otherwise.
+        // By default, the metadata directory is next to the bucket directory.
         directories.extend(Path::new(path).parent().map(|data| data.join("metadata")));
     }
     if [from, to].contains(&config.store_url.as_str()) {
@@ -132,7 +134,7 @@ fn lock_out_brokers(config: &BrokerConfig, from: &str, to: &str) -> Result<Vec<F
     locks.collect()
 }
 
-/// The lock of a metadata directory; `None` if no broker has used the directory.
+/// Locks a metadata directory. Returns `None` if no broker has used it.
 fn lock(directory: PathBuf) -> Result<Option<File>, CopyFailure> {
     let path = directory.join(".lock");
     let file = match OpenOptions::new().write(true).open(&path) {
@@ -142,24 +144,25 @@ fn lock(directory: PathBuf) -> Result<Option<File>, CopyFailure> {
     };
     match file.try_lock() {
         Ok(()) => Ok(Some(file)),
-        Err(TryLockError::WouldBlock) => Err(CopyFailure::BrokerRuns { directory }),
+        Err(TryLockError::WouldBlock) => Err(CopyFailure::BrokerRunning { directory }),
         Err(TryLockError::Error(source)) => Err(CopyFailure::Lock { path, source }),
     }
 }
 
-/// Shows progress on standard error: one line that changes on a terminal, and a new line every few seconds elsewhere.
-struct Screen {
+/// Shows progress on standard error. Updates one line on a terminal, and otherwise prints a new
+/// line every few seconds.
+struct ProgressDisplay {
     is_terminal: bool,
 }
 
-impl Screen {
+impl ProgressDisplay {
     fn new() -> Self {
         Self {
             is_terminal: io::stderr().is_terminal(),
         }
     }
 
-    async fn follow<T>(&self, progress: &CopyProgress, clock: &Clock) -> T {
+    async fn show<T>(&self, progress: &CopyProgress, clock: &Clock) -> T {
         let started = clock.instant();
         loop {
             let interval = if self.is_terminal {
@@ -169,7 +172,7 @@ impl Screen {
             };
             clock.sleep(interval).await;
             let line = line(progress, clock.since(started));
-            // The copy does not depend on who reads this.
+            // A failure to print must not stop the copy.
             let _ = if self.is_terminal {
                 write!(io::stderr(), "\r\x1b[K{line}")
             } else {
@@ -215,7 +218,7 @@ fn line(progress: &CopyProgress, elapsed: Duration) -> String {
     line
 }
 
-/// A number of bytes for people, with one decimal.
+/// Formats a size in kB, MB or GB with one decimal place.
 fn size(bytes: u64) -> String {
     let (unit, name) = match bytes {
         0..1_000_000 => (1_000, "kB"),
@@ -257,6 +260,6 @@ mod tests {
         let held = lock(dir.path().to_owned()).unwrap();
         assert!(held.is_some());
         let refused = lock(dir.path().to_owned());
-        assert!(matches!(refused, Err(CopyFailure::BrokerRuns { .. })));
+        assert!(matches!(refused, Err(CopyFailure::BrokerRunning { .. })));
     }
 }

@@ -1,11 +1,14 @@
-//! What this broker tells clients about brokers that are leaving the cluster. Rules: A-20.
+//! Controls what clients see about brokers that are leaving the cluster. Rules: A-20.
 //!
-//! A client whose leader was killed asks for the new one at once, often before the controller has decided. If the answer still
-//! names the old one, librdkafka asks again only a second later. So answers wait for the decision while followers here miss a leader.
+//! When a leader is killed, clients request metadata immediately, often before the controller has
+//! elected a new leader. If the response still has the old leader, librdkafka waits a second before
+//! it retries. So when a local follower loses contact with its leader, responses briefly wait for
+//! the controller.
 //!
-//! When a broker has left, Metadata responses still name it for a while. librdkafka gives up a broker that a response no longer names, and loses track of the partitions that it is just moving to their
-//! new leader: their producers stand still until its next refresh, a second later. It does no harm to name such a broker a little
-//! longer, since it leads nothing.
+//! Metadata responses also keep listing a broker for a while after it has left. librdkafka drops an
+//! unlisted broker and loses track of the partitions that it is moving to their new leader. Their
+//! producers then stall until the next refresh, a second later. Listing the broker for longer is
+//! harmless, because it leads no partitions.
 
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
@@ -15,54 +18,55 @@ use strandline_env::Clock;
 use strandline_metadata::{BrokerImage, ClusterImage, Metadata};
 use strandline_types::BrokerId;
 
-/// How long a broker is named after it left.
-const STILL_NAMED: Duration = Duration::from_secs(10);
+/// How long a broker stays listed after it left.
+const LISTING_GRACE_PERIOD: Duration = Duration::from_secs(10);
 
-/// How long answers wait for the decision of the controller.
-const DECISION: Duration = Duration::from_millis(250);
+/// How long responses wait for the controller's decision.
+const DECISION_WAIT: Duration = Duration::from_millis(250);
 
 /// Brokers that left or are about to.
 #[derive(Debug, Default)]
 pub(crate) struct Departures {
-    /// When brokers left that were part of the cluster while this broker ran; `None` for those that are part of it.
+    /// When each broker that was active during this run left, or `None` if it is still active.
     left: Mutex<HashMap<BrokerId, Option<Instant>>>,
-    /// Leaders that followers here missed, and when.
-    missed: Mutex<HashMap<BrokerId, Instant>>,
+    /// When local followers lost contact with each leader.
+    unreachable: Mutex<HashMap<BrokerId, Instant>>,
 }
 
 impl Departures {
-    /// Notes which brokers are part of the cluster.
-    pub(crate) fn note(&self, cluster: &ClusterImage, now: Instant) {
+    /// Records which brokers are active.
+    pub(crate) fn update(&self, cluster: &ClusterImage, now: Instant) {
         for broker in cluster.brokers() {
-            let _ = self.is_named(broker, now);
+            let _ = self.is_listed(broker, now);
         }
     }
 
-    /// A leader answered until now, and does not any more.
-    pub(crate) fn miss(&self, leader: BrokerId, now: Instant) {
-        self.missed.lock().insert(leader, now);
+    /// Records that a leader has stopped responding.
+    pub(crate) fn mark_unreachable(&self, leader: BrokerId, now: Instant) {
+        self.unreachable.lock().insert(leader, now);
     }
 
-    /// Waits until the controller has decided what becomes of leaders that were just missed, but not for long.
-    pub(crate) async fn decided(&self, metadata: &Metadata, clock: &Clock) {
-        let missed = {
-            let mut missed = self.missed.lock();
-            missed.retain(|_, since| clock.since(*since) < DECISION);
-            missed.clone()
+    /// Waits briefly for the controller to fence leaders that have just stopped responding.
+    pub(crate) async fn wait_for_decision(&self, metadata: &Metadata, clock: &Clock) {
+        let unreachable = {
+            let mut unreachable = self.unreachable.lock();
+            unreachable.retain(|_, since| clock.since(*since) < DECISION_WAIT);
+            unreachable.clone()
         };
-        let Some(last) = missed.values().max() else {
+        let Some(last) = unreachable.values().max() else {
             return;
         };
         let mut images = metadata.subscribe();
         let are_gone = images.wait_for(|image| {
-            let mut missed = missed.keys();
-            missed.all(|leader| !image.cluster().is_alive(*leader))
+            let mut unreachable = unreachable.keys();
+            unreachable.all(|leader| !image.cluster().is_alive(*leader))
         });
-        let _ = clock.timeout_at(*last + DECISION, are_gone).await;
+        let _ = clock.timeout_at(*last + DECISION_WAIT, are_gone).await;
     }
 
-    /// True if clients are told of a broker. Also notes whether it is part of the cluster.
-    pub(crate) fn is_named(&self, broker: &BrokerImage, now: Instant) -> bool {
+    /// Returns whether Metadata responses should list the broker. Also records whether it is
+    /// active.
+    pub(crate) fn is_listed(&self, broker: &BrokerImage, now: Instant) -> bool {
         let mut left = self.left.lock();
         if !broker.fenced {
             left.insert(broker.id, None);
@@ -72,7 +76,7 @@ impl Departures {
             return false;
         };
         let left = *left.get_or_insert(now);
-        now.saturating_duration_since(left) < STILL_NAMED
+        now.saturating_duration_since(left) < LISTING_GRACE_PERIOD
     }
 }
 
@@ -86,8 +90,8 @@ mod tests {
 
     //
     #[test]
-    fn a_broker_is_named_for_a_while_after_it_left() {
-        let (departures, (clock, hands)) = (Departures::default(), Clock::manual(0));
+    fn broker_stays_listed_for_a_while_after_it_left() {
+        let (departures, (clock, manual_clock)) = (Departures::default(), Clock::manual(0));
         let broker = |fenced| BrokerImage {
             id: BrokerId(1),
             epoch: 1,
@@ -99,16 +103,16 @@ mod tests {
             log_dirs: Vec::new(),
             features: Vec::new(),
         };
-        let is_named = |fenced| departures.is_named(&broker(fenced), clock.instant());
-        assert!(!is_named(true), "it was never part of the cluster");
+        let is_listed = |fenced| departures.is_listed(&broker(fenced), clock.instant());
+        assert!(!is_listed(true), "it was never part of the cluster");
         for _ in 0..2 {
-            assert!(is_named(false));
-            hands.advance(Duration::from_secs(60));
-            assert!(is_named(true));
-            hands.advance(Duration::from_secs(9));
-            assert!(is_named(true));
-            hands.advance(Duration::from_secs(2));
-            assert!(!is_named(true));
+            assert!(is_listed(false));
+            manual_clock.advance(Duration::from_secs(60));
+            assert!(is_listed(true));
+            manual_clock.advance(Duration::from_secs(9));
+            assert!(is_listed(true));
+            manual_clock.advance(Duration::from_secs(2));
+            assert!(!is_listed(true));
         }
     }
 }

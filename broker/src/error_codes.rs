@@ -1,5 +1,5 @@
-//! The one place where errors of other crates become Kafka's codes. No wildcard arms: a new error
-//! must be given its code.
+//! Maps the errors of other crates to Kafka error codes. Wildcard match arms are forbidden, so each
+//! new error needs an explicit code.
 #![deny(clippy::wildcard_enum_match_arm)]
 
 use strandline_coordinator::AppendError as CoordinatorAppendError;
@@ -16,7 +16,7 @@ use crate::auto_create::AutoCreation;
 use crate::coordinators::MarkerError;
 use crate::fetch_session::SessionError;
 
-/// A batch that was refused before it reached the log (2.2).
+/// Returns the code for a batch that failed validation (2.2).
 pub(crate) fn for_rejected(kind: RejectKind) -> ErrorCode {
     match kind {
         RejectKind::InvalidRecord => ErrorCode::InvalidRecord,
@@ -27,7 +27,7 @@ pub(crate) fn for_rejected(kind: RejectKind) -> ErrorCode {
     }
 }
 
-/// A batch that the log refused (2.4, P-23).
+/// Returns the code for a batch that the log rejected (2.4, P-23).
 pub(crate) fn for_append(error: &AppendError) -> ErrorCode {
     match error {
         AppendError::LeadershipOver { .. } => ErrorCode::NotLeaderOrFollower,
@@ -36,7 +36,8 @@ pub(crate) fn for_append(error: &AppendError) -> ErrorCode {
         AppendError::InvalidTransactionState { .. } | AppendError::NotVerified { .. } => {
             ErrorCode::InvalidTxnState
         }
-        // Clients send no markers; a coordinator's own write is told by its name.
+        // Only markers cause this error, and producers send none. `for_marker` gives coordinators
+        // the exact code.
         AppendError::CoordinatorFenced { .. } => ErrorCode::InvalidProducerEpoch,
         AppendError::BatchLargerThanSegment { .. } => ErrorCode::RecordListTooLarge,
         AppendError::InvalidBatch(_) => ErrorCode::InvalidRecord,
@@ -45,12 +46,12 @@ pub(crate) fn for_append(error: &AppendError) -> ErrorCode {
     }
 }
 
-/// A partition refused, or is not here.
+/// Returns the code for a failed partition lookup or operation.
 pub(crate) fn for_partition(error: PartitionError) -> ErrorCode {
     match error {
         PartitionError::Unknown => ErrorCode::UnknownTopicOrPartition,
         PartitionError::UnknownTopicId => ErrorCode::UnknownTopicId,
-        // Retriable: the client looks for the partition, or for the records, again.
+        // This code makes the client refresh its metadata and retry.
         PartitionError::NotLeader | PartitionError::Moved => ErrorCode::NotLeaderOrFollower,
         PartitionError::OldEpoch => ErrorCode::FencedLeaderEpoch,
         PartitionError::UnknownEpoch => ErrorCode::UnknownLeaderEpoch,
@@ -61,7 +62,7 @@ pub(crate) fn for_partition(error: PartitionError) -> ErrorCode {
     }
 }
 
-/// A batch was appended, and not acknowledged (2.5).
+/// Returns the code for a batch that was appended but not acknowledged (2.5).
 pub(crate) fn for_commit(error: CommitError) -> ErrorCode {
     match error {
         CommitError::TimedOut => ErrorCode::RequestTimedOut,
@@ -72,7 +73,7 @@ pub(crate) fn for_commit(error: CommitError) -> ErrorCode {
     }
 }
 
-/// The controller refused (section 9).
+/// Returns the code for a controller error (section 9).
 pub(crate) fn for_metadata(error: &RequestError) -> ErrorCode {
     match error {
         RequestError::TopicAlreadyExists(_) => ErrorCode::TopicAlreadyExists,
@@ -92,7 +93,8 @@ pub(crate) fn for_metadata(error: &RequestError) -> ErrorCode {
         RequestError::BrokerIdNotRegistered(_) => ErrorCode::BrokerIdNotRegistered,
         RequestError::VoterNotFound(_) => ErrorCode::VoterNotFound,
         RequestError::NotController | RequestError::Unavailable(_) => ErrorCode::NotController,
-        // Between brokers and features only: no client request that is served can meet them.
+        // These only occur in requests between nodes and in feature updates, never in a supported
+        // client request.
         RequestError::StaleBrokerEpoch { .. }
         | RequestError::OtherBucket { .. }
         | RequestError::BrokerIdInUse { .. }
@@ -100,26 +102,26 @@ pub(crate) fn for_metadata(error: &RequestError) -> ErrorCode {
     }
 }
 
-/// A client named a topic that did not exist. It reads the code as the topic's state, and knows few
-/// codes there.
+/// Returns the code for a requested topic that did not exist. Clients treat it as the
+/// topic's state and handle only a few codes there.
 pub(crate) fn for_auto_creation(outcome: AutoCreation) -> ErrorCode {
     match outcome {
-        AutoCreation::OnItsWay => ErrorCode::LeaderNotAvailable,
+        AutoCreation::InProgress => ErrorCode::LeaderNotAvailable,
         AutoCreation::IllegalName => ErrorCode::InvalidTopicException,
         AutoCreation::NotCreated => ErrorCode::UnknownTopicOrPartition,
     }
 }
 
-/// A fetch session cannot go on (F-40).
+/// Returns the code for a fetch session error (F-40).
 pub(crate) fn for_fetch_session(error: SessionError) -> ErrorCode {
     match error {
         SessionError::Unknown => ErrorCode::FetchSessionIdNotFound,
-        SessionError::OtherEpoch => ErrorCode::InvalidFetchSessionEpoch,
-        SessionError::OtherKindOfNames => ErrorCode::FetchSessionTopicIdError,
+        SessionError::WrongEpoch => ErrorCode::InvalidFetchSessionEpoch,
+        SessionError::TopicIdMismatch => ErrorCode::FetchSessionTopicIdError,
     }
 }
 
-/// A group coordinator refused (section 4).
+/// Returns the code for a group coordinator error (section 4).
 pub(crate) fn for_group(error: GroupError) -> ErrorCode {
     match error {
         GroupError::UnknownServerError => ErrorCode::UnknownServerError,
@@ -148,8 +150,9 @@ pub(crate) fn for_group(error: GroupError) -> ErrorCode {
     }
 }
 
-/// Reading committed offsets never times out for the client, and no client gives up: Java consumers before
-/// 3.9 know no other way to be sent to another coordinator (G-58).
+/// Returns the code for an OffsetFetch error. An unavailable coordinator becomes NOT_COORDINATOR so
+/// that all clients retry. Java consumers before 3.9 look for another coordinator only after that
+/// code (G-58).
 pub(crate) fn for_offset_fetch(error: GroupError) -> ErrorCode {
     if error == GroupError::CoordinatorNotAvailable {
         ErrorCode::NotCoordinator
@@ -158,16 +161,16 @@ pub(crate) fn for_offset_fetch(error: GroupError) -> ErrorCode {
     }
 }
 
-/// Whether a client's version of an API knows PRODUCER_FENCED.
+/// Whether the request version supports PRODUCER_FENCED.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Fenced {
     Known,
-    /// INVALID_PRODUCER_EPOCH says it to older clients (T-4, T-11, T-30).
+    /// Older clients get INVALID_PRODUCER_EPOCH instead (T-4, T-11, T-30).
     Unknown,
 }
 
 impl Fenced {
-    /// The API knows it from `first` on.
+    /// Returns `Known` if `version` is at least `first`.
     pub(crate) fn known_from(version: i16, first: i16) -> Self {
         if version >= first {
             Self::Known
@@ -177,7 +180,7 @@ impl Fenced {
     }
 }
 
-/// A transaction coordinator refused (section 5).
+/// Returns the code for a transaction coordinator error (section 5).
 pub(crate) fn for_transaction(error: TransactionError, fenced: Fenced) -> ErrorCode {
     match error {
         TransactionError::UnknownServerError => ErrorCode::UnknownServerError,
@@ -198,29 +201,31 @@ pub(crate) fn for_transaction(error: TransactionError, fenced: Fenced) -> ErrorC
     }
 }
 
-/// The coordinator did not let a producer write as a part of its transaction (P-70, P-72, P-73).
+/// Returns the code for a transactional write that the coordinator did not approve (P-70, P-72,
+/// P-73).
 pub(crate) fn for_produce_admission(error: TransactionError, generation: Generation) -> ErrorCode {
-    if must_come_back(error, generation) {
-        // Retriable for every client, and keeps its sequence (P-72).
+    if needs_retriable_code(error, generation) {
+        // Every client retries after this code and keeps its sequence number (P-72).
         ErrorCode::NotEnoughReplicas
     } else {
         for_admission(error, generation)
     }
 }
 
-/// The same for offsets that are committed in a transaction (T-22).
+/// Returns the code for a transactional offset commit that the coordinator did not approve (T-22).
 pub(crate) fn for_offsets_admission(error: TransactionError, generation: Generation) -> ErrorCode {
-    if must_come_back(error, generation) {
-        // The group coordinator has no other word for it that every client knows.
+    if needs_retriable_code(error, generation) {
+        // This is the only suitable group coordinator code that every client knows.
         ErrorCode::CoordinatorLoadInProgress
     } else {
         for_admission(error, generation)
     }
 }
 
-/// The coordinator cannot be asked now; or it is busy with the last end, which only clients of the
-/// second generation expect.
-fn must_come_back(error: TransactionError, generation: Generation) -> bool {
+/// Returns whether the error must be replaced with a generic retriable code. This applies if the
+/// coordinator is unavailable. It also applies to CONCURRENT_TRANSACTIONS, unless the client is of
+/// the second generation.
+fn needs_retriable_code(error: TransactionError, generation: Generation) -> bool {
     let is_busy = error == TransactionError::ConcurrentTransactions;
     error.is_about_coordinator() || (is_busy && generation != Generation::Second)
 }
@@ -233,12 +238,12 @@ fn for_admission(error: TransactionError, generation: Generation) -> ErrorCode {
     }
 }
 
-/// A partition did not take a marker (T-40).
+/// Returns the code for a marker that could not be written (T-40).
 pub(crate) fn for_marker(error: MarkerError) -> ErrorCode {
     let error = match error {
         MarkerError::Unknown => return ErrorCode::UnknownTopicOrPartition,
         MarkerError::NotLeader => return ErrorCode::NotLeaderOrFollower,
-        MarkerError::Unanswered => return ErrorCode::RequestTimedOut,
+        MarkerError::NoResponse => return ErrorCode::RequestTimedOut,
         MarkerError::Append(error) => error,
     };
     match error {

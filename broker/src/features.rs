@@ -1,13 +1,13 @@
-//! Features of the cluster that this broker supports, and how a new cluster begins. Rules: A-5,
+//! The cluster features that this broker supports, and their levels in a new cluster. Rules: A-5,
 //! D-60, D-62.
 
 use strandline_metadata::SupportedFeature;
 
-/// Which protocol transactions have (5.9): from level 1 on records are flexible, from level 2 on
-/// clients may leave it to the broker to add partitions, and get a new epoch at each end.
+/// The version of the transaction protocol (5.9). Level 1 introduces flexible records. With level
+/// 2, the broker can add partitions for clients, and each transaction gets a new producer epoch.
 pub(crate) const TRANSACTION_VERSION: &str = "transaction.version";
 
-/// A feature and the levels of it that are supported, both inclusive.
+/// A feature and its inclusive range of supported levels.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Supported {
     pub(crate) name: &'static str,
@@ -15,14 +15,14 @@ pub(crate) struct Supported {
     pub(crate) max: i16,
 }
 
-/// All of them, by name.
+/// All supported features, sorted by name.
 pub(crate) const SUPPORTED: [Supported; 1] = [Supported {
     name: TRANSACTION_VERSION,
     min: 0,
     max: 2,
 }];
 
-/// The same, as the controller is told.
+/// Returns the supported features for the broker's registration with the controller.
 pub(crate) fn registered() -> Vec<SupportedFeature> {
     let of = |f: &Supported| SupportedFeature {
         name: f.name.to_owned(),
@@ -32,7 +32,7 @@ pub(crate) fn registered() -> Vec<SupportedFeature> {
     SUPPORTED.iter().map(of).collect()
 }
 
-/// What a new cluster begins with: the newest of each.
+/// Returns the feature levels of a new cluster, which are the highest supported ones.
 pub(crate) fn bootstrap() -> Vec<(String, i16)> {
     let newest = SUPPORTED.iter().map(|f| (f.name.to_owned(), f.max));
     newest.collect()

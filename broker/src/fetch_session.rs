@@ -1,4 +1,4 @@
-//! Incremental fetch sessions (KIP-227). Pure: no I/O, the time is a parameter.
+//! Incremental fetch sessions (KIP-227). This module does no I/O and takes the time as a parameter.
 //!
 //! Rules: F-40 … F-49.
 
@@ -8,15 +8,16 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use uuid::Uuid;
 
-/// A session that was used in this time is not evicted by a newer one (F-48).
+/// How long a session must be unused before it can be evicted as idle (F-48).
 const MIN_EVICTION_AGE_MS: i64 = 120_000;
-/// What all sessions together may hold, in bytes: their number alone bounds nothing, as a session lasts
-/// when its connection is gone. Beyond it a client names its partitions in each request.
+/// Memory limit for all sessions together. Sessions outlive their connections, and limiting their
+/// number does not limit their size. Above this limit, clients must send full fetch requests.
 const MAX_BYTES: usize = 256 << 20;
-/// What a partition costs beside the two copies of its topic's name.
+/// Estimated memory per partition, excluding the two copies of its topic name.
 const PARTITION_BYTES: usize = 256;
 
-/// A partition as a fetch request names it: by topic name up to version 12, by id from 13.
+/// Identifies a partition in a fetch request, by topic name up to version 12 and by topic id since
+/// 13.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct PartitionKey {
     pub(crate) topic: String,
@@ -24,7 +25,7 @@ pub(crate) struct PartitionKey {
     pub(crate) partition: i32,
 }
 
-/// What the client wants of a partition.
+/// The fetch parameters of one partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct PartitionFetch {
     pub(crate) key: PartitionKey,
@@ -35,13 +36,14 @@ pub(crate) struct PartitionFetch {
     pub(crate) log_start_offset: i64,
 }
 
-/// What of a partition's answer decides whether an incremental response names it (F-43).
+/// The parts of a partition's result that decide whether an incremental response includes it
+/// (F-43).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct PartitionOutcome {
     pub(crate) has_records: bool,
     pub(crate) high_watermark: i64,
     pub(crate) log_start_offset: i64,
-    /// Only followers hear of it. They let go what is in the bucket.
+    /// Only sent to followers, which use it to delete local copies of tiered records.
     pub(crate) tiered_end: Option<i64>,
     pub(crate) has_error: bool,
     pub(crate) has_divergence_or_replica: bool,
@@ -58,15 +60,15 @@ pub(crate) struct SessionRequest {
     pub(crate) forgotten: Vec<PartitionKey>,
 }
 
-/// Why a session cannot go on (F-40). The client begins a new one.
+/// Why a session cannot continue (F-40). The client starts a new one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum SessionError {
-    /// There is none of this id, or no longer.
+    /// No session has this id.
     Unknown,
-    /// The request is not the next one of the session.
-    OtherEpoch,
+    /// The request does not have the session's next epoch.
+    WrongEpoch,
     /// The client opened the session with topic names and now sends topic ids, or the other way round.
-    OtherKindOfNames,
+    TopicIdMismatch,
 }
 
 #[derive(Debug)]
@@ -97,7 +99,7 @@ impl Partitions {
         let order = self.next_order;
         self.next_order += 1;
         self.orders.insert(fetch.key.clone(), order);
-        // No answer was sent yet, so the first one names the partition.
+        // These initial values make the first response include the partition.
         let cached = CachedPartition {
             fetch,
             high_watermark: -1,
@@ -107,7 +109,7 @@ impl Partitions {
         self.by_order.insert(order, cached);
     }
 
-    /// Bytes that it would take to hold these as well.
+    /// Returns the additional memory needed to add these partitions.
     fn cost_of(&self, fetches: &[PartitionFetch]) -> usize {
         let new = fetches.iter().filter(|f| !self.orders.contains_key(&f.key));
         new.map(|f| cost(&f.key)).sum()
@@ -154,7 +156,7 @@ struct Entry {
     last_used_ms: i64,
 }
 
-/// All fetch sessions of the broker; in memory only (F-49).
+/// All fetch sessions of the broker. They are kept only in memory (F-49).
 #[derive(Debug)]
 pub(crate) struct FetchSessions {
     slots: usize,
@@ -162,24 +164,24 @@ pub(crate) struct FetchSessions {
     entries: Mutex<HashMap<i32, Entry>>,
 }
 
-/// What the last answer of a session said about a partition; -1 before the first answer.
+/// The offsets that the session last reported for a partition, or -1 before the first response.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Reported {
     pub(crate) high_watermark: i64,
     pub(crate) log_start_offset: i64,
 }
 
-/// One fetch in its session.
+/// The session state for one fetch request.
 #[derive(Debug)]
 pub(crate) struct FetchContext {
-    /// The partitions to read, in the order in which bytes are given out (F-4, F-45).
+    /// The partitions to read, in the order in which they use the byte budget (F-4, F-45).
     pub(crate) partitions: Vec<PartitionFetch>,
     session: Option<Arc<Mutex<Session>>>,
     is_incremental: bool,
 }
 
 impl FetchSessions {
-    /// `slots` is `max.incremental.fetch.session.cache.slots`.
+    /// Creates an empty cache. `slots` is `max.incremental.fetch.session.cache.slots`.
     pub(crate) fn new(slots: usize) -> Self {
         Self {
             slots,
@@ -188,12 +190,12 @@ impl FetchSessions {
         }
     }
 
-    /// Number of live sessions.
+    /// Returns the number of sessions.
     pub(crate) fn len(&self) -> usize {
         self.entries.lock().len()
     }
 
-    /// Finds, creates or closes the session that the request names (the table of 3.4).
+    /// Finds, creates or closes the request's session (table in section 3.4).
     pub(crate) fn begin(
         &self,
         request: SessionRequest,
@@ -230,16 +232,16 @@ impl FetchSessions {
         let shared = Arc::clone(&entry.session);
         let mut session = shared.lock();
         if session.next_epoch != request.epoch {
-            return Err(SessionError::OtherEpoch);
+            return Err(SessionError::WrongEpoch);
         }
         if session.uses_topic_ids != request.uses_topic_ids {
-            return Err(SessionError::OtherKindOfNames);
+            return Err(SessionError::TopicIdMismatch);
         }
         let more = session.partitions.cost_of(&request.partitions);
         entry.bytes += more;
         entry.last_used_ms = now_ms;
-        if more > 0 && !fits(&mut entries, self.max_bytes, now_ms) {
-            // The client begins anew, without a session.
+        if more > 0 && !evict_to_fit(&mut entries, self.max_bytes, now_ms) {
+            // The client starts over with a full fetch.
             entries.remove(&request.session_id);
             return Err(SessionError::Unknown);
         }
@@ -312,7 +314,7 @@ impl FetchSessions {
             last_used_ms: now_ms,
         };
         entries.insert(id, entry);
-        if !fits(&mut entries, self.max_bytes, now_ms) {
+        if !evict_to_fit(&mut entries, self.max_bytes, now_ms) {
             entries.remove(&id);
             return None;
         }
@@ -324,8 +326,9 @@ fn cost(key: &PartitionKey) -> usize {
     PARTITION_BYTES + 2 * key.topic.len()
 }
 
-/// Lets idle sessions go until the others may stay; false if they may not.
-fn fits(entries: &mut HashMap<i32, Entry>, max_bytes: usize, now_ms: i64) -> bool {
+/// Evicts idle sessions until the rest fit into `max_bytes`. Returns `false` if they still do not
+/// fit.
+fn evict_to_fit(entries: &mut HashMap<i32, Entry>, max_bytes: usize, now_ms: i64) -> bool {
     let mut bytes: usize = entries.values().map(|e| e.bytes).sum();
     while bytes > max_bytes {
         let idle = entries
@@ -341,7 +344,7 @@ fn fits(entries: &mut HashMap<i32, Entry>, max_bytes: usize, now_ms: i64) -> boo
     true
 }
 
-/// Makes room for a session; false when none may go (F-48).
+/// Evicts one session to make room. Returns `false` if none can be evicted (F-48).
 fn evict(entries: &mut HashMap<i32, Entry>, is_follower: bool, size: usize, now_ms: i64) -> bool {
     let idle = |e: &Entry| now_ms - e.last_used_ms > MIN_EVICTION_AGE_MS;
     let settled = |e: &Entry| now_ms - e.created_ms > MIN_EVICTION_AGE_MS;
@@ -357,18 +360,19 @@ fn evict(entries: &mut HashMap<i32, Entry>, is_follower: bool, size: usize, now_
     victim.is_some_and(|id| entries.remove(&id).is_some())
 }
 
-/// After the greatest epoch comes 1 (F-41).
+/// Returns the next session epoch, which wraps around to 1 (F-41).
 fn next_epoch(epoch: i32) -> i32 {
     if epoch == i32::MAX { 1 } else { epoch + 1 }
 }
 
 impl FetchContext {
-    /// Id for the response: 0 without a session.
+    /// Returns the session id for the response, or 0 without a session.
     pub(crate) fn session_id(&self) -> i32 {
         self.session.as_ref().map_or(0, |s| s.lock().id)
     }
 
-    /// What the client knows of each partition, in the order of `partitions`. Empty without a session.
+    /// Returns the offsets last reported to the client, in the order of `partitions`. Empty without
+    /// a session.
     pub(crate) fn reported(&self) -> Vec<Reported> {
         let Some(session) = &self.session else {
             return Vec::new();
@@ -381,22 +385,22 @@ impl FetchContext {
         session.partitions.by_order.values().map(reported).collect()
     }
 
-    /// Records what the response is about to say, and tells for each partition whether it belongs
-    /// into the response (F-43, F-44). `outcomes` are in the order of `partitions`.
+    /// Records the results and returns for each partition whether the response must include it
+    /// (F-43, F-44). `outcomes` must be in the order of `partitions`.
     pub(crate) fn finish(&self, outcomes: &[PartitionOutcome]) -> Vec<bool> {
         let Some(session) = &self.session else {
             return vec![true; outcomes.len()];
         };
         let mut session = session.lock();
-        let named = self
+        let included = self
             .partitions
             .iter()
             .zip(outcomes)
             .map(|(fetch, outcome)| {
-                let is_named = session.record(&fetch.key, outcome);
-                is_named || !self.is_incremental
+                let is_included = session.record(&fetch.key, outcome);
+                is_included || !self.is_incremental
             });
-        named.collect()
+        included.collect()
     }
 }
 
@@ -406,13 +410,13 @@ impl Session {
         let Some(cached) = order.and_then(|o| self.partitions.by_order.get_mut(o)) else {
             return true;
         };
-        let is_named = outcome.has_records
+        let is_included = outcome.has_records
             || outcome.has_error
             || outcome.has_divergence_or_replica
             || cached.high_watermark != outcome.high_watermark
             || cached.log_start_offset != outcome.log_start_offset
             || cached.tiered_end != outcome.tiered_end;
-        // After an error the next good answer must be sent, whatever it says (F-43).
+        // After an error, the next successful result must be sent even if nothing changed (F-43).
         cached.high_watermark = if outcome.has_error {
             -1
         } else {
@@ -423,7 +427,7 @@ impl Session {
         if outcome.has_records {
             self.partitions.move_to_end(key);
         }
-        is_named
+        is_included
     }
 }
 

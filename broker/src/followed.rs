@@ -1,4 +1,4 @@
-//! Which partitions here have which leader, for the tasks that follow them.
+//! Groups this broker's follower partitions by leader, for the tasks that fetch them.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -13,18 +13,18 @@ type Partitions = Vec<(Arc<Partition>, LeaderEpoch)>;
 /// The partitions that other brokers lead, by leader.
 #[derive(Debug, Default)]
 pub(crate) struct Followed {
-    leaders: Mutex<HashMap<BrokerId, Arc<Led>>>,
+    leaders: Mutex<HashMap<BrokerId, Arc<LeaderPartitions>>>,
     has_new: Notify,
 }
 
-/// The partitions here that one broker leads.
+/// The local partitions that one other broker leads.
 #[derive(Debug, Default)]
-pub(crate) struct Led {
+pub(crate) struct LeaderPartitions {
     partitions: Mutex<Partitions>,
     changed: Notify,
 }
 
-impl Led {
+impl LeaderPartitions {
     fn set(&self, next: Partitions) {
         let mut partitions = self.partitions.lock();
         let is_same = partitions.len() == next.len()
@@ -42,20 +42,20 @@ impl Led {
         self.partitions.lock()
     }
 
-    /// Waits for other partitions, or other leaderships of the same.
+    /// Waits until the partitions or their leader epochs change.
     pub(crate) async fn changed(&self) {
         self.changed.notified().await;
     }
 }
 
 impl Followed {
-    /// Takes over the leaders that the partitions know now.
+    /// Regroups the partitions by their current leaders.
     pub(crate) fn update(&self, replicas: &ReplicaManager) {
-        // Locked first, so that an older list never replaces a newer one.
+        // Take the lock first, so that an older list never replaces a newer one.
         let mut leaders = self.leaders.lock();
         let mut led: HashMap<BrokerId, Partitions> = HashMap::new();
         let mut followed = replicas.followed();
-        // A list in another order would count as a change, and end the fetch session.
+        // A different order would count as a change and reset the fetch session.
         followed.sort_unstable_by_key(Arc::as_ptr);
         for partition in followed {
             if let Some((leader, epoch)) = partition.leader_to_follow() {
@@ -66,14 +66,14 @@ impl Followed {
             known.set(led.remove(id).unwrap_or_default());
         }
         for (id, partitions) in led {
-            let new = Arc::new(Led::default());
+            let new = Arc::new(LeaderPartitions::default());
             new.set(partitions);
             leaders.insert(id, new);
             self.has_new.notify_one();
         }
     }
 
-    pub(crate) fn leaders(&self) -> Vec<(BrokerId, Arc<Led>)> {
+    pub(crate) fn leaders(&self) -> Vec<(BrokerId, Arc<LeaderPartitions>)> {
         let leaders = self.leaders.lock();
         leaders
             .iter()
@@ -81,7 +81,7 @@ impl Followed {
             .collect()
     }
 
-    /// Waits for a leader that partitions here did not have before.
+    /// Waits until there is a leader that this broker has not followed before.
     pub(crate) async fn new_leader(&self) {
         self.has_new.notified().await;
     }

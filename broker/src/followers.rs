@@ -1,8 +1,10 @@
-//! The partitions that other brokers lead: one task for each leader fetches what is new, and writes it here. Rules,
-//! R-11, S-30 to S-33.
+//! Replica fetchers: one task per leader fetches new records and appends them to the local logs.
+//! Rules, S-30 to S-33.
 //!
-//! The next fetch says what is written, so it leaves only after that. **Failures**: whatever goes wrong, the next fetch begins at
-//! the end of the log, and the leader's answer says whether the logs part ways. An answer that comes too late changes nothing.
+//! A fetch tells the leader how much the follower has written, so it is sent only after the write.
+//!
+//! **Failures**: after any failure, the next fetch starts at the log end, and the leader's response
+//! shows whether the logs diverge. Stale responses are ignored.
 
 mod pauses;
 mod restart;
@@ -23,30 +25,32 @@ use strandline_wire::messages::fetch_response::{FetchResponse, PartitionData};
 use strandline_wire::{ErrorCode, TIERED_END_TAG};
 
 use crate::broker::Broker;
-use crate::followed::Led;
+use crate::followed::LeaderPartitions;
 use crate::followers::pauses::Pauses;
-use crate::followers::session::{Asked, FetchSession, Key, key};
+use crate::followers::session::{FetchSession, FetchTarget, Key, key};
 use crate::peers::{Peers, SENDER_TAG};
 
-/// Version of the fetch requests: with topic ids, and the follower's state in a field of its own.
+/// The Fetch version that followers use. It has topic ids and a separate field for the replica
+/// state.
 const FETCH_VERSION: i16 = 16;
 
-/// Until a partition is asked for again that its leader refused: one of the two does not know the newest metadata yet.
-const REFUSED: Duration = Duration::from_millis(20);
+/// Backoff for a partition that the leader rejected because one of the two brokers has stale
+/// metadata.
+const REJECTED_BACKOFF: Duration = Duration::from_millis(20);
 
-/// Until a partition that has to begin anew is asked for again.
-const BEGINS_ANEW: Duration = Duration::from_secs(1);
+/// Backoff for a partition whose log is being restarted or could not be written.
+const RESTART_BACKOFF: Duration = Duration::from_secs(1);
 
-/// The first wait after a leader did not answer. Each further one is twice as long, up to `replica.fetch.backoff.ms`.
+/// Initial backoff after a leader did not respond. It doubles up to `replica.fetch.backoff.ms`.
 const FIRST_BACKOFF: Duration = Duration::from_millis(20);
 
-/// How long what was fetched may take to be written before the others go on without it.
+/// How long to wait for a slow write before the other partitions continue fetching.
 const WRITE_WAIT: Duration = Duration::from_secs(1);
 
-/// Between two log lines about the same leader, in ms.
+/// Minimum interval between log lines about the same leader.
 const REPEATED_LINE_INTERVAL_MS: i64 = 10_000;
 
-/// Follows each leader that partitions here have, until shutdown.
+/// Runs a fetcher for each leader of a local partition, until shutdown.
 pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) {
     let (of, shutdown) = (Arc::clone(broker), shutdown.clone());
     broker.tasks.spawn("follow leaders", async move {
@@ -73,21 +77,21 @@ pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) {
 struct Follower {
     broker: Arc<Broker>,
     leader: BrokerId,
-    led: Arc<Led>,
-    /// With a connection of its own, on which a fetch may wait.
+    led: Arc<LeaderPartitions>,
+    /// A dedicated connection, because a waiting fetch would block other requests.
     peers: Peers,
     failures: Throttle,
 }
 
-/// What became of one partition's answer.
+/// The result of applying the response for one partition.
 enum Outcome {
     Done,
-    /// It is not asked for before this time is over.
+    /// Do not fetch the partition for this long.
     Wait(Duration),
 }
 
 impl Follower {
-    fn new(broker: &Arc<Broker>, leader: BrokerId, led: Arc<Led>) -> Self {
+    fn new(broker: &Arc<Broker>, leader: BrokerId, led: Arc<LeaderPartitions>) -> Self {
         Self {
             broker: Arc::clone(broker),
             leader,
@@ -106,54 +110,58 @@ impl Follower {
         let clock = &self.broker.clock;
         let mut session = FetchSession::default();
         let mut pauses = Pauses::default();
-        let (mut backoff, mut is_missed) = (FIRST_BACKOFF, false);
+        let (mut backoff, mut is_unreachable) = (FIRST_BACKOFF, false);
         loop {
-            let (asked, next) = self.choose(&mut pauses);
-            if asked.is_empty() {
+            let (targets, next) = self.select_targets(&mut pauses);
+            if targets.is_empty() {
                 session.reset();
                 let pause = next.unwrap_or(WRITE_WAIT);
                 let _ = clock.timeout(pause, self.led.changed()).await;
                 continue;
             }
             let settings = Arc::clone(&self.broker.config.get());
-            let request = session.request(&asked, &settings.settings, self.broker_state(), next);
+            let request = session.request(&targets, &settings.settings, self.broker_state(), next);
             let request = request.with_unknown_tagged_field(SENDER_TAG, self.peers.stamp());
             let limit = settings.settings.replica_socket_timeout_ms;
             let limit = Duration::from_millis(u64::try_from(limit).unwrap_or(0));
-            let answer = tokio::select! {
-                answer = self.peers.call(self.leader, FETCH_VERSION, &request, limit) => answer,
+            let result = tokio::select! {
+                result = self.peers.call(self.leader, FETCH_VERSION, &request, limit) => result,
                 () = self.led.changed() => {
-                    // New partitions do not wait until the leader has news of the others.
+                    // Abandon the pending fetch, so that new partitions need not wait for it.
                     self.peers.disconnect(self.leader);
                     session.reset();
                     continue;
                 }
             };
-            match answer {
-                Ok(response) if session.accepts(&response) => {
-                    (backoff, is_missed) = (FIRST_BACKOFF, false);
-                    self.take(asked, response, &mut pauses).await;
+            match result {
+                Ok(response) if session.handle_response(&response) => {
+                    (backoff, is_unreachable) = (FIRST_BACKOFF, false);
+                    self.apply(targets, response, &mut pauses).await;
                 }
                 Ok(_) => {}
                 Err(error) => {
                     session.reset();
-                    for (partition, _) in &asked {
+                    for (partition, _) in &targets {
                         partition.stop_serving_consumers();
                     }
-                    if !std::mem::replace(&mut is_missed, true) {
-                        self.broker.departures.miss(self.leader, clock.instant());
+                    if !std::mem::replace(&mut is_unreachable, true) {
+                        self.broker
+                            .departures
+                            .mark_unreachable(self.leader, clock.instant());
                     }
-                    let most = settings.settings.replica_fetch_backoff_ms;
-                    let most = Duration::from_millis(u64::try_from(most).unwrap_or(0));
-                    let most = most.max(FIRST_BACKOFF);
-                    // Another broker takes over soon if the leader is gone.
-                    if backoff >= most
-                        && let Some(more) = self.failures.pass(clock.monotonic_ms())
+                    let max_backoff = settings.settings.replica_fetch_backoff_ms;
+                    let max_backoff =
+                        Duration::from_millis(u64::try_from(max_backoff).unwrap_or(0));
+                    let max_backoff = max_backoff.max(FIRST_BACKOFF);
+                    // Warn only after repeated failures, because another broker soon takes over
+                    // from a dead leader.
+                    if backoff >= max_backoff
+                        && let Some(suppressed) = self.failures.pass(clock.monotonic_ms())
                     {
-                        tracing::warn!(leader = %self.leader, %error, more, "cannot fetch from a leader");
+                        tracing::warn!(leader = %self.leader, %error, suppressed, "cannot fetch from a leader");
                     }
                     let _ = clock.timeout(backoff, self.led.changed()).await;
-                    backoff = (backoff * 2).min(most);
+                    backoff = (backoff * 2).min(max_backoff);
                 }
             }
         }
@@ -163,11 +171,11 @@ impl Follower {
         (self.broker.node_id, self.broker.broker_epoch)
     }
 
-    /// The partitions of the next fetch, and the time until another one may be asked for.
-    fn choose(&self, pauses: &mut Pauses) -> (Vec<Asked>, Option<Duration>) {
+    /// Returns the partitions for the next fetch, and the time until the next pause ends.
+    fn select_targets(&self, pauses: &mut Pauses) -> (Vec<FetchTarget>, Option<Duration>) {
         let now = self.broker.clock.instant();
         pauses.expire(now);
-        let mut asked = Vec::new();
+        let mut targets = Vec::new();
         for (partition, _) in self.led.partitions().iter() {
             let position = partition.follower_position();
             let Some(position) =
@@ -179,38 +187,41 @@ impl Follower {
                 if !partition.must_leave_before_copy() {
                     restart::begin(&self.broker, partition, &position);
                 }
-                pauses.add(partition, now + BEGINS_ANEW);
+                pauses.add(partition, now + RESTART_BACKOFF);
             } else if partition.should_skip_tiered() && pauses.may_try_skip(partition, now) {
-                // If the bucket does not answer, the follower copies from the leader after the pause.
+                // If the bucket is unavailable, the follower copies from the leader after the
+                // pause.
                 restart::begin(&self.broker, partition, &position);
-                pauses.add(partition, now + BEGINS_ANEW);
+                pauses.add(partition, now + RESTART_BACKOFF);
             } else if self.is_throttled(partition)
                 && !self.broker.replicas.throttles().has_room(Side::Follower)
             {
                 pauses.add(partition, now + Throttles::RETRY);
             } else {
-                asked.push((Arc::clone(partition), position));
+                targets.push((Arc::clone(partition), position));
             }
         }
-        (asked, pauses.next_end().map(|end| end - now))
+        (targets, pauses.next_end().map(|end| end - now))
     }
 
     fn is_throttled(&self, partition: &Partition) -> bool {
         partition.is_throttled(Side::Follower, self.broker.node_id)
     }
 
-    /// Does what the leader's answer asks for, and waits until it is written.
-    async fn take(&self, asked: Vec<Asked>, response: FetchResponse, pauses: &mut Pauses) {
-        let asked: HashMap<Key, Asked> = asked.into_iter().map(|a| (key(&a.0), a)).collect();
+    /// Applies the leader's response and waits until the records are written.
+    async fn apply(&self, targets: Vec<FetchTarget>, response: FetchResponse, pauses: &mut Pauses) {
+        let targets: HashMap<Key, FetchTarget> =
+            targets.into_iter().map(|a| (key(&a.0), a)).collect();
         let mut ends = Vec::new();
         for topic in response.responses {
             for data in topic.partitions {
                 let key = (topic.topic_id, data.partition_index);
-                let Some((partition, position)) = asked.get(&key) else {
+                let Some((partition, position)) = targets.get(&key) else {
                     continue;
                 };
-                if let Outcome::Wait(time) =
-                    self.take_one(partition, position, data, &mut ends).await
+                if let Outcome::Wait(time) = self
+                    .apply_partition(partition, position, data, &mut ends)
+                    .await
                 {
                     pauses.add(partition, self.broker.clock.after(time));
                 }
@@ -226,7 +237,7 @@ impl Follower {
             .await;
     }
 
-    async fn take_one<'a>(
+    async fn apply_partition<'a>(
         &self,
         partition: &'a Arc<Partition>,
         position: &FollowerPosition,
@@ -237,11 +248,11 @@ impl Follower {
             Some(ErrorCode::None) => {}
             Some(ErrorCode::OffsetMovedToTieredStorage | ErrorCode::OffsetOutOfRange) => {
                 restart::begin(&self.broker, partition, position);
-                return Outcome::Wait(BEGINS_ANEW);
+                return Outcome::Wait(RESTART_BACKOFF);
             }
             _ => {
                 partition.stop_serving_consumers();
-                return Outcome::Wait(REFUSED);
+                return Outcome::Wait(REJECTED_BACKOFF);
             }
         }
         if data.diverging_epoch.end_offset >= 0 {
@@ -286,7 +297,7 @@ impl Follower {
                     offsets,
                 };
                 restart::begin_with(&self.broker, partition, position, first);
-                return Outcome::Wait(BEGINS_ANEW);
+                return Outcome::Wait(RESTART_BACKOFF);
             }
             Err(error) => return self.failed(partition, &error),
         }
@@ -294,11 +305,11 @@ impl Follower {
     }
 
     fn failed(&self, partition: &Partition, error: &dyn std::fmt::Display) -> Outcome {
-        if let Some(more) = self.failures.pass(self.broker.clock.monotonic_ms()) {
+        if let Some(suppressed) = self.failures.pass(self.broker.clock.monotonic_ms()) {
             let partition = &partition.id;
-            tracing::warn!(%partition, %error, more, "cannot write what the leader sent");
+            tracing::warn!(%partition, %error, suppressed, "cannot apply the leader's fetch response to the local log: retrying");
         }
-        Outcome::Wait(BEGINS_ANEW)
+        Outcome::Wait(RESTART_BACKOFF)
     }
 }
 

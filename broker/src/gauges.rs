@@ -1,4 +1,5 @@
-//! Sizes, lags and transactions, computed when somebody asks for metrics: an idle broker pays nothing for them.
+//! Computes the gauges for sizes, lags and transactions on each scrape, so that they cost an idle
+//! broker nothing.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -8,14 +9,15 @@ use strandline_hosting::Partition;
 use crate::broker::Broker;
 use crate::metrics::{PartitionLabel, StateLabel, TopicLabel};
 
-/// The same slack as `kafka-transactions.sh find-hanging` gives: markers need a moment, too.
+/// Extra time for writing markers before a transaction counts as late, as in `kafka-transactions.sh
+/// find-hanging`.
 const LATE_SLACK_MS: i64 = 5 * 60 * 1000;
 
 fn signed(n: u64) -> i64 {
     i64::try_from(n).unwrap_or(i64::MAX)
 }
 
-/// Brings every gauge up to date; topics that are gone disappear.
+/// Updates all gauges and removes those of deleted topics.
 pub(crate) fn refresh(broker: &Broker) {
     let sizes = &broker.metrics.sizes;
     let now_ms = broker.clock.now_ms();

@@ -1,4 +1,4 @@
-//! Tells the controller of the cluster that this broker runs, and where it listens. Rules.
+//! Sends heartbeats and listener changes to the controller. Rules.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,10 +9,10 @@ use strandline_telemetry::Throttle;
 
 use crate::broker::Broker;
 
-/// Between two log lines about heartbeats that fail, in ms.
+/// Minimum interval between log lines about failed heartbeats.
 const REPEATED_LINE_INTERVAL_MS: i64 = 10_000;
 
-/// Sends heartbeats until shutdown. A node that is a cluster by itself has nobody to tell.
+/// Sends heartbeats until shutdown. A standalone node sends none.
 pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) {
     let config = broker.config.get();
     if !config.is_in_cluster() {
@@ -25,9 +25,9 @@ pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) {
         let failures = Throttle::new(REPEATED_LINE_INTERVAL_MS);
         loop {
             if let Err(error) = broker.controller.heartbeat().await
-                && let Some(more) = failures.pass(broker.clock.monotonic_ms())
+                && let Some(suppressed) = failures.pass(broker.clock.monotonic_ms())
             {
-                tracing::warn!(%error, more, "the controller did not take a heartbeat: it will fence this broker");
+                tracing::warn!(%error, suppressed, "a heartbeat to the controller failed: this broker will be fenced if the failures continue");
             }
             if let Some(listeners) = changed_listeners(&broker)
                 && let Err(error) = broker.metadata.update_listeners(broker.node_id, broker.broker_epoch, listeners).await
@@ -41,13 +41,13 @@ pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) {
     });
 }
 
-/// The listeners of this broker, if the other brokers know different ones.
+/// Returns this broker's listeners if they differ from the registered ones.
 fn changed_listeners(broker: &Broker) -> Option<Vec<Listener>> {
     let (image, config) = (broker.metadata.image(), broker.config.get());
     let registered = image.cluster().broker(broker.node_id)?;
     let current = config.listeners.iter().filter_map(|listener| {
         let Some((host, port)) = broker.listeners.advertised(&listener.name) else {
-            // It is not open yet.
+            // The listener is not open yet.
             return registered.listener(&listener.name).cloned();
         };
         Some(Listener {

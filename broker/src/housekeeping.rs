@@ -1,4 +1,4 @@
-//! What a broker does on its own: follow the metadata, checkpoint, expire, apply retention.
+//! The broker's background work: applying metadata, checkpoints, producer expiration and retention.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,16 +13,17 @@ use crate::broker::Broker;
 use crate::configs;
 use crate::leader_balance;
 
-/// How often to see whether freed memory can go back.
-const FREED_MEMORY_LOOK: Duration = Duration::from_secs(2);
+/// How often to check whether freed memory should be returned to the operating system.
+const FREED_MEMORY_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
-/// How often to see whether a disk is full.
-const SPACE_LOOK: Duration = Duration::from_secs(2);
+/// How often to check for full disks.
+const SPACE_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Until a log that could not be made is tried again.
+/// Delay before retrying a log that could not be created.
 const LOG_RETRY: Duration = Duration::from_secs(10);
 
-/// Applies each newer image until shutdown, and the last one again while a log could not be made.
+/// Applies each new image until shutdown. Applies the newest image again periodically if a log
+/// could not be created.
 pub(crate) fn follow(broker: &Arc<Broker>, applied: watch::Sender<i64>, shutdown: &Shutdown) {
     let (broker, shutdown) = (Arc::clone(broker), shutdown.clone());
     broker
@@ -30,7 +31,7 @@ pub(crate) fn follow(broker: &Arc<Broker>, applied: watch::Sender<i64>, shutdown
         .clone()
         .spawn("follow the metadata", async move {
             let mut images = broker.metadata.subscribe();
-            // What changed before the subscription is not announced by it.
+            // The subscription does not report earlier changes.
             apply_newest(&broker, &applied).await;
             loop {
                 tokio::select! {
@@ -44,25 +45,24 @@ pub(crate) fn follow(broker: &Arc<Broker>, applied: watch::Sender<i64>, shutdown
         });
 }
 
-/// Makes the broker what the newest image says.
 async fn apply_newest(broker: &Arc<Broker>, applied: &watch::Sender<i64>) {
     let image = broker.metadata.image();
     let now = broker.clock.instant();
-    broker.departures.note(image.cluster(), now);
+    broker.departures.update(image.cluster(), now);
     apply_image(broker, image, applied).await;
 }
 
-/// Makes the broker what an image says.
+/// Updates the broker's settings, partitions and coordinators to match an image.
 pub(crate) async fn apply_image(
     broker: &Arc<Broker>,
     image: Arc<Image>,
     applied: &watch::Sender<i64>,
 ) {
-    let is_other = configs::follow(&broker.config, &image, broker.node_id);
+    let settings_changed = configs::follow(&broker.config, &image, broker.node_id);
     let (replicas, offset) = (Arc::clone(&broker.replicas), image.offset());
     let followed = Arc::clone(&image);
     let apply = move || {
-        if is_other {
+        if settings_changed {
             replicas.refresh_configs();
         }
         replicas.apply(&image)
@@ -71,7 +71,7 @@ pub(crate) async fn apply_image(
         Ok(change) => change,
         Err(PoolError::Stopped(_)) => return,
         Err(PoolError::Panicked { message, .. }) => {
-            // It would go on with partitions as they were.
+            // Stop the broker, which would otherwise continue with outdated partitions.
             let task = "apply the metadata";
             broker.tasks.note_panic(TaskPanic { task, message });
             return;
@@ -88,13 +88,13 @@ pub(crate) async fn apply_image(
     if !change.stopped.is_empty() {
         tier_scheduler::delete_remote(&broker.host(), change.stopped);
     }
-    if is_other && broker.listeners.are_open() {
+    if settings_changed && broker.listeners.are_open() {
         reconfigure(broker).await;
     }
     applied.send_replace(offset);
 }
 
-/// Loads and unloads the coordinators whose partitions have come or gone.
+/// Loads and unloads coordinators after changes of leadership and topic deletions.
 fn move_coordinators(broker: &Broker, image: &Image, change: &Applied) {
     let count_of = |name: &str| {
         let topic = image.topics().by_name(name);
@@ -104,7 +104,8 @@ fn move_coordinators(broker: &Broker, image: &Image, change: &Applied) {
     };
     let offsets_count = count_of(CONSUMER_OFFSETS_TOPIC);
     let transactions_count = count_of(TRANSACTION_STATE_TOPIC);
-    // Before the new coordinators: the topic may have been created again in the same image.
+    // Handle deletions before starting coordinators, because the same image may have recreated the
+    // topic.
     let is_gone = |name: &str| {
         let mut deleted = change.deleted.iter();
         deleted.any(|topic: &TopicName| topic.as_str() == name)
@@ -122,11 +123,13 @@ fn move_coordinators(broker: &Broker, image: &Image, change: &Applied) {
             _ => {}
         }
     }
-    // Not for the new coordinators: their logs may already hold offsets of a new topic with the same name.
+    // Do this before starting new coordinators. Their logs may already hold offsets for a new topic
+    // with the same name.
     broker.groups.on_topics_deleted(&change.deleted);
     for partition in &change.leads_anew {
-        // Markers carry the epoch, and partitions may know a greater one from another broker that led for a moment. It wrote nothing to
-        // this log, so groups just go on.
+        // Reload transaction coordinators, because markers carry the coordinator epoch. Partitions
+        // may have seen a higher epoch from a broker that led briefly. That broker wrote nothing to
+        // this log, so group coordinators need no reload.
         if partition.id.topic.as_str() == TRANSACTION_STATE_TOPIC {
             broker.transactions.on_resigned(partition);
             broker
@@ -147,10 +150,10 @@ fn move_coordinators(broker: &Broker, image: &Image, change: &Applied) {
     }
 }
 
-/// Applies changed settings to the parts that do not read them again by themselves.
+/// Applies changed settings to the components that do not reload them automatically.
 async fn reconfigure(broker: &Arc<Broker>) {
     if let Err(error) = broker.cleaner.start() {
-        tracing::error!(%error, "start a thread that cleans");
+        tracing::error!(%error, "cannot start a log cleaner thread");
     }
     broker.listeners.follow_settings(broker, Vec::new()).await;
 }
@@ -169,11 +172,11 @@ pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) {
                 if let Err(e) = partition.apply_local_retention(now_ms)
                     && !partition.log.is_offline()
                 {
-                    tracing::error!(partition = %partition.id, error = %e, "retention");
+                    tracing::error!(partition = %partition.id, error = %e, "cannot apply local retention: retrying at the next check");
                 }
             }
             if broker.log_dirs.strays().folders > 0 {
-                // An administrator may have deleted them.
+                // Scan the stray directories again, because an operator may have deleted some.
                 let image = broker.metadata.image();
                 let was_removed = |topic_id| image.topics().was_removed(topic_id);
                 broker.log_dirs.remove_strays(&was_removed);
@@ -196,14 +199,14 @@ pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) {
             huge_pages::look();
         },
     );
-    every(broker, shutdown, SPACE_LOOK, look_at_space);
+    every(broker, shutdown, SPACE_CHECK_INTERVAL, free_full_disks);
     let background = (&broker.clock, &broker.tasks, shutdown);
     leader_balance::start(&broker.metadata, &broker.config.get(), background);
     give_back_memory(broker, shutdown);
 }
 
-/// Frees what can be freed on disks that are full.
-fn look_at_space(broker: &Arc<Broker>) {
+/// Frees as much space as possible on full disks.
+fn free_full_disks(broker: &Arc<Broker>) {
     if !broker.log_dirs.look_at_space() {
         return;
     }
@@ -218,16 +221,19 @@ fn look_at_space(broker: &Arc<Broker>) {
     }
 }
 
-/// Gives back what was freed when the broker has become quiet. An idle one takes no thread for it.
+/// Returns freed memory to the operating system once the broker is quiet. Uses a pool thread only
+/// when there is work to do.
 fn give_back_memory(broker: &Arc<Broker>, shutdown: &Shutdown) {
     let (broker, shutdown) = (Arc::clone(broker), shutdown.clone());
     broker.tasks.clone().spawn("give back memory", async move {
         loop {
             tokio::select! {
                 () = shutdown.cancelled() => return,
-                () = broker.clock.sleep(FREED_MEMORY_LOOK) => {}
+                () = broker.clock.sleep(FREED_MEMORY_CHECK_INTERVAL) => {}
             }
-            if freed_memory::is_due() && is_over(&broker.io.run(freed_memory::give_back).await) {
+            if freed_memory::is_due()
+                && is_pool_stopped(&broker.io.run(freed_memory::give_back).await)
+            {
                 return;
             }
         }
@@ -244,15 +250,15 @@ fn every(broker: &Arc<Broker>, shutdown: &Shutdown, interval: Duration, work: fn
                 () = broker.clock.sleep(interval) => {}
             }
             let on_pool = Arc::clone(&broker);
-            if is_over(&broker.io.run(move || work(&on_pool)).await) {
+            if is_pool_stopped(&broker.io.run(move || work(&on_pool)).await) {
                 return;
             }
         }
     });
 }
 
-/// The pool takes nothing any more. After a panic, which is in the log, the next turn comes all the same.
-fn is_over<T>(done: &Result<T, PoolError>) -> bool {
+/// Returns whether the pool has stopped. A panic is logged and does not stop periodic work.
+fn is_pool_stopped<T>(done: &Result<T, PoolError>) -> bool {
     matches!(done, Err(PoolError::Stopped(_)))
 }
 
@@ -261,13 +267,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_panic_ends_no_periodic_work() {
+    fn periodic_work_continues_after_a_panic() {
         let pool = "io";
         let panicked = PoolError::Panicked {
             pool,
             message: "once".to_owned(),
         };
-        assert!(!is_over::<()>(&Err(panicked)) && !is_over(&Ok(())));
-        assert!(is_over::<()>(&Err(PoolError::Stopped(pool))));
+        assert!(!is_pool_stopped::<()>(&Err(panicked)) && !is_pool_stopped(&Ok(())));
+        assert!(is_pool_stopped::<()>(&Err(PoolError::Stopped(pool))));
     }
 }

@@ -1,4 +1,4 @@
-//! Metrics and health over HTTP: the only door to axum.
+//! The HTTP endpoints for metrics and health checks. No other module uses axum.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -17,7 +17,7 @@ use crate::broker::Broker;
 use crate::cluster_metrics::ClusterMetrics;
 use crate::gauges;
 
-/// What the HTTP side knows; it answers before the node is ready.
+/// State of the HTTP server, which starts before the node is ready.
 #[derive(Debug, Clone)]
 pub(crate) struct HttpState {
     metrics: MetricsRegistry,
@@ -25,11 +25,11 @@ pub(crate) struct HttpState {
     is_ready: Arc<AtomicBool>,
 }
 
-/// What runs here.
+/// The kind of node that this process runs.
 #[derive(Debug)]
 pub(crate) enum Node {
     Broker(Arc<Broker>),
-    /// A voter that is no broker.
+    /// A voter without the broker role.
     Controller(Metadata, ClusterMetrics),
 }
 
@@ -42,17 +42,17 @@ impl HttpState {
         }
     }
 
-    /// The node takes connections from now on, and has metrics.
+    /// Exposes the node's metrics once it accepts connections.
     pub(crate) fn set_node(&self, node: Node) {
         let _ = self.node.set(node);
     }
 
-    /// Every request is served from now on.
+    /// Marks the node as ready to serve all requests.
     pub(crate) fn set_ready(&self) {
         self.is_ready.store(true, Ordering::Release);
     }
 
-    /// The node is about to stop.
+    /// Marks the node as not ready because it is stopping.
     pub(crate) fn set_stopping(&self) {
         self.is_ready.store(false, Ordering::Release);
     }
@@ -69,7 +69,7 @@ pub(crate) async fn serve(listener: TcpListener, state: HttpState, shutdown: Shu
         .with_graceful_shutdown(async move { shutdown.cancelled().await })
         .await;
     if let Err(e) = served {
-        tracing::error!(error = %e, "HTTP server ended");
+        tracing::error!(error = %e, "the HTTP server failed: metrics and health checks are unavailable until a restart");
     }
 }
 
@@ -85,7 +85,7 @@ async fn metrics(State(state): State<HttpState>) -> impl IntoResponse {
             ([(header::CONTENT_TYPE, kind)], text).into_response()
         }
         Err(e) => {
-            tracing::error!(error = %e, "encode metrics");
+            tracing::error!(error = %e, "cannot encode metrics");
             StatusCode::INTERNAL_SERVER_ERROR.into_response()
         }
     }

@@ -1,4 +1,5 @@
-//! After a restart of a broker, others lead its partitions. The controller gives them back. Rules: R-17.
+//! Periodically moves leadership back to the preferred replicas, for example after a broker
+//! restart. Rules: R-17.
 
 use std::time::Duration;
 
@@ -6,7 +7,8 @@ use strandline_config::BrokerConfig;
 use strandline_env::{Clock, Shutdown, Tasks};
 use strandline_metadata::{Election, Metadata};
 
-/// Works on each voter until shutdown, whenever it is the controller.
+/// Starts the rebalancing task. It runs until shutdown, but acts only while this node is the
+/// controller.
 pub(crate) fn start(
     metadata: &Metadata,
     config: &BrokerConfig,

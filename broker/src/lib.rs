@@ -1,4 +1,5 @@
-//! The broker: sockets, tasks, wiring. Everything that decides lies in the crates below.
+//! The broker, which connects the other crates to sockets and tasks. Those crates contain the
+//! decision logic.
 #![cfg_attr(
     test,
     allow(clippy::disallowed_methods, reason = "tests may use the real time")

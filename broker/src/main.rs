@@ -1,4 +1,4 @@
-//! The program `strandline`.
+//! The entry point of the `strandline` program.
 
 mod allocator;
 mod before_main;

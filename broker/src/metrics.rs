@@ -1,4 +1,4 @@
-//! What the broker counts; names and meanings are in `docs/reference/metrics.md`.
+//! The broker's metrics. They are documented in `docs/reference/metrics.md`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -33,7 +33,7 @@ pub(crate) struct PartitionLabel {
     pub(crate) partition: i32,
 }
 
-/// Everything that the broker counts.
+/// All metrics of the broker.
 #[derive(Debug)]
 pub(crate) struct BrokerMetrics {
     pub(crate) requests: RequestMetrics,
@@ -61,7 +61,7 @@ impl BrokerMetrics {
     }
 }
 
-/// Records that brokers copy from each other.
+/// Replication traffic between brokers.
 #[derive(Debug, Default)]
 pub(crate) struct ReplicationMetrics {
     pub(crate) bytes_in: Counter,
@@ -85,10 +85,10 @@ impl ReplicationMetrics {
     }
 }
 
-/// Requests by API.
+/// Request durations by API.
 #[derive(Debug)]
 pub(crate) struct RequestMetrics {
-    /// By position in the table of APIs, so that a request takes no lock.
+    /// Indexed like the table of APIs, so that the lookup needs no lock.
     durations: Vec<Histogram>,
 }
 
@@ -115,12 +115,12 @@ impl RequestMetrics {
     }
 }
 
-/// Bytes by topic.
+/// Produced and consumed bytes by topic.
 #[derive(Debug)]
 pub(crate) struct TopicMetrics {
     bytes_in: Family<TopicLabel, Counter>,
     bytes_out: Family<TopicLabel, Counter>,
-    /// Counters by topic, to look one up without building a label.
+    /// Caches the counters by topic, so that a lookup need not build a label.
     known: RwLock<HashMap<String, (Counter, Counter)>>,
 }
 
@@ -170,7 +170,7 @@ impl TopicMetrics {
         huge_pages::moved(bytes);
     }
 
-    /// Forgets a topic that is gone.
+    /// Removes the counters of a deleted topic.
     pub(crate) fn forget(&self, topic: &str) {
         self.known.write().remove(topic);
         let label = TopicLabel {
@@ -181,7 +181,7 @@ impl TopicMetrics {
     }
 }
 
-/// Reads from the bucket by fetches.
+/// Counts the remote reads of fetch requests.
 #[derive(Debug)]
 pub(crate) struct ColdMetrics {
     reads: Counter,
@@ -198,17 +198,17 @@ impl ColdMetrics {
         };
         registry.register(
             "strandline_cold_fetches_total",
-            "Partitions of fetches that were answered from the bucket or its cache",
+            "Partition fetches served from the bucket or its cache",
             this.reads.clone(),
         );
         registry.register(
             "strandline_cold_fetch_timeouts_total",
-            "Partitions of fetches whose data was not there within remote.fetch.max.wait.ms",
+            "Partition fetches whose data did not arrive within remote.fetch.max.wait.ms",
             this.timeouts.clone(),
         );
         registry.register(
             "strandline_cold_fetch_errors_total",
-            "Partitions of fetches that failed in the cold tier",
+            "Partition fetches that failed in the cold tier",
             this.errors.clone(),
         );
         this
@@ -228,7 +228,7 @@ pub(crate) struct StateLabel {
     pub(crate) state: &'static str,
 }
 
-/// Transactions; refreshed when they are asked for.
+/// Transaction gauges, refreshed on each scrape.
 #[derive(Debug)]
 pub(crate) struct TransactionMetrics {
     pub(crate) ids: Family<StateLabel, Gauge>,
@@ -249,7 +249,7 @@ impl TransactionMetrics {
         };
         registry.register(
             "strandline_transactional_ids",
-            "Transactional ids whose coordinator is here",
+            "Transactional ids that this broker coordinates",
             this.ids.clone(),
         );
         registry.register(
@@ -264,7 +264,7 @@ impl TransactionMetrics {
         );
         registry.register(
             "strandline_partitions_with_late_transactions",
-            "Partitions with an open transaction that has been silent for longer than any may be open",
+            "Partitions with an open transaction that has been idle for longer than transaction.max.timeout.ms plus five minutes",
             this.late_partitions.clone(),
         );
         registry.register(
@@ -276,7 +276,7 @@ impl TransactionMetrics {
     }
 }
 
-/// Sizes and lags; refreshed when they are asked for.
+/// Size and lag gauges, refreshed on each scrape.
 #[derive(Debug)]
 pub(crate) struct SizeMetrics {
     pub(crate) log_bytes: Family<TopicLabel, Gauge>,
@@ -334,7 +334,7 @@ impl SizeMetrics {
         );
         registry.register(
             "strandline_under_replicated_partitions",
-            "Partitions that are led here and that not all of their replicas have",
+            "Partitions that this broker leads and that have replicas out of sync",
             this.under_replicated.clone(),
         );
         registry.register(
@@ -344,22 +344,22 @@ impl SizeMetrics {
         );
         registry.register(
             "strandline_full_log_directories",
-            "Log directories whose disk is full; records for the partitions in them are refused",
+            "Log directories whose disk is full; their partitions reject new records",
             this.full_log_dirs.clone(),
         );
         registry.register(
             "strandline_stray_partitions",
-            "Folders of partitions that the metadata does not know",
+            "Partition directories that are not in the metadata",
             this.stray_folders.clone(),
         );
         registry.register(
             "strandline_stray_bytes",
-            "Bytes in folders of partitions that the metadata does not know",
+            "Bytes in partition directories that are not in the metadata",
             this.stray_bytes.clone(),
         );
         registry.register(
             "strandline_fetch_sessions",
-            "Fetch sessions that are kept",
+            "Cached fetch sessions",
             this.fetch_sessions.clone(),
         );
         this

@@ -21,13 +21,15 @@ use strandline_wire::Request;
 pub(crate) use bundle::Bundles;
 pub(crate) use sender::{RequestOrder, SENDER_TAG, Sender};
 
-/// One connection to each of the other brokers. A broker answers the requests of a connection one after the other, so
-/// those that may take long and those that must be quick go through different `Peers`.
+/// One connection to each other broker.
+///
+/// A broker responds in request order on each connection, so slow and urgent requests must use
+/// separate `Peers`.
 #[derive(Debug)]
 pub(crate) struct Peers {
     me: Mutex<Sender>,
     metadata: Metadata,
-    /// Name of the listener; `None` for the first one.
+    /// The listener to connect to, or `None` for each broker's first listener.
     listener: Option<String>,
     clock: Clock,
     clients: Mutex<HashMap<BrokerId, Arc<BrokerClient>>>,
@@ -62,18 +64,20 @@ impl Peers {
         self.clients.lock().remove(&broker);
     }
 
-    /// The value of [`SENDER_TAG`] for the next request.
+    /// Returns the value of [`SENDER_TAG`] for the next request.
     pub(crate) fn stamp(&self) -> Bytes {
         let mut me = self.me.lock();
         me.number += 1;
         me.encode()
     }
 
-    /// Sends a request to a broker, at the address in the newest metadata. The call ends early when the controller has fenced
-    /// the broker, or another process has taken its place: it may be frozen, and others lead what it led.
+    /// Sends a request to a broker at its address in the newest metadata.
+    ///
+    /// The call fails early if the broker is fenced or replaced by another process. It may be
+    /// frozen, and its partitions then have new leaders.
     ///
     /// # Errors
-    /// They say whether the request may have been executed.
+    /// The error says whether the request may have been executed.
     pub(crate) async fn call<R: Request>(
         &self,
         broker: BrokerId,
@@ -90,7 +94,7 @@ impl Peers {
         let at_first = state(&images.borrow());
         let has_left = images.wait_for(|image| state(image) != at_first);
         tokio::select! {
-            answer = client.call(version, request, limit) => answer,
+            response = client.call(version, request, limit) => response,
             Ok(_) = has_left => {
                 self.disconnect(broker);
                 Err(CallError::MaybeDone(format!("broker {broker} has left the cluster")))
@@ -101,7 +105,8 @@ impl Peers {
     fn client(&self, id: BrokerId) -> Result<Arc<BrokerClient>, CallError> {
         let image = self.metadata.image();
         let broker = image.cluster().broker(id);
-        let listener = broker.and_then(|broker| choose(broker, self.listener.as_deref()));
+        let listener =
+            broker.and_then(|broker| inter_broker_listener(broker, self.listener.as_deref()));
         let Some(Listener { host, port, .. }) = listener else {
             let name = self.listener.as_deref().unwrap_or("for clients");
             let why = format!("broker {id} has no listener {name}");
@@ -123,8 +128,8 @@ impl Peers {
     }
 }
 
-/// Where other brokers reach this one.
-fn choose<'b>(broker: &'b BrokerImage, name: Option<&str>) -> Option<&'b Listener> {
+/// Returns the listener through which other brokers reach `broker`.
+fn inter_broker_listener<'b>(broker: &'b BrokerImage, name: Option<&str>) -> Option<&'b Listener> {
     let mut listeners = broker.listeners.iter();
     match name {
         None => listeners.next(),

@@ -1,4 +1,4 @@
-//! The order in which a broker starts and stops, on one screen.
+//! The broker's startup and shutdown sequence.
 
 mod bucket_check;
 mod controller;
@@ -31,13 +31,13 @@ use crate::{followers, housekeeping};
 pub(crate) use open::{Sockets, open};
 pub(crate) use tier::bucket_options;
 
-/// Tasks that do not end by themselves get this long when the broker stops.
+/// How long shutdown waits for unfinished tasks.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Other brokers get this long to take over the partitions of one that stops.
+/// How long shutdown waits for other brokers to take over this broker's partitions.
 const MOVE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Runs a broker until it is told to stop.
+/// Runs a broker until it receives a stop signal or fails.
 pub(crate) fn run(config: BrokerConfig) -> Result<(), ServerError> {
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
@@ -55,7 +55,7 @@ async fn serve(config: BrokerConfig) -> Result<(), ServerError> {
     let stop = stop_signal();
     let (shutdown, tasks) = (Shutdown::new(), Tasks::new());
     let registry = MetricsRegistry::new();
-    // Sockets first: an address that is taken is the commonest reason not to start.
+    // Bind the sockets first, because an address in use is the most common startup failure.
     let sockets = bind(&config).await?;
     let controller_socket = match &config.controller_listener {
         Some(at) => Some(bind_to(&at.host, at.port).await?.0),
@@ -79,11 +79,12 @@ async fn serve(config: BrokerConfig) -> Result<(), ServerError> {
         clients: &sockets,
         controller: controller_socket,
     };
-    // A start may wait long for the quorum. A stop during it leaves what a kill would leave.
+    // Startup may wait a long time for the quorum. Stopping during startup leaves the same state as
+    // a kill.
     let broker = tokio::select! {
         broker = open(config, sockets_of, &registry, clock.clone(), tasks, &shutdown) => broker?,
         () = &mut stop => {
-            tracing::info!("stopped before it was ready");
+            tracing::info!("stopped during startup");
             return Ok(());
         }
     };
@@ -97,13 +98,13 @@ async fn serve(config: BrokerConfig) -> Result<(), ServerError> {
     announce(&broker, http_address, clock.since(started));
     http_state.set_node(Node::Broker(Arc::clone(&broker)));
     let ready = async {
-        // Groups and transactions are refused until then.
-        broker.groups.tried().await;
-        broker.transactions.tried().await;
+        // Group and transaction requests are rejected until the coordinators are loaded.
+        broker.groups.wait_for_load().await;
+        broker.transactions.wait_for_load().await;
         http_state.set_ready();
         std::future::pending().await
     };
-    let lost = tokio::select! {
+    let failure = tokio::select! {
         () = &mut stop => None,
         never = ready => never,
         why = failed(&broker) => Some(why),
@@ -111,29 +112,31 @@ async fn serve(config: BrokerConfig) -> Result<(), ServerError> {
     };
     tracing::info!("stopping");
     http_state.set_stopping();
-    if !matches!(lost, Some(ServerError::Replaced(_))) {
+    if !matches!(failure, Some(ServerError::Replaced(_))) {
         hand_over(&broker).await;
     }
     shutdown.cancel();
     close(&broker).await;
     tracing::info!("stopped");
-    lost.map_or(Ok(()), Err)
+    failure.map_or(Ok(()), Err)
 }
 
-/// Lets other nodes lead before this one stops.
+/// Moves leadership to other nodes before this node stops.
 async fn hand_over(broker: &Broker) {
-    // Otherwise they would count as complete when this broker returns.
+    // Report failed replicas now, or they would count as complete when this broker returns.
     isr::report_failed(&broker.host()).await;
     if broker.config.get().is_in_cluster()
         && let Err(error) = broker.controller.begin_stop(MOVE_TIMEOUT).await
     {
-        tracing::warn!(%error, "other brokers do not lead the partitions of this one yet: they will when it is gone");
+        tracing::warn!(%error, "could not move leadership before shutdown: other brokers will take over after this broker has stopped");
     }
     broker.metadata.hand_over().await;
 }
 
-/// Waits until the broker cannot go on. Without its metadata it would act on what is no longer true, without a log
-/// directory it serves nothing, and without one of its tasks something is not done: a supervisor can start it again.
+/// Waits for a fatal error, after which a supervisor can restart the broker.
+///
+/// Without the metadata log, the broker would act on stale state. Without a log directory, it can
+/// serve nothing. After a task panics, that task's work would be left undone.
 pub(crate) async fn failed(broker: &Broker) -> ServerError {
     tokio::select! {
         why = broker.metadata.stopped() => ServerError::MetadataLost(why),
@@ -155,7 +158,8 @@ async fn replaced(broker: &Broker) {
     }
 }
 
-/// Completes at SIGTERM or SIGINT; listening starts at once, so that no signal is missed.
+/// Returns a future that completes on SIGTERM or SIGINT. The handlers are installed immediately, so
+/// no signal is missed.
 pub(crate) fn stop_signal() -> impl Future<Output = ()> {
     use tokio::signal::unix::{SignalKind, signal};
     let terminate = signal(SignalKind::terminate());
@@ -169,7 +173,9 @@ pub(crate) fn stop_signal() -> impl Future<Output = ()> {
                 }
             }
             _ => {
-                tracing::warn!("signals cannot be caught; only SIGKILL ends this process");
+                tracing::warn!(
+                    "cannot install the signal handlers: this process cannot shut down cleanly"
+                );
                 std::future::pending::<()>().await;
             }
         }
@@ -214,7 +220,7 @@ async fn serve_http(
     Ok(Some(bound))
 }
 
-/// Says where the broker listens and what the bucket is.
+/// Logs and prints the broker's addresses and bucket.
 fn announce(broker: &Broker, http: Option<SocketAddr>, took: Duration) {
     let config = broker.config.get();
     let kafka: Vec<String> = broker
@@ -248,7 +254,7 @@ fn announce(broker: &Broker, http: Option<SocketAddr>, took: Duration) {
     let _ = std::io::stdout().write_all(text.as_bytes());
 }
 
-/// Leaves everything on the disk as a clean stop leaves it.
+/// Closes the logs, the cold tier and the metadata for a clean shutdown.
 pub(crate) async fn close(broker: &Arc<Broker>) {
     for partition in broker.replicas.led() {
         partition.resign();
@@ -259,19 +265,21 @@ pub(crate) async fn close(broker: &Arc<Broker>) {
         of.log_dirs.close();
     });
     if let Err(e) = closed.await {
-        tracing::error!(error = %e, "close the log directories");
+        tracing::error!(error = %e, "cannot close the log directories cleanly");
     }
     if let Some(tier) = broker.replicas.tier().filter(|tier| !tier.is_locked()) {
         let run = LastRun {
             broker_epoch: broker.broker_epoch,
             has_ended: true,
         };
-        // Errors: the next start knows of the run, and not of its end.
+        // If this fails, the next start sees this run as not having ended cleanly.
         let clock = &broker.clock;
         let _ = clock.timeout(STOP_TIMEOUT, tier.note_run(run)).await;
         let closed = clock.timeout(STOP_TIMEOUT, tier.close());
         if closed.await.is_err() {
-            tracing::warn!("the chunk cache is not written out: the next start begins without it");
+            tracing::warn!(
+                "timed out while saving the chunk cache: it will be empty after the next start"
+            );
         }
     }
     broker.metadata.shutdown().await;

@@ -1,4 +1,4 @@
-//! The settings of the broker, as its coordinators need them.
+//! Converts broker settings into the configuration of the coordinators.
 
 use std::time::Duration;
 
@@ -6,22 +6,23 @@ use strandline_config::BrokerSettings;
 use strandline_group_coordinator::GroupConfig;
 use strandline_transaction_coordinator::TransactionConfig;
 
-use crate::coordinators::Patience;
+use crate::coordinators::RetryPolicy;
 
 fn size(n: i32) -> usize {
     usize::try_from(n).unwrap_or(0)
 }
 
-/// Between attempts to add partitions while another end is under way, and for how long (P-71).
-pub(crate) fn add_partitions_to_txn_patience(settings: &BrokerSettings) -> Patience {
+/// Returns the backoff and time limit for adding partitions while the previous transaction
+/// completes (P-71).
+pub(crate) fn add_partitions_to_txn_retry(settings: &BrokerSettings) -> RetryPolicy {
     let of = |ms: i32| Duration::from_millis(u64::try_from(ms).unwrap_or(0));
-    Patience {
+    RetryPolicy {
         backoff: of(settings.add_partitions_to_txn_retry_backoff_ms),
         max: of(settings.add_partitions_to_txn_retry_backoff_max_ms),
     }
 }
 
-/// What the transaction coordinators are bound by.
+/// Returns the configuration of the transaction coordinators.
 pub(crate) fn transaction_config(s: &BrokerSettings) -> TransactionConfig {
     let abort_ms = s.transaction_abort_timed_out_transaction_cleanup_interval_ms;
     let expiry_ms = s.transaction_remove_expired_transaction_cleanup_interval_ms;
@@ -34,7 +35,7 @@ pub(crate) fn transaction_config(s: &BrokerSettings) -> TransactionConfig {
     }
 }
 
-/// What the group coordinators are bound by.
+/// Returns the configuration of the group coordinators.
 pub(crate) fn group_config(s: &BrokerSettings) -> GroupConfig {
     GroupConfig {
         min_session_timeout_ms: s.group_min_session_timeout_ms,

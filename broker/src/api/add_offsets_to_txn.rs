@@ -34,15 +34,15 @@ async fn add(context: &RequestContext, request: &AddOffsetsToTxnRequest) -> Resu
         client_version: TransactionVersion::V0,
     };
     let fenced = Fenced::known_from(context.version(), 2);
-    let patience = broker.transaction_patience();
-    let added = broker.transactions.add_patiently(request, patience);
+    let retry = broker.transaction_retry_policy();
+    let added = broker.transactions.add_with_retry(request, retry);
     added
         .await
         .map_err(|e| error_codes::for_transaction(e, fenced))
 }
 
-/// The partition of `__consumer_offsets` that has the group's offsets; the topic is created
-/// when nobody has needed it yet.
+/// Returns the partition of `__consumer_offsets` that stores the group's offsets. Creates
+/// the topic if it does not exist yet.
 pub(super) async fn offsets_partition(
     context: &RequestContext,
     group_id: &str,

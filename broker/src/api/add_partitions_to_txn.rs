@@ -1,4 +1,5 @@
-//! AddPartitionsToTxn (24): from clients up to version 3, from brokers after it. Rules: T-10 … T-12.
+//! AddPartitionsToTxn (24). Clients send versions up to 3, and brokers send the later ones. Rules:
+//! T-10 … T-12.
 
 use futures::future::join_all;
 use strandline_coordinator::Producer;
@@ -14,10 +15,10 @@ use strandline_wire::messages::add_partitions_to_txn_response::{
 };
 
 use crate::api::context::RequestContext;
-use crate::coordinators::Patience;
+use crate::coordinators::RetryPolicy;
 use crate::error_codes::{self, Fenced};
 
-/// Transactions of one request that are looked at together; the rest of a long list waits.
+/// Maximum number of transactions of one request that are processed concurrently.
 const TRANSACTIONS_AT_A_TIME: usize = 256;
 
 pub(super) async fn handle(
@@ -30,40 +31,40 @@ pub(super) async fn handle(
             id: request.v3_and_below_producer_id.0,
             epoch: request.v3_and_below_producer_epoch,
         };
-        let asked = Asked {
+        let requested = TransactionRequest {
             transactional_id: &request.v3_and_below_transactional_id,
             producer,
             topics: &request.v3_and_below_topics,
             fenced: Fenced::known_from(version, 2),
         };
-        let codes = add(context, &asked, TransactionVersion::V0).await;
+        let codes = add(context, &requested, TransactionVersion::V0).await;
         return AddPartitionsToTxnResponse::default()
-            .with_results_by_topic_v3_and_below(results(asked.topics, &codes));
+            .with_results_by_topic_v3_and_below(results(requested.topics, &codes));
     }
     if context.sender(&request.unknown_tagged_fields).is_err() {
         let code = ErrorCode::NotCoordinator.code();
         return AddPartitionsToTxnResponse::default().with_error_code(code);
     }
     let mut results = Vec::with_capacity(request.transactions.len());
-    for some in request.transactions.chunks(TRANSACTIONS_AT_A_TIME) {
-        let mut asked = Vec::with_capacity(some.len());
-        for transaction in some {
-            asked.push(batched(context, transaction));
+    for chunk in request.transactions.chunks(TRANSACTIONS_AT_A_TIME) {
+        let mut requested = Vec::with_capacity(chunk.len());
+        for transaction in chunk {
+            requested.push(batched(context, transaction));
         }
-        results.extend(join_all(asked).await);
+        results.extend(join_all(requested).await);
     }
     AddPartitionsToTxnResponse::default().with_results_by_transaction(results)
 }
 
-/// What is asked about one transaction.
-struct Asked<'a> {
+/// The part of a request that concerns one transaction.
+struct TransactionRequest<'a> {
     transactional_id: &'a str,
     producer: Producer,
     topics: &'a [AddPartitionsToTxnTopic],
     fenced: Fenced,
 }
 
-impl Asked<'_> {
+impl TransactionRequest<'_> {
     fn pairs(&self) -> impl Iterator<Item = (&str, i32)> {
         let of = |t: &AddPartitionsToTxnTopic| t.partitions.clone();
         let topics = self.topics.iter();
@@ -75,10 +76,10 @@ impl Asked<'_> {
     }
 }
 
-/// The code of each partition, in the order of the request (T-10, T-11).
+/// Adds the partitions and returns their error codes in request order (T-10, T-11).
 async fn add(
     context: &RequestContext,
-    asked: &Asked<'_>,
+    requested: &TransactionRequest<'_>,
     client_version: TransactionVersion,
 ) -> Vec<ErrorCode> {
     let image = context.broker.metadata.image();
@@ -87,9 +88,9 @@ async fn add(
         known.partition(partition)?;
         Some(TopicPartition::new(known.name().clone(), partition))
     };
-    let found: Vec<Option<TopicPartition>> = asked.pairs().map(find).collect();
+    let found: Vec<Option<TopicPartition>> = requested.pairs().map(find).collect();
     if found.iter().any(Option::is_none) {
-        // T-10: then none is added.
+        // T-10: if one partition is unknown, none is added.
         let code = |found: &Option<TopicPartition>| match found {
             Some(_) => ErrorCode::OperationNotAttempted,
             None => ErrorCode::UnknownTopicOrPartition,
@@ -97,30 +98,31 @@ async fn add(
         return found.iter().map(code).collect();
     }
     let request = AddPartitionsRequest {
-        transactional_id: asked.transactional_id.to_owned(),
-        producer: asked.producer,
+        transactional_id: requested.transactional_id.to_owned(),
+        producer: requested.producer,
         partitions: found.into_iter().flatten().collect(),
         client_version,
     };
     let broker = &context.broker;
-    let patience = match client_version {
-        // A broker asks again by itself, and its other transactions wait for this answer.
-        TransactionVersion::V2 => Patience::default(),
-        _ => broker.transaction_patience(),
+    let retry = match client_version {
+        // Do not retry for a broker: it retries itself, and its other transactions are waiting for
+        // this response.
+        TransactionVersion::V2 => RetryPolicy::default(),
+        _ => broker.transaction_retry_policy(),
     };
-    let added = broker.transactions.add_patiently(request, patience);
-    asked.all(match added.await {
+    let added = broker.transactions.add_with_retry(request, retry);
+    requested.all(match added.await {
         Ok(()) => ErrorCode::None,
-        Err(e) => error_codes::for_transaction(e, asked.fenced),
+        Err(e) => error_codes::for_transaction(e, requested.fenced),
     })
 }
 
-/// T-12.
+/// Handles one transaction of a batched request (T-12).
 async fn batched(
     context: &RequestContext,
     transaction: &AddPartitionsToTxnTransaction,
 ) -> AddPartitionsToTxnResult {
-    let asked = Asked {
+    let requested = TransactionRequest {
         transactional_id: &transaction.transactional_id,
         producer: Producer {
             id: transaction.producer_id.0,
@@ -130,31 +132,31 @@ async fn batched(
         fenced: Fenced::Known,
     };
     let codes = if transaction.verify_only {
-        verify(context, &asked)
+        verify(context, &requested)
     } else {
-        add(context, &asked, TransactionVersion::V2).await
+        add(context, &requested, TransactionVersion::V2).await
     };
     AddPartitionsToTxnResult::default()
         .with_transactional_id(transaction.transactional_id.clone())
         .with_topic_results(results(&transaction.topics, &codes))
 }
 
-fn verify(context: &RequestContext, asked: &Asked<'_>) -> Vec<ErrorCode> {
+fn verify(context: &RequestContext, requested: &TransactionRequest<'_>) -> Vec<ErrorCode> {
     let partition = |(topic, index)| Some(TopicPartition::new(TopicName::new(topic).ok()?, index));
-    let partitions: Vec<Option<TopicPartition>> = asked.pairs().map(partition).collect();
+    let partitions: Vec<Option<TopicPartition>> = requested.pairs().map(partition).collect();
     let legal: Vec<TopicPartition> = partitions.iter().flatten().cloned().collect();
     let transactions = &context.broker.transactions;
-    let verdicts = transactions.verify(asked.transactional_id, asked.producer, &legal);
+    let verdicts = transactions.verify(requested.transactional_id, requested.producer, &legal);
     let mut verdicts = match verdicts {
         Ok(verdicts) => verdicts.into_iter(),
-        Err(e) => return asked.all(error_codes::for_transaction(e, asked.fenced)),
+        Err(e) => return requested.all(error_codes::for_transaction(e, requested.fenced)),
     };
     let code = |partition: &Option<TopicPartition>| {
-        // A name that no topic can have is in no transaction.
+        // A topic with an illegal name cannot be part of a transaction.
         let verdict = partition.as_ref().and_then(|_| verdicts.next());
         match verdict {
             Some(Ok(())) => ErrorCode::None,
-            Some(Err(e)) => error_codes::for_transaction(e, asked.fenced),
+            Some(Err(e)) => error_codes::for_transaction(e, requested.fenced),
             None => ErrorCode::TransactionAbortable,
         }
     };

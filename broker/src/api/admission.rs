@@ -1,5 +1,5 @@
-//! Before the first batch of a transaction on a partition: asks the transaction coordinator, or has
-//! it add the partition. Rules: P-70 … P-75, T-22.
+//! Verifies a partition with the transaction coordinator, or adds it to the transaction, before the
+//! transaction's first batch is appended. Rules: P-70 … P-75, T-22.
 
 use std::sync::Arc;
 
@@ -14,38 +14,39 @@ use strandline_types::TopicPartition;
 use crate::api::context::RequestContext;
 use crate::broker::Broker;
 
-/// What the version of a request says about how its client runs transactions.
+/// The client's transaction protocol, derived from the request version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Generation {
-    /// Adds partitions itself, and does not know TRANSACTION_ABORTABLE.
+    /// The client adds partitions itself and does not know TRANSACTION_ABORTABLE.
     First,
-    /// Adds partitions itself.
+    /// The client adds partitions itself and knows TRANSACTION_ABORTABLE.
     FirstWithAbortable,
-    /// Leaves it to the broker, and begins each transaction with a new epoch.
+    /// The broker adds partitions for the client, and each transaction has a new epoch.
     Second,
 }
 
 /// A partition that a producer wants to write to.
 #[derive(Debug, Clone)]
-pub(super) struct Wish {
+pub(super) struct WriteTarget {
     pub(super) partition: Arc<Partition>,
-    /// Of the batch; -1 for offsets, which have no sequence.
+    /// Base sequence of the batch, or -1 for offset commits, which have no sequence.
     pub(super) base_sequence: i32,
 }
 
-/// How often the coordinator is asked again when the guards were dropped meanwhile. One end drops
-/// them once; whoever has more at the same time is refused at the append, and may come back.
-const MORE_QUESTIONS: u32 = 3;
+/// Maximum number of retries if the guards are dropped while the coordinator decides. Ending a
+/// transaction drops them once. If they keep being dropped, the append is rejected and the client
+/// can retry.
+const MAX_GUARD_RETRIES: u32 = 3;
 
 type Guards = Vec<Option<VerificationGuard>>;
 
-/// What to show at the append, for each wish in order: nothing where the transaction is open
-/// already.
+/// Returns the guard to pass to the append for each target, in order. The guard is `None` if the
+/// transaction is already open on that partition.
 pub(super) async fn admit(
     context: &RequestContext,
     transactional_id: &str,
     producer: Producer,
-    wishes: &[Wish],
+    targets: &[WriteTarget],
     generation: Generation,
 ) -> Vec<Result<Option<VerificationGuard>, TransactionError>> {
     let broker = &*context.broker;
@@ -53,11 +54,11 @@ pub(super) async fn admit(
         broker,
         transactional_id,
         producer,
-        wishes,
-        epoch_rises: generation == Generation::Second,
+        targets,
+        bumps_epoch: generation == Generation::Second,
     };
-    let guards = admission.give_guards();
-    let partitions = admission.closed_to(&guards);
+    let guards = admission.issue_guards();
+    let partitions = admission.guarded_partitions(&guards);
     // P-75
     let is_trusted = generation != Generation::Second
         && !broker.config.transaction_partition_verification_enable();
@@ -72,10 +73,11 @@ pub(super) async fn admit(
         let verdicts = transactions.verify_anywhere(transactional_id, producer, partitions);
         (guards, verdicts.await)
     };
-    let admitted = join(guards, verdicts);
-    for (wish, refused) in wishes.iter().zip(&admitted) {
-        if refused.as_ref().is_err_and(|e| !e.may_go_well_later()) {
-            wish.partition
+    let admitted = apply_verdicts(guards, verdicts);
+    for (target, result) in targets.iter().zip(&admitted) {
+        if result.as_ref().is_err_and(|e| !e.may_go_well_later()) {
+            target
+                .partition
                 .log
                 .end_verification(producer.id, producer.epoch);
         }
@@ -83,46 +85,48 @@ pub(super) async fn admit(
     admitted
 }
 
-/// The question of one request.
+/// The admission check for one request.
 struct Admission<'r> {
     broker: &'r Broker,
     transactional_id: &'r str,
     producer: Producer,
-    wishes: &'r [Wish],
-    epoch_rises: bool,
+    targets: &'r [WriteTarget],
+    bumps_epoch: bool,
 }
 
 impl Admission<'_> {
-    /// A guard of each partition where the transaction is not open.
-    fn give_guards(&self) -> Guards {
+    /// Obtains a guard from each partition on which the transaction is not open.
+    fn issue_guards(&self) -> Guards {
         let now_ms = self.broker.clock.now_ms();
-        let give = |wish: &Wish| {
-            wish.partition.begin_verification(
+        let issue = |target: &WriteTarget| {
+            target.partition.begin_verification(
                 self.producer,
-                wish.base_sequence,
-                self.epoch_rises,
+                target.base_sequence,
+                self.bumps_epoch,
                 now_ms,
             )
         };
-        self.wishes.iter().map(give).collect()
+        self.targets.iter().map(issue).collect()
     }
 
-    /// The partitions that gave a guard.
-    fn closed_to(&self, guards: &Guards) -> Vec<TopicPartition> {
-        let closed = guards.iter().zip(self.wishes).filter(|(g, _)| g.is_some());
-        closed.map(|(_, wish)| wish.partition.id.clone()).collect()
+    /// Returns the partitions that issued a guard.
+    fn guarded_partitions(&self, guards: &Guards) -> Vec<TopicPartition> {
+        let guarded = guards.iter().zip(self.targets).filter(|(g, _)| g.is_some());
+        guarded
+            .map(|(_, target)| target.partition.id.clone())
+            .collect()
     }
 
-    fn are_held(&self, guards: &Guards) -> bool {
-        let is_held = |(guard, wish): (&Option<VerificationGuard>, &Wish)| {
-            guard.is_none_or(|guard| wish.partition.holds_guard(self.producer, guard))
+    fn are_valid(&self, guards: &Guards) -> bool {
+        let is_valid = |(guard, target): (&Option<VerificationGuard>, &WriteTarget)| {
+            guard.is_none_or(|guard| target.partition.holds_guard(self.producer, guard))
         };
-        guards.iter().zip(self.wishes).all(is_held)
+        guards.iter().zip(self.targets).all(is_valid)
     }
 
-    /// Has the coordinator add the partitions. The guards are those that were given out before its consent.
+    /// Asks the coordinator to add the partitions. Also returns the guards of the last attempt.
     async fn add(&self) -> (Result<(), TransactionError>, Guards) {
-        until_held(|| self.add_once(), |guards| self.are_held(guards)).await
+        retry_until_guards_valid(|| self.add_once(), |guards| self.are_valid(guards)).await
     }
 
     async fn add_once(&self) -> (Result<(), TransactionError>, Guards) {
@@ -133,56 +137,59 @@ impl Admission<'_> {
             client_version: TransactionVersion::V2,
         };
         let mut guards = Guards::new();
-        // The markers of the last transaction, which may be waited for, drop the guards, and close
-        // what was open: the next one must be told of those partitions as well.
+        // This request may wait for the markers of the previous transaction. The markers drop the
+        // guards and end the open transaction on each partition. Each attempt therefore checks
+        // again which partitions must be added.
         let before_each = |request: &mut AddPartitionsRequest| {
-            guards = self.give_guards();
-            request.partitions = self.closed_to(&guards);
+            guards = self.issue_guards();
+            request.partitions = self.guarded_partitions(&guards);
         };
-        let (transactions, patience) = (
+        let (transactions, retry) = (
             &self.broker.transactions,
-            self.broker.transaction_patience(),
+            self.broker.transaction_retry_policy(),
         );
-        let added = transactions.add_anywhere(request, patience, before_each);
+        let added = transactions.add_anywhere(request, retry, before_each);
         (added.await, guards)
     }
 }
 
-/// Asks once more when what was given out before the consent is not good any more after it. The
-/// last transaction may have ended in between: then its markers dropped the guards, and the consent
-/// was for the next one.
-async fn until_held<G, E, F: Future<Output = (Result<(), E>, G)>>(
-    ask: impl Fn() -> F,
-    are_held: impl Fn(&G) -> bool,
+/// Repeats `attempt` if its guards are no longer valid once the coordinator has agreed.
+///
+/// This happens when the previous transaction ends in between. Its markers drop the guards, and the
+/// coordinator's approval applies to the next transaction.
+async fn retry_until_guards_valid<G, E, F: Future<Output = (Result<(), E>, G)>>(
+    attempt: impl Fn() -> F,
+    are_valid: impl Fn(&G) -> bool,
 ) -> (Result<(), E>, G) {
-    let mut asked = ask().await;
-    for _ in 0..MORE_QUESTIONS {
-        let (answer, guards) = &asked;
-        if answer.is_err() || are_held(guards) {
+    let mut latest = attempt().await;
+    for _ in 0..MAX_GUARD_RETRIES {
+        let (result, guards) = &latest;
+        if result.is_err() || are_valid(guards) {
             break;
         }
-        asked = ask().await;
+        latest = attempt().await;
     }
-    asked
+    latest
 }
 
-/// Verdicts are those of the partitions with a guard; fewer verdicts than guards are consent.
-fn join(
+/// Combines guards and verdicts. Only partitions with a guard have a verdict, and a missing verdict
+/// counts as approval.
+fn apply_verdicts(
     guards: Guards,
     verdicts: Result<Vec<Result<(), TransactionError>>, TransactionError>,
 ) -> Vec<Result<Option<VerificationGuard>, TransactionError>> {
     let mut verdicts = match verdicts {
         Ok(verdicts) => verdicts.into_iter(),
         Err(e) => {
-            let refuse = |guard: Option<_>| if guard.is_some() { Err(e) } else { Ok(None) };
-            return guards.into_iter().map(refuse).collect();
+            let reject = |guard: Option<_>| if guard.is_some() { Err(e) } else { Ok(None) };
+            return guards.into_iter().map(reject).collect();
         }
     };
-    let judge = |guard: Option<VerificationGuard>| match guard {
+    let combine = |guard: Option<VerificationGuard>| match guard {
         None => Ok(None),
         guard => verdicts.next().unwrap_or(Ok(())).map(|()| guard),
     };
-    guards.into_iter().map(judge).collect()
+    guards.into_iter().map(combine).collect()
 }
 
 #[cfg(test)]
@@ -191,24 +198,28 @@ mod tests {
 
     use super::*;
 
-    /// Each question gives out the next number; markers drop those below `good_from`.
-    async fn ask_with_good_from(good_from: u32, answer: Result<(), ()>) -> (Result<(), ()>, u32) {
-        let asked = Cell::new(0);
-        let ask = || {
-            asked.set(asked.get() + 1);
-            std::future::ready((answer, asked.get()))
+    /// Each attempt issues the next number as its guard. Markers drop the guards below
+    /// `valid_from`.
+    async fn attempt_with_valid_from(
+        valid_from: u32,
+        result: Result<(), ()>,
+    ) -> (Result<(), ()>, u32) {
+        let latest = Cell::new(0);
+        let attempt = || {
+            latest.set(latest.get() + 1);
+            std::future::ready((result, latest.get()))
         };
-        until_held(ask, |guard| *guard >= good_from).await
+        retry_until_guards_valid(attempt, |guard| *guard >= valid_from).await
     }
 
-    // P-74: a marker between the guard and the consent is not the client's fault.
+    // P-74: a marker that arrives between the guard and the approval is not the client's fault.
     #[tokio::test]
-    async fn guards_that_a_marker_dropped_before_the_consent_are_given_out_again() {
-        assert_eq!(ask_with_good_from(1, Ok(())).await, (Ok(()), 1));
-        assert_eq!(ask_with_good_from(2, Ok(())).await, (Ok(()), 2));
-        // It ends, and the append decides.
-        assert_eq!(ask_with_good_from(9, Ok(())).await, (Ok(()), 4));
-        // A refusal needs no guard.
-        assert_eq!(ask_with_good_from(9, Err(())).await, (Err(()), 1));
+    async fn guards_dropped_by_a_marker_are_issued_again() {
+        assert_eq!(attempt_with_valid_from(1, Ok(())).await, (Ok(()), 1));
+        assert_eq!(attempt_with_valid_from(2, Ok(())).await, (Ok(()), 2));
+        // Retries are limited. After that, the append decides.
+        assert_eq!(attempt_with_valid_from(9, Ok(())).await, (Ok(()), 4));
+        // A rejection is not retried, because it needs no guard.
+        assert_eq!(attempt_with_valid_from(9, Err(())).await, (Err(()), 1));
     }
 }

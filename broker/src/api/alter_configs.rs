@@ -106,13 +106,14 @@ fn resource(
             }
         },
         _ => Err(RequestError::InvalidRequest(format!(
-            "resource type {kind} is not served"
+            "resource type {kind} is not supported"
         ))),
     }
 }
 
-/// Judges a change of this broker's settings: only this broker knows what it runs with. What it runs with anyway need not be set (D-42).
-fn judge(context: &RequestContext, change: Change) -> Change {
+/// Validates a change to this broker's settings, because only this broker knows their current
+/// values. Drops entries that need not be stored because the value is already in effect (D-42).
+fn validate_locally(context: &RequestContext, change: Change) -> Change {
     let (resource, mut alteration) = change?;
     if resource.kind != ConfigResourceType::Broker || resource.name.is_empty() {
         return Ok((resource, alteration));
@@ -132,13 +133,15 @@ fn judge(context: &RequestContext, change: Change) -> Change {
     Ok((resource, alteration))
 }
 
-/// Sends what is well formed to the controller; the answers are in the order of the request.
+/// Sends the valid changes to the controller. Returns the results in request order.
 async fn alter(
     context: &RequestContext,
     changes: Vec<Change>,
     validate_only: bool,
 ) -> Vec<(ErrorCode, Option<String>)> {
-    let changes = changes.into_iter().map(|change| judge(context, change));
+    let changes = changes
+        .into_iter()
+        .map(|change| validate_locally(context, change));
     let changes: Vec<Change> = changes.collect();
     let resources: Vec<_> = changes
         .iter()
@@ -156,15 +159,15 @@ async fn alter(
             .collect::<Vec<_>>()
             .into_iter(),
     };
-    let answer = |result: Result<(), RequestError>| match result {
+    let to_outcome = |result: Result<(), RequestError>| match result {
         Ok(()) => (ErrorCode::None, None),
         Err(e) => (error_codes::for_metadata(&e), Some(e.to_string())),
     };
     changes
         .into_iter()
         .map(|change| match change {
-            Ok(_) => answer(results.next().unwrap_or(Err(RequestError::NotController))),
-            Err(e) => answer(Err(e)),
+            Ok(_) => to_outcome(results.next().unwrap_or(Err(RequestError::NotController))),
+            Err(e) => to_outcome(Err(e)),
         })
         .collect()
 }

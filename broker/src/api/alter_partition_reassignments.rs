@@ -1,4 +1,5 @@
-//! AlterPartitionReassignments (45): moves replicas to other brokers, or cancels that. Rules: R-18.
+//! AlterPartitionReassignments (45): starts or cancels moving replicas to other brokers. Rules:
+//!
 
 use std::time::Duration;
 
@@ -22,7 +23,7 @@ pub(super) async fn handle(
     let response = AlterPartitionReassignmentsResponse::default()
         .with_allow_replication_factor_change(may_change_factor);
     let reassign = Reassign {
-        partitions: request.topics.iter().flat_map(wanted).collect(),
+        partitions: request.topics.iter().flat_map(new_replicas).collect(),
         may_change_factor,
     };
     let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
@@ -37,8 +38,9 @@ pub(super) async fn handle(
     };
     let topics = request.topics.iter().map(|topic| {
         let partitions = topic.partitions.iter().zip(results.by_ref());
-        let partitions =
-            partitions.map(|(asked, result)| answer(asked.partition_index, result.as_ref().err()));
+        let partitions = partitions.map(|(requested, result)| {
+            partition_response(requested.partition_index, result.as_ref().err())
+        });
         ReassignableTopicResponse::default()
             .with_name(topic.name.clone())
             .with_partitions(partitions.collect())
@@ -48,8 +50,9 @@ pub(super) async fn handle(
         .with_responses(topics.collect())
 }
 
-fn wanted(topic: &ReassignableTopic) -> impl Iterator<Item = NewReplicas> {
-    // No topic has an illegal name, and a very long one must not be copied for each partition.
+fn new_replicas(topic: &ReassignableTopic) -> impl Iterator<Item = NewReplicas> {
+    // An illegal name matches no topic. Use an empty one instead, so that a very long name is not
+    // copied for each partition.
     let name = TopicName::new(topic.name.as_str())
         .map(|name| name.to_string())
         .unwrap_or_default();
@@ -63,7 +66,7 @@ fn wanted(topic: &ReassignableTopic) -> impl Iterator<Item = NewReplicas> {
     })
 }
 
-fn answer(index: i32, error: Option<&RequestError>) -> ReassignablePartitionResponse {
+fn partition_response(index: i32, error: Option<&RequestError>) -> ReassignablePartitionResponse {
     ReassignablePartitionResponse::default()
         .with_partition_index(index)
         .with_error_code(error.map_or(0, |error| error_codes::for_metadata(error).code()))

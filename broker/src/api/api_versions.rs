@@ -16,7 +16,7 @@ use crate::features;
 pub(super) fn handle(context: &RequestContext, body: Bytes) -> Result<Outcome, WireError> {
     let header = &context.header;
     if !header.api.serves(header.version) {
-        // in version 0, which every client reads.
+        // respond with version 0, which every client can read.
         let response = ApiVersionsResponse::default()
             .with_error_code(ErrorCode::UnsupportedVersion.code())
             .with_api_keys(keys());
@@ -24,7 +24,7 @@ pub(super) fn handle(context: &RequestContext, body: Bytes) -> Result<Outcome, W
         return Ok(Outcome::frame(bytes));
     }
     let request: ApiVersionsRequest = decode_request(header, body)?;
-    if header.version >= 3 && !names_software(&request) {
+    if header.version >= 3 && !has_valid_software(&request) {
         // W-11: the connection stays open.
         let response =
             ApiVersionsResponse::default().with_error_code(ErrorCode::InvalidRequest.code());
@@ -47,14 +47,14 @@ fn keys() -> Vec<ApiVersion> {
     served_apis().iter().map(row).collect()
 }
 
-/// D-60: what this broker supports, and what the metadata says that the cluster works with.
+/// Adds the features that this broker supports and the cluster's finalized features (D-60).
 fn add_features(context: &RequestContext, response: &mut ApiVersionsResponse) {
     let image = context.broker.metadata.image();
-    // old clients refuse a range that begins at 0.
-    let told = features::SUPPORTED
+    // old clients reject a range that starts at 0.
+    let advertised = features::SUPPORTED
         .iter()
         .filter(|f| f.min > 0 || context.version() >= 4);
-    let supported = told.map(|feature| {
+    let supported = advertised.map(|feature| {
         SupportedFeatureKey::default()
             .with_name(text(feature.name))
             .with_min_version(feature.min)
@@ -68,17 +68,18 @@ fn add_features(context: &RequestContext, response: &mut ApiVersionsResponse) {
             .with_min_version_level(level)
     });
     response.finalized_features = finalized.collect();
-    // never negative, and it grows with each change.
+    // the epoch is never negative and grows with each change.
     response.finalized_features_epoch = image.offset().max(0);
 }
 
-/// W-11: letters, digits, `-` and `.`, beginning and ending with a letter or digit.
-fn names_software(request: &ApiVersionsRequest) -> bool {
+/// Checks the client's software name and version (W-11). They may contain letters, digits, `-` and
+/// `.`, and must start and end with a letter or digit.
+fn has_valid_software(request: &ApiVersionsRequest) -> bool {
     let legal = |name: &str| {
         let bytes = name.as_bytes();
-        let ends_well = |b: Option<&u8>| b.is_some_and(u8::is_ascii_alphanumeric);
-        ends_well(bytes.first())
-            && ends_well(bytes.last())
+        let is_alphanumeric = |b: Option<&u8>| b.is_some_and(u8::is_ascii_alphanumeric);
+        is_alphanumeric(bytes.first())
+            && is_alphanumeric(bytes.last())
             && bytes
                 .iter()
                 .all(|b| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'.'))
@@ -94,7 +95,7 @@ mod tests {
     #[test]
     fn software_names_are_checked() {
         let named = |name: &str, version: &str| {
-            names_software(
+            has_valid_software(
                 &ApiVersionsRequest::default()
                     .with_client_software_name(text(name))
                     .with_client_software_version(text(version)),

@@ -1,7 +1,6 @@
-//! The fields of authorized operations: bits of the codes of Kafka's AclOperation.
+//! Bit fields of authorized operations, indexed by the codes of Kafka's AclOperation.
 //!
-//! Without an authorizer a client may do whatever there is to do with a resource, and is told so when it
-//! asks.
+//! There is no authorizer, so responses list every operation that the resource supports.
 
 const READ: u32 = 3;
 const WRITE: u32 = 4;
@@ -14,10 +13,10 @@ const DESCRIBE_CONFIGS: u32 = 10;
 const ALTER_CONFIGS: u32 = 11;
 const IDEMPOTENT_WRITE: u32 = 12;
 
-/// "Not asked for".
-pub(super) const NOT_ASKED: i32 = i32::MIN;
+/// The value for a client that did not request the authorized operations.
+pub(super) const NOT_REQUESTED: i32 = i32::MIN;
 
-/// All that can be done with a topic.
+/// All operations on a topic.
 const TOPIC: i32 = bits(&[
     READ,
     WRITE,
@@ -48,25 +47,25 @@ const fn bits(operations: &[u32]) -> i32 {
     out
 }
 
-pub(super) const fn of_topic(asked: bool) -> i32 {
-    if asked { TOPIC } else { NOT_ASKED }
+pub(super) const fn of_topic(requested: bool) -> i32 {
+    if requested { TOPIC } else { NOT_REQUESTED }
 }
 
-pub(super) const fn of_cluster(asked: bool) -> i32 {
-    if asked { CLUSTER } else { NOT_ASKED }
+pub(super) const fn of_cluster(requested: bool) -> i32 {
+    if requested { CLUSTER } else { NOT_REQUESTED }
 }
 
-pub(super) const fn of_group(asked: bool) -> i32 {
-    if asked { GROUP } else { NOT_ASKED }
+pub(super) const fn of_group(requested: bool) -> i32 {
+    if requested { GROUP } else { NOT_REQUESTED }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    // what Kafka answers without an authorizer.
+    // Kafka returns these values when it has no authorizer.
     #[test]
-    fn all_operations_are_kafkas() {
+    fn authorized_operations_match_kafka() {
         assert_eq!([TOPIC, CLUSTER, GROUP], [3576, 8096, 3400]);
     }
 }

@@ -1,5 +1,5 @@
-//! What the requests that commit or delete offsets share: which partitions reach the coordinator (G-50),
-//! and what each one is answered.
+//! Shared code for requests that commit or delete offsets: filters out unknown partitions (G-50)
+//! and computes each partition's error code.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -13,18 +13,17 @@ use strandline_wire::ErrorCode;
 
 use crate::api::context::RequestContext;
 
-/// What the coordinator says of each partition that reached it.
+/// The coordinator's result for each partition that was passed to it.
 pub(super) type Errors = HashMap<(String, i32), Option<GroupError>>;
 
-/// The partitions that exist while one request is answered.
-pub(super) struct Committing(Arc<Image>);
+/// The metadata image that decides which partitions exist for one request.
+pub(super) struct ExistingPartitions(Arc<Image>);
 
-impl Committing {
+impl ExistingPartitions {
     pub(super) fn new(context: &RequestContext) -> Self {
         Self(context.broker.metadata.image())
     }
 
-    /// What the request is answered from.
     pub(super) fn image(&self) -> &Image {
         &self.0
     }
@@ -34,7 +33,8 @@ impl Committing {
         topic.is_some_and(|t| t.partition(partition).is_some())
     }
 
-    /// G-50: what does not exist is answered here and does not reach the coordinator.
+    /// Keeps only the partitions that exist. Unknown partitions do not reach the coordinator
+    /// (G-50).
     pub(super) fn existing<'r, P>(
         &self,
         topics: impl Iterator<Item = (&'r str, P)>,
@@ -52,13 +52,13 @@ impl Committing {
         topics.filter(|t| !t.partitions.is_empty()).collect()
     }
 
-    /// The answer for a partition; `of_error` gives the code for what the coordinator says of it.
+    /// Returns the error code for a partition. `to_code` converts the coordinator's error.
     pub(super) fn code(
         &self,
         topic: &str,
         partition: i32,
         outcome: &Result<Errors, ErrorCode>,
-        of_error: impl Fn(GroupError) -> ErrorCode,
+        to_code: impl Fn(GroupError) -> ErrorCode,
     ) -> ErrorCode {
         if !self.exists(topic, partition) {
             return ErrorCode::UnknownTopicOrPartition;
@@ -66,15 +66,15 @@ impl Committing {
         match outcome {
             Err(code) => *code,
             Ok(errors) => match errors.get(&(topic.to_owned(), partition)) {
-                Some(error) => error.map_or(ErrorCode::None, of_error),
-                // The topic was deleted while the request was on its way to the coordinator.
+                Some(error) => error.map_or(ErrorCode::None, to_code),
+                // The topic was deleted before the request reached the coordinator.
                 None => ErrorCode::UnknownTopicOrPartition,
             },
         }
     }
 }
 
-/// One offset of a request; versions without `leader_epoch` have -1 there.
+/// Creates the entry for one offset. A missing `leader_epoch` becomes -1.
 pub(super) fn partition(
     partition: i32,
     offset: Offset,
@@ -89,7 +89,7 @@ pub(super) fn partition(
     }
 }
 
-/// Errors by topic and partition.
+/// Indexes the errors by topic and partition.
 pub(super) fn by_partition(topics: Vec<PartitionErrors>) -> Errors {
     let mut out = HashMap::new();
     for topic in topics {

@@ -1,4 +1,4 @@
-//! What the handlers of all APIs use.
+//! The request context and helpers shared by all API handlers.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use strandline_wire::{Encodable, RequestHeader, StrBytes, encode_response};
 use crate::broker::Broker;
 use crate::peers::{SENDER_TAG, Sender};
 
-/// What a handler knows about its request besides the body.
+/// The broker, connection and header of a request.
 #[derive(Debug)]
 pub(crate) struct RequestContext {
     pub(crate) broker: Arc<Broker>,
@@ -25,22 +25,26 @@ impl RequestContext {
         self.header.version
     }
 
-    /// Where the client reaches a broker: through the listener that it came by.
+    /// Returns a broker's address on the listener that the client connected through.
     pub(super) fn endpoint(&self, broker: &BrokerImage) -> Option<(String, u16)> {
         let name = &self.client.listener;
         if let Some(registered) = broker.listener(name) {
             return Some((registered.host.clone(), registered.port));
         }
-        // One that was opened since this broker registered.
+        // This broker may have opened the listener after it registered.
         let is_here = broker.id == self.broker.node_id;
         is_here.then(|| self.broker.listeners.advertised(name))?
     }
 
-    /// The broker that sent the request, if one did.
+    /// Returns the broker that sent the request, or `None` if a client sent it.
     ///
     /// # Errors
-    /// It is no broker of this cluster, or has registered since this broker got its metadata: it asks again.
-    pub(super) fn sender(&self, tagged: &BTreeMap<i32, Bytes>) -> Result<Option<Sender>, Stranger> {
+    /// The sender is not a broker of this cluster, or its registration is not in the local metadata
+    /// yet. In the second case the sender retries.
+    pub(super) fn sender(
+        &self,
+        tagged: &BTreeMap<i32, Bytes>,
+    ) -> Result<Option<Sender>, UnknownSender> {
         let Some(value) = tagged.get(&SENDER_TAG) else {
             return Ok(None);
         };
@@ -56,22 +60,22 @@ impl RequestContext {
                 None => "it is not registered",
             },
         };
-        Err(self.refuse_stranger(reason))
+        Err(self.reject_sender(reason))
     }
 
-    /// Logs why a request that only brokers may send is refused.
-    pub(super) fn refuse_stranger(&self, reason: &str) -> Stranger {
-        static LINES: Throttle = Throttle::new(10_000);
-        if let Some(more) = LINES.pass(self.broker.clock.monotonic_ms()) {
+    /// Logs why a broker-only request is rejected.
+    pub(super) fn reject_sender(&self, reason: &str) -> UnknownSender {
+        static REJECTION_LOG: Throttle = Throttle::new(10_000);
+        if let Some(suppressed) = REJECTION_LOG.pass(self.broker.clock.monotonic_ms()) {
             let client_id = self.client_id();
             tracing::info!(
                 client_id,
                 reason,
-                more,
-                "refused a request that only brokers of this cluster may send"
+                suppressed,
+                "rejected a request that only brokers of this cluster may send"
             );
         }
-        Stranger
+        UnknownSender
     }
 
     pub(super) fn client_id(&self) -> &str {
@@ -79,16 +83,16 @@ impl RequestContext {
     }
 }
 
-/// A request says that it comes from a broker, and does not come from one of this cluster.
+/// The request claims to come from a broker, but the sender is not a known broker of this cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Stranger;
+pub(super) struct UnknownSender;
 
 /// Encodes a response in the version of its request.
 pub(super) fn respond<T: Encodable>(header: &RequestHeader, response: &T) -> Outcome {
     match encode_response(header, response) {
         Ok(bytes) => Outcome::frame(bytes),
         Err(e) => {
-            tracing::error!(error = %e, "response lost");
+            tracing::error!(error = %e, "cannot encode a response: closing the connection");
             Outcome::Close("a response could not be encoded")
         }
     }

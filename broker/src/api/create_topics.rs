@@ -21,18 +21,18 @@ pub(super) async fn handle(
     request: CreateTopicsRequest,
 ) -> CreateTopicsResponse {
     let broker = &context.broker;
-    // A name that comes twice is answered once, with an error (9.1).
+    // A duplicate name gets a single result with an error (9.1).
     let mut counts: HashMap<&str, usize> = HashMap::new();
     for topic in &request.topics {
         *counts.entry(topic.name.as_str()).or_default() += 1;
     }
-    let once: Vec<&CreatableTopic> = request
+    let unique: Vec<&CreatableTopic> = request
         .topics
         .iter()
         .filter(|t| counts[t.name.as_str()] == 1)
         .collect();
     let command = CreateTopics {
-        topics: once.iter().map(|t| new_topic(t)).collect(),
+        topics: unique.iter().map(|t| new_topic(t)).collect(),
         validate_only: request.validate_only,
         default_num_partitions: broker.config.num_partitions(),
         default_replication_factor: broker.default_replication_factor(),
@@ -40,22 +40,26 @@ pub(super) async fn handle(
     let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
     let results = match broker.controller.create_topics(command, timeout).await {
         Ok(results) => results,
-        Err(e) => once.iter().map(|_| Err(e.clone())).collect(),
+        Err(e) => unique.iter().map(|_| Err(e.clone())).collect(),
     };
-    let mut topics: Vec<CreatableTopicResult> = once
+    let mut topics: Vec<CreatableTopicResult> = unique
         .iter()
         .zip(results)
         .map(|(t, r)| result(context, &t.name, r))
         .collect();
-    let mut twice: Vec<&str> = counts
+    let mut duplicates: Vec<&str> = counts
         .iter()
         .filter(|(_, n)| **n > 1)
         .map(|(name, _)| *name)
         .collect();
-    twice.sort_unstable();
-    for name in twice {
+    duplicates.sort_unstable();
+    for name in duplicates {
         let text = format!("topic '{name}' is named more than once");
-        topics.push(refused(context, name, &RequestError::InvalidRequest(text)));
+        topics.push(error_result(
+            context,
+            name,
+            &RequestError::InvalidRequest(text),
+        ));
     }
     CreateTopicsResponse::default().with_topics(topics)
 }
@@ -86,7 +90,7 @@ fn new_topic(topic: &CreatableTopic) -> NewTopic {
     }
 }
 
-fn refused(context: &RequestContext, name: &str, e: &RequestError) -> CreatableTopicResult {
+fn error_result(context: &RequestContext, name: &str, e: &RequestError) -> CreatableTopicResult {
     let out = CreatableTopicResult::default()
         .with_name(text(name).into())
         .with_topic_id(TopicId::ZERO.0)
@@ -108,7 +112,7 @@ fn result(
 ) -> CreatableTopicResult {
     let created = match result {
         Ok(created) => created,
-        Err(e) => return refused(context, name, &e),
+        Err(e) => return error_result(context, name, &e),
     };
     let out = CreatableTopicResult::default()
         .with_name(text(created.name.as_str()).into())

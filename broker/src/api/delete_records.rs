@@ -21,7 +21,7 @@ pub(super) async fn handle(
     context: &RequestContext,
     request: DeleteRecordsRequest,
 ) -> DeleteRecordsResponse {
-    // All deletions come first, so that the followers learn of them together.
+    // Delete from all partitions before waiting, so that the followers see the deletions together.
     let mut deletions = Vec::with_capacity(request.topics.len());
     for topic in &request.topics {
         let mut of_topic = Vec::with_capacity(topic.partitions.len());

@@ -14,8 +14,8 @@ use strandline_wire::messages::delete_topics_response::{
 use crate::api::context::{RequestContext, some_text, text};
 use crate::error_codes;
 
-/// One topic of the request, and the error that it has on its own.
-struct Asked {
+/// One topic of the request. `target` is an error if the entry is invalid.
+struct RequestedTopic {
     name: Option<String>,
     id: TopicId,
     target: Result<TopicRef, RequestError>,
@@ -25,20 +25,23 @@ pub(super) async fn handle(
     context: &RequestContext,
     request: DeleteTopicsRequest,
 ) -> DeleteTopicsResponse {
-    let mut asked = asked(context, &request);
+    let mut requested = requested(context, &request);
     if !context.broker.config.delete_topic_enable() {
         let code = if context.version() < 3 {
             ErrorCode::InvalidRequest
         } else {
             ErrorCode::TopicDeletionDisabled
         };
-        let responses = asked
+        let responses = requested
             .iter()
-            .map(|a| refused(context, a, code, "topic deletion is disabled"));
+            .map(|a| error_result(context, a, code, "topic deletion is disabled"));
         return DeleteTopicsResponse::default().with_responses(responses.collect());
     }
-    refuse_repeated(context, &mut asked);
-    let targets: Vec<TopicRef> = asked.iter().filter_map(|a| a.target.clone().ok()).collect();
+    reject_duplicates(context, &mut requested);
+    let targets: Vec<TopicRef> = requested
+        .iter()
+        .filter_map(|a| a.target.clone().ok())
+        .collect();
     let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
     let mut results = match context
         .broker
@@ -53,7 +56,7 @@ pub(super) async fn handle(
             .collect::<Vec<_>>()
             .into_iter(),
     };
-    let responses = asked.into_iter().map(|a| {
+    let responses = requested.into_iter().map(|a| {
         let result = match &a.target {
             Ok(_) => results.next().unwrap_or(Err(RequestError::NotController)),
             Err(e) => Err(e.clone()),
@@ -63,9 +66,9 @@ pub(super) async fn handle(
     DeleteTopicsResponse::default().with_responses(responses.collect())
 }
 
-fn asked(context: &RequestContext, request: &DeleteTopicsRequest) -> Vec<Asked> {
+fn requested(context: &RequestContext, request: &DeleteTopicsRequest) -> Vec<RequestedTopic> {
     if context.version() < 6 {
-        let by_name = |name: &strandline_wire::messages::TopicName| Asked {
+        let by_name = |name: &strandline_wire::messages::TopicName| RequestedTopic {
             name: Some(name.as_str().to_owned()),
             id: TopicId::ZERO,
             target: Ok(TopicRef::Name(name.as_str().to_owned())),
@@ -79,16 +82,16 @@ fn asked(context: &RequestContext, request: &DeleteTopicsRequest) -> Vec<Asked> 
             (Some(name), true) => Ok(TopicRef::Name(name.clone())),
             (None, false) => Ok(TopicRef::Id(id)),
             _ => Err(RequestError::InvalidRequest(
-                "a topic is named either by its name or by its id".to_owned(),
+                "specify exactly one of topic name and topic id".to_owned(),
             )),
         };
-        Asked { name, id, target }
+        RequestedTopic { name, id, target }
     };
     request.topics.iter().map(state).collect()
 }
 
-/// A topic that is named twice, also once by name and once by id, is refused.
-fn refuse_repeated(context: &RequestContext, asked: &mut [Asked]) {
+/// Rejects topics that are listed twice, including once by name and once by id.
+fn reject_duplicates(context: &RequestContext, requested: &mut [RequestedTopic]) {
     let image = context.broker.metadata.image();
     let identity = |target: &TopicRef| match target {
         TopicRef::Id(id) => image
@@ -98,10 +101,10 @@ fn refuse_repeated(context: &RequestContext, asked: &mut [Asked]) {
         TopicRef::Name(name) => format!("name {name}"),
     };
     let mut counts: HashMap<String, usize> = HashMap::new();
-    for target in asked.iter().filter_map(|a| a.target.as_ref().ok()) {
+    for target in requested.iter().filter_map(|a| a.target.as_ref().ok()) {
         *counts.entry(identity(target)).or_default() += 1;
     }
-    for a in asked {
+    for a in requested {
         let is_repeated = matches!(&a.target, Ok(target) if counts[&identity(target)] > 1);
         if is_repeated {
             let text = "a topic is named more than once".to_owned();
@@ -112,7 +115,7 @@ fn refuse_repeated(context: &RequestContext, asked: &mut [Asked]) {
 
 fn respond(
     context: &RequestContext,
-    asked: &Asked,
+    requested: &RequestedTopic,
     result: Result<DeletedTopic, RequestError>,
 ) -> DeletableTopicResult {
     match result {
@@ -125,29 +128,29 @@ fn respond(
                 out
             }
         }
-        Err(e) => refused(
+        Err(e) => error_result(
             context,
-            asked,
+            requested,
             error_codes::for_metadata(&e),
             &e.to_string(),
         ),
     }
 }
 
-fn refused(
+fn error_result(
     context: &RequestContext,
-    asked: &Asked,
+    requested: &RequestedTopic,
     code: ErrorCode,
     message: &str,
 ) -> DeletableTopicResult {
     let mut out = DeletableTopicResult::default()
-        .with_name(asked.name.as_ref().map(|n| text(n.as_str()).into()))
+        .with_name(requested.name.as_ref().map(|n| text(n.as_str()).into()))
         .with_error_code(code.code());
     if context.version() >= 5 {
         out.error_message = some_text(message);
     }
     if context.version() >= 6 {
-        out.topic_id = asked.id.0;
+        out.topic_id = requested.id.0;
     }
     out
 }

@@ -22,7 +22,7 @@ pub(super) async fn handle(
     } else {
         ENDPOINT_BROKERS
     };
-    let refused = match endpoint {
+    let rejection = match endpoint {
         ENDPOINT_BROKERS => None,
         ENDPOINT_CONTROLLERS => Some((
             ErrorCode::MismatchedEndpointType,
@@ -30,11 +30,11 @@ pub(super) async fn handle(
         )),
         _ => Some((ErrorCode::UnsupportedEndpointType, "unknown endpoint type")),
     };
-    if let Some((code, message)) = refused {
+    if let Some((code, message)) = rejection {
         return DescribeClusterResponse::default()
             .with_error_code(code.code())
             .with_error_message(some_text(message))
-            .with_cluster_authorized_operations(authorized_operations::NOT_ASKED);
+            .with_cluster_authorized_operations(authorized_operations::NOT_REQUESTED);
     }
     let image = context.broker.metadata.image();
     let with_fenced = version >= 2 && request.include_fenced_brokers;

@@ -19,14 +19,14 @@ pub(super) async fn handle(
     context: &RequestContext,
     request: DescribeConfigsRequest,
 ) -> DescribeConfigsResponse {
-    let asked = once(&request.resources, |r| {
+    let requested = once(&request.resources, |r| {
         (
             r.resource_type,
             r.resource_name.as_str(),
             &r.configuration_keys,
         )
     });
-    let results = asked.map(|resource| {
+    let results = requested.map(|resource| {
         let out = DescribeConfigsResult::default()
             .with_resource_type(resource.resource_type)
             .with_resource_name(resource.resource_name.clone());
@@ -45,7 +45,7 @@ pub(super) async fn handle(
     DescribeConfigsResponse::default().with_results(results.collect())
 }
 
-/// D-30: no list, or an empty one, is all.
+/// Returns the requested keys, or `None` for all keys if the list is null or empty (D-30).
 fn keys(resource: &DescribeConfigsResource) -> Option<Vec<String>> {
     let keys = resource
         .configuration_keys
@@ -54,12 +54,12 @@ fn keys(resource: &DescribeConfigsResource) -> Option<Vec<String>> {
     Some(keys.iter().map(|k| k.as_str().to_owned()).collect())
 }
 
-type Refusal = (ErrorCode, String);
+type Rejection = (ErrorCode, String);
 
 fn entries(
     context: &RequestContext,
     resource: &DescribeConfigsResource,
-) -> Result<Vec<ConfigEntry>, Refusal> {
+) -> Result<Vec<ConfigEntry>, Rejection> {
     let broker = &context.broker;
     let keys = keys(resource);
     let keys = keys.as_deref();
@@ -91,7 +91,7 @@ fn entries(
             Ok(configs::describe_broker(broker, keys))
         }
         _ => {
-            let text = format!("resource type {} is not served", resource.resource_type);
+            let text = format!("resource type {} is not supported", resource.resource_type);
             Err((ErrorCode::InvalidRequest, text))
         }
     }

@@ -13,7 +13,7 @@ use super::once::once;
 use crate::api::context::{RequestContext, some_text, text};
 use crate::error_codes;
 
-/// The state of what is not there.
+/// The state reported for a group that does not exist.
 const DEAD: StrBytes = StrBytes::from_static_str("Dead");
 
 pub(super) async fn handle(
@@ -23,11 +23,11 @@ pub(super) async fn handle(
     let version = context.version();
     let mut groups = Vec::with_capacity(request.groups.len());
     for id in once(&request.groups, |id| id.as_str()) {
-        // One request may name a million.
+        // Yield to other tasks, because one request may list a million groups.
         consume_budget().await;
         let out = DescribedGroup::default()
             .with_group_id(id.clone())
-            .with_authorized_operations(authorized_operations::NOT_ASKED);
+            .with_authorized_operations(authorized_operations::NOT_REQUESTED);
         let mut group = match context.broker.groups.describe(id) {
             Ok(description) => described(version, out, description),
             Err(GroupError::GroupIdNotFound) if version >= 6 => out
@@ -37,9 +37,9 @@ pub(super) async fn handle(
             Err(GroupError::GroupIdNotFound) => out.with_group_state(DEAD),
             Err(e) => out.with_error_code(error_codes::for_group(e).code()),
         };
-        let is_asked = version >= 3 && request.include_authorized_operations;
+        let is_requested = version >= 3 && request.include_authorized_operations;
         if group.error_code == ErrorCode::None.code() {
-            group.authorized_operations = authorized_operations::of_group(is_asked);
+            group.authorized_operations = authorized_operations::of_group(is_requested);
         }
         groups.push(group);
     }

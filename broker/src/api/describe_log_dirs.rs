@@ -17,14 +17,14 @@ pub(super) async fn handle(
     context: &RequestContext,
     request: DescribeLogDirsRequest,
 ) -> DescribeLogDirsResponse {
-    let asked: Option<HashSet<(&str, i32)>> = request.topics.as_ref().map(|topics| {
+    let requested: Option<HashSet<(&str, i32)>> = request.topics.as_ref().map(|topics| {
         let of = topics.iter().map(|t| (t.topic.as_str(), &t.partitions));
         of.flat_map(|(topic, partitions)| partitions.iter().map(move |p| (topic, *p)))
             .collect()
     });
-    let is_asked = |p: &Partition| {
-        let asked = asked.as_ref();
-        asked.is_none_or(|asked| asked.contains(&(p.id.topic.as_str(), p.id.partition)))
+    let is_requested = |p: &Partition| {
+        let requested = requested.as_ref();
+        requested.is_none_or(|requested| requested.contains(&(p.id.topic.as_str(), p.id.partition)))
     };
     let partitions = context.broker.replicas.led_and_followed();
     let dirs = &context.broker.log_dirs;
@@ -33,7 +33,7 @@ pub(super) async fn handle(
         .iter()
         .map(|dir| {
             let inside = partitions.iter().filter(|p| p.log.log_dir() == dir.path());
-            let topics = describe(inside.filter(|p| is_asked(p)));
+            let topics = describe(inside.filter(|p| is_requested(p)));
             result(dir, topics, context.version())
         })
         .collect();

@@ -1,4 +1,4 @@
-//! DescribeProducers (61): what a partition remembers of its producers. Rules: T-53.
+//! DescribeProducers (61): the producer state of partitions. Rules: T-53.
 
 use strandline_log::ProducerEntry;
 use strandline_wire::messages::describe_producers_request::DescribeProducersRequest;

@@ -1,4 +1,4 @@
-//! DescribeQuorum (55): the metadata quorum, in the words of Kafka's `__cluster_metadata` topic.
+//! DescribeQuorum (55): describes the metadata quorum as Kafka's `__cluster_metadata` topic.
 
 use strandline_metadata::{QuorumState, QuorumVoter};
 use strandline_wire::ErrorCode;
@@ -18,19 +18,19 @@ pub(super) async fn handle(
     request: DescribeQuorumRequest,
 ) -> DescribeQuorumResponse {
     let quorum = context.broker.metadata.describe_quorum().await;
-    // Each one once: the answer for the quorum is much longer than the question.
+    // Skip duplicates, because each entry is much larger in the response than in the request.
     let topics = once(request.topics, |topic| topic.topic_name.clone()).map(|topic| {
         let is_quorum = |index: i32| topic.topic_name.as_str() == TOPIC && index == 0;
-        let partitions = once(&topic.partitions, |asked| asked.partition_index);
-        let partitions = partitions.map(|asked| {
-            let partition = if is_quorum(asked.partition_index) {
+        let partitions = once(&topic.partitions, |requested| requested.partition_index);
+        let partitions = partitions.map(|requested| {
+            let partition = if is_quorum(requested.partition_index) {
                 describe(context, &quorum)
             } else {
                 PartitionData::default()
                     .with_error_code(ErrorCode::UnknownTopicOrPartition.code())
                     .with_leader_id((-1).into())
             };
-            partition.with_partition_index(asked.partition_index)
+            partition.with_partition_index(requested.partition_index)
         });
         let partitions = partitions.collect();
         TopicData::default()
@@ -53,7 +53,7 @@ pub(super) async fn handle(
     response.with_nodes(nodes.collect())
 }
 
-/// A voter that has always been alone is this broker.
+/// Returns the voter's node id. A standalone voter has no stored id, so this broker's id is used.
 fn node_id(context: &RequestContext, voter: &QuorumVoter) -> i32 {
     voter.node_id.unwrap_or(context.broker.node_id).0
 }
@@ -76,7 +76,7 @@ fn describe(context: &RequestContext, quorum: &QuorumState) -> PartitionData {
         .with_observers(observers.into_iter().map(replica).collect())
 }
 
-/// `newest` is the end of the longest log.
+/// Describes one voter. `newest` is the last entry of the longest log.
 fn replica(context: &RequestContext, voter: &QuorumVoter, newest: Option<i64>) -> ReplicaState {
     let now_ms = context.broker.clock.now_ms();
     let heard_ago = voter

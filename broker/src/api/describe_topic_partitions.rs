@@ -1,4 +1,4 @@
-//! DescribeTopicPartitions (75), page by page.
+//! DescribeTopicPartitions (75), with pagination.
 
 use strandline_metadata::{Image, TopicImage};
 use strandline_types::{BrokerId, TopicName, is_internal_topic};
@@ -17,14 +17,14 @@ pub(super) async fn handle(
     context: &RequestContext,
     request: DescribeTopicPartitionsRequest,
 ) -> DescribeTopicPartitionsResponse {
-    if !is_cursor_of(&request) {
+    if !has_valid_cursor(&request) {
         return invalid_request(&request);
     }
     let image = context.broker.metadata.image();
-    let most = context.broker.config.max_request_partition_size_limit();
+    let max_partitions = context.broker.config.max_request_partition_size_limit();
     let mut left = usize::try_from(request.response_partition_limit)
         .unwrap_or(0)
-        .clamp(1, most);
+        .clamp(1, max_partitions);
     let mut names: Vec<String> = if request.topics.is_empty() {
         image
             .topics()
@@ -69,23 +69,25 @@ pub(super) async fn handle(
     response
 }
 
-/// A cursor must point into what is asked for. If that is all topics, its own may have gone meanwhile.
-fn is_cursor_of(request: &DescribeTopicPartitionsRequest) -> bool {
+/// Checks that the cursor points to a requested topic. If all topics are requested, any name is
+/// valid, because the cursor's topic may have been deleted.
+fn has_valid_cursor(request: &DescribeTopicPartitionsRequest) -> bool {
     let Some(cursor) = &request.cursor else {
         return true;
     };
-    let mut asked = request.topics.iter();
-    let is_asked = request.topics.is_empty() || asked.any(|t| t.name == cursor.topic_name);
-    is_asked && cursor.partition_index >= 0
+    let mut requested = request.topics.iter();
+    let is_requested = request.topics.is_empty() || requested.any(|t| t.name == cursor.topic_name);
+    is_requested && cursor.partition_index >= 0
 }
 
-/// There is no other place for it than each topic; without any the answer is empty, as Kafka's is.
+/// Sets the error on each topic, because the response has no top-level error. Without topics the
+/// response is empty, as in Kafka.
 fn invalid_request(request: &DescribeTopicPartitionsRequest) -> DescribeTopicPartitionsResponse {
     let topics = once(&request.topics, |t| t.name.as_str()).map(|t| {
         DescribeTopicPartitionsResponseTopic::default()
             .with_error_code(ErrorCode::InvalidRequest.code())
             .with_name(Some(t.name.clone()))
-            .with_topic_authorized_operations(authorized_operations::NOT_ASKED)
+            .with_topic_authorized_operations(authorized_operations::NOT_REQUESTED)
     });
     DescribeTopicPartitionsResponse::default().with_topics(topics.collect())
 }
@@ -108,7 +110,8 @@ fn missing(name: &str) -> DescribeTopicPartitionsResponseTopic {
         .with_topic_authorized_operations(authorized_operations::of_topic(true))
 }
 
-/// At most `limit` partitions from `first` on, and the next one if there are more.
+/// Describes up to `limit` partitions, starting at `first`. Also returns the next index if more
+/// remain.
 fn describe(
     image: &Image,
     topic: &TopicImage,

@@ -1,4 +1,4 @@
-//! ElectLeaders (43): lets preferred replicas lead, or any that is left. Rules: R-17.
+//! ElectLeaders (43): preferred and unclean leader elections. Rules: R-17.
 
 use std::time::Duration;
 
@@ -70,15 +70,15 @@ fn code(election: Election, elected: Elected) -> (ErrorCode, Option<&'static str
         (Elected::Yes, _) => (ErrorCode::None, None),
         (Elected::NotNeeded, _) => (
             ErrorCode::ElectionNotNeeded,
-            Some("the partition has this leader"),
+            Some("the partition does not need a leader election"),
         ),
         (Elected::NotPossible, Election::Preferred) => (
             ErrorCode::PreferredLeaderNotAvailable,
-            Some("the first replica is not in sync, or its broker is not there"),
+            Some("the preferred replica is not in sync, or its broker is unavailable"),
         ),
         (Elected::NotPossible, Election::Unclean) => (
             ErrorCode::EligibleLeadersNotAvailable,
-            Some("no broker with a replica is there"),
+            Some("no broker with a replica is available"),
         ),
         (Elected::Unknown, _) => (
             ErrorCode::UnknownTopicOrPartition,

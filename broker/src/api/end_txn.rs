@@ -8,12 +8,12 @@ use strandline_wire::messages::{EndTxnRequest, EndTxnResponse};
 use crate::api::context::RequestContext;
 use crate::error_codes::{self, Fenced};
 
-/// First version of clients whose epoch rises with each end.
-const FIRST_OF_SECOND_GENERATION: i16 = 5;
+/// The first version in which ending a transaction bumps the producer epoch.
+const MIN_SECOND_GENERATION_VERSION: i16 = 5;
 
 pub(super) async fn handle(context: &RequestContext, request: EndTxnRequest) -> EndTxnResponse {
     let version = context.version();
-    let client_version = if version >= FIRST_OF_SECOND_GENERATION {
+    let client_version = if version >= MIN_SECOND_GENERATION_VERSION {
         TransactionVersion::V2
     } else {
         TransactionVersion::V0
@@ -36,7 +36,7 @@ pub(super) async fn handle(context: &RequestContext, request: EndTxnRequest) -> 
             (out.with_error_code(code.code()), None)
         }
     };
-    if version < FIRST_OF_SECOND_GENERATION {
+    if version < MIN_SECOND_GENERATION_VERSION {
         return out;
     }
     let next = next.unwrap_or(Producer {

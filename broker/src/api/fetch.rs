@@ -15,9 +15,9 @@ use strandline_wire::messages::FetchRequest;
 use strandline_wire::{ErrorCode, FetchResponseHead, encode_fetch_response};
 use tokio::sync::Notify;
 
-use crate::api::context::{RequestContext, Stranger};
+use crate::api::context::{RequestContext, UnknownSender};
 use crate::api::fetch::limits::Limits;
-use crate::api::fetch::partition_read::Wanted;
+use crate::api::fetch::partition_read::RequestedPartition;
 use crate::api::fetch::pass::Pass;
 use crate::error_codes;
 use crate::fetch_session::{FetchContext, PartitionFetch, PartitionKey, Reported, SessionRequest};
@@ -43,7 +43,7 @@ pub(super) async fn handle(context: &RequestContext, request: FetchRequest) -> O
     }
     let mut reported = Vec::new();
     if let Ok(Some(follower)) = follower {
-        note_follower(&follower, &mut wanted, &limits);
+        record_follower_position(&follower, &mut wanted, &limits);
         reported = fetch.reported();
         if wanted.iter().any(|w| w.is_throttled)
             && !broker.replicas.throttles().has_room(Side::Leader)
@@ -63,7 +63,7 @@ pub(super) async fn handle(context: &RequestContext, request: FetchRequest) -> O
     reply::build(context, &fetch, &limits, pass)
 }
 
-/// A follower names itself in `replica_id`, from version 15 in a tagged field.
+/// Returns the replica id that a follower sends. Since version 15 it is in a tagged field.
 fn replica_id(context: &RequestContext, request: &FetchRequest) -> i32 {
     if context.version() >= 15 {
         request.replica_state.replica_id.0
@@ -75,7 +75,7 @@ fn replica_id(context: &RequestContext, request: &FetchRequest) -> i32 {
 fn session_request(
     context: &RequestContext,
     request: &FetchRequest,
-    follower: &Result<Option<Sender>, Stranger>,
+    follower: &Result<Option<Sender>, UnknownSender>,
 ) -> SessionRequest {
     let mut partitions = Vec::new();
     for topic in &request.topics {
@@ -116,19 +116,23 @@ fn session_request(
     }
 }
 
-/// The broker that follows partitions here; `None` for a consumer. Errors: it cannot prove that it is one.
-fn follower(context: &RequestContext, request: &FetchRequest) -> Result<Option<Sender>, Stranger> {
+/// Returns the follower that sent the request, or `None` for a consumer. Fails if the sender cannot
+/// prove that it is a broker.
+fn follower(
+    context: &RequestContext,
+    request: &FetchRequest,
+) -> Result<Option<Sender>, UnknownSender> {
     if replica_id(context, request) < 0 {
         return Ok(None);
     }
     let sender = context.sender(&request.unknown_tagged_fields)?;
     sender
         .map(Some)
-        .ok_or_else(|| context.refuse_stranger("it has no token"))
+        .ok_or_else(|| context.reject_sender("it has no token"))
 }
 
-/// Tells the partitions what a follower has of them.
-fn note_follower(follower: &Sender, wanted: &mut [Wanted], limits: &Limits) {
+/// Reports the follower's fetch offset and log start offset to each partition.
+fn record_follower_position(follower: &Sender, wanted: &mut [RequestedPartition], limits: &Limits) {
     for w in wanted {
         let plan = pass::plan(w, limits);
         let Ok((_, ReadPlan::Local | ReadPlan::AtEnd)) = plan else {
@@ -145,16 +149,16 @@ fn note_follower(follower: &Sender, wanted: &mut [Wanted], limits: &Limits) {
     }
 }
 
-/// Finds the partitions; an id that is unknown now may be known at the next fetch (F-47).
+/// Looks up the partitions. A topic id that is unknown now may be known at the next fetch (F-47).
 fn resolve(
     context: &RequestContext,
     fetch: &FetchContext,
     limits: &Limits,
-    is_refused: bool,
-) -> Vec<Wanted> {
+    is_rejected: bool,
+) -> Vec<RequestedPartition> {
     let replicas = &context.broker.replicas;
     let find = |f: &PartitionFetch| {
-        if is_refused {
+        if is_rejected {
             return Err(ErrorCode::NotLeaderOrFollower);
         }
         let found = if context.version() >= 13 {
@@ -172,7 +176,7 @@ fn resolve(
     fetch
         .partitions
         .iter()
-        .map(|f| Wanted {
+        .map(|f| RequestedPartition {
             partition: find(f),
             fetch: f.clone(),
             is_throttled: false,
@@ -181,10 +185,11 @@ fn resolve(
         .collect()
 }
 
-/// Reads until there is enough, or the time is over (F-6, F-8). `reported` is what a follower knows already.
+/// Reads until there are enough bytes or the wait times out (F-6, F-8). `reported` holds the
+/// offsets last sent to a follower.
 async fn poll(
     context: &RequestContext,
-    wanted: &[Wanted],
+    wanted: &[RequestedPartition],
     limits: &Limits,
     reported: &[Reported],
 ) -> Pass {
@@ -193,21 +198,21 @@ async fn poll(
     let mut notify: Option<Arc<Notify>> = None;
     loop {
         let pass = pass::read(context, wanted, limits).await;
-        let is_enough = pass.must_answer || pass.bytes >= limits.min_bytes;
+        let is_enough = pass.must_respond || pass.bytes >= limits.min_bytes;
         if is_enough || wanted.is_empty() || pass.is_catching_up(wanted) {
             return pass;
         }
-        if clock.instant() >= deadline || pass.has_news(reported, limits) {
+        if clock.instant() >= deadline || pass.has_offset_update(reported, limits) {
             return pass;
         }
         let Some(watched) = &notify else {
-            // Watch first, then look again: a change in between must not be missed.
+            // Register for changes and then read again, so that no change in between is missed.
             let fresh = Arc::new(Notify::new());
             watch(wanted, &fresh);
             notify = Some(fresh);
             continue;
         };
-        // Its memory is for others while this fetch waits.
+        // Release the memory for other requests while this fetch waits.
         drop(pass);
         if clock.timeout_at(deadline, watched.notified()).await.is_ok() {
             watch(wanted, watched);
@@ -215,7 +220,7 @@ async fn poll(
     }
 }
 
-fn watch(wanted: &[Wanted], notify: &Arc<Notify>) {
+fn watch(wanted: &[RequestedPartition], notify: &Arc<Notify>) {
     for w in wanted {
         if let Ok(partition) = &w.partition {
             partition.watch(notify);
@@ -223,7 +228,7 @@ fn watch(wanted: &[Wanted], notify: &Arc<Notify>) {
     }
 }
 
-/// F-40.
+/// Returns a response that has only a top-level error (F-40).
 fn top_level_error(context: &RequestContext, code: ErrorCode) -> Outcome {
     let head = FetchResponseHead {
         error_code: code.code(),

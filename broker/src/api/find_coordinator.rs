@@ -44,20 +44,20 @@ pub(super) async fn handle(
     let mut out = Vec::with_capacity(request.coordinator_keys.len());
     for key in once(&request.coordinator_keys, |key| key.as_str()) {
         out.push(coordinators.find(context, request.key_type, key.clone()));
-        // One request may name a million.
+        // Yield to other tasks, because one request may list a million keys.
         consume_budget().await;
     }
     FindCoordinatorResponse::default().with_coordinators(out)
 }
 
-/// Where the coordinators of one type are; the same for all keys of a request.
+/// The location of the coordinators for one key type, shared by all keys of a request.
 enum Coordinators {
-    /// On the partitions of this topic.
+    /// The coordinators are the leaders of this topic's partitions.
     Topic {
         image: Arc<Image>,
         name: &'static str,
     },
-    /// Nowhere, or not yet.
+    /// The key type is unsupported, or its topic does not exist yet.
     None { code: ErrorCode, why: StrBytes },
 }
 
@@ -67,7 +67,7 @@ impl Coordinators {
             KEY_TYPE_GROUP => CONSUMER_OFFSETS_TOPIC,
             KEY_TYPE_TRANSACTION => TRANSACTION_STATE_TOPIC,
             _ => {
-                let why = "only groups and transactions are coordinated";
+                let why = "only group and transaction coordinators are supported";
                 let (code, why) = (ErrorCode::InvalidRequest, StrBytes::from_static_str(why));
                 return Self::None { code, why };
             }
@@ -75,7 +75,7 @@ impl Coordinators {
         let broker = &context.broker;
         broker
             .departures
-            .decided(&broker.metadata, &broker.clock)
+            .wait_for_decision(&broker.metadata, &broker.clock)
             .await;
         let image = broker.metadata.image();
         if image.topics().by_name(name).is_some() {
@@ -92,11 +92,11 @@ impl Coordinators {
     fn find(&self, context: &RequestContext, key_type: i8, key: StrBytes) -> Coordinator {
         if key_type == KEY_TYPE_TRANSACTION && key.is_empty() {
             let why = StrBytes::from_static_str("the transactional id is empty");
-            return refuse(key, ErrorCode::InvalidRequest, why);
+            return reject(key, ErrorCode::InvalidRequest, why);
         }
         let (image, name) = match self {
             Self::Topic { image, name } => (image, *name),
-            Self::None { code, why } => return refuse(key, *code, why.clone()),
+            Self::None { code, why } => return reject(key, *code, why.clone()),
         };
         let endpoint = image.topics().by_name(name).and_then(|topic| {
             let count = i32::try_from(topic.partitions().len()).unwrap_or(i32::MAX);
@@ -111,14 +111,14 @@ impl Coordinators {
                 .with_host(text(host))
                 .with_port(i32::from(port)),
             None => {
-                let why = StrBytes::from_static_str("the coordinator has no leader");
-                refuse(key, ErrorCode::CoordinatorNotAvailable, why)
+                let why = StrBytes::from_static_str("the coordinator's partition has no leader");
+                reject(key, ErrorCode::CoordinatorNotAvailable, why)
             }
         }
     }
 }
 
-fn refuse(key: StrBytes, code: ErrorCode, why: StrBytes) -> Coordinator {
+fn reject(key: StrBytes, code: ErrorCode, why: StrBytes) -> Coordinator {
     Coordinator::default()
         .with_key(key)
         .with_error_code(code.code())

@@ -10,7 +10,7 @@ use strandline_wire::messages::{InitProducerIdRequest, InitProducerIdResponse};
 use crate::api::context::RequestContext;
 use crate::error_codes::{self, Fenced};
 
-/// Clients ask again and again.
+/// Limits the warnings about unavailable producer ids, because clients keep retrying.
 static UNAVAILABLE: Throttle = Throttle::new(60_000);
 
 pub(super) async fn handle(
@@ -23,10 +23,10 @@ pub(super) async fn handle(
             let broker = &context.broker;
             let id = broker.producer_ids.next(&broker.metadata).await;
             id.map(|id| Producer { id, epoch: 0 }).map_err(|error| {
-                if let Some(more) = UNAVAILABLE.pass(broker.clock.monotonic_ms()) {
-                    tracing::warn!(%error, more, "there are no producer ids");
+                if let Some(suppressed) = UNAVAILABLE.pass(broker.clock.monotonic_ms()) {
+                    tracing::warn!(%error, suppressed, "cannot allocate a producer id: the client will retry");
                 }
-                // Older clients take every other code that could be meant for fatal (T-1).
+                // Older clients treat every other suitable error code as fatal (T-1).
                 ErrorCode::CoordinatorLoadInProgress
             })
         }
@@ -52,7 +52,7 @@ async fn transactional(
     let expected = match (request.producer_id.0, request.producer_epoch) {
         _ if !has_producer => None,
         (NO_PRODUCER_ID, NO_PRODUCER_EPOCH) => None,
-        // T-2: both or none.
+        // T-2: the id and the epoch must both be set or both be unset.
         (NO_PRODUCER_ID, _) | (_, NO_PRODUCER_EPOCH) => return Err(ErrorCode::InvalidRequest),
         (id, epoch) => Some(Producer { id, epoch }),
     };
@@ -63,7 +63,7 @@ async fn transactional(
     };
     let fenced = Fenced::known_from(context.version(), 4);
     let broker = &context.broker;
-    let patience = broker.transaction_patience();
-    let initialised = broker.transactions.init_patiently(init, patience).await;
+    let retry = broker.transaction_retry_policy();
+    let initialised = broker.transactions.init_with_retry(init, retry).await;
     initialised.map_err(|e| error_codes::for_transaction(e, fenced))
 }

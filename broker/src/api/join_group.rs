@@ -27,7 +27,7 @@ pub(super) async fn handle(
             -1
         },
         protocol_type: request.protocol_type.as_str().to_owned(),
-        // Copies: what is kept must not keep the frame.
+        // Copy the metadata, so that the group does not keep the request frame alive.
         protocols: request
             .protocols
             .iter()
@@ -74,7 +74,7 @@ fn response(version: i16, reply: JoinReply) -> JoinGroupResponse {
         .with_leader(text(reply.leader))
         .with_member_id(text(reply.member_id))
         .with_members(members.collect());
-    // G-9: "" below version 7, null from there on.
+    // G-9: a missing name is "" before version 7 and null since then.
     out.protocol_name = match reply.protocol_name {
         Some(name) => Some(text(name)),
         None if version < 7 => Some(text("")),

@@ -1,4 +1,5 @@
-//! Who leads the partitions that this broker does not: clients go there without asking for metadata (KIP-951). Rules: P-9, F-24.
+//! Leader hints in error responses, which let clients find a new leader without a Metadata request
+//! (KIP-951). Rules: P-9, F-24.
 
 use std::collections::BTreeSet;
 
@@ -8,14 +9,15 @@ use uuid::Uuid;
 
 use crate::api::context::RequestContext;
 
-/// The leaders that one response names.
+/// The leaders referred to in one response.
 #[derive(Debug, Default)]
 pub(super) struct LeaderHints {
     named: BTreeSet<BrokerId>,
 }
 
 impl LeaderHints {
-    /// The leader of a partition that was refused with this code, if it is another broker that the client can reach.
+    /// Returns the leader of a partition that failed with `code`, if it is another broker that the
+    /// client can reach.
     pub(super) fn leader(
         &mut self,
         context: &RequestContext,
@@ -47,7 +49,7 @@ impl LeaderHints {
         })
     }
 
-    /// Where the client reaches them.
+    /// Returns the addresses of the collected leaders.
     pub(super) fn endpoints(self, context: &RequestContext) -> Vec<NodeEndpoint> {
         if self.named.is_empty() {
             return Vec::new();

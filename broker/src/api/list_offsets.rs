@@ -15,7 +15,8 @@ use strandline_wire::messages::list_offsets_response::{
 use crate::api::context::RequestContext;
 use crate::error_codes;
 
-/// No broker is asked by a follower here, and a "debug" reader is an ordinary one (O-3).
+/// The replica id of a debugging client, which is treated as a consumer (O-3). Followers use the
+/// consumer's replica id for ListOffsets.
 const DEBUG_REPLICA: i32 = -2;
 
 pub(super) async fn handle(
@@ -25,17 +26,17 @@ pub(super) async fn handle(
     let isolation = IsolationLevel::from_wire(request.isolation_level);
     let timeout = timeout(context, &request);
     let mut seen = HashSet::new();
-    let mut twice = HashSet::new();
+    let mut duplicates = HashSet::new();
     for topic in &request.topics {
         for p in &topic.partitions {
             if !seen.insert((topic.name.as_str(), p.partition_index)) {
-                twice.insert((topic.name.as_str(), p.partition_index));
+                duplicates.insert((topic.name.as_str(), p.partition_index));
             }
         }
     }
     let topics = request.topics.iter().map(|topic| {
         let partitions = topic.partitions.iter().map(|p| {
-            let found = if twice.contains(&(topic.name.as_str(), p.partition_index)) {
+            let found = if duplicates.contains(&(topic.name.as_str(), p.partition_index)) {
                 Err(ErrorCode::InvalidRequest) // O-1
             } else if request.replica_id.0 != -1 && request.replica_id.0 != DEBUG_REPLICA {
                 Err(ErrorCode::NotLeaderOrFollower)
@@ -44,7 +45,7 @@ pub(super) async fn handle(
                 let found = replicas.by_name(&topic.name, p.partition_index);
                 found.map_err(error_codes::for_partition)
             };
-            one(context, found, p, isolation, timeout)
+            list_partition(context, found, p, isolation, timeout)
         });
         let partitions = futures::future::join_all(partitions);
         async move {
@@ -56,7 +57,7 @@ pub(super) async fn handle(
     ListOffsetsResponse::default().with_topics(futures::future::join_all(topics).await)
 }
 
-/// O-7.
+/// Returns the timeout for a lookup (O-7).
 fn timeout(context: &RequestContext, request: &ListOffsetsRequest) -> Duration {
     match u64::try_from(request.timeout_ms) {
         Ok(ms) if ms > 0 && context.version() >= 10 => Duration::from_millis(ms),
@@ -64,23 +65,23 @@ fn timeout(context: &RequestContext, request: &ListOffsetsRequest) -> Duration {
     }
 }
 
-async fn one(
+async fn list_partition(
     context: &RequestContext,
     found: Result<Arc<Partition>, ErrorCode>,
-    asked: &ListOffsetsPartition,
+    requested: &ListOffsetsPartition,
     isolation: IsolationLevel,
     timeout: Duration,
 ) -> ListOffsetsPartitionResponse {
     let version = context.version();
-    let answer = match found {
-        Ok(partition) => lookup(context, &partition, asked, isolation, timeout).await,
+    let result = match found {
+        Ok(partition) => lookup(context, &partition, requested, isolation, timeout).await,
         Err(code) => Err(code),
     };
     let out = ListOffsetsPartitionResponse::default()
-        .with_partition_index(asked.partition_index)
+        .with_partition_index(requested.partition_index)
         .with_timestamp(-1)
         .with_offset(-1);
-    match answer {
+    match result {
         Ok(found) => {
             let out = out
                 .with_timestamp(found.timestamp)
@@ -98,16 +99,16 @@ async fn one(
 async fn lookup(
     context: &RequestContext,
     partition: &Arc<Partition>,
-    asked: &ListOffsetsPartition,
+    requested: &ListOffsetsPartition,
     isolation: IsolationLevel,
     timeout: Duration,
 ) -> Result<OffsetLookup, ErrorCode> {
     let version = context.version();
     if version >= 4 {
-        let checked = partition.check_epoch(asked.current_leader_epoch); // O-6
+        let checked = partition.check_epoch(requested.current_leader_epoch); // O-6
         checked.map_err(error_codes::for_partition)?;
     }
-    let wanted = ListOffsetsTimestamp::from_wire(asked.timestamp)
+    let wanted = ListOffsetsTimestamp::from_wire(requested.timestamp)
         .filter(|t| version >= first_version(*t))
         .ok_or(ErrorCode::UnsupportedVersion)?; // O-1
     let needs_end = matches!(
@@ -117,19 +118,19 @@ async fn lookup(
             | ListOffsetsTimestamp::MaxTimestamp
     );
     if needs_end && !partition.knows_committed() {
-        // O-4: the end that this leader knows may be below one that clients have seen.
+        // O-4: this leader's high watermark may still be lower than one that clients have seen.
         return Err(match version {
             0..=4 => ErrorCode::LeaderNotAvailable,
             _ => ErrorCode::OffsetNotAvailable,
         });
     }
-    let answer = partition.list_offset(&context.broker.io, wanted, isolation);
-    let answer = context.broker.clock.timeout(timeout, answer).await;
-    let found = answer.map_err(|_| ErrorCode::RequestTimedOut)?;
+    let result = partition.list_offset(&context.broker.io, wanted, isolation);
+    let result = context.broker.clock.timeout(timeout, result).await;
+    let found = result.map_err(|_| ErrorCode::RequestTimedOut)?;
     found.map_err(|error| error_codes::for_partition(partition.after(error)))
 }
 
-/// The table of 3.6.
+/// Returns the first request version that supports this timestamp (table in section 3.6).
 fn first_version(timestamp: ListOffsetsTimestamp) -> i16 {
     match timestamp {
         ListOffsetsTimestamp::Latest

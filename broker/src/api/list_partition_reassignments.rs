@@ -21,7 +21,8 @@ pub(super) async fn handle(
         &context.broker,
         ListPartitionReassignmentsResponse::default(),
     );
-    // Tools take a reassignment that is not listed as finished, so the answer must not come from old metadata.
+    // Tools treat an unlisted reassignment as finished, so the response must not use stale
+    // metadata.
     let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
     let is_newest = broker
         .clock
@@ -29,10 +30,10 @@ pub(super) async fn handle(
     if !matches!(is_newest.await, Ok(true)) {
         return response
             .with_error_code(ErrorCode::RequestTimedOut.code())
-            .with_error_message(some_text("the controller did not answer"));
+            .with_error_message(some_text("the controller did not respond"));
     }
     let image = broker.metadata.image();
-    let asked: Option<HashSet<_>> = request.topics.as_ref().map(|topics| {
+    let requested: Option<HashSet<_>> = request.topics.as_ref().map(|topics| {
         let known = topics
             .iter()
             .filter_map(|t| Some((image.topics().by_name(&t.name)?.id(), &t.partition_indexes)));
@@ -41,13 +42,15 @@ pub(super) async fn handle(
             .collect()
     });
     let topics = image.topics().iter().filter_map(|topic| {
-        let is_asked = |index| {
-            asked
+        let is_requested = |index| {
+            requested
                 .as_ref()
-                .is_none_or(|asked| asked.contains(&(topic.id(), index)))
+                .is_none_or(|requested| requested.contains(&(topic.id(), index)))
         };
         let partitions = (0..).zip(topic.partitions()).filter_map(ongoing);
-        let partitions: Vec<_> = partitions.filter(|p| is_asked(p.partition_index)).collect();
+        let partitions: Vec<_> = partitions
+            .filter(|p| is_requested(p.partition_index))
+            .collect();
         (!partitions.is_empty()).then(|| {
             OngoingTopicReassignment::default()
                 .with_name(text(topic.name().as_str()).into())

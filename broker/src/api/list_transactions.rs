@@ -49,14 +49,15 @@ pub(super) async fn handle(
     }
 }
 
-/// v2: the whole id must match; an empty pattern is none.
+/// Compiles the id pattern of version 2, which must match the whole id. An empty pattern means no
+/// filter.
 fn pattern(
     context: &RequestContext,
     request: &ListTransactionsRequest,
 ) -> Result<Option<Regex>, regex::Error> {
-    let asked = request.transactional_id_pattern.as_ref();
-    let asked = asked.filter(|p| context.version() >= 2 && !p.is_empty());
-    asked
+    let requested = request.transactional_id_pattern.as_ref();
+    let requested = requested.filter(|p| context.version() >= 2 && !p.is_empty());
+    requested
         .map(|p| Regex::new(&format!("^(?:{})$", p.as_str())))
         .transpose()
 }

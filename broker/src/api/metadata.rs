@@ -18,7 +18,7 @@ pub(super) async fn handle(context: &RequestContext, request: MetadataRequest) -
     let (version, broker) = (context.version(), &context.broker);
     broker
         .departures
-        .decided(&broker.metadata, &broker.clock)
+        .wait_for_decision(&broker.metadata, &broker.clock)
         .await;
     let image = broker.metadata.image();
     let topics = match &request.topics {
@@ -29,7 +29,7 @@ pub(super) async fn handle(context: &RequestContext, request: MetadataRequest) -
             let may_create = version < 4 || request.allow_auto_topic_creation;
             named_topics(context, &image, topics, may_create).await
         }
-        // null, or an empty list in version 0, is all topics.
+        // null means all topics, and so does an empty list in version 0.
         _ => image
             .topics()
             .iter()
@@ -39,7 +39,7 @@ pub(super) async fn handle(context: &RequestContext, request: MetadataRequest) -
     let mut response = cluster(context, &image);
     response.topics = topics;
     if version >= 8 && request.include_topic_authorized_operations {
-        // As in Kafka also of a name that is unknown, but not of an id that is.
+        // As in Kafka, this includes unknown topic names but not unknown topic ids.
         for topic in response.topics.iter_mut().filter(|t| t.name.is_some()) {
             topic.topic_authorized_operations = authorized_operations::of_topic(true);
         }
@@ -49,7 +49,8 @@ pub(super) async fn handle(context: &RequestContext, request: MetadataRequest) -
     response
 }
 
-/// an id below version 12, or neither name nor id, fails the whole request.
+/// Checks that each topic has a name or an id, and that ids are not used before version 12.
+/// Otherwise the whole request fails.
 fn is_well_formed(request: &MetadataRequest, version: i16) -> bool {
     request.topics.iter().flatten().all(|t| {
         let has_id = !t.topic_id.is_nil();
@@ -134,7 +135,7 @@ fn topic_error(name: Option<WireTopicName>, id: TopicId, code: ErrorCode) -> Met
         .with_is_internal(name.as_ref().is_some_and(|n| is_internal_topic(n)))
         .with_name(name)
         .with_topic_id(id.0)
-        .with_topic_authorized_operations(authorized_operations::NOT_ASKED)
+        .with_topic_authorized_operations(authorized_operations::NOT_REQUESTED)
 }
 
 fn describe(image: &Image, topic: &TopicImage, context: &RequestContext) -> MetadataResponseTopic {
@@ -143,7 +144,7 @@ fn describe(image: &Image, topic: &TopicImage, context: &RequestContext) -> Meta
         let leader = p.leader.filter(|l| image.cluster().is_alive(*l));
         let (code, leader, epoch) = match leader {
             Some(l) => (ErrorCode::None, l.0, p.leader_epoch),
-            // leader and epoch are both known or both not.
+            // if the leader is unknown, the epoch is unknown too.
             None => (ErrorCode::LeaderNotAvailable, -1, -1),
         };
         let ids = |list: &[strandline_types::BrokerId]| list.iter().map(|b| b.0.into()).collect();
@@ -167,13 +168,13 @@ fn describe(image: &Image, topic: &TopicImage, context: &RequestContext) -> Meta
         .with_topic_id(topic.id().0)
         .with_is_internal(topic.name().is_internal())
         .with_partitions(partitions.collect())
-        .with_topic_authorized_operations(authorized_operations::NOT_ASKED)
+        .with_topic_authorized_operations(authorized_operations::NOT_REQUESTED)
 }
 
 fn cluster(context: &RequestContext, image: &Image) -> MetadataResponse {
     let (departures, now) = (&context.broker.departures, context.broker.clock.instant());
     let named = image.cluster().brokers();
-    let named = named.filter(|b| departures.is_named(b, now));
+    let named = named.filter(|b| departures.is_listed(b, now));
     let brokers = named.filter_map(|b| {
         let (host, port) = context.endpoint(b)?;
         let out = MetadataResponseBroker::default()
@@ -186,5 +187,5 @@ fn cluster(context: &RequestContext, image: &Image) -> MetadataResponse {
         .with_brokers(brokers.collect())
         .with_cluster_id(some_text(context.broker.cluster_id.as_str()))
         .with_controller_id(context.broker.node_id.0.into())
-        .with_cluster_authorized_operations(authorized_operations::NOT_ASKED)
+        .with_cluster_authorized_operations(authorized_operations::NOT_REQUESTED)
 }

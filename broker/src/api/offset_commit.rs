@@ -7,7 +7,7 @@ use strandline_wire::messages::offset_commit_response::{
     OffsetCommitResponse, OffsetCommitResponsePartition, OffsetCommitResponseTopic,
 };
 
-use super::committing::{self, Committing};
+use super::committing::{self, ExistingPartitions};
 use crate::api::context::RequestContext;
 use crate::error_codes;
 
@@ -16,7 +16,7 @@ pub(super) async fn handle(
     request: OffsetCommitRequest,
 ) -> OffsetCommitResponse {
     let version = context.version();
-    let committing = Committing::new(context);
+    let committing = ExistingPartitions::new(context);
     let topics = request.topics.iter().map(|t| {
         let partitions = t.partitions.iter().map(|p| {
             let epoch = (version >= 6).then_some(p.committed_leader_epoch);

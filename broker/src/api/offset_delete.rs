@@ -10,7 +10,7 @@ use strandline_wire::messages::offset_delete_response::{
     OffsetDeleteResponse, OffsetDeleteResponsePartition, OffsetDeleteResponseTopic,
 };
 
-use super::committing::{self, Committing};
+use super::committing::{self, ExistingPartitions};
 use crate::api::context::RequestContext;
 use crate::error_codes;
 
@@ -18,13 +18,14 @@ pub(super) async fn handle(
     context: &RequestContext,
     request: OffsetDeleteRequest,
 ) -> OffsetDeleteResponse {
-    let existing = Committing::new(context);
+    let existing = ExistingPartitions::new(context);
     let topics = request.topics.iter().map(|t| {
         let partitions = t.partitions.iter().map(|p| p.partition_index);
         let partitions = partitions.filter(|p| existing.exists(&t.name, *p));
         (t.name.as_str().to_owned(), partitions.collect::<Vec<_>>())
     });
-    // As in Kafka the coordinator is asked even if nothing is left: what it says of the group comes first.
+    // As in Kafka, call the coordinator even if no partition is left, because a group error takes
+    // precedence.
     let delete = Delete {
         group_id: request.group_id.as_str().to_owned(),
         topics: topics.filter(|(_, p)| !p.is_empty()).collect(),
@@ -47,7 +48,7 @@ pub(super) async fn handle(
     let code = |topic: &str, partition: i32| {
         existing.code(topic, partition, &outcome, error_codes::for_group)
     };
-    // Named more than once, answered once.
+    // A duplicate partition appears only once in the response.
     let mut seen = HashSet::new();
     let topics = request.topics.iter().map(|t| {
         let partitions = t.partitions.iter().map(|p| p.partition_index);

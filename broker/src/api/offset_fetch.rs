@@ -1,4 +1,4 @@
-//! OffsetFetch (9), one group or many. Rules: G-55 … G-58.
+//! OffsetFetch (9), for one or more groups. Rules: G-55 … G-58.
 
 use std::collections::{HashMap, HashSet};
 
@@ -19,15 +19,15 @@ pub(super) async fn handle(
     request: OffsetFetchRequest,
 ) -> OffsetFetchResponse {
     if context.version() >= 8 {
-        let mut told = Told::new();
-        // All of a group, once.
+        let mut seen = Seen::new();
+        // Skip repeated requests for all offsets of the same group.
         let groups = once(request.groups.iter().enumerate(), |(at, g)| {
             (g.group_id.as_str(), g.topics.as_ref().map(|_| *at))
         });
         let groups = groups.map(|(_, g)| {
             let topics = g.topics.as_ref().map(|list| {
                 let list = list.iter().map(|t| (t.name.as_str(), &t.partition_indexes));
-                untold(&mut told, &g.group_id, list)
+                unseen(&mut seen, &g.group_id, list)
             });
             group(context, &g.group_id, topics, request.require_stable)
         });
@@ -35,7 +35,7 @@ pub(super) async fn handle(
     }
     let topics = request.topics.as_ref().map(|list| {
         let list = list.iter().map(|t| (t.name.as_str(), &t.partition_indexes));
-        untold(&mut Told::new(), "", list)
+        unseen(&mut Seen::new(), "", list)
     });
     let query = OffsetFetchQuery {
         group_id: request.group_id.as_str().to_owned(),
@@ -43,32 +43,32 @@ pub(super) async fn handle(
         require_stable: context.version() >= 7 && request.require_stable,
     };
     match context.broker.groups.fetch_offsets(&query) {
-        Ok(fetched) => {
-            OffsetFetchResponse::default().with_topics(old_topics(context.version(), fetched))
-        }
-        Err(e) => old_error(context.version(), error_codes::for_offset_fetch(e), topics),
+        Ok(fetched) => OffsetFetchResponse::default()
+            .with_topics(single_group_topics(context.version(), fetched)),
+        Err(e) => single_group_error(context.version(), error_codes::for_offset_fetch(e), topics),
     }
 }
 
-/// Partitions that the answer names, by group and topic.
-type Told<'r> = HashMap<(&'r str, &'r str), HashSet<i32>>;
+/// The partitions that are already in the response, by group and topic.
+type Seen<'r> = HashMap<(&'r str, &'r str), HashSet<i32>>;
 
-/// The partitions of a group that the answer does not name yet: an offset may carry 4 KiB of metadata.
-fn untold<'r>(
-    told: &mut Told<'r>,
+/// Returns the partitions of a group that are not in the response yet. Duplicates are costly,
+/// because an offset may carry 4 KiB of metadata.
+fn unseen<'r>(
+    seen: &mut Seen<'r>,
     group: &'r str,
     topics: impl Iterator<Item = (&'r str, &'r Vec<i32>)>,
 ) -> Vec<(String, Vec<i32>)> {
     let topics = topics.map(|(name, partitions)| {
-        let told = told.entry((group, name)).or_default();
+        let seen = seen.entry((group, name)).or_default();
         let partitions = partitions.iter().copied();
-        let new = partitions.filter(|partition| told.insert(*partition));
+        let new = partitions.filter(|partition| seen.insert(*partition));
         (name.to_owned(), new.collect())
     });
     topics.collect()
 }
 
-fn old_topics(version: i16, fetched: Vec<FetchedTopic>) -> Vec<OffsetFetchResponseTopic> {
+fn single_group_topics(version: i16, fetched: Vec<FetchedTopic>) -> Vec<OffsetFetchResponseTopic> {
     let topic = |t: FetchedTopic| {
         let partitions = t.partitions.into_iter().map(|p| {
             let out = OffsetFetchResponsePartition::default()
@@ -95,8 +95,9 @@ fn code(error: Option<GroupError>) -> i16 {
         .code()
 }
 
-/// versions without a top-level error carry it on every partition that was asked for.
-fn old_error(
+/// Builds an error response. Versions without a top-level error set it on every requested partition
+///
+fn single_group_error(
     version: i16,
     code: ErrorCode,
     topics: Option<Vec<(String, Vec<i32>)>>,
@@ -159,11 +160,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_partition_of_a_group_is_told_once() {
-        let (mut told, partitions) = (Told::new(), vec![0, 1, 0, 1, 1]);
+    fn each_partition_of_a_group_is_returned_once() {
+        let (mut seen, partitions) = (Seen::new(), vec![0, 1, 0, 1, 1]);
         let mut ask = |group| {
             let topics = [("t", &partitions), ("u", &partitions), ("t", &partitions)];
-            let left = untold(&mut told, group, topics.into_iter());
+            let left = unseen(&mut seen, group, topics.into_iter());
             left.into_iter().map(|(_, p)| p).collect::<Vec<_>>()
         };
         assert_eq!(ask("g"), [vec![0, 1], vec![0, 1], vec![]]);

@@ -18,7 +18,7 @@ pub(super) async fn handle(
         let partitions = topic
             .partitions
             .iter()
-            .map(|p| one(context, &topic.topic, p));
+            .map(|p| partition_response(context, &topic.topic, p));
         OffsetForLeaderTopicResult::default()
             .with_topic(topic.topic.clone())
             .with_partitions(partitions.collect())
@@ -26,12 +26,16 @@ pub(super) async fn handle(
     OffsetForLeaderEpochResponse::default().with_topics(topics.collect())
 }
 
-fn one(context: &RequestContext, topic: &str, asked: &OffsetForLeaderPartition) -> EpochEndOffset {
+fn partition_response(
+    context: &RequestContext,
+    topic: &str,
+    requested: &OffsetForLeaderPartition,
+) -> EpochEndOffset {
     let out = EpochEndOffset::default()
-        .with_partition(asked.partition)
+        .with_partition(requested.partition)
         .with_leader_epoch(-1)
         .with_end_offset(-1);
-    match end_offset(context, topic, asked) {
+    match end_offset(context, topic, requested) {
         Ok((epoch, end)) => out.with_leader_epoch(epoch).with_end_offset(end),
         Err(error) => out.with_error_code(error_codes::for_partition(error).code()),
     }
@@ -40,10 +44,13 @@ fn one(context: &RequestContext, topic: &str, asked: &OffsetForLeaderPartition) 
 fn end_offset(
     context: &RequestContext,
     topic: &str,
-    asked: &OffsetForLeaderPartition,
+    requested: &OffsetForLeaderPartition,
 ) -> Result<(i32, i64), PartitionError> {
-    let partition = context.broker.replicas.by_name(topic, asked.partition)?;
-    partition.check_epoch(asked.current_leader_epoch)?;
-    let end = partition.log.end_offset_for_epoch(asked.leader_epoch);
+    let partition = context
+        .broker
+        .replicas
+        .by_name(topic, requested.partition)?;
+    partition.check_epoch(requested.current_leader_epoch)?;
+    let end = partition.log.end_offset_for_epoch(requested.leader_epoch);
     Ok((end.epoch, end.end_offset))
 }

@@ -1,10 +1,10 @@
-//! What a request names more than once is answered once: an answer is in proportion to what there is,
-//! however often it is asked for.
+//! Removes duplicate entries from a request, so that repeating an entry cannot inflate the
+//! response.
 
 use std::collections::HashSet;
 use std::hash::Hash;
 
-/// The first of the items with each key, in order.
+/// Keeps the first item for each key, in the original order.
 pub(super) fn once<T, K: Eq + Hash>(
     items: impl IntoIterator<Item = T>,
     key: impl Fn(&T) -> K,
@@ -18,7 +18,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_first_of_each_stays_in_order() {
+    fn keeps_the_first_item_per_key_in_order() {
         let items = [(2, 'a'), (1, 'b'), (2, 'c'), (3, 'd'), (1, 'e')];
         let left: Vec<_> = once(items, |item| item.0).collect();
         assert_eq!(left, [(2, 'a'), (1, 'b'), (3, 'd')]);

@@ -1,10 +1,10 @@
 //! Produce (0). Rules: P-1 … P-12, P-40 … P-74, P-80 … P-84.
 //!
-//! Validation and append happen while the request is read, in the order of the connection (P-41);
-//! what is returned waits for the acknowledgement.
+//! Batches are validated and appended as requests are read, which preserves their order on the
+//! connection (P-41). The returned slot waits for the acknowledgement.
 
-mod answer;
 mod job;
+mod response;
 mod transaction;
 
 use std::sync::Arc;
@@ -21,8 +21,8 @@ use strandline_wire::{ErrorCode, WireError, decode_request};
 use uuid::Uuid;
 
 use crate::api::context::{RequestContext, text};
-use crate::api::produce::answer::Topics;
-use crate::api::produce::job::{Found, Job, PartitionResult};
+use crate::api::produce::job::{Job, PartitionResult, ValidatedBatch};
+use crate::api::produce::response::Topics;
 use crate::error_codes;
 
 /// A compressed batch above this size is decompressed by the CPU pool, not by the connection's task.
@@ -36,8 +36,8 @@ pub(super) async fn start(context: RequestContext, body: Bytes) -> Result<Slot, 
     let (topics, timeout_ms) = (topics(&request), request.timeout_ms);
     let acks = RequiredAcks::from_wire(request.acks);
     let jobs = match transaction::of_request(&request) {
-        _ if acks.is_none() => refuse_all(&request, ErrorCode::InvalidRequiredAcks),
-        Err(code) => refuse_all(&request, code),
+        _ if acks.is_none() => reject_all(&request, ErrorCode::InvalidRequiredAcks),
+        Err(code) => reject_all(&request, code),
         Ok(transaction) => {
             let mut jobs = validate_all(&context, request).await;
             detach_from_frame(&mut jobs, frame_bytes);
@@ -47,7 +47,7 @@ pub(super) async fn start(context: RequestContext, body: Bytes) -> Result<Slot, 
             jobs
         }
     };
-    // A client that asks for other acks is answered with the error.
+    // A request with invalid acks still gets a response, which carries the error.
     let acks = acks.unwrap_or(RequiredAcks::Leader);
     let now_ms = context.broker.clock.now_ms();
     let mut results = Vec::with_capacity(jobs.len());
@@ -56,11 +56,11 @@ pub(super) async fn start(context: RequestContext, body: Bytes) -> Result<Slot, 
         let result = append(&context, acks, job, now_ms);
         results.push((topic, index, result.await));
     }
-    Ok(answer::finish(context, acks, timeout_ms, topics, results))
+    Ok(response::finish(context, acks, timeout_ms, topics, results))
 }
 
 fn topics(request: &ProduceRequest) -> Topics {
-    // Copies: a name that points into the frame would keep all of it.
+    // Copy the names, because a slice of the request frame would keep the whole frame alive.
     request
         .topic_data
         .iter()
@@ -68,7 +68,7 @@ fn topics(request: &ProduceRequest) -> Topics {
         .collect()
 }
 
-fn refuse_all(request: &ProduceRequest, code: ErrorCode) -> Vec<Job> {
+fn reject_all(request: &ProduceRequest, code: ErrorCode) -> Vec<Job> {
     let topics = request.topic_data.iter().enumerate();
     topics
         .flat_map(|(topic, t)| t.partition_data.iter().map(move |p| (topic, p.index)))
@@ -81,10 +81,12 @@ fn refuse_all(request: &ProduceRequest, code: ErrorCode) -> Vec<Job> {
         .collect()
 }
 
-/// Looks up and validates every partition; those that must be decompressed at the same time.
+/// Looks up each partition and validates its batch. Large compressed batches are validated
+/// concurrently.
 async fn validate_all(context: &RequestContext, request: ProduceRequest) -> Vec<Job> {
     let mut jobs = Vec::new();
-    // Futures for those alone that need one: a request may name very many partitions.
+    // Create futures only for batches that need the CPU pool, because a request may have very many
+    // partitions.
     let mut decompressed = Vec::new();
     for (topic, data) in request.topic_data.into_iter().enumerate() {
         for p in data.partition_data {
@@ -92,7 +94,7 @@ async fn validate_all(context: &RequestContext, request: ProduceRequest) -> Vec<
             let found = find(context, &data.name, data.topic_id, p.index, &records);
             let state = match found {
                 Ok(partition) if must_be_decompressed(&records) => {
-                    decompressed.push(decompress(context, jobs.len(), partition, records));
+                    decompressed.push(validate_on_pool(context, jobs.len(), partition, records));
                     Err(PartitionResult::error(ErrorCode::NotLeaderOrFollower))
                 }
                 Ok(partition) => {
@@ -110,7 +112,7 @@ async fn validate_all(context: &RequestContext, request: ProduceRequest) -> Vec<
         }
     }
     for (at, found) in futures::future::join_all(decompressed).await {
-        // Errors: the pool is closed, as at the end.
+        // `None` means that the pool is closed, as during shutdown.
         if let Some(found) = found {
             jobs[at].state = Ok(found);
         }
@@ -118,8 +120,10 @@ async fn validate_all(context: &RequestContext, request: ProduceRequest) -> Vec<
     jobs
 }
 
-/// Batches keep the frame that they came in. One of which little is kept must not stay for that, as nothing counts
-/// it: the memory of the tail is bounded by the size of batches.
+/// Copies the batches out of the request frame if they make up less than half of it.
+///
+/// A batch keeps its whole frame alive, but the tail's memory limit only counts the size of the
+/// batch.
 fn detach_from_frame(jobs: &mut [Job], frame_bytes: usize) {
     let kept = |job: &Job| match &job.state {
         Ok((_, Ok(batch))) => batch.size_in_bytes(),
@@ -135,7 +139,7 @@ fn detach_from_frame(jobs: &mut [Job], frame_bytes: usize) {
     }
 }
 
-/// The partition to append to (P-4 … P-10).
+/// Returns the partition to append to (P-4 … P-10).
 fn find(
     context: &RequestContext,
     name: &WireTopicName,
@@ -176,13 +180,13 @@ fn validate(
     validate_produce(records, &options, broker.clock.now_ms())
 }
 
-/// The same on the CPU pool, for the job at a place.
-async fn decompress(
+/// Like `validate`, but runs on the CPU pool. `at` is the index of the job.
+async fn validate_on_pool(
     context: &RequestContext,
     at: usize,
     partition: Arc<Partition>,
     records: Bytes,
-) -> (usize, Option<Found>) {
+) -> (usize, Option<ValidatedBatch>) {
     let broker = &context.broker;
     let options = partition.validate_options(broker.config.full_produce_check());
     let now_ms = broker.clock.now_ms();

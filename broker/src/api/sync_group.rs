@@ -14,7 +14,7 @@ pub(super) async fn handle(
 ) -> SyncGroupResponse {
     let is_incomplete = request.protocol_type.is_none() || request.protocol_name.is_none();
     if context.version() >= 5 && is_incomplete {
-        // Whoever the coordinator is (G-30).
+        // This check applies even if another broker is the coordinator (G-30).
         let code = ErrorCode::InconsistentGroupProtocol;
         return SyncGroupResponse::default().with_error_code(code.code());
     }

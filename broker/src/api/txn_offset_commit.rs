@@ -1,4 +1,5 @@
-//! TxnOffsetCommit (28): to the coordinator of the group. Rules: T-20 … T-23, P-70 … P-73.
+//! TxnOffsetCommit (28), which clients send to the group coordinator. Rules: T-20 … T-23, P-70 …
+//! P-73.
 
 use strandline_coordinator::Producer;
 use strandline_group_coordinator::{GroupError, Reply, Request, TxnOffsetCommitRequest as Commit};
@@ -11,24 +12,24 @@ use strandline_wire::messages::txn_offset_commit_response::{
 };
 
 use super::add_offsets_to_txn::offsets_partition;
-use super::admission::{self, Generation, Wish};
-use super::committing::{self, Committing, Errors};
+use super::admission::{self, Generation, WriteTarget};
+use super::committing::{self, Errors, ExistingPartitions};
 use crate::api::context::RequestContext;
 use crate::error_codes;
 
-/// The first version whose clients know TRANSACTION_ABORTABLE, and the first of those that leave
-/// adding partitions to the broker.
-const FIRST_WITH_ABORTABLE: i16 = 4;
-const FIRST_OF_SECOND_GENERATION: i16 = 5;
+/// The first version with TRANSACTION_ABORTABLE. From the next version on, the broker adds
+/// partitions for the client.
+const MIN_ABORTABLE_VERSION: i16 = 4;
+const MIN_SECOND_GENERATION_VERSION: i16 = 5;
 
 pub(super) async fn handle(
     context: &RequestContext,
     request: TxnOffsetCommitRequest,
 ) -> TxnOffsetCommitResponse {
-    let committing = Committing::new(context);
+    let committing = ExistingPartitions::new(context);
     let outcome = commit(context, &request, &committing).await;
-    let of_error = |error| for_version(context.version(), error);
-    let code = |topic: &str, partition: i32| committing.code(topic, partition, &outcome, of_error);
+    let to_code = |error| for_version(context.version(), error);
+    let code = |topic: &str, partition: i32| committing.code(topic, partition, &outcome, to_code);
     let topics = request.topics.iter().map(|t| {
         let partitions = t.partitions.iter().map(|p| {
             TxnOffsetCommitResponsePartition::default()
@@ -42,18 +43,20 @@ pub(super) async fn handle(
     TxnOffsetCommitResponse::default().with_topics(topics.collect())
 }
 
-/// T-21: the oldest clients do not wait for a coordinator that loads.
+/// Returns the error code for this request version. The oldest clients do not retry while the
+/// coordinator is loading (T-21).
 fn for_version(version: i16, error: GroupError) -> ErrorCode {
     match error_codes::for_group(error) {
-        // A marker came between the coordinator's consent and the append: the next attempt tells.
-        ErrorCode::InvalidTxnState if version >= FIRST_OF_SECOND_GENERATION => {
+        // A marker arrived between the coordinator's approval and the append, so the client should
+        // retry.
+        ErrorCode::InvalidTxnState if version >= MIN_SECOND_GENERATION_VERSION => {
             ErrorCode::ConcurrentTransactions
         }
-        code => for_old(version, code),
+        code => for_old_client(version, code),
     }
 }
 
-fn for_old(version: i16, code: ErrorCode) -> ErrorCode {
+fn for_old_client(version: i16, code: ErrorCode) -> ErrorCode {
     match code {
         ErrorCode::CoordinatorLoadInProgress if version < 2 => ErrorCode::CoordinatorNotAvailable,
         code => code,
@@ -63,11 +66,12 @@ fn for_old(version: i16, code: ErrorCode) -> ErrorCode {
 async fn commit(
     context: &RequestContext,
     request: &TxnOffsetCommitRequest,
-    committing: &Committing,
+    committing: &ExistingPartitions,
 ) -> Result<Errors, ErrorCode> {
     let version = context.version();
     if request.group_id.is_empty() {
-        // Before the transaction is asked: no partition has the offsets of such a group (T-21).
+        // Fail before verifying the transaction, because no partition stores offsets for an empty
+        // group id (T-21).
         return Err(for_version(version, GroupError::InvalidGroupId));
     }
     let topics = request.topics.iter().map(|t| {
@@ -111,27 +115,27 @@ async fn commit(
     }
 }
 
-/// T-22: the group's partition must be in the transaction, or is added to it.
+/// Verifies that the group's partition is in the transaction, or adds it (T-22).
 async fn verify(
     context: &RequestContext,
     request: &TxnOffsetCommitRequest,
     producer: Producer,
 ) -> Result<Option<VerificationGuard>, ErrorCode> {
     let generation = match context.version() {
-        v if v >= FIRST_OF_SECOND_GENERATION => Generation::Second,
-        v if v >= FIRST_WITH_ABORTABLE => Generation::FirstWithAbortable,
+        v if v >= MIN_SECOND_GENERATION_VERSION => Generation::Second,
+        v if v >= MIN_ABORTABLE_VERSION => Generation::FirstWithAbortable,
         _ => Generation::First,
     };
     let id = offsets_partition(context, &request.group_id).await?;
     let found = context.broker.replicas.by_name(&id.topic, id.partition);
-    let wish = Wish {
+    let target = WriteTarget {
         partition: found.map_err(|_| ErrorCode::NotCoordinator)?,
         base_sequence: NO_SEQUENCE,
     };
     let transactional_id = request.transactional_id.as_str();
-    let wishes = [wish];
-    let admitted = admission::admit(context, transactional_id, producer, &wishes, generation);
+    let targets = [target];
+    let admitted = admission::admit(context, transactional_id, producer, &targets, generation);
     let guard = admitted.await.pop().unwrap_or(Ok(None));
     let code = |e| error_codes::for_offsets_admission(e, generation);
-    guard.map_err(|e| for_old(context.version(), code(e)))
+    guard.map_err(|e| for_old_client(context.version(), code(e)))
 }

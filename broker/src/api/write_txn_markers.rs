@@ -1,5 +1,5 @@
-//! WriteTxnMarkers (27): from coordinators, and from operators who abort a transaction that hangs.
-//! Rules: T-40 … T-44, T-53.
+//! WriteTxnMarkers (27), sent by coordinators and by tools that abort a hanging transaction. Rules:
+//! T-40 … T-44, T-53.
 
 use std::collections::{HashMap, HashSet};
 
@@ -16,14 +16,15 @@ use strandline_wire::messages::write_txn_markers_response::{
     WriteTxnMarkersResponse,
 };
 
-use crate::api::context::{RequestContext, Stranger};
+use crate::api::context::{RequestContext, UnknownSender};
 use crate::coordinators::{MarkerError, RAISES_EPOCH_TAG};
 use crate::error_codes;
 use crate::peers::Sender;
 
-/// Markers of one transaction that are on their way at a time; the rest of a long list waits.
+/// Maximum number of markers of one transaction that are written concurrently.
 const MARKERS_AT_A_TIME: usize = 64;
-/// The same for the transactions of a request. They are begun in their order.
+/// Maximum number of transactions of one request that are processed concurrently. They start in
+/// request order.
 const TRANSACTIONS_AT_A_TIME: usize = 256;
 
 pub(super) async fn handle(
@@ -37,14 +38,14 @@ pub(super) async fn handle(
     let sender = match context.sender(&request.unknown_tagged_fields) {
         // An operator may abort a transaction. Only its coordinator may commit it.
         Ok(None) if commits && context.broker.config.get().is_in_cluster() => {
-            Err(context.refuse_stranger("it has no token"))
+            Err(context.reject_sender("it has no token"))
         }
         sender => sender,
     };
     let mut markers = Vec::with_capacity(request.markers.len());
-    for some in request.markers.chunks(TRANSACTIONS_AT_A_TIME) {
-        let mut written = Vec::with_capacity(some.len());
-        for marker in some {
+    for chunk in request.markers.chunks(TRANSACTIONS_AT_A_TIME) {
+        let mut written = Vec::with_capacity(chunk.len());
+        for marker in chunk {
             written.push(write(context, &sender, marker));
         }
         markers.extend(join_all(written).await);
@@ -54,7 +55,7 @@ pub(super) async fn handle(
 
 async fn write(
     context: &RequestContext,
-    sender: &Result<Option<Sender>, Stranger>,
+    sender: &Result<Option<Sender>, UnknownSender>,
     marker: &WritableTxnMarker,
 ) -> WritableTxnMarkerResult {
     let end = TransactionEnd {
@@ -64,22 +65,22 @@ async fn write(
         },
         committed: marker.transaction_result,
         coordinator_epoch: marker.coordinator_epoch,
-        // Only our own brokers say so: version 1 has no field for it.
+        // Version 1 has no field for this, so Strandline brokers send their own tag.
         raises_epoch: marker.unknown_tagged_fields.contains_key(&RAISES_EPOCH_TAG),
     };
-    // A partition gets one marker however often it is named.
-    let mut asked = HashSet::new();
+    // A partition gets one marker, even if it is listed more than once.
+    let mut requested = HashSet::new();
     for topic in &marker.topics {
         let indexes = topic.partition_indexes.iter();
-        asked.extend(indexes.map(|index| (topic.name.as_str(), *index)));
+        requested.extend(indexes.map(|index| (topic.name.as_str(), *index)));
     }
-    let asked: Vec<_> = asked.into_iter().collect();
+    let requested: Vec<_> = requested.into_iter().collect();
     let one = |at: usize| {
-        let (topic, index) = asked[at];
+        let (topic, index) = requested[at];
         let partition = TopicName::new(topic).map(|name| TopicPartition::new(name, index));
         async move {
             let written = match (sender, partition) {
-                (Err(Stranger), _) => Err(MarkerError::NotLeader),
+                (Err(UnknownSender), _) => Err(MarkerError::NotLeader),
                 (_, Err(_)) => Err(MarkerError::Unknown),
                 (Ok(sender), Ok(partition)) => {
                     let markers = &context.broker.markers;
@@ -92,9 +93,12 @@ async fn write(
             (at, code)
         }
     };
-    let codes = futures::stream::iter((0..asked.len()).map(one));
+    let codes = futures::stream::iter((0..requested.len()).map(one));
     let codes = codes.buffer_unordered(MARKERS_AT_A_TIME);
-    let codes: HashMap<_, _> = codes.map(|(at, code)| (asked[at], code)).collect().await;
+    let codes: HashMap<_, _> = codes
+        .map(|(at, code)| (requested[at], code))
+        .collect()
+        .await;
     let topics = marker.topics.iter().map(|topic| {
         let partitions = topic.partition_indexes.iter().map(|index| {
             let code = codes.get(&(topic.name.as_str(), *index)).copied();

@@ -7,9 +7,9 @@ use strandline_log::{FetchPart, LogError};
 use strandline_records::{Batch, BatchError, BatchHeader};
 use strandline_types::Offset;
 
-/// Bytes that are read at a time.
+/// Maximum size of one read.
 const CHUNK_BYTES: usize = 4 << 20;
-/// Our own records are not compressed; what a tool wrote may be.
+/// Decompression limit. Coordinators do not compress their records, but external tools may.
 pub(super) const MAX_DECOMPRESSED_BYTES: usize = 64 << 20;
 
 /// Why a coordinator cannot be loaded.
@@ -28,7 +28,7 @@ pub(super) enum LoadError {
 }
 
 impl LoadError {
-    /// True if the disk has lost what was written, which other replicas may have.
+    /// Returns whether the local data is corrupt. Other replicas may still have an intact copy.
     pub(super) fn is_damage(&self) -> bool {
         use BatchError::{Crc, Length, Magic, Truncated};
         let Self::Batch(error) = self else {
@@ -38,7 +38,7 @@ impl LoadError {
     }
 }
 
-/// Shows every batch in the order of the log; blocks on the disk.
+/// Calls `feed` for every batch in log order. Blocks on disk I/O.
 pub(super) fn for_each(
     partition: &Partition,
     mut feed: impl FnMut(&Batch) -> Result<(), LoadError>,
@@ -48,7 +48,8 @@ pub(super) fn for_each(
     while at < end {
         let read = partition.log.read(at, CHUNK_BYTES, end, true)?;
         if read.end_offset <= at {
-            // What was left below the end was replaced by what has come behind it (L-47).
+            // Compaction replaced the remaining records below `end` with newer ones after it
+            // (L-47).
             let now = partition.log.log_end_offset();
             if now <= end {
                 return Err(LoadError::NoProgress(at));

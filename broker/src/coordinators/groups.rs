@@ -1,4 +1,4 @@
-//! The group coordinators of this broker, and their pure machines on their partitions.
+//! Starts and stops this broker's group coordinators and routes requests to them.
 
 mod load;
 
@@ -16,7 +16,7 @@ use strandline_log::VerificationGuard;
 use strandline_metadata::{Image, Metadata};
 use strandline_types::{BrokerId, CONSUMER_OFFSETS_TOPIC, TopicName};
 
-use crate::coordinators::runtime::{Runtime, Surroundings};
+use crate::coordinators::runtime::{Runtime, RuntimeContext};
 use crate::coordinators::shards::Shards;
 
 type Shard = Runtime<GroupShard>;
@@ -26,10 +26,10 @@ type Shard = Runtime<GroupShard>;
 #[derive(Debug)]
 pub(crate) struct GroupCoordinators {
     config: GroupConfig,
-    surroundings: Surroundings,
+    context: RuntimeContext,
     node_id: BrokerId,
     metadata: Metadata,
-    /// The newest image whose deletions the shards have been told of.
+    /// The newest image whose topic deletions have been applied to the shards.
     applied: ArcSwap<Image>,
     shards: Shards<GroupShard>,
 }
@@ -38,28 +38,29 @@ impl GroupCoordinators {
     pub(crate) fn new(
         node_id: BrokerId,
         config: GroupConfig,
-        surroundings: Surroundings,
+        context: RuntimeContext,
         metadata: Metadata,
     ) -> Self {
         Self {
             node_id,
             config,
-            surroundings,
+            context,
             applied: ArcSwap::new(metadata.image()),
             metadata,
             shards: Shards::default(),
         }
     }
 
-    /// Waits until the coordinators that are here now are loaded, or could not be.
-    pub(crate) async fn tried(&self) {
-        self.shards.tried().await;
+    /// Waits until each current coordinator has finished its first attempt to load.
+    pub(crate) async fn wait_for_load(&self) {
+        self.shards.wait_for_load().await;
     }
 
-    /// This broker leads a partition of `__consumer_offsets`; it is loaded in the background (G-71).
+    /// Starts loading a partition of `__consumer_offsets` in the background after this broker
+    /// became its leader (G-71).
     pub(crate) fn on_elected(&self, partition: &Arc<Partition>, partition_count: i32) {
-        // What is not there now is older than all that will be read, even if a topic of its name is
-        // created while that is read (G-61); later deletions come to `on_topics_deleted`.
+        // If a topic is missing from this image, all loaded offsets for it are stale, even if it is
+        // recreated during the load (G-61). `on_topics_deleted` handles later deletions.
         let image = self.metadata.image();
         let start = move |shard: &Arc<Shard>, mut loader: Loader| {
             loader.drop_replaced_topics(|name| Some(image.topics().by_name(name)?.id()));
@@ -74,7 +75,7 @@ impl GroupCoordinators {
             Shard::start(
                 Arc::clone(partition),
                 GroupShard::new(self.config.clone(), Box::new(random_uuid)),
-                self.surroundings.clone(),
+                self.context.clone(),
                 Box::new(|never| match never {}),
                 load::load,
                 start,
@@ -82,17 +83,17 @@ impl GroupCoordinators {
         });
     }
 
-    /// This broker no longer leads a partition of `__consumer_offsets`.
+    /// Unloads the coordinator of a partition that this broker no longer leads.
     pub(crate) fn on_resigned(&self, partition: &Partition) {
         self.shards.resigned(partition.id.partition);
     }
 
-    /// `__consumer_offsets` is gone, and every coordinator with it.
+    /// Unloads all coordinators after `__consumer_offsets` was deleted.
     pub(crate) fn on_deleted(&self) {
         self.shards.on_deleted();
     }
 
-    /// Forgets the committed offsets of topics that were deleted, also if they were created again (G-61).
+    /// Removes the committed offsets of deleted topics, even if they have been recreated (G-61).
     pub(crate) fn on_topics_deleted(&self, deleted: &[TopicName]) {
         if !deleted.is_empty() {
             let names: Vec<String> = deleted.iter().map(ToString::to_string).collect();
@@ -102,13 +103,14 @@ impl GroupCoordinators {
         }
     }
 
-    /// Notes that the coordinators know all elections and deletions of this image.
+    /// Records that all elections and deletions in this image have been applied to the
+    /// coordinators.
     pub(crate) fn on_applied(&self, image: Arc<Image>) {
         self.applied.store(image);
     }
 
-    /// The partition of `__consumer_offsets` that coordinates a group, here or on another broker; `None` while
-    /// the topic does not exist.
+    /// Returns the group's partition of `__consumer_offsets`, which any broker may lead. Returns
+    /// `None` if the topic does not exist.
     pub(crate) fn partition_of(&self, group_id: &str) -> Option<i32> {
         let image = self.metadata.image();
         let topic = image.topics().by_name(CONSUMER_OFFSETS_TOPIC)?;
@@ -116,39 +118,41 @@ impl GroupCoordinators {
         Some(partition_for_key(group_id, count))
     }
 
-    /// The coordinator of a group, if it is here. While there are no partitions it is nowhere, and so not
-    /// here: each client asks who it is then, and none takes that for fatal (G-58).
+    /// Returns the group's coordinator if it is on this broker. A missing offsets topic also
+    /// results in `NotCoordinator`, because no client treats that error as fatal (G-58).
     fn shard(&self, group_id: &str) -> Result<Arc<Shard>, GroupError> {
         let index = self.shards.partition_of(group_id);
         let shard = index.and_then(|index| self.shards.at(index));
-        shard.ok_or_else(|| self.absence(group_id))
+        shard.ok_or_else(|| self.missing_shard_error(group_id))
     }
 
-    /// Why a coordinator is not here. If this broker was elected a moment ago, others already send clients to it: those would end up in a
-    /// circle.
-    fn absence(&self, group_id: &str) -> GroupError {
+    /// Returns the error for a coordinator that is not running here. A newly elected broker reports
+    /// that it is loading. After `NotCoordinator`, other brokers would only send the client back
+    /// here.
+    fn missing_shard_error(&self, group_id: &str) -> GroupError {
         let image = self.metadata.image();
         let topic = image.topics().by_name(CONSUMER_OFFSETS_TOPIC);
         let index = self.partition_of(group_id);
         let partition = index.and_then(|index| topic?.partition(index));
-        let is_behind = self.applied.load().offset() < image.offset();
-        if is_behind && partition.is_some_and(|partition| partition.leader == Some(self.node_id)) {
+        let is_lagging = self.applied.load().offset() < image.offset();
+        if is_lagging && partition.is_some_and(|partition| partition.leader == Some(self.node_id)) {
             GroupError::CoordinatorLoadInProgress
         } else {
             GroupError::NotCoordinator
         }
     }
 
-    /// Carries out a request that changes a group. Errors: the coordinator is elsewhere, or loads.
+    /// Executes a request that changes a group. Fails if the coordinator is loading or on another
+    /// broker.
     pub(crate) async fn submit(&self, request: Request) -> Result<Reply, GroupError> {
         let shard = self.shard(request.group_id())?;
         let reply = shard.submit(None, |machine, id, now| machine.handle(id, request, now));
         reply.await.ok_or(GroupError::NotCoordinator)
     }
 
-    /// The same for a request that commits offsets of topics as they are in `image`: a topic that has gone
-    /// since, or has come again, is not in the reply (G-61). `guard` is what the partition gave when the
-    /// transaction was verified that the request is a part of (P-74).
+    /// Like `submit`, for a request that commits offsets for topics in `image`. Topics that have
+    /// since been deleted or recreated are left out of the reply (G-61). `guard` comes from
+    /// verifying the request's transaction (P-74).
     pub(crate) async fn commit(
         &self,
         mut request: Request,
@@ -157,14 +161,16 @@ impl GroupCoordinators {
     ) -> Result<Reply, GroupError> {
         let shard = self.shard(request.group_id())?;
         let reply = shard.submit(guard, |machine, id, now| {
-            // Here, since the deletion of a topic waits for this call or is in the image already. And
-            // who comes before the deletion of an older one was told would be taken for that one.
+            // Check under the lock: a topic deletion is then either in the newest image or waits
+            // for this call. Also skip a recreated topic until the old topic's deletion is applied,
+            // which would remove the new offsets.
             let (newest, applied) = (self.metadata.image(), self.applied.load());
             let same = |name: &str| {
                 let id_in = |image: &Image| image.topics().by_name(name).map(|t| t.id());
                 let id = id_in(image);
-                // Nothing was told of one that is new: no deletion of that name is to come.
-                id_in(&newest) == id && id_in(&applied).is_none_or(|told| Some(told) == id)
+                // If the name is not in the applied image, no deletion is pending for it.
+                id_in(&newest) == id
+                    && id_in(&applied).is_none_or(|applied_id| Some(applied_id) == id)
             };
             match &mut request {
                 Request::OffsetCommit(commit) => commit.topics.retain(|t| same(&t.name)),
@@ -176,7 +182,7 @@ impl GroupCoordinators {
         reply.await.ok_or(GroupError::NotCoordinator)
     }
 
-    /// Writes the marker of a transaction to a partition of `__consumer_offsets` that is led here
+    /// Writes a transaction marker to a partition of `__consumer_offsets` that this broker leads
     /// (T-43).
     pub(crate) async fn end_transaction(
         &self,
@@ -203,13 +209,13 @@ impl GroupCoordinators {
             .read(|machine| machine.fetch_offsets(query))
     }
 
-    /// Describes a group. Errors: it does not exist, or its coordinator is not here.
+    /// Describes a group. Fails if it does not exist or its coordinator is not on this broker.
     pub(crate) fn describe(&self, group_id: &str) -> Result<GroupDescription, GroupError> {
         self.shard(group_id)?
             .read(|machine| machine.describe_group(group_id))
     }
 
-    /// Does what is due, on a clock that nobody waits for.
+    /// Runs expired timers, for tests that advance the clock manually.
     #[cfg(test)]
     pub(crate) fn tick(&self) {
         for shard in self.shards.all() {
@@ -217,13 +223,13 @@ impl GroupCoordinators {
         }
     }
 
-    /// Lists the groups whose coordinator is here (G-81).
+    /// Lists the groups that this broker coordinates (G-81).
     pub(crate) fn list(&self, filter: &ListGroupsFilter) -> Result<Vec<ListedGroup>, GroupError> {
         let mut out = Vec::new();
         for shard in self.shards.all() {
             match shard.read(|machine| machine.list_groups(filter)) {
                 Ok(groups) => out.extend(groups),
-                // G-81: not the coordinator of some is no error.
+                // G-81: skip shards that this broker no longer coordinates.
                 Err(GroupError::NotCoordinator) => {}
                 Err(e) => return Err(e),
             }

@@ -1,4 +1,5 @@
-//! What runs one coordinator: the pure machine, its partition, its timer, its waiting requests.
+//! The runtime that connects a coordinator's state machine to its partition, timer and pending
+//! requests.
 
 use std::collections::{BTreeMap, HashMap};
 use std::fmt;
@@ -21,51 +22,51 @@ use tokio::sync::{Notify, oneshot, watch};
 
 use crate::coordinators::batches::LoadError;
 
-/// Between attempts to load a partition whose disk fails.
+/// Delay between attempts to load a partition.
 const LOAD_RETRY: Duration = Duration::from_secs(1);
 
-/// Time between two looks whether the records that were loaded are committed.
-const COMMIT_LOOK: Duration = Duration::from_millis(100);
+/// Interval for checking whether the loaded records are committed.
+const COMMIT_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The outside of a coordinator.
+/// The services and settings that a coordinator runtime needs.
 #[derive(Debug, Clone)]
-pub(crate) struct Surroundings {
+pub(crate) struct RuntimeContext {
     pub(crate) clock: Clock,
     pub(crate) io: Pool,
     pub(crate) shutdown: Shutdown,
     pub(crate) tasks: Tasks,
-    /// Nobody waits longer for an append to be committed (G-53).
+    /// How long a request waits for an append to be committed (G-53).
     pub(crate) commit_timeout: Duration,
 }
 
 #[derive(Debug)]
 struct State<M: Machine> {
-    /// Refuses by itself while the partition is being read.
+    /// The state machine. It rejects requests while the partition is loading.
     machine: M,
     waiting: HashMap<RequestId, oneshot::Sender<M::Reply>>,
     next_request: u64,
-    /// In monotonic time.
+    /// The state machine's next deadline, in monotonic time.
     next_deadline_ms: Option<i64>,
-    /// Appends that are neither committed nor known to be late, and until when they should be committed.
+    /// Deadlines of the appends that have neither been committed nor timed out.
     in_flight: BTreeMap<AppendToken, Instant>,
-    /// Somebody looks whether they take too long.
-    is_watched: bool,
+    /// Whether a task is checking `in_flight` for timeouts.
+    has_timeout_task: bool,
 }
 
 type OnOrder<M> = Box<dyn Fn(<M as Machine>::Order) + Send + Sync>;
 
-/// A coordinator on its partition.
+/// A running coordinator for one partition.
 pub(super) struct Runtime<M: Machine> {
     pub(super) partition: Arc<Partition>,
-    surroundings: Surroundings,
-    /// Appends are committed by threads that are not the runtime's.
+    context: RuntimeContext,
+    /// Needed to spawn tasks, because appends are committed on threads outside Tokio.
     handle: Handle,
     state: Mutex<State<M>>,
     deadline_changed: Notify,
     on_order: OnOrder<M>,
     is_unloaded: AtomicBool,
-    /// It is loaded, or could not be at the first attempt.
-    is_tried: watch::Sender<bool>,
+    /// Whether the first attempt to load has finished, successfully or not.
+    load_attempted: watch::Sender<bool>,
 }
 
 impl<M: Machine> fmt::Debug for Runtime<M> {
@@ -76,15 +77,16 @@ impl<M: Machine> fmt::Debug for Runtime<M> {
     }
 }
 
-/// A batch on its way: what to report when it is committed.
+/// The token and result of an append that is not committed yet.
 type InFlight = (AppendToken, Result<Appended, AppendError>);
 
 impl<M: Machine> Runtime<M> {
-    /// Starts to load the partition, and serves when that is done: `start` gets what `load` read.
+    /// Starts a task that loads the partition and then runs the coordinator. `start` receives the
+    /// result of `load`.
     pub(super) fn start<L: Send + 'static>(
         partition: Arc<Partition>,
         machine: M,
-        surroundings: Surroundings,
+        context: RuntimeContext,
         on_order: OnOrder<M>,
         load: fn(&Partition) -> Result<L, LoadError>,
         start: impl FnOnce(&Arc<Self>, L) + Send + 'static,
@@ -95,26 +97,26 @@ impl<M: Machine> Runtime<M> {
             next_request: 0,
             next_deadline_ms: None,
             in_flight: BTreeMap::new(),
-            is_watched: false,
+            has_timeout_task: false,
         };
-        let shutdown = surroundings.shutdown.clone();
+        let shutdown = context.shutdown.clone();
         let runtime = Arc::new(Self {
             partition,
-            surroundings,
+            context,
             handle: Handle::current(),
             state: Mutex::new(state),
             deadline_changed: Notify::new(),
             on_order,
             is_unloaded: AtomicBool::new(false),
-            is_tried: watch::Sender::new(false),
+            load_attempted: watch::Sender::new(false),
         });
         let task = Arc::clone(&runtime);
-        runtime.surroundings.tasks.spawn("coordinate", async move {
+        runtime.context.tasks.spawn("coordinate", async move {
             tokio::select! {
                 () = shutdown.cancelled() => {}
                 () = task.run(load, start) => {}
             }
-            task.is_tried.send_replace(true);
+            task.load_attempted.send_replace(true);
         });
         runtime
     }
@@ -127,20 +129,21 @@ impl<M: Machine> Runtime<M> {
         loop {
             let partition = Arc::clone(&self.partition);
             let end = partition.log.log_end_offset();
-            let loaded = self.surroundings.io.run(move || load(&partition)).await;
-            // The other replicas may lack the newest records. Clients get no answer from records that could still be lost.
+            let loaded = self.context.io.run(move || load(&partition)).await;
+            // The other replicas may lack the newest records. Do not serve clients from records
+            // that could still be lost.
             self.partition.settled(end).await;
             if matches!(loaded, Ok(Ok(_))) {
                 self.await_commit(end).await;
             }
-            // Deleted meanwhile: nobody asks here any more.
+            // The coordinator was unloaded or its partition was deleted during the load.
             if self.is_unloaded.load(Ordering::Acquire) || self.partition.log.is_deleted() {
                 return;
             }
             let error = match loaded {
                 Ok(Ok(loaded)) => {
                     start(self, loaded);
-                    self.is_tried.send_replace(true);
+                    self.load_attempted.send_replace(true);
                     break;
                 }
                 Ok(Err(e)) => {
@@ -153,11 +156,11 @@ impl<M: Machine> Runtime<M> {
                 Err(PoolError::Stopped(_)) => return,
             };
             let partition = &self.partition.id;
-            tracing::error!(%partition, error, "load a coordinator");
-            self.is_tried.send_replace(true);
+            tracing::error!(%partition, error, "cannot load a coordinator: it stays unavailable until a retry succeeds");
+            self.load_attempted.send_replace(true);
             self.clock().sleep(LOAD_RETRY).await;
         }
-        // It may have been unloaded just before it was started.
+        // The coordinator may have been unloaded just before it started.
         if self.is_unloaded.load(Ordering::Acquire) {
             self.call(|machine, _| machine.unload());
             return;
@@ -165,8 +168,11 @@ impl<M: Machine> Runtime<M> {
         self.tick().await;
     }
 
-    /// Other partitions act on the state of a transaction. So its coordinator waits until that state is committed, also while too few
-    /// replicas are in sync. Groups need not wait: nobody was told that a commit that is lost then had succeeded.
+    /// Waits until the loaded transaction state is committed, even while too few replicas are in
+    /// sync, because other partitions act on that state.
+    ///
+    /// Group coordinators need not wait. An offset commit that could still be lost was never
+    /// acknowledged.
     async fn await_commit(&self, end: Offset) {
         let is_late = || {
             self.partition.id.topic.as_str() == TRANSACTION_STATE_TOPIC
@@ -174,13 +180,13 @@ impl<M: Machine> Runtime<M> {
                 && !self.is_unloaded.load(Ordering::Acquire)
         };
         while is_late() {
-            // The broker is ready without it: it waits for others.
-            self.is_tried.send_replace(true);
-            self.clock().sleep(COMMIT_LOOK).await;
+            // This wait depends on other brokers, so it must not delay this broker's readiness.
+            self.load_attempted.send_replace(true);
+            self.clock().sleep(COMMIT_POLL_INTERVAL).await;
         }
     }
 
-    /// Wakes the machine at its deadlines.
+    /// Calls the state machine at each of its deadlines.
     async fn tick(self: &Arc<Self>) {
         loop {
             let deadline = {
@@ -208,28 +214,28 @@ impl<M: Machine> Runtime<M> {
         }
     }
 
-    /// Waits until the first attempt to load it has ended.
-    pub(super) async fn tried(&self) {
-        // No error: the sender lives as long as this.
+    /// Waits until the first attempt to load has finished.
+    pub(super) async fn wait_for_load(&self) {
+        // This cannot fail, because `self` owns the sender.
         let _ = self
-            .is_tried
+            .load_attempted
             .subscribe()
-            .wait_for(|is_tried| *is_tried)
+            .wait_for(|load_attempted| *load_attempted)
             .await;
     }
 
-    /// Starts a task of this coordinator, from whichever thread.
+    /// Spawns a task for this coordinator. Can be called from any thread.
     pub(super) fn spawn(
         &self,
         name: &'static str,
         task: impl Future<Output = ()> + Send + 'static,
     ) {
         let _runtime = self.handle.enter();
-        self.surroundings.tasks.spawn(name, task);
+        self.context.tasks.spawn(name, task);
     }
 
     pub(super) fn clock(&self) -> &Clock {
-        &self.surroundings.clock
+        &self.context.clock
     }
 
     fn now(&self) -> Now {
@@ -240,24 +246,24 @@ impl<M: Machine> Runtime<M> {
         }
     }
 
-    /// Looks at the machine.
-    pub(super) fn read<T>(&self, look: impl FnOnce(&M) -> T) -> T {
-        look(&self.state.lock().machine)
+    /// Calls `f` with read access to the state machine.
+    pub(super) fn read<T>(&self, f: impl FnOnce(&M) -> T) -> T {
+        f(&self.state.lock().machine)
     }
 
-    /// Calls the machine and carries out what it says.
+    /// Calls the state machine and applies its effects.
     pub(super) fn call(self: &Arc<Self>, call: impl FnOnce(&mut M, Now) -> Effects<M::Reply>) {
         let now = self.now();
         let (in_flight, orders) = {
             let mut state = self.state.lock();
             let effects = call(&mut state.machine, now);
-            self.carry_out(&mut state, effects, None)
+            self.apply_effects(&mut state, effects, None)
         };
-        self.follow(in_flight, orders);
+        self.track_effects(in_flight, orders);
     }
 
-    /// Carries out a request; waits until the machine answers it. `guard` goes with the
-    /// transactional batch that the request leads to. `None`: the coordinator is gone.
+    /// Submits a request and waits for the reply. `guard` is used if the request appends a
+    /// transactional batch. Returns `None` if the coordinator is gone.
     pub(super) async fn submit(
         self: &Arc<Self>,
         guard: Option<VerificationGuard>,
@@ -271,22 +277,21 @@ impl<M: Machine> Runtime<M> {
             state.next_request += 1;
             let effects = call(&mut state.machine, id, now);
             state.waiting.insert(id, sender);
-            self.carry_out(&mut state, effects, guard)
+            self.apply_effects(&mut state, effects, guard)
         };
-        self.follow(in_flight, orders);
+        self.track_effects(in_flight, orders);
         receiver.await.ok()
     }
 
-    /// The partition is gone: everyone who waits is told, and nothing happens here any more.
+    /// Stops the coordinator and fails all pending requests.
     pub(super) fn unload(self: &Arc<Self>) {
         self.is_unloaded.store(true, Ordering::Release);
         self.call(|machine, _| machine.unload());
         self.deadline_changed.notify_one();
     }
 
-    /// Sends replies and appends records; appends happen under the lock, in the order of their
-    /// tokens.
-    fn carry_out(
+    /// Sends replies and appends records. Appends happen under the lock, in token order.
+    fn apply_effects(
         &self,
         state: &mut State<M>,
         effects: Effects<M::Reply>,
@@ -294,7 +299,7 @@ impl<M: Machine> Runtime<M> {
     ) -> (Vec<InFlight>, Vec<M::Order>) {
         for (id, reply) in effects.replies {
             if let Some(waiting) = state.waiting.remove(&id) {
-                // The client may be gone.
+                // The client may have disconnected.
                 let _ = waiting.send(reply);
             }
         }
@@ -306,7 +311,7 @@ impl<M: Machine> Runtime<M> {
         let in_flight = appends.map(|a| (a.token, self.append(&a, guard)));
         let in_flight: Vec<InFlight> = in_flight.collect();
         if !in_flight.is_empty() {
-            let until = self.clock().after(self.surroundings.commit_timeout);
+            let until = self.clock().after(self.context.commit_timeout);
             state
                 .in_flight
                 .extend(in_flight.iter().map(|(token, _)| (*token, until)));
@@ -360,11 +365,12 @@ impl<M: Machine> Runtime<M> {
         Ok(batch)
     }
 
-    /// Reports each append to the machine once it is committed, in order; hands on the orders.
+    /// Reports each append to the state machine once it is committed, in log order. Passes `orders`
+    /// to the callback.
     ///
-    /// The thread that commits does it: what follows from an append is done without a wake-up, and
-    /// so is what follows from that.
-    fn follow(self: &Arc<Self>, in_flight: Vec<InFlight>, orders: Vec<M::Order>) {
+    /// The thread that commits an append also reports it, so a chain of dependent appends needs no
+    /// task wake-ups.
+    fn track_effects(self: &Arc<Self>, in_flight: Vec<InFlight>, orders: Vec<M::Order>) {
         if !in_flight.is_empty() {
             self.watch();
         }
@@ -382,37 +388,37 @@ impl<M: Machine> Runtime<M> {
         }
     }
 
-    /// Tells the machine what became of an append, however late: what the log has, memory has too (G-53,
-    /// G-61). A machine that was unloaded meanwhile does not know it any more.
+    /// Reports the result of an append, even after a timeout, so that the in-memory state matches
+    /// the log (G-53, G-61). An unloaded state machine ignores the result.
     fn report(self: &Arc<Self>, token: AppendToken, result: Result<(), AppendError>) {
         self.state.lock().in_flight.remove(&token);
         self.call(|machine, now| machine.on_append_result(token, result, now));
     }
 
-    /// Starts to look for appends that take too long, if nobody does.
+    /// Starts the task that checks for append timeouts, unless it is already running.
     fn watch(self: &Arc<Self>) {
-        if std::mem::replace(&mut self.state.lock().is_watched, true) {
+        if std::mem::replace(&mut self.state.lock().has_timeout_task, true) {
             return;
         }
         let runtime = Arc::clone(self);
         self.spawn("look for late appends", async move {
-            let shutdown = runtime.surroundings.shutdown.clone();
+            let shutdown = runtime.context.shutdown.clone();
             tokio::select! {
                 () = shutdown.cancelled() => {}
-                () = runtime.give_up_late_ones() => {}
+                () = runtime.time_out_appends() => {}
             }
         });
     }
 
-    /// Ends when nothing is in flight.
-    async fn give_up_late_ones(self: &Arc<Self>) {
+    /// Reports append timeouts to the state machine until no append is in flight.
+    async fn time_out_appends(self: &Arc<Self>) {
         let clock = self.clock();
         loop {
-            clock.sleep(self.surroundings.commit_timeout).await;
+            clock.sleep(self.context.commit_timeout).await;
             let late: Vec<AppendToken> = {
                 let mut state = self.state.lock();
                 if state.in_flight.is_empty() {
-                    state.is_watched = false;
+                    state.has_timeout_task = false;
                     return;
                 }
                 let now = clock.instant();
@@ -420,7 +426,7 @@ impl<M: Machine> Runtime<M> {
                 late.map(|(token, _)| *token).collect()
             };
             for token in late {
-                // It may have been committed just now.
+                // The append may have been committed just now.
                 if self.state.lock().in_flight.remove(&token).is_some() {
                     self.call(|machine, now| machine.on_append_late(token, now));
                 }

@@ -1,4 +1,5 @@
-//! The coordinators of this broker on one internal topic: one for each partition of it that it leads.
+//! The set of this broker's coordinators for one internal topic, one for each partition that the
+//! broker leads.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -13,7 +14,8 @@ pub(super) struct Shards<M: Machine>(RwLock<Inner<M>>);
 
 struct Inner<M: Machine> {
     by_partition: HashMap<i32, Arc<Runtime<M>>>,
-    /// Partitions of the topic in all, 0 while it does not exist.
+    /// Number of partitions of the topic. It is 0 until this broker first leads one of them, and
+    /// after the topic is deleted.
     partition_count: i32,
 }
 
@@ -33,8 +35,8 @@ impl<M: Machine> fmt::Debug for Shards<M> {
 }
 
 impl<M: Machine> Shards<M> {
-    /// This broker leads partition `index` of now `partition_count`; one that it led before keeps its
-    /// coordinator.
+    /// Starts a coordinator for partition `index` unless one exists, and updates the partition
+    /// count.
     pub(super) fn elected(
         &self,
         index: i32,
@@ -46,7 +48,7 @@ impl<M: Machine> Shards<M> {
         inner.by_partition.entry(index).or_insert_with(start);
     }
 
-    /// Another broker leads partition `index` now, and coordinates what is in it.
+    /// Unloads the coordinator of partition `index` after this broker lost its leadership.
     pub(super) fn resigned(&self, index: i32) {
         let shard = self.0.write().by_partition.remove(&index);
         if let Some(shard) = shard {
@@ -54,7 +56,7 @@ impl<M: Machine> Shards<M> {
         }
     }
 
-    /// The topic is gone, and every coordinator with it.
+    /// Unloads all coordinators after the topic was deleted.
     pub(super) fn on_deleted(&self) {
         let shards = {
             let mut inner = self.0.write();
@@ -66,7 +68,7 @@ impl<M: Machine> Shards<M> {
         }
     }
 
-    /// The partition that coordinates `key`; `None` while the topic does not exist.
+    /// Returns the partition for `key`, or `None` if the partition count is unknown.
     pub(super) fn partition_of(&self, key: &str) -> Option<i32> {
         let count = self.0.read().partition_count;
         (count > 0).then(|| partition_for_key(key, count))
@@ -76,10 +78,10 @@ impl<M: Machine> Shards<M> {
         self.0.read().by_partition.get(&index).cloned()
     }
 
-    /// Waits until each of those that are here now is loaded, or could not be.
-    pub(super) async fn tried(&self) {
+    /// Waits until each current coordinator has finished its first attempt to load.
+    pub(super) async fn wait_for_load(&self) {
         for shard in self.all() {
-            shard.tried().await;
+            shard.wait_for_load().await;
         }
     }
 

@@ -1,13 +1,13 @@
-//! The transaction coordinators of this broker, and their pure machines on their partitions.
+//! Starts and stops this broker's transaction coordinators and routes requests to them.
 
 mod admission;
 mod late_markers;
 mod load;
 mod marker_error;
 mod markers;
-mod patient;
 mod remote_admission;
 mod remote_markers;
+mod retry;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,14 +24,14 @@ use strandline_types::TRANSACTION_STATE_TOPIC;
 
 pub(crate) use marker_error::MarkerError;
 pub(crate) use markers::MarkerWriter;
-pub(crate) use patient::Patience;
 pub(crate) use remote_admission::RemoteAdmission;
 pub(crate) use remote_markers::{RAISES_EPOCH_TAG, RemoteMarkers};
+pub(crate) use retry::RetryPolicy;
 
-use crate::coordinators::runtime::{Runtime, Surroundings};
+use crate::coordinators::runtime::{Runtime, RuntimeContext};
 use crate::coordinators::shards::Shards;
 use crate::features::TRANSACTION_VERSION;
-use patient::Patient;
+use retry::Waiters;
 
 type Shard = Runtime<TransactionShard>;
 
@@ -40,52 +40,52 @@ type Shard = Runtime<TransactionShard>;
 #[derive(Debug)]
 pub(crate) struct TransactionCoordinators {
     config: TransactionConfig,
-    surroundings: Surroundings,
+    context: RuntimeContext,
     metadata: Metadata,
     producer_ids: Arc<ProducerIds>,
     markers: Arc<MarkerWriter>,
     shards: Arc<Shards<TransactionShard>>,
-    patient: Arc<Patient>,
-    others: RemoteAdmission,
+    waiters: Arc<Waiters>,
+    remote: RemoteAdmission,
 }
 
 impl TransactionCoordinators {
     pub(crate) fn new(
         config: TransactionConfig,
-        surroundings: Surroundings,
+        context: RuntimeContext,
         metadata: Metadata,
         producer_ids: Arc<ProducerIds>,
         markers: Arc<MarkerWriter>,
-        others: RemoteAdmission,
+        remote: RemoteAdmission,
     ) -> Self {
         Self {
             config,
-            surroundings,
+            context,
             metadata,
             producer_ids,
             markers,
             shards: Arc::default(),
-            patient: Arc::default(),
-            others,
+            waiters: Arc::default(),
+            remote,
         }
     }
 
-    /// Waits until the coordinators that are here now are loaded, or could not be.
-    pub(crate) async fn tried(&self) {
-        self.shards.tried().await;
+    /// Waits until each current coordinator has finished its first attempt to load.
+    pub(crate) async fn wait_for_load(&self) {
+        self.shards.wait_for_load().await;
     }
 
-    /// This broker leads a partition of `__transaction_state`; it is loaded in the background, and
-    /// ends that were decided before go on (T-32).
+    /// Starts loading a partition of `__transaction_state` in the background after this broker
+    /// became its leader. Prepared commits and aborts then resume (T-32).
     pub(crate) fn on_elected(&self, partition: &Arc<Partition>, partition_count: i32) {
         let index = partition.id.partition;
         let (writer, all) = (Arc::clone(&self.markers), Arc::clone(&self.shards));
-        let shutdown = self.surroundings.shutdown.clone();
-        let patient = Arc::clone(&self.patient);
-        let carry_out = move |order: Order| match order {
-            Order::Free(id) => patient.tell(&id),
+        let shutdown = self.context.shutdown.clone();
+        let waiters = Arc::clone(&self.waiters);
+        let on_order = move |order: Order| match order {
+            Order::Free(id) => waiters.wake(&id),
             Order::Write(markers) => {
-                // The shard's own handle: it may be gone, and another one in its place.
+                // Look up the shard each time, because it may have been removed or replaced.
                 let shard = all.at(index);
                 if let Some(shard) = shard {
                     markers::send(&writer, &shard, markers, &shutdown);
@@ -104,45 +104,46 @@ impl TransactionCoordinators {
             Shard::start(
                 Arc::clone(partition),
                 TransactionShard::new(config),
-                self.surroundings.clone(),
-                Box::new(carry_out),
+                self.context.clone(),
+                Box::new(on_order),
                 load::load,
                 start,
             )
         });
     }
 
-    /// From transaction.version 1 on values have the flexible format (5.1).
+    /// Returns the version of record values. They use the flexible format since transaction.version
+    /// 1 (5.1).
     fn value_version(&self) -> i16 {
         let image = self.metadata.image();
         i16::from(image.features().level(TRANSACTION_VERSION) >= 1)
     }
 
-    /// This broker no longer leads a partition of `__transaction_state`.
+    /// Unloads the coordinator of a partition that this broker no longer leads.
     pub(crate) fn on_resigned(&self, partition: &Partition) {
         self.shards.resigned(partition.id.partition);
     }
 
-    /// `__transaction_state` is gone, and every coordinator with it.
+    /// Unloads all coordinators after `__transaction_state` was deleted.
     pub(crate) fn on_deleted(&self) {
         self.shards.on_deleted();
     }
 
-    /// The coordinator of a transactional id, if it is here.
+    /// Returns the coordinator of a transactional id if it is on this broker.
     fn shard(&self, transactional_id: &str) -> Result<Arc<Shard>, TransactionError> {
         let Some(index) = self.shards.partition_of(transactional_id) else {
-            return Err(self.absence(transactional_id));
+            return Err(self.missing_shard_error(transactional_id));
         };
         let shard = self.shards.at(index);
         shard.ok_or(TransactionError::NotCoordinator)
     }
 
-    /// Why this broker coordinates no transactional id at all. Without the topic nobody does. With it, others do, or
-    /// this broker has not followed it yet.
-    fn absence(&self, transactional_id: &str) -> TransactionError {
+    /// Returns the error for a broker without any transaction coordinator. Either the topic does
+    /// not exist, other brokers lead it, or this broker has not applied its creation yet.
+    fn missing_shard_error(&self, transactional_id: &str) -> TransactionError {
         let image = self.metadata.image();
         match image.topics().by_name(TRANSACTION_STATE_TOPIC) {
-            Some(_) if self.others.coordinator(transactional_id).is_none() => {
+            Some(_) if self.remote.coordinator(transactional_id).is_none() => {
                 TransactionError::CoordinatorNotAvailable
             }
             _ => TransactionError::NotCoordinator,
@@ -150,7 +151,7 @@ impl TransactionCoordinators {
     }
 
     async fn submit(&self, request: Request) -> Result<Reply, TransactionError> {
-        // T-1, T-2: whoever coordinates.
+        // T-1, T-2: these checks apply even if another broker is the coordinator.
         self.config.check_shape(&request)?;
         let shard = self.shard(request.transactional_id())?;
         let fresh = if shard.read(|machine| machine.wants_producer_id(&request)) {
@@ -184,7 +185,7 @@ impl TransactionCoordinators {
         }
     }
 
-    /// EndTxn (T-30…T-33).
+    /// Commits or aborts a transaction (T-30…T-33).
     pub(crate) async fn end(
         &self,
         request: EndTxnRequest,
@@ -197,23 +198,23 @@ impl TransactionCoordinators {
         }
     }
 
-    /// One id of DescribeTransactions.
+    /// Returns the state of one transactional id for DescribeTransactions.
     pub(crate) fn describe(&self, transactional_id: &str) -> Result<Transaction, TransactionError> {
         self.shard(transactional_id)?
             .read(|machine| machine.describe(transactional_id).cloned())
     }
 
-    /// The transactions whose coordinator is here, in order of their ids.
+    /// Lists the transactions that this broker coordinates, sorted by id.
     pub(crate) fn list(
         &self,
         filter: &TransactionFilter,
     ) -> Result<Vec<ListedTransaction>, TransactionError> {
-        let now_ms = self.surroundings.clock.now_ms();
+        let now_ms = self.context.clock.now_ms();
         let mut out = Vec::new();
         for shard in self.all() {
             match shard.read(|machine| machine.list(filter, now_ms)) {
                 Ok(transactions) => out.extend(transactions),
-                // Not the coordinator of some is no error.
+                // Skip shards that this broker no longer coordinates.
                 Err(TransactionError::NotCoordinator) => {}
                 Err(e) => return Err(e),
             }
@@ -222,7 +223,7 @@ impl TransactionCoordinators {
         Ok(out)
     }
 
-    /// Does what is due, on a clock that nobody waits for.
+    /// Runs expired timers, for tests that advance the clock manually.
     #[cfg(test)]
     pub(crate) fn tick(&self) {
         for shard in self.all() {
@@ -230,7 +231,7 @@ impl TransactionCoordinators {
         }
     }
 
-    /// Nothing is being written or waited for.
+    /// Returns `true` if no coordinator has pending writes or requests.
     #[cfg(test)]
     pub(crate) fn is_settled(&self) -> bool {
         let shards = self.all();
@@ -242,7 +243,7 @@ impl TransactionCoordinators {
         self.shards.all()
     }
 
-    /// How many transactional ids are in each state here.
+    /// Returns the number of transactional ids in each state on this broker.
     pub(crate) fn state_counts(&self) -> BTreeMap<TransactionState, usize> {
         let mut sum = BTreeMap::new();
         for shard in self.all() {
@@ -253,12 +254,12 @@ impl TransactionCoordinators {
         sum
     }
 
-    /// Age of the oldest transaction that has not ended, in ms; 0 without any.
+    /// Returns the age of the oldest open transaction in ms, or 0 if there is none.
     pub(crate) fn longest_open_ms(&self) -> i64 {
         let shards = self.all();
         let starts = shards.iter();
         let starts = starts.filter_map(|s| s.read(TransactionShard::oldest_open_start_ms));
-        let now_ms = self.surroundings.clock.now_ms();
+        let now_ms = self.context.clock.now_ms();
         starts
             .min()
             .map_or(0, |oldest| now_ms.saturating_sub(oldest).max(0))

@@ -72,7 +72,7 @@ fn a_sessionless_fetch_makes_no_session() {
 
 // F-43, F-44
 #[test]
-fn incremental_answers_name_only_what_changed() {
+fn incremental_responses_include_only_changed_partitions() {
     let sessions = FetchSessions::new(10);
     let first = open(&sessions, 3);
     let id = first.session_id();
@@ -80,13 +80,13 @@ fn incremental_answers_name_only_what_changed() {
     assert_eq!(first.finish(&[outcome(false, 5); 3]), [true; 3]);
     let second = sessions.begin(request(id, 1, vec![]), 1, ids()).unwrap();
     assert_eq!(second.partitions.len(), 3);
-    let said = [outcome(false, 5), outcome(true, 5), outcome(false, 6)];
-    assert_eq!(second.finish(&said), [false, true, true]);
+    let outcomes = [outcome(false, 5), outcome(true, 5), outcome(false, 6)];
+    assert_eq!(second.finish(&outcomes), [false, true, true]);
 }
 
-// S-20: without it, a follower keeps its last segments until the next record arrives.
+// S-20: otherwise a follower keeps its last segments until the next record arrives.
 #[test]
-fn a_follower_hears_of_an_upload_although_nothing_else_changed() {
+fn changed_tiered_end_is_reported_to_the_follower() {
     let sessions = FetchSessions::new(10);
     let tiered = |end| PartitionOutcome {
         tiered_end: end,
@@ -95,16 +95,20 @@ fn a_follower_hears_of_an_upload_although_nothing_else_changed() {
     let first = open(&sessions, 1);
     first.finish(&[tiered(None)]);
     let answers = [(1, Some(5), true), (2, Some(5), false), (3, Some(7), true)];
-    for (epoch, end, is_named) in answers {
+    for (epoch, end, is_included) in answers {
         let request = request(first.session_id(), epoch, vec![]);
         let next = sessions.begin(request, 1, ids()).unwrap();
-        assert_eq!(next.finish(&[tiered(end)]), [is_named], "tiered to {end:?}");
+        assert_eq!(
+            next.finish(&[tiered(end)]),
+            [is_included],
+            "tiered to {end:?}"
+        );
     }
 }
 
-// F-43: after an error the next good answer is sent again.
+// F-43
 #[test]
-fn an_error_is_followed_by_a_full_word() {
+fn partition_is_included_again_after_an_error() {
     let sessions = FetchSessions::new(10);
     let first = open(&sessions, 1);
     let id = first.session_id();
@@ -122,17 +126,17 @@ fn an_error_is_followed_by_a_full_word() {
 
 // F-40, F-41
 #[test]
-fn wrong_ids_epochs_and_kinds_are_told() {
+fn wrong_id_epoch_or_topic_id_mode_returns_an_error() {
     let sessions = FetchSessions::new(10);
     let id = open(&sessions, 1).session_id();
     let error = |r| sessions.begin(r, 0, ids()).unwrap_err();
     assert_eq!(error(request(id + 1, 1, vec![])), SessionError::Unknown);
-    assert_eq!(error(request(id, 2, vec![])), SessionError::OtherEpoch);
+    assert_eq!(error(request(id, 2, vec![])), SessionError::WrongEpoch);
     let by_id = SessionRequest {
         uses_topic_ids: true,
         ..request(id, 1, vec![])
     };
-    assert_eq!(error(by_id), SessionError::OtherKindOfNames);
+    assert_eq!(error(by_id), SessionError::TopicIdMismatch);
     assert!(sessions.begin(request(id, 1, vec![]), 0, ids()).is_ok());
     assert!(sessions.begin(request(id, 2, vec![]), 0, ids()).is_ok());
     assert_eq!(next_epoch(i32::MAX), 1);
@@ -166,7 +170,7 @@ fn a_partition_with_data_goes_to_the_end() {
 
 // F-48
 #[test]
-fn a_full_cache_evicts_only_the_idle_or_the_smaller_and_settled() {
+fn full_cache_evicts_idle_sessions_but_not_recent_ones() {
     let sessions = FetchSessions::new(1);
     let mut next = 1;
     let mut create = |n: i32, now| {
@@ -179,8 +183,12 @@ fn a_full_cache_evicts_only_the_idle_or_the_smaller_and_settled() {
             .session_id()
     };
     assert_eq!(create(2, 0), 2);
-    assert_eq!(create(3, 1_000), 0, "young, in use: stays");
-    assert_ne!(create(1, 130_000), 0, "idle for more than 120 s: goes");
+    assert_eq!(create(3, 1_000), 0, "a recent session is kept");
+    assert_ne!(
+        create(1, 130_000),
+        0,
+        "a session idle for over 120 s is evicted"
+    );
     let forget = |id| SessionRequest {
         forgotten: vec![key(0)],
         ..request(id, 1, vec![])
@@ -194,9 +202,9 @@ fn a_full_cache_evicts_only_the_idle_or_the_smaller_and_settled() {
     );
 }
 
-// F-48: their number does not bound what sessions hold
+// F-48: limiting the number of sessions does not limit their memory.
 #[test]
-fn sessions_together_hold_no_more_than_they_may() {
+fn sessions_stay_within_the_memory_limit() {
     let one = cost(&key(0));
     let mut sessions = FetchSessions::new(10);
     sessions.max_bytes = 10 * one;
@@ -204,21 +212,22 @@ fn sessions_together_hold_no_more_than_they_may() {
     let mut begin = |request, now_ms| sessions.begin(request, now_ms, &mut next);
     let fetches = |range: std::ops::Range<i32>| range.map(|p| fetch(p, 0)).collect();
     let first = begin(request(0, 0, fetches(0..6)), 0).unwrap().session_id();
-    // The second one would be too much, and is answered without a session.
+    // The second session would exceed the limit, so the fetch is served without one.
     let second = begin(request(0, 0, fetches(0..5)), 1).unwrap();
     assert_eq!((second.session_id(), second.partitions.len()), (0, 5));
     let third = begin(request(0, 0, fetches(0..4)), 2).unwrap().session_id();
     assert!(first > 0 && third > 0);
-    // Nor may a session grow; what it has already costs nothing.
+    // A session cannot grow past the limit either. Partitions that it already has cost nothing
+    // extra.
     assert!(begin(request(third, 1, fetches(0..4)), 3).is_ok());
     let grown = begin(request(third, 2, fetches(4..5)), 4);
     assert_eq!(grown.unwrap_err(), SessionError::Unknown);
-    // It is gone, so there is room; and what is forgotten makes room as well.
+    // Removing that session freed memory, and so does forgetting partitions.
     let mut forgetful = request(first, 1, fetches(6..10));
     forgetful.forgotten = (0..6).map(key).collect();
     assert!(begin(forgetful, 5).is_ok());
     assert!(begin(request(0, 0, fetches(0..6)), 6).unwrap().session_id() > 0);
-    // An idle session makes way.
+    // Idle sessions are evicted.
     let later = 7 + MIN_EVICTION_AGE_MS;
     assert!(
         begin(request(0, 0, fetches(0..9)), later)

@@ -8,7 +8,7 @@ use strandline_hosting::Partition;
 
 use crate::followers::session::{Key, key};
 
-/// Time between two attempts of a partition to continue at the end of the tiered records.
+/// Minimum interval between a partition's attempts to skip to the end of the tiered records.
 const SKIP_INTERVAL: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Default)]
@@ -23,13 +23,14 @@ impl Pauses {
             .insert(key(partition), (Arc::clone(partition), until));
     }
 
-    /// A partition whose log was replaced is no longer paused.
+    /// Returns whether the partition is paused. Replacing its log ends the pause.
     pub(super) fn has(&self, partition: &Arc<Partition>) -> bool {
         let paused = self.paused.get(&key(partition));
         paused.is_some_and(|(paused, _)| Arc::ptr_eq(paused, partition))
     }
 
-    /// Returns true at most once in each interval. Otherwise a follower of a busy leader would skip again and again.
+    /// Returns `true` at most once per `SKIP_INTERVAL`. Otherwise a follower of a busy leader would
+    /// keep restarting its log.
     pub(super) fn may_try_skip(&mut self, partition: &Partition, now: Instant) -> bool {
         let is_due = !self.next_skips.contains_key(&key(partition));
         if is_due {

@@ -1,5 +1,6 @@
-//! A follower whose next records are no longer on the leader's disk, or whose own log is damaged, begins a new log: where the records in
-//! the bucket end, or where those of the leader begin. Rules: R-11, S-31, S-33.
+//! Restarts a follower's log if it is damaged or if the next records are no longer on the leader's
+//! disk. The new log starts at the end of the tiered records or at the leader's local log start.
+//! Rules: R-11, S-31, S-33.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,12 +17,12 @@ use strandline_wire::{ErrorCode, StrBytes, messages as m};
 use crate::broker::Broker;
 use crate::peers::Peers;
 
-/// Asks for the first offset on the leader's disk.
+/// The ListOffsets timestamp that selects the first offset on the leader's disk.
 const EARLIEST_LOCAL: i64 = -4;
 const LIST_OFFSETS_VERSION: i16 = 8;
-const LIMIT: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Begins in the background.
+/// Restarts the partition's log in the background.
 pub(super) fn begin(broker: &Arc<Broker>, partition: &Arc<Partition>, position: &FollowerPosition) {
     let (leader, position) = (position.leader, *position);
     let (of, to_follow) = (Arc::clone(broker), Arc::clone(partition));
@@ -29,16 +30,17 @@ pub(super) fn begin(broker: &Arc<Broker>, partition: &Arc<Partition>, position: 
     in_background(broker, partition, leader, restarted);
 }
 
-/// The first batch that a leader has, some of whose records were deleted.
+/// A fetched batch that begins before the leader's log start offset.
 pub(super) struct FirstBatch {
     pub(super) offset: Offset,
     pub(super) epoch: LeaderEpoch,
-    /// What the leader sent, from this batch on.
+    /// The fetched records, starting with this batch.
     pub(super) records: Bytes,
     pub(super) offsets: LeaderOffsets,
 }
 
-/// Begins a log with a batch, in the background: the leader does not send what lies before its log start a second time.
+/// Restarts the log in the background with a batch that was already fetched. The batch cannot be
+/// fetched again by its base offset, which is below the leader's log start.
 pub(super) fn begin_with(
     broker: &Arc<Broker>,
     partition: &Arc<Partition>,
@@ -49,7 +51,7 @@ pub(super) fn begin_with(
     let restarted = async move {
         let (replicas, now_ms) = (Arc::clone(&of.replicas), of.clock.now_ms());
         let begin = move || {
-            let start = at(first.offset, first.epoch);
+            let start = empty_log_at(first.offset, first.epoch);
             let Some(new) = replicas.restart_follower(&old, &position, &start)? else {
                 return Ok(());
             };
@@ -77,15 +79,15 @@ fn in_background(
     restarted: impl Future<Output = Result<(), String>> + Send + 'static,
 ) {
     let partition = partition.id.clone();
-    broker.tasks.spawn("begin a log anew", async move {
+    broker.tasks.spawn("restart a follower log", async move {
         if let Err(error) = restarted.await {
-            tracing::warn!(%partition, %leader, error, "cannot begin to follow yet");
+            tracing::warn!(%partition, %leader, error, "cannot restart the follower's log yet: retrying");
         }
     });
 }
 
-/// A log that begins at an offset, with nothing before it.
-fn at(offset: Offset, epoch: LeaderEpoch) -> RemoteStart {
+/// Describes a log that starts at `offset` and has no earlier records.
+fn empty_log_at(offset: Offset, epoch: LeaderEpoch) -> RemoteStart {
     RemoteStart {
         next_offset: offset,
         log_start_offset: offset,
@@ -99,9 +101,9 @@ async fn restart(
     partition: &Arc<Partition>,
     position: FollowerPosition,
 ) -> Result<(), String> {
-    // In this order: what the leader lets go is in the bucket before. If the bucket ends earlier all the same, what lies between was
-    // deleted (S-20).
-    let on_leader = first_on_leader(broker, partition, position.leader).await?;
+    // Query the leader before the bucket, because the leader removes local records only after they
+    // are tiered. If the bucket still ends earlier, the records in between were deleted (S-20).
+    let on_leader = leader_local_start(broker, partition, position.leader).await?;
     let in_bucket = broker.replicas.end_in_bucket(partition).await;
     let in_bucket = in_bucket.map_err(|error| error.to_string())?;
     let start = in_bucket.filter(|start| start.next_offset >= on_leader.next_offset);
@@ -110,7 +112,7 @@ async fn restart(
         && start.next_offset <= position.offset
         && start.next_offset >= partition.log.local_log_start_offset()
     {
-        return Err("the leader does not have the records that follow".to_owned());
+        return Err("the leader does not have the follower's next records".to_owned());
     }
     let (replicas, of) = (Arc::clone(&broker.replicas), Arc::clone(partition));
     let restarted = broker
@@ -122,34 +124,34 @@ async fn restart(
     Ok(())
 }
 
-/// Where the records on the leader's disk begin.
-async fn first_on_leader(
+/// Requests the leader's local log start offset.
+async fn leader_local_start(
     broker: &Arc<Broker>,
     partition: &Partition,
     leader: BrokerId,
 ) -> Result<RemoteStart, String> {
-    let asked = ListOffsetsPartition::default()
+    let requested = ListOffsetsPartition::default()
         .with_partition_index(partition.id.partition)
         .with_timestamp(EARLIEST_LOCAL);
     let topic = ListOffsetsTopic::default()
         .with_name(m::TopicName(StrBytes::from_string(
             partition.id.topic.to_string(),
         )))
-        .with_partitions(vec![asked]);
+        .with_partitions(vec![requested]);
     let request = ListOffsetsRequest::default()
         .with_replica_id(m::BrokerId(-1))
         .with_topics(vec![topic]);
     let (config, controller) = (&broker.config, &broker.controller);
     let peers = Peers::new(config, controller, &broker.metadata, &broker.clock);
-    let answer = peers
-        .call(leader, LIST_OFFSETS_VERSION, &request, LIMIT)
+    let response = peers
+        .call(leader, LIST_OFFSETS_VERSION, &request, TIMEOUT)
         .await;
-    let answer = answer.map_err(|error| error.to_string())?;
-    let found = answer
+    let response = response.map_err(|error| error.to_string())?;
+    let found = response
         .topics
         .first()
         .and_then(|topic| topic.partitions.first());
     let found = found.filter(|found| found.error_code == ErrorCode::None.code());
-    let found = found.ok_or("the leader does not say where its records begin")?;
-    Ok(at(found.offset, found.leader_epoch))
+    let found = found.ok_or("the leader did not return its local log start offset")?;
+    Ok(empty_log_at(found.offset, found.leader_epoch))
 }

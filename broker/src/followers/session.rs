@@ -1,4 +1,5 @@
-//! The follower's side of a fetch session (KIP-227): after the first request, only what changed is named. Rules: F-40 to F-43.
+//! The follower's side of a fetch session (KIP-227). After the first request, only changes are
+//! sent. Rules: F-40 to F-43.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -17,64 +18,65 @@ use uuid::Uuid;
 /// Topic id and index of a partition.
 pub(super) type Key = (Uuid, i32);
 
-/// A partition, and what to ask for.
-pub(super) type Asked = (Arc<Partition>, FollowerPosition);
+/// A partition and the position to fetch from.
+pub(super) type FetchTarget = (Arc<Partition>, FollowerPosition);
 
 pub(super) fn key(partition: &Partition) -> Key {
     (partition.log.topic_id().0, partition.id.partition)
 }
 
-/// What the leader remembers of this follower.
+/// The follower's copy of the session state that the leader keeps.
 #[derive(Debug, Default)]
 pub(super) struct FetchSession {
     id: i32,
-    /// Number of the next request; 0 asks for a session.
+    /// Epoch of the next request. 0 requests a new session.
     epoch: i32,
-    named: HashMap<Key, FollowerPosition>,
+    sent: HashMap<Key, FollowerPosition>,
 }
 
 impl FetchSession {
-    /// Begins anew: the leader may not have got the last request. The next request names the old session, which closes it.
+    /// Starts a new session, because the leader may have missed the last request. The next request
+    /// carries the old session id, which closes that session.
     pub(super) fn reset(&mut self) {
         self.epoch = 0;
     }
 
-    /// Asks for all partitions. Those that the leader knows with their position are not named. It answers after `longest` at the
-    /// latest.
+    /// Builds a fetch request for `targets`, leaving out partitions whose position the leader
+    /// already knows. `max_wait` limits how long the leader may wait.
     pub(super) fn request(
         &mut self,
-        asked: &[Asked],
+        targets: &[FetchTarget],
         settings: &BrokerSettings,
         (broker_id, broker_epoch): (BrokerId, i64),
-        longest: Option<Duration>,
+        max_wait: Option<Duration>,
     ) -> FetchRequest {
         if self.epoch == 0 {
-            self.named.clear();
+            self.sent.clear();
         }
         let mut topics: HashMap<Uuid, Vec<FetchPartition>> = HashMap::new();
-        let mut now = HashMap::with_capacity(asked.len());
-        for (partition, position) in asked {
+        let mut current = HashMap::with_capacity(targets.len());
+        for (partition, position) in targets {
             let key = key(partition);
-            now.insert(key, *position);
-            if self.named.get(&key) == Some(position) {
+            current.insert(key, *position);
+            if self.sent.get(&key) == Some(position) {
                 continue;
             }
-            let named = FetchPartition::default()
+            let sent = FetchPartition::default()
                 .with_partition(key.1)
                 .with_current_leader_epoch(position.leader_epoch)
                 .with_fetch_offset(position.offset)
                 .with_last_fetched_epoch(position.last_epoch)
                 .with_log_start_offset(position.log_start)
                 .with_partition_max_bytes(settings.replica_fetch_max_bytes);
-            topics.entry(key.0).or_default().push(named);
+            topics.entry(key.0).or_default().push(sent);
         }
         let mut forgotten: HashMap<Uuid, Vec<i32>> = HashMap::new();
-        for (topic, partition) in self.named.keys().filter(|key| !now.contains_key(*key)) {
+        for (topic, partition) in self.sent.keys().filter(|key| !current.contains_key(*key)) {
             forgotten.entry(*topic).or_default().push(*partition);
         }
-        self.named = now;
+        self.sent = current;
         let wait_ms = i64::from(settings.replica_fetch_wait_max_ms);
-        let longest_ms = longest.map_or(wait_ms, |time| time.as_millis() as i64 + 1);
+        let max_wait_ms = max_wait.map_or(wait_ms, |time| time.as_millis() as i64 + 1);
         let topics = topics.into_iter().map(|(id, partitions)| {
             FetchTopic::default()
                 .with_topic_id(id)
@@ -90,7 +92,7 @@ impl FetchSession {
             .with_replica_epoch(broker_epoch);
         FetchRequest::default()
             .with_replica_state(replica)
-            .with_max_wait_ms(wait_ms.min(longest_ms) as i32)
+            .with_max_wait_ms(wait_ms.min(max_wait_ms) as i32)
             .with_min_bytes(settings.replica_fetch_min_bytes)
             .with_max_bytes(settings.replica_fetch_response_max_bytes)
             .with_session_id(self.id)
@@ -99,8 +101,9 @@ impl FetchSession {
             .with_forgotten_topics_data(forgotten.collect())
     }
 
-    /// Notes the answer to the last request. False: the leader has forgotten the session, and answered nothing.
-    pub(super) fn accepts(&mut self, response: &FetchResponse) -> bool {
+    /// Updates the session from a response. Returns `false` if the leader rejected the session, in
+    /// which case the response has no data.
+    pub(super) fn handle_response(&mut self, response: &FetchResponse) -> bool {
         if response.error_code != ErrorCode::None.code() {
             self.reset();
             return false;
@@ -108,7 +111,7 @@ impl FetchSession {
         if self.epoch == 0 {
             self.id = response.session_id;
         }
-        // Without a session each request names everything.
+        // Without a session, each request lists all partitions.
         self.epoch = match self.id {
             0 => 0,
             _ if self.epoch == i32::MAX => 1,

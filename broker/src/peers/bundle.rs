@@ -1,8 +1,10 @@
-//! Puts the questions of many tasks to one broker into few requests: while a request is on its way, further questions
-//! wait and share the next one.
+//! Combines queries from many tasks into few requests per broker. While one request is in flight,
+//! new queries wait and share the next request.
 //!
-//! No task of its own does this. One of the waiting callers sends the request for all. **Cancellation**: if that
-//! caller is dropped, the others whose questions it had taken get no answer, and ask again.
+//! There is no background task. One of the waiting callers sends the request for all of them.
+//!
+//! **Cancellation**: if that caller is dropped, the other queries in its request get no reply, and
+//! their callers must retry.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -11,58 +13,58 @@ use parking_lot::Mutex;
 use strandline_types::BrokerId;
 use tokio::sync::oneshot;
 
-/// A question, and its caller.
-type Asked<Q, A> = (Q, oneshot::Sender<A>);
+/// A query and the channel for its reply.
+type Pending<Q, A> = (Q, oneshot::Sender<A>);
 
-/// The questions to one broker.
+/// The pending queries for one broker.
 #[derive(Debug)]
 struct Bundle<Q, A> {
-    /// At most one for each caller, and those of dropped callers until the next request.
-    waiting: Mutex<Vec<Asked<Q, A>>>,
+    /// At most one query per caller. Queries of dropped callers remain until the next request.
+    waiting: Mutex<Vec<Pending<Q, A>>>,
     /// Held by the caller that sends a request.
     turn: tokio::sync::Mutex<()>,
 }
 
-/// The questions to all brokers.
+/// The pending queries for all brokers.
 #[derive(Debug)]
 pub(crate) struct Bundles<Q, A> {
     by_broker: Mutex<HashMap<BrokerId, Arc<Bundle<Q, A>>>>,
-    /// Most questions in one request.
-    most: usize,
+    /// Maximum number of queries in one request.
+    max_queries: usize,
 }
 
 impl<Q, A> Bundles<Q, A> {
-    pub(crate) fn new(most: usize) -> Self {
+    pub(crate) fn new(max_queries: usize) -> Self {
         Self {
             by_broker: Mutex::default(),
-            most,
+            max_queries,
         }
     }
 
-    /// Asks a broker. `send` sends questions in one request, and returns their answers in the same order. `None`: the
-    /// answer is not known.
-    pub(crate) async fn ask<F: Future<Output = Vec<A>>>(
+    /// Sends a query to a broker and returns the reply, or `None` if the outcome is unknown. `send`
+    /// must send its queries in one request and return the replies in the same order.
+    pub(crate) async fn submit<F: Future<Output = Vec<A>>>(
         &self,
         broker: BrokerId,
-        question: Q,
+        query: Q,
         send: impl Fn(Vec<Q>) -> F,
     ) -> Option<A> {
         let bundle = self.bundle(broker);
-        let (answer, mut answered) = oneshot::channel();
-        bundle.waiting.lock().push((question, answer));
+        let (reply, mut receiver) = oneshot::channel();
+        bundle.waiting.lock().push((query, reply));
         loop {
             let turn = tokio::select! {
                 biased;
-                answer = &mut answered => return answer.ok(),
+                reply = &mut receiver => return reply.ok(),
                 turn = bundle.turn.lock() => turn,
             };
-            let (questions, callers) = bundle.take(self.most);
-            // Empty if the answer came at the same time as the turn.
-            if !questions.is_empty() {
-                let answers = send(questions).await;
-                for (caller, answer) in callers.into_iter().zip(answers) {
+            let (queries, callers) = bundle.take(self.max_queries);
+            // The list can be empty if the reply arrived just as this caller got the lock.
+            if !queries.is_empty() {
+                let replies = send(queries).await;
+                for (caller, reply) in callers.into_iter().zip(replies) {
                     // The caller may have been dropped.
-                    let _ = caller.send(answer);
+                    let _ = caller.send(reply);
                 }
             }
             drop(turn);
@@ -82,11 +84,11 @@ impl<Q, A> Bundles<Q, A> {
 }
 
 impl<Q, A> Bundle<Q, A> {
-    /// The oldest questions whose callers still wait.
-    fn take(&self, most: usize) -> (Vec<Q>, Vec<oneshot::Sender<A>>) {
+    /// Removes and returns the oldest queries whose callers are still waiting.
+    fn take(&self, max_queries: usize) -> (Vec<Q>, Vec<oneshot::Sender<A>>) {
         let mut waiting = self.waiting.lock();
         waiting.retain(|(_, caller)| !caller.is_closed());
-        let count = waiting.len().min(most);
+        let count = waiting.len().min(max_queries);
         waiting.drain(..count).unzip()
     }
 }
@@ -103,49 +105,49 @@ mod tests {
     const BROKER: BrokerId = BrokerId(1);
 
     #[tokio::test]
-    async fn questions_that_wait_share_a_request() {
+    async fn waiting_queries_share_a_request() {
         let bundles = Bundles::new(100);
         let requests = RefCell::new(Vec::new());
-        let send = |questions: Vec<i32>| {
-            requests.borrow_mut().push(questions.len());
+        let send = |queries: Vec<i32>| {
+            requests.borrow_mut().push(queries.len());
             async move {
                 tokio::task::yield_now().await;
-                questions.into_iter().map(|question| question * 2).collect()
+                queries.into_iter().map(|query| query * 2).collect()
             }
         };
-        let asked = (0..250).map(|question| bundles.ask(BROKER, question, send));
-        let answers = join_all(asked).await;
-        assert!(answers.into_iter().eq((0..250).map(|i| Some(i * 2))));
-        // The first one has nothing to wait for.
+        let asked = (0..250).map(|query| bundles.submit(BROKER, query, send));
+        let replies = join_all(asked).await;
+        assert!(replies.into_iter().eq((0..250).map(|i| Some(i * 2))));
+        // The first query is sent immediately.
         assert_eq!(*requests.borrow(), [1, 100, 100, 49]);
     }
 
     #[tokio::test]
-    async fn a_dropped_caller_leaves_no_question_and_blocks_nobody() {
+    async fn dropped_caller_is_skipped_and_does_not_block_others() {
         let bundles = Bundles::new(100);
         let (gate, sent) = (Semaphore::new(0), Cell::new(0));
-        let send = |questions: Vec<i32>| {
-            sent.set(sent.get() + questions.len());
+        let send = |queries: Vec<i32>| {
+            sent.set(sent.get() + queries.len());
             async {
                 let _pass = gate.acquire().await;
-                questions
+                queries
             }
         };
         {
-            let mut first = std::pin::pin!(bundles.ask(BROKER, 1, send));
-            let mut second = std::pin::pin!(bundles.ask(BROKER, 2, send));
+            let mut first = std::pin::pin!(bundles.submit(BROKER, 1, send));
+            let mut second = std::pin::pin!(bundles.submit(BROKER, 2, send));
             assert!(futures::poll!(&mut first).is_pending());
             assert!(futures::poll!(&mut second).is_pending());
         }
         gate.add_permits(1);
-        assert_eq!(bundles.ask(BROKER, 3, send).await, Some(3));
+        assert_eq!(bundles.submit(BROKER, 3, send).await, Some(3));
         assert_eq!(sent.get(), 2);
     }
 
     #[tokio::test]
-    async fn fewer_answers_than_questions_leave_the_rest_unknown() {
+    async fn missing_reply_returns_none() {
         let bundles = Bundles::<i32, i32>::new(100);
         let nothing = |_| std::future::ready(Vec::new());
-        assert_eq!(bundles.ask(BROKER, 1, nothing).await, None);
+        assert_eq!(bundles.submit(BROKER, 1, nothing).await, None);
     }
 }

@@ -1,11 +1,13 @@
-//! Which broker sent a request, and when: a tagged field that brokers of other makes pass over.
+//! A tagged field that identifies the sending broker and orders its requests. Other broker
+//! implementations ignore it.
 //!
-//! **Proof**: the field has a token that only the nodes of the cluster know, since it is in their metadata: the sender chose it when
-//! it registered. So no client can pass for a broker.
-//! **Strangers**: the address of a broker that has ended may belong to a broker of another cluster now. That one refuses
-//! the request. **Delays**: a request whose answer is overdue is sent again over another connection. The first one may
-//! still be on its way, and must not be executed after the second one: in the first generation of transactions, the
-//! next transaction has the same epoch, and a marker that comes that late would end it. [`RequestOrder`] refuses it.
+//! - **Proof**: the field contains a token that the sender chose when it registered. Only the
+//!   cluster's nodes can read it from the metadata, so a client cannot impersonate a broker.
+//! - **Other clusters**: a broker of another cluster may reuse the address of a stopped broker. It
+//!   rejects the request.
+//! - **Delays**: a request that times out is resent on another connection. The original may still
+//!   arrive, and [`RequestOrder`] rejects it if the retry has already run. Otherwise a late marker
+//!   could end the next transaction, which has the same epoch in the first generation.
 
 use std::collections::HashMap;
 
@@ -15,18 +17,18 @@ use strandline_metadata::BrokerImage;
 use strandline_types::BrokerId;
 use uuid::Uuid;
 
-/// Number of the tagged field, far above those that Kafka gives out.
+/// The field's tag, far above the tags that Kafka assigns.
 pub(crate) const SENDER_TAG: i32 = 21_332;
 
 /// Sender of a request between brokers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Sender {
     pub(crate) broker_id: BrokerId,
-    /// Number of this run of the sender. Grows with each start.
+    /// Identifies the sender's current run. Increases with each start.
     pub(crate) broker_epoch: i64,
-    /// Number of the request. Grows within a run.
+    /// Sequence number of the request within that run.
     pub(crate) number: i64,
-    /// What the sender registered with.
+    /// The token from the sender's registration.
     pub(crate) token: Uuid,
     pub(crate) cluster_id: String,
 }
@@ -42,7 +44,7 @@ impl Sender {
         out.freeze()
     }
 
-    /// Reads the value of the tagged field; `None` if it is malformed.
+    /// Decodes the tagged field. Returns `None` if it is malformed.
     pub(crate) fn decode(mut value: &[u8]) -> Option<Self> {
         if value.len() < 36 {
             return None;
@@ -56,7 +58,8 @@ impl Sender {
         })
     }
 
-    /// True if this broker registered with the token. The time that this takes says nothing about the token.
+    /// Returns whether the sender matches the registration of `broker`. Compares the token in
+    /// constant time.
     pub(crate) fn is(&self, broker: &BrokerImage) -> bool {
         let tokens = broker
             .incarnation_id
@@ -68,13 +71,13 @@ impl Sender {
     }
 }
 
-/// The newest request of each sender that had an effect here.
+/// Tracks the newest executed request of each sender.
 #[derive(Debug, Default)]
 pub(crate) struct RequestOrder(Mutex<HashMap<BrokerId, (i64, i64)>>);
 
 impl RequestOrder {
-    /// Runs a step of a request. Returns `None`, without running it, if a step of a later request of the same sender
-    /// was run before.
+    /// Runs one step of a request. Skips it and returns `None` if a later request from the same
+    /// sender has already run a step.
     pub(crate) fn run<T>(&self, sender: &Sender, step: impl FnOnce() -> T) -> Option<T> {
         let mut newest = self.0.lock();
         let newest = newest.entry(sender.broker_id).or_default();
@@ -83,7 +86,7 @@ impl RequestOrder {
             return None;
         }
         *newest = number;
-        // Under the lock: a later request waits until this step is done.
+        // Keep the lock, so that a later request waits until this step is done.
         Some(step())
     }
 }
@@ -103,22 +106,22 @@ mod tests {
     }
 
     #[test]
-    fn a_sender_is_read_as_it_was_written() {
+    fn sender_round_trips() {
         let value = sender(3, 4).encode();
         assert_eq!(Sender::decode(&value), Some(sender(3, 4)));
         assert_eq!(Sender::decode(&value[..35]), None);
     }
 
-    // T-41: a marker that was sent again must not come twice, the second time into the next transaction.
+    // T-41: after a marker was resent, the delayed original must not end the next transaction.
     #[test]
-    fn a_request_that_a_later_one_has_overtaken_is_refused() {
+    fn overtaken_request_is_rejected() {
         let order = RequestOrder::default();
         assert_eq!(order.run(&sender(1, 5), || 'a'), Some('a'));
-        // Further steps of the same request.
+        // More steps of the same request are allowed.
         assert_eq!(order.run(&sender(1, 5), || 'b'), Some('b'));
         assert_eq!(order.run(&sender(1, 6), || 'c'), Some('c'));
         assert_eq!(order.run(&sender(1, 5), || 'd'), None);
-        // After a restart of the sender the numbers begin again.
+        // The numbering restarts when the sender restarts.
         assert_eq!(order.run(&sender(2, 1), || 'e'), Some('e'));
         assert_eq!(order.run(&sender(1, 7), || 'f'), None);
         let other = Sender {

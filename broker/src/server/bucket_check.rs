@@ -1,7 +1,8 @@
-//! Checks that the bucket works and is the cluster's before the cold tier uses it.
+//! Checks that the bucket works and belongs to this cluster before the cold tier uses it.
 //!
-//! A store that refuses the check stops the start. A store that does not answer does not: the broker serves its local records and
-//! checks later. Until then the tier is locked, so nothing is uploaded and no leader deletes a local copy.
+//! Startup fails if the check finds a problem. If the store is only unreachable, the broker serves
+//! its local records and checks again later. Until then the tier is locked, so nothing is uploaded
+//! and no leader deletes a local copy.
 
 use std::time::Duration;
 
@@ -15,37 +16,37 @@ use strandline_tiering::{BucketIdentity, LastRun, RemoteTier};
 use crate::broker::Broker;
 use crate::server::error::ServerError;
 
-/// How long a start waits for a store on the network.
+/// How long startup waits for a remote store.
 const START_WAIT: Duration = Duration::from_secs(3);
-/// Time between two later checks.
+/// Interval between checks after startup.
 const RETRY: Duration = Duration::from_secs(2);
-/// Time between two log lines about a check that fails, in ms.
+/// Minimum interval between log lines about failed checks.
 const REPEATED_LINE_INTERVAL_MS: i64 = 60_000;
 
-/// What a check finds in the bucket.
-pub(super) struct Found {
+/// The result of a successful check.
+pub(super) struct CheckedBucket {
     pub(super) identity: BucketIdentity,
     pub(super) last_run: Option<LastRun>,
 }
 
-/// Probes the store, and reads which bucket it is and what it knows of this broker.
+/// Probes the store, then reads the bucket's identity and its record of this broker's last run.
 pub(super) async fn check(
     metadata: &Metadata,
     tier: &RemoteTier,
     url: &str,
-) -> Result<Found, ServerError> {
+) -> Result<CheckedBucket, ServerError> {
     let probed = tier.bucket().probe().await;
     probed.map_err(|source| ServerError::Bucket {
         url: url.to_owned(),
         source,
     })?;
-    Ok(Found {
+    Ok(CheckedBucket {
         identity: identify_bucket(metadata, tier, url).await?,
         last_run: tier.last_run().await?,
     })
 }
 
-/// Notes this run in the bucket, and lets the partitions use it.
+/// Records this run in the bucket and unlocks the tier.
 pub(super) async fn unlock(tier: &RemoteTier, broker_epoch: i64) -> Result<(), ServerError> {
     tier.note_run(LastRun {
         broker_epoch,
@@ -56,7 +57,7 @@ pub(super) async fn unlock(tier: &RemoteTier, broker_epoch: i64) -> Result<(), S
     Ok(())
 }
 
-/// Runs a step of the start that needs the store. Returns `None` if the store does not answer.
+/// Runs a startup step that needs the store. Returns `None` if the store is unreachable.
 pub(super) async fn if_reachable<T>(
     tier: &RemoteTier,
     url: &str,
@@ -69,11 +70,11 @@ pub(super) async fn if_reachable<T>(
     let error = match bucket.clock().timeout(START_WAIT, step).await {
         Ok(Err(error)) if is_outage(&error) => cause(&error),
         Ok(result) => return result.map(Some),
-        Err(_) => format!("no answer within {START_WAIT:?}"),
+        Err(_) => format!("no response within {START_WAIT:?}"),
     };
     tracing::warn!(
         %url, error,
-        "starting without the object store: uploads, cold reads and logs that may lack records wait until it answers"
+        "starting without the object store: uploads, cold reads and partitions that may lack records must wait until it is reachable"
     );
     Ok(None)
 }
@@ -85,7 +86,7 @@ pub(super) async fn check_later(broker: &Broker) -> ServerError {
     let mut must_compare = broker.vouches_without_bucket;
     while let Some(tier) = broker.replicas.tier().filter(|tier| tier.is_locked()) {
         match try_unlock(broker, tier, &url, &mut must_compare).await {
-            Ok(()) => tracing::info!(%url, "the object store answers and passed its check"),
+            Ok(()) => tracing::info!(%url, "the object store is reachable and passed its check"),
             Err(ServerError::RolledBack) => return ServerError::RolledBack,
             Err(error) => {
                 if lines.pass(broker.clock.monotonic_ms()).is_some() {
@@ -105,7 +106,7 @@ async fn try_unlock(
     url: &str,
     must_compare: &mut bool,
 ) -> Result<(), ServerError> {
-    let Found { identity, last_run } = check(&broker.metadata, tier, url).await?;
+    let CheckedBucket { identity, last_run } = check(&broker.metadata, tier, url).await?;
     let used = broker.metadata.use_bucket(
         broker.node_id,
         identity.id,
@@ -113,7 +114,7 @@ async fn try_unlock(
         url.to_owned(),
     );
     used.await?;
-    // Only once: a later attempt may find the note of this run.
+    // Compare only once, because a later attempt may read the record of the current run.
     if std::mem::take(must_compare)
         && let Some(run) = last_run
         && !vouching::confirm(&broker.host(), run).await
@@ -135,14 +136,18 @@ fn cause(error: &dyn std::error::Error) -> String {
     error.source().unwrap_or(error).to_string()
 }
 
-/// Which bucket the broker has. An empty one becomes the cluster's only if nothing can be in another one: its chain of
-/// manifests would begin anew, and what is in the other bucket would be deleted in the end.
+/// Returns the bucket's identity, and creates one for an empty bucket.
+///
+/// An empty bucket is accepted only if the cluster cannot have data in another bucket. Otherwise
+/// the manifest chains would start over, and the data in the other bucket would eventually be
+/// deleted.
 async fn identify_bucket(
     metadata: &Metadata,
     tier: &RemoteTier,
     url: &str,
 ) -> Result<BucketIdentity, ServerError> {
-    // Before the bucket is read: what the metadata know was written there before.
+    // Take the image first. Any identity in it was written to the bucket earlier, so the read below
+    // finds it.
     let image = metadata.image();
     if let Some(found) = tier.find_identity().await? {
         return Ok(found);

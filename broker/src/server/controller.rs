@@ -1,4 +1,4 @@
-//! A node that only votes on the metadata: `process.roles=controller`. It keeps no records and serves no clients.
+//! A controller-only node (`process.roles=controller`). It stores no records and serves no clients.
 
 use std::io::Write;
 use std::net::SocketAddr;
@@ -17,7 +17,7 @@ use crate::server::error::ServerError;
 use crate::server::metadata::open_metadata;
 use crate::{configs, leader_balance};
 
-/// What such a node starts with.
+/// The resources needed to run a controller-only node.
 pub(super) struct ControllerNode {
     pub(super) config: BrokerConfig,
     pub(super) socket: Option<TcpListener>,
@@ -28,7 +28,7 @@ pub(super) struct ControllerNode {
 }
 
 impl ControllerNode {
-    /// Runs until `stop`, or until the node cannot go on.
+    /// Runs until `stop` completes or a fatal error occurs.
     pub(super) async fn run(
         self,
         registry: &MetricsRegistry,
@@ -43,7 +43,7 @@ impl ControllerNode {
         let metadata = tokio::select! {
             opened = open_metadata(&live, self.socket, background) => opened?,
             () = &mut stop => {
-                tracing::info!("stopped before it was ready");
+                tracing::info!("stopped during startup");
                 return Ok(());
             }
         };
@@ -62,7 +62,7 @@ impl ControllerNode {
         let _ = std::io::stdout().write_all(text.as_bytes());
         http.set_node(Node::Controller(metadata.clone(), metrics));
         http.set_ready();
-        let lost = tokio::select! {
+        let failure = tokio::select! {
             () = &mut stop => None,
             why = metadata.stopped() => Some(ServerError::MetadataLost(why)),
             panic = self.tasks.panicked() => Some(ServerError::Panicked(panic)),
@@ -73,11 +73,11 @@ impl ControllerNode {
         self.shutdown.cancel();
         metadata.shutdown().await;
         tracing::info!("stopped");
-        lost.map_or(Ok(()), Err)
+        failure.map_or(Ok(()), Err)
     }
 }
 
-/// Puts settings in force that clients change while the node runs: elections depend on the defaults of topics.
+/// Applies dynamic settings as they change, because leader elections depend on the topic defaults.
 fn follow_settings(
     metadata: &Metadata,
     live: &Arc<LiveConfig>,

@@ -1,4 +1,4 @@
-//! Why a broker did not start, or stopped.
+//! Fatal errors during startup or while the broker runs.
 
 use std::path::PathBuf;
 
@@ -13,29 +13,29 @@ use strandline_types::BrokerId;
 /// Why a broker did not start, or stopped.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ServerError {
-    #[error("start the runtime")]
+    #[error("cannot start the runtime")]
     Runtime(#[source] std::io::Error),
-    #[error("listen on {address}")]
+    #[error("cannot listen on {address}")]
     Listen {
         address: String,
         source: std::io::Error,
     },
-    #[error("open the metadata")]
+    #[error("cannot open the metadata")]
     Metadata(#[from] OpenError),
-    #[error("open the log directories")]
+    #[error("cannot open the log directories")]
     Log(#[from] LogDirsError),
-    #[error("open the object store {url}")]
+    #[error("cannot open the object store {url}")]
     OpenBucket {
         url: String,
         source: OpenBucketError,
     },
-    #[error("use the object store {url}")]
+    #[error("cannot use the object store {url}")]
     Bucket { url: String, source: BucketError },
-    #[error("open the cold tier")]
+    #[error("cannot open the cold tier")]
     Tier(#[from] TieringError),
     #[error(
-        "log directory {} belongs to a cluster, but metadata directory {} is empty: bring the \
-         metadata back, or move the log directory away",
+        "log directory {} belongs to a cluster, but metadata directory {} is empty: restore the \
+         metadata, or move the log directory away",
         log_dir.display(),
         metadata_dir.display()
     )]
@@ -50,18 +50,18 @@ pub(crate) enum ServerError {
     )]
     Replaced(BrokerId),
     #[error(
-        "the bucket knows a later run of this broker than its log directories do (a restored snapshot?): start the broker again, and it \
+        "the log directories are older than this broker's last run recorded in the bucket (a restored snapshot?): restart the broker so that it \
          compares its logs with the bucket"
     )]
     RolledBack,
     #[error("all log directories failed")]
     AllLogDirsFailed(#[source] LogError),
-    #[error("the broker cannot go on")]
+    #[error("the broker must stop")]
     Panicked(#[source] TaskPanic),
     #[error(
-        "the cluster keeps its data in {known}, and {url} is empty here: set strandline.store.url to the cluster's bucket (all nodes \
-         share one, also if it is a directory), or copy the data with 'strandline copy-bucket' first. If they are lost for good, write the text '{id}' to the object '{key}' in the new bucket: the broker \
-         then starts without them"
+        "the cluster keeps its data in {known}, but this node's bucket {url} is empty: set strandline.store.url to the cluster's bucket (all nodes \
+         must share one, even if it is a directory), or copy the data with 'strandline copy-bucket' first. If the data is permanently lost, write the text '{id}' to the object '{key}' in the new bucket: the broker \
+         then starts without the data"
     )]
     EmptyBucket {
         url: String,
@@ -69,6 +69,6 @@ pub(crate) enum ServerError {
         id: uuid::Uuid,
         key: String,
     },
-    #[error("the controller refused this broker")]
+    #[error("the controller rejected this broker")]
     Register(#[from] RequestError),
 }

@@ -1,4 +1,4 @@
-//! Opening the log directories at start (L-20…L-27).
+//! Opens the log directories at startup (L-20…L-27).
 
 use std::collections::{BTreeMap, HashSet};
 use std::path::Path;
@@ -13,13 +13,13 @@ use strandline_types::{BrokerId, TopicPartition};
 
 use crate::server::error::ServerError;
 
-/// Space that each log directory keeps for when its disk is full: for manifests, checkpoints, the metadata log and a
-/// start.
+/// Space that each log directory reserves so that a full disk does not block manifests,
+/// checkpoints, the metadata log or a restart.
 const RESERVE_BYTES: u64 = 16 << 20;
 
-/// A log directory without its metadata: a new cluster would set its partitions aside. Nothing is
-/// written before this is clear.
-pub(super) fn refuse_orphaned_logs(config: &BrokerConfig) -> Result<(), ServerError> {
+/// Fails if a log directory belongs to a cluster but the metadata is missing. A new cluster would
+/// treat its partitions as strays, so this check runs before anything is written.
+pub(super) fn reject_orphaned_logs(config: &BrokerConfig) -> Result<(), ServerError> {
     let is_there = |dir: &Path| dir.join("meta.properties").try_exists().unwrap_or(true);
     let orphan = config.log_dirs.iter().find(|dir| is_there(dir));
     if let Some(log_dir) = orphan.filter(|_| !is_there(&config.metadata_log_dir)) {
@@ -31,8 +31,8 @@ pub(super) fn refuse_orphaned_logs(config: &BrokerConfig) -> Result<(), ServerEr
     Ok(())
 }
 
-/// Opens the log directories and recovers what is in them (L-20 … L-27). The partitions that cannot be
-/// opened are returned.
+/// Opens the log directories and recovers their logs (L-20 … L-27). Also returns the partitions
+/// that could not be opened.
 pub(super) async fn open_logs(
     live: &Arc<LiveConfig>,
     metadata: &Metadata,
@@ -48,7 +48,7 @@ pub(super) async fn open_logs(
     options.recovery_threads = threads.unwrap_or(1);
     options.reserve_bytes = RESERVE_BYTES;
     options.clock = clock.clone();
-    options.open_files = log_handles(open_file_limit(), config.log_dirs.len());
+    options.open_files = max_open_files(open_file_limit(), config.log_dirs.len());
     let (image, live) = (metadata.image(), Arc::clone(live));
     let opened = io.run(move || {
         let mut dirs = LogDirs::open(&config.log_dirs, &options)?;
@@ -77,7 +77,7 @@ pub(super) async fn open_logs(
         tracing::warn!(
             folders = strays.folders,
             bytes = strays.bytes,
-            "the log directories hold partitions that the metadata does not know: they are kept in folders that end \
+            "the log directories hold partitions that the metadata does not know: they are kept in directories that end \
              in -stray, which can be deleted by hand"
         );
     }
@@ -92,8 +92,9 @@ pub(super) async fn open_logs(
     Ok((Arc::new(dirs), tail, broken))
 }
 
-/// Handles that the log may keep: a part of all, as each connection needs one as well, and no more than pays.
-fn log_handles(limit: u64, dirs: usize) -> usize {
+/// Returns how many files each log directory may keep open. Leaves most descriptors for
+/// connections, and caps the number where more would not help.
+fn max_open_files(limit: u64, dirs: usize) -> usize {
     usize::try_from(limit / 4 / dirs.max(1) as u64)
         .unwrap_or(usize::MAX)
         .clamp(256, 16_384)

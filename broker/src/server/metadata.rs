@@ -1,4 +1,4 @@
-//! Opens the metadata: of a node that is a cluster by itself, or of one among others.
+//! Opens the metadata of a standalone node or a cluster member.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,9 +13,9 @@ use tokio::net::TcpListener;
 use crate::configs::{self, Validator};
 use crate::features;
 use crate::server::error::ServerError;
-use crate::server::logs::refuse_orphaned_logs;
+use crate::server::logs::reject_orphaned_logs;
 
-/// Opens the metadata, and puts the settings in force that they hold.
+/// Opens the metadata and applies its dynamic settings.
 pub(super) async fn open_metadata(
     live: &Arc<LiveConfig>,
     controller: Option<TcpListener>,
@@ -29,9 +29,9 @@ pub(super) async fn open_metadata(
     options.cluster_id.clone_from(&config.strandline.cluster_id);
     options.bootstrap_features = features::bootstrap();
     options.clock = clock.clone();
-    // A node of a cluster gets its metadata back from the others.
+    // A cluster member can recover its metadata from the other nodes.
     if !is_in_cluster {
-        refuse_orphaned_logs(&config)?;
+        reject_orphaned_logs(&config)?;
     }
     for dir in &config.log_dirs {
         DiskReserve::make_room(dir);
@@ -50,7 +50,7 @@ fn millis(ms: i32) -> Duration {
     Duration::from_millis(u64::try_from(ms).unwrap_or(0))
 }
 
-/// How this node reaches the other voters.
+/// Returns the options for connecting to the other voters.
 fn cluster_options(
     config: &BrokerConfig,
     listener: Option<TcpListener>,

@@ -1,4 +1,4 @@
-//! Opens everything that lies on disks and in the bucket, and registers the broker.
+//! Opens the metadata, the logs and the bucket, and registers the broker.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -23,7 +23,7 @@ use uuid::Uuid;
 
 use crate::broker::Broker;
 use crate::coordinators::{
-    GroupCoordinators, MarkerWriter, RemoteAdmission, RemoteMarkers, Surroundings,
+    GroupCoordinators, MarkerWriter, RemoteAdmission, RemoteMarkers, RuntimeContext,
     TransactionCoordinators,
 };
 use crate::departures::Departures;
@@ -34,29 +34,29 @@ use crate::heartbeat;
 use crate::housekeeping;
 use crate::metrics::BrokerMetrics;
 use crate::peers::{Peers, RequestOrder};
-use crate::server::bucket_check::{self, Found, if_reachable};
+use crate::server::bucket_check::{self, CheckedBucket, if_reachable};
 use crate::server::error::ServerError;
 use crate::server::logs::open_logs;
 use crate::server::metadata::open_metadata;
 use crate::server::tier::open_tier;
 use crate::settings;
 
-/// A state of a transaction that is not committed after this long has not been written.
+/// A write of transaction state times out if it is not committed within this time.
 const TRANSACTION_COMMIT_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Between two log lines about the same trouble, in ms.
+/// Minimum interval between log lines about the same problem.
 const REPEATED_LINE_INTERVAL_MS: i64 = 10_000;
 
 /// The sockets that are bound before anything is opened.
 #[derive(Debug)]
 pub(crate) struct Sockets<'a> {
-    /// For clients.
+    /// The listeners for clients.
     pub(crate) clients: &'a [BoundListener],
-    /// For the other nodes of the cluster; `None` for a node that is a cluster by itself.
+    /// The controller listener, or `None` on a standalone node.
     pub(crate) controller: Option<TcpListener>,
 }
 
-/// Opens a broker. It hosts its partitions, and accepts no connection yet.
+/// Opens a broker that hosts its partitions but does not accept connections yet.
 pub(crate) async fn open(
     config: BrokerConfig,
     sockets: Sockets<'_>,
@@ -65,7 +65,7 @@ pub(crate) async fn open(
     tasks: Tasks,
     shutdown: &Shutdown,
 ) -> Result<Arc<Broker>, ServerError> {
-    // All metrics are there from the beginning, however long the start takes.
+    // Register the metrics first, so that they exist during a slow startup.
     let metrics = BrokerMetrics::register(registry);
     let network_metrics = NetworkMetrics::register(registry);
     let node_id = BrokerId(config.settings.node_id);
@@ -107,7 +107,7 @@ pub(crate) async fn open(
         cleaner: CleanerThreads::new(host.clone(), Arc::clone(&metrics.cleaner)),
         node_id,
         broker_epoch: run.broker_epoch,
-        vouches_without_bucket: run.doubtful_dirs.is_empty() && !run.has_asked_bucket,
+        vouches_without_bucket: run.doubtful_dirs.is_empty() && !run.has_checked_bucket,
         cluster_id,
         config: host.config,
         clock: host.clock,
@@ -131,14 +131,14 @@ pub(crate) async fn open(
         cpu,
         slow_bucket: Throttle::new(REPEATED_LINE_INTERVAL_MS),
     });
-    // Opening the partitions may take longer than a session.
+    // Opening the partitions may take longer than the broker's session timeout.
     heartbeat::start(&broker, shutdown);
-    // The partitions are there before the first client is.
+    // Open the partitions before the first client is served.
     host_partitions(&broker, applied_sender, shutdown).await;
     Ok(broker)
 }
 
-/// Opens the partitions that the metadata gives to this broker, and follows the metadata from then on.
+/// Opens the partitions assigned to this broker and starts applying metadata changes.
 async fn host_partitions(broker: &Arc<Broker>, applied: watch::Sender<i64>, shutdown: &Shutdown) {
     housekeeping::apply_image(broker, broker.metadata.image(), &applied).await;
     if !broker.replicas.to_restore().is_empty() {
@@ -147,17 +147,18 @@ async fn host_partitions(broker: &Arc<Broker>, applied: watch::Sender<i64>, shut
     housekeeping::follow(broker, applied, shutdown);
 }
 
-/// This run of the broker.
+/// The registration and startup state of this run of the broker.
 struct Run {
     broker_epoch: i64,
-    /// What the broker registered with.
+    /// The token from the broker's registration.
     token: Uuid,
     /// The log directories that may lack records.
     doubtful_dirs: Vec<PathBuf>,
-    has_asked_bucket: bool,
+    has_checked_bucket: bool,
 }
 
-/// How this run of the broker asks the controller, and who tells it which metadata are applied here.
+/// Creates the controller client, and the channel that tells it which metadata offset this broker
+/// has applied.
 fn controller(
     metadata: &Metadata,
     node_id: BrokerId,
@@ -171,14 +172,14 @@ fn controller(
     (Arc::new(controller), applied_sender)
 }
 
-/// Registers the broker with an epoch above those of all earlier runs, of which the metadata, the log directories and
-/// the bucket know, and tells the directories and the bucket.
+/// Registers the broker and records the new run in the log directories and the bucket. The new
+/// broker epoch is higher than any found in the metadata, the log directories or the bucket.
 async fn begin_run(
     metadata: &Metadata,
     config: &BrokerConfig,
     sockets: &[BoundListener],
     log_dirs: &LogDirs,
-    bucket: Option<(&RemoteTier, Found)>,
+    bucket: Option<(&RemoteTier, CheckedBucket)>,
 ) -> Result<Run, ServerError> {
     let node_id = BrokerId(config.settings.node_id);
     let registered = metadata.image().cluster().broker(node_id).map(|b| b.epoch);
@@ -202,8 +203,8 @@ async fn begin_run(
     let broker_epoch = metadata.register_broker(registration).await?;
     vouching::outrank_logs(metadata, log_dirs, node_id, broker_epoch).await?;
     let url = &config.store_url;
-    if let Some((_, Found { identity, .. })) = &bucket {
-        // Registered brokers count: of two that differ, the second one is refused.
+    if let Some((_, CheckedBucket { identity, .. })) = &bucket {
+        // If two registered brokers have different buckets, the second one is rejected.
         let used = metadata.use_bucket(
             node_id,
             identity.id,
@@ -222,16 +223,16 @@ async fn begin_run(
         broker_epoch,
         token,
         doubtful_dirs,
-        has_asked_bucket: bucket.is_some(),
+        has_checked_bucket: bucket.is_some(),
     })
 }
 
-/// `None` without a cold tier, or if its store does not answer.
+/// Checks the bucket. Returns `None` if there is no cold tier or its store is unreachable.
 async fn check_bucket<'t>(
     metadata: &Metadata,
     tier: Option<&'t RemoteTier>,
     url: &str,
-) -> Result<Option<(&'t RemoteTier, Found)>, ServerError> {
+) -> Result<Option<(&'t RemoteTier, CheckedBucket)>, ServerError> {
     let Some(tier) = tier else { return Ok(None) };
     let found = if_reachable(tier, url, bucket_check::check(metadata, tier, url)).await?;
     Ok(found.map(|found| (tier, found)))
@@ -239,7 +240,7 @@ async fn check_bucket<'t>(
 
 fn directory_ids(log_dirs: &LogDirs) -> Vec<uuid::Uuid> {
     let ids = log_dirs.all().iter().map(|dir| dir.directory_id());
-    // Kafka writes them as it writes ids of topics.
+    // Kafka formats directory ids like topic ids.
     let ids = ids.filter_map(|id| id.parse::<TopicId>().ok());
     ids.map(|id| id.0).collect()
 }
@@ -270,7 +271,7 @@ fn coordinators(
     producer_ids: &Arc<ProducerIds>,
     shutdown: &Shutdown,
 ) -> Coordinators {
-    let surroundings = Surroundings {
+    let context = RuntimeContext {
         clock: host.clock.clone(),
         io: host.io.clone(),
         shutdown: shutdown.clone(),
@@ -282,7 +283,7 @@ fn coordinators(
     let groups = Arc::new(GroupCoordinators::new(
         node_id,
         settings::group_config(&config.settings),
-        surroundings.clone(),
+        context.clone(),
         metadata.clone(),
     ));
     let markers = Arc::new(MarkerWriter {
@@ -297,9 +298,9 @@ fn coordinators(
     });
     let transactions = Arc::new(TransactionCoordinators::new(
         settings::transaction_config(&config.settings),
-        Surroundings {
+        RuntimeContext {
             commit_timeout: TRANSACTION_COMMIT_TIMEOUT,
-            ..surroundings
+            ..context
         },
         metadata.clone(),
         Arc::clone(producer_ids),
@@ -314,8 +315,8 @@ fn coordinators(
     (groups, markers, transactions)
 }
 
-/// Connections to the other brokers. Markers and admissions have their own: a marker may wait for a disk, and a producer must
-/// not wait for that.
+/// Creates a set of connections to the other brokers. Markers and admission checks use separate
+/// sets, so that a marker waiting for a disk cannot block a producer.
 fn peers(host: &Host, metadata: &Metadata) -> Peers {
     Peers::new(&host.config, &host.controller, metadata, &host.clock)
 }
@@ -330,7 +331,7 @@ fn pool(name: &'static str, threads: usize) -> Result<Pool, ServerError> {
     Pool::start(&options).map_err(ServerError::Runtime)
 }
 
-/// Where clients and other brokers reach this one.
+/// Returns the addresses at which clients and other brokers reach this broker.
 fn registered_listeners(
     config: &BrokerConfig,
     sockets: &[BoundListener],
@@ -344,7 +345,7 @@ fn registered_listeners(
         RegisteredListener {
             name: l.name.clone(),
             host: l.address.host.clone(),
-            // Port 0 is whatever the system gave.
+            // Port 0 stands for the port that the operating system assigned.
             port: if l.address.port == 0 {
                 bound.unwrap_or(0)
             } else {
@@ -356,8 +357,10 @@ fn registered_listeners(
     with_ports(listeners.collect())
 }
 
-/// Leaves out listeners whose port is not known: they were added since the last start, and are not open yet. Their clients
-/// learn the port from this broker itself. Some listener must be registered, though.
+/// Removes listeners with an unknown port, unless none would remain.
+///
+/// Such listeners were added since the last start and are not open yet. Their clients get the port
+/// directly from this broker.
 fn with_ports(mut listeners: Vec<RegisteredListener>) -> Vec<RegisteredListener> {
     if listeners.iter().any(|l| l.port != 0) {
         listeners.retain(|l| l.port != 0);

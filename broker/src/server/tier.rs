@@ -1,4 +1,4 @@
-//! The object store and the cold tier at a start.
+//! Opens the object store and the cold tier at startup.
 
 use std::sync::Arc;
 
@@ -39,7 +39,7 @@ pub(super) fn open_tier(
     Ok(Some(Arc::new(tier)))
 }
 
-/// How the settings say that a bucket is to be reached.
+/// Builds the bucket's connection options from the settings.
 pub(crate) fn bucket_options(config: &BrokerConfig, clock: &Clock) -> BucketOptions {
     let ours = &config.strandline;
     BucketOptions {
@@ -48,7 +48,7 @@ pub(crate) fn bucket_options(config: &BrokerConfig, clock: &Clock) -> BucketOpti
             endpoint: ours.store_s3_endpoint.clone(),
             region: ours.store_s3_region.clone(),
             path_style: ours.store_s3_path_style_access,
-            // The settings check it by the same words.
+            // The setting was already validated against the same values.
             server_side_encryption: ours
                 .store_s3_server_side_encryption
                 .parse()

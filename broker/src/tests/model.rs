@@ -1,10 +1,12 @@
-//! Random histories of a whole broker against a simple model: producers of every kind, transactions
-//! of both generations, fences, time-outs, stops and kills, cleaning, retention and tiering. After
-//! each step every reader must see what the model says, from wherever the records lie.
+//! Runs random histories on a whole broker and compares it with a simple model.
 //!
-//! A history is driven through the handlers of the APIs, without sockets; time is the test's.
-//! `PROPTEST_CASES` asks for more histories, `PROPTEST_RNG_SEED` for others: a failure names its
-//! own, and prints the shortest history that fails.
+//! Histories include all kinds of producers, both generations of transactions, fencing, timeouts,
+//! restarts, kills, compaction, retention and tiering. After each step, every reader must see the
+//! model's records, from any tier.
+//!
+//! The tests call the API handlers without sockets and control the clock. Set `PROPTEST_CASES` to
+//! run more histories and `PROPTEST_RNG_SEED` to run different ones. A failure prints its seed and
+//! the shortest failing history found.
 //!
 //! Rules: P-50 … P-57, P-70, F-4, F-10, F-20, F-30 … F-34, O-2, O-5, O-9, T-3, T-11, T-33, T-50,
 //! T-52, L-30, L-40 … L-47, S-1.
@@ -40,7 +42,7 @@ use coverage::Coverage;
 use history::History;
 use plan::{Setup, Step};
 
-/// Histories of one test, unless the environment says otherwise.
+/// Default number of histories per test.
 const HISTORIES: u32 = 24;
 
 fn run(setup: &Setup, steps: &[Step]) -> Coverage {
@@ -58,8 +60,8 @@ fn run(setup: &Setup, steps: &[Step]) -> Coverage {
     })
 }
 
-/// Why, and the history, a line for each step.
-fn told(failure: &TestError<(Setup, Vec<Step>)>) -> String {
+/// Formats a failure and its history, with one line per step.
+fn format_failure(failure: &TestError<(Setup, Vec<Step>)>) -> String {
     let TestError::Fail(why, (setup, steps)) = failure else {
         return failure.to_string();
     };
@@ -67,7 +69,7 @@ fn told(failure: &TestError<(Setup, Vec<Step>)>) -> String {
     format!("{why}\n{setup:?}\n{}", steps.collect::<String>())
 }
 
-/// Runs the histories of a seed; what happened in them.
+/// Runs the histories for a seed and returns their coverage.
 fn run_all(default_seed: u64) -> Coverage {
     let mut config = Config {
         failure_persistence: None,
@@ -93,7 +95,7 @@ fn run_all(default_seed: u64) -> Coverage {
     });
     if let Err(failure) = ran {
         let seed = seed.wrapping_sub(default_seed);
-        panic!("PROPTEST_RNG_SEED={seed} {}", told(&failure));
+        panic!("PROPTEST_RNG_SEED={seed} {}", format_failure(&failure));
     }
     all.into_inner()
 }

@@ -1,4 +1,4 @@
-//! What a client may do, if it asks: all that there is, since nobody is refused anything.
+//! Tests that responses list all operations as authorized, because there is no authorizer.
 
 use strandline_wire::messages as m;
 use uuid::Uuid;
@@ -6,7 +6,7 @@ use uuid::Uuid;
 use crate::client::{Broker, text, topic_name};
 use crate::{create_topic, versions};
 
-const NOT_ASKED: i32 = i32::MIN;
+const NOT_REQUESTED: i32 = i32::MIN;
 const TOPIC: i32 = 3576;
 const CLUSTER: i32 = 8096;
 const GROUP: i32 = 3400;
@@ -36,15 +36,15 @@ fn metadata() {
                 let topic = topics.find(|t| t.name.as_ref().map(|n| n.as_str()) == name);
                 topic.map(|t| t.topic_authorized_operations)
             };
-            assert_eq!(of(None), (version >= 12).then_some(NOT_ASKED));
+            assert_eq!(of(None), (version >= 12).then_some(NOT_REQUESTED));
             let cluster = response.cluster_authorized_operations;
             (of(Some("t")), of(Some("missing")), cluster)
         };
-        let told = |is_told, what| if is_told { what } else { NOT_ASKED };
-        let topic = Some(told(version >= 8, TOPIC));
-        let cluster = told((8..=10).contains(&version), CLUSTER);
+        let reported = |is_reported, what| if is_reported { what } else { NOT_REQUESTED };
+        let topic = Some(reported(version >= 8, TOPIC));
+        let cluster = reported((8..=10).contains(&version), CLUSTER);
         assert_eq!(ask(true), (topic, topic, cluster), "{version}");
-        let nothing = (Some(NOT_ASKED), Some(NOT_ASKED), NOT_ASKED);
+        let nothing = (Some(NOT_REQUESTED), Some(NOT_REQUESTED), NOT_REQUESTED);
         assert_eq!(ask(false), nothing, "{version}");
     }
 }
@@ -62,19 +62,19 @@ fn groups() {
             let group = &response.groups[0];
             (group.error_code, group.authorized_operations)
         };
-        // What is not there is Dead until version 5, and an error from then on (G-80).
+        // An unknown group is Dead up to version 5, and an error after that (G-80).
         let expected = match version {
-            ..=2 => (0, NOT_ASKED),
+            ..=2 => (0, NOT_REQUESTED),
             3..=5 => (0, GROUP),
-            _ => (69, NOT_ASKED),
+            _ => (69, NOT_REQUESTED),
         };
         assert_eq!(ask(true), expected, "{version}");
-        assert_eq!(ask(false).1, NOT_ASKED, "{version}");
+        assert_eq!(ask(false).1, NOT_REQUESTED, "{version}");
     }
 }
 
 #[test]
-fn cluster_and_pages_of_topics() {
+fn describe_cluster_and_describe_topic_partitions() {
     let broker = Broker::start(&[]);
     for version in versions("DescribeCluster") {
         let ask = |asks: bool, endpoint: i8| {
@@ -87,9 +87,9 @@ fn cluster_and_pages_of_topics() {
             (response.error_code, response.cluster_authorized_operations)
         };
         assert_eq!(ask(true, 1), (0, CLUSTER), "{version}");
-        assert_eq!(ask(false, 1), (0, NOT_ASKED), "{version}");
+        assert_eq!(ask(false, 1), (0, NOT_REQUESTED), "{version}");
         if version >= 1 {
-            assert_eq!(ask(true, 2), (114, NOT_ASKED), "{version}");
+            assert_eq!(ask(true, 2), (114, NOT_REQUESTED), "{version}");
         }
     }
     create_topic(&broker, 5, "t", 1);
@@ -100,9 +100,9 @@ fn cluster_and_pages_of_topics() {
         .with_topics(asked.to_vec())
         .with_response_partition_limit(5);
     let response: m::DescribeTopicPartitionsResponse = broker.call(0, &request);
-    let told = response.topics.iter();
-    let told: Vec<_> = told
+    let reported = response.topics.iter();
+    let reported: Vec<_> = reported
         .map(|t| (t.error_code, t.topic_authorized_operations))
         .collect();
-    assert_eq!(told, [(3, TOPIC), (0, TOPIC)]);
+    assert_eq!(reported, [(3, TOPIC), (0, TOPIC)]);
 }

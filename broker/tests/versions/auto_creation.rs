@@ -1,11 +1,11 @@
-//! Topics that Metadata creates, or does not.
+//! Tests of automatic topic creation by Metadata requests.
 
 use strandline_wire::messages as m;
 
 use crate::client::{Broker, text, topic_name};
 
-/// What is said of each topic.
-fn ask(broker: &Broker, names: &[&str]) -> Vec<i16> {
+/// Requests metadata and returns each topic's error code.
+fn topic_errors(broker: &Broker, names: &[&str]) -> Vec<i16> {
     let topics = names.iter().map(|name| {
         m::metadata_request::MetadataRequestTopic::default().with_name(Some(topic_name(name)))
     });
@@ -27,12 +27,15 @@ fn all(broker: &Broker) -> Vec<String> {
 
 const COORDINATORS: [&str; 2] = ["__consumer_offsets", "__transaction_state"];
 
-// switched off is switched off for the coordinators' topics too; who needs a coordinator asks for it.
+// the setting also applies to the coordinators' topics. FindCoordinator still creates them.
 #[test]
-fn what_may_not_be_created_is_unknown() {
+fn disabled_auto_creation_returns_unknown_topic() {
     let broker = Broker::start(&["auto.create.topics.enable=false"]);
     let [offsets, transactions] = COORDINATORS;
-    assert_eq!(ask(&broker, &["t", offsets, transactions]), [3, 3, 3]);
+    assert_eq!(
+        topic_errors(&broker, &["t", offsets, transactions]),
+        [3, 3, 3]
+    );
     assert!(all(&broker).is_empty());
     let request = m::FindCoordinatorRequest::default().with_key(text("g"));
     let response: m::FindCoordinatorResponse = broker.call(1, &request);
@@ -41,19 +44,22 @@ fn what_may_not_be_created_is_unknown() {
 }
 
 #[test]
-fn what_may_be_created_is_on_its_way() {
+fn auto_creation_returns_leader_not_available() {
     let broker = Broker::start(&[]);
     let [offsets, transactions] = COORDINATORS;
-    assert_eq!(ask(&broker, &["t", offsets, transactions]), [5, 5, 5]);
-    assert_eq!(ask(&broker, &["t", "a.b"]), [0, 5]);
-    // One that differs in `.` and `_` alone.
-    assert_eq!(ask(&broker, &["a_b", "a/b"]), [17, 17]);
+    assert_eq!(
+        topic_errors(&broker, &["t", offsets, transactions]),
+        [5, 5, 5]
+    );
+    assert_eq!(topic_errors(&broker, &["t", "a.b"]), [0, 5]);
+    // `a_b` collides with `a.b`.
+    assert_eq!(topic_errors(&broker, &["a_b", "a/b"]), [17, 17]);
 }
 
-// clients know no other words for a topic that is not there.
+// clients understand no other code for a missing topic.
 #[test]
-fn what_cannot_be_created_is_unknown() {
+fn failed_auto_creation_returns_unknown_topic() {
     let broker = Broker::start(&["default.replication.factor=3"]);
-    assert_eq!(ask(&broker, &["t", "u"]), [3, 3]);
+    assert_eq!(topic_errors(&broker, &["t", "u"]), [3, 3]);
     assert!(all(&broker).is_empty());
 }

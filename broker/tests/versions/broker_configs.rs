@@ -1,4 +1,5 @@
-//! Settings of a broker that a tool writes back as it read them (D-42, D-43).
+//! Tests of dynamic broker settings, including tools that write all settings back unchanged (D-42,
+//! D-43).
 
 use strandline_wire::messages as m;
 
@@ -6,7 +7,7 @@ use crate::client::{Broker, Connection, text};
 
 const BROKER: i8 = 4;
 
-/// All settings that have a value.
+/// Returns all settings that have a value.
 fn describe(broker: &Broker) -> Vec<(String, String)> {
     let resource = m::describe_configs_request::DescribeConfigsResource::default()
         .with_resource_type(BROKER)
@@ -40,7 +41,7 @@ fn set(broker: &Broker, name: &str, value: &str) -> i16 {
     set_for("1", broker, name, value)
 }
 
-/// Without a broker's id it is for all.
+/// Changes a setting of broker `id`, or the cluster default if `id` is empty.
 fn set_for(id: &str, broker: &Broker, name: &str, value: &str) -> i16 {
     use m::incremental_alter_configs_request as r;
     let config = r::AlterableConfig::default()
@@ -55,10 +56,10 @@ fn set_for(id: &str, broker: &Broker, name: &str, value: &str) -> i16 {
     response.responses[0].error_code
 }
 
-// D-42: what was written back and may not be changed is not remembered, and so is in nobody's way when the
-// file says something else.
+// D-42: read-only settings that are written back are not stored, so they cannot conflict with later
+// changes to the file.
 #[test]
-fn what_was_written_back_blocks_no_later_change() {
+fn writing_settings_back_does_not_block_later_changes() {
     let broker = Broker::start(&["num.partitions=3"]);
     let all = describe(&broker);
     assert!(all.contains(&("num.partitions".to_owned(), "3".to_owned())));
@@ -75,9 +76,9 @@ fn what_was_written_back_blocks_no_later_change() {
 
 const INVALID_REQUEST: i16 = 42;
 
-// D-43: what Kafka changes while it runs, with its limits; and all of it is there after a restart.
+// D-43: these settings are dynamic within the same limits as in Kafka, and they survive a restart.
 #[test]
-fn settings_of_threads_and_of_the_cleaner_are_changed_while_the_broker_runs() {
+fn thread_and_cleaner_settings_are_dynamic() {
     let broker = Broker::start(&[]);
     for (name, wrong, right) in [
         ("log.cleaner.threads", "3", "2"),
@@ -95,7 +96,7 @@ fn settings_of_threads_and_of_the_cleaner_are_changed_while_the_broker_runs() {
         assert!(is_set(&broker, name, right), "{name}");
     }
     broker.wait_for_threads("log-cleaner-", 2);
-    // Half of what it is now, and not of what it was.
+    // The lower limit is half of the current value, not of the original one.
     assert_eq!(
         set(&broker, "remote.log.manager.copier.thread.pool.size", "10"),
         0
@@ -111,8 +112,8 @@ fn is_set(broker: &Broker, name: &str, value: &str) -> bool {
     describe(broker).contains(&(name.to_owned(), value.to_owned()))
 }
 
-/// Where clients of a port are told to connect to.
-fn told(port: u16) -> Option<i32> {
+/// Returns the port advertised to clients that connect to `port`.
+fn advertised_port(port: u16) -> Option<i32> {
     let mut connection = Connection::to(port)?;
     let all: m::MetadataResponse = connection.call(1, &m::MetadataRequest::default());
     Some(all.brokers[0].port)
@@ -140,23 +141,23 @@ fn a_listener_is_opened_and_closed_while_the_broker_runs() {
     );
     let map = "listener.security.protocol.map";
     assert_eq!(set(&broker, map, "PLAINTEXT:PLAINTEXT,SECOND:PLAINTEXT"), 0);
-    assert_eq!(told(second), None);
+    assert_eq!(advertised_port(second), None);
     assert_eq!(set(&broker, "listeners", &more), 0);
-    assert_eq!(told(second), Some(i32::from(second)));
-    assert_eq!(told(first), Some(i32::from(first)));
-    // The cluster's settings are judged with those of the broker.
+    assert_eq!(advertised_port(second), Some(i32::from(second)));
+    assert_eq!(advertised_port(first), Some(i32::from(first)));
+    // Cluster defaults are validated together with the broker's own settings.
     assert_eq!(set_for("", &broker, "log.cleaner.backoff.ms", "17000"), 0);
     assert_eq!(set_for("", &broker, "listeners", &more), INVALID_REQUEST);
 
     let broker = broker.kill_and_restart(&settings);
-    assert_eq!(told(second), Some(i32::from(second)));
+    assert_eq!(advertised_port(second), Some(i32::from(second)));
     let only = format!("SECOND://127.0.0.1:{second}");
     assert_eq!(
         set(&broker, "listeners", &only),
         INVALID_REQUEST,
-        "it is advertised"
+        "an advertised listener cannot be removed"
     );
     assert_eq!(set(&broker, "listeners", &listeners("")), 0);
-    assert_eq!(told(second), None);
-    assert_eq!(told(first), Some(i32::from(first)));
+    assert_eq!(advertised_port(second), None);
+    assert_eq!(advertised_port(first), Some(i32::from(first)));
 }

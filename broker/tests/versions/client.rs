@@ -1,4 +1,4 @@
-//! A broker process of a test's own, and a client that speaks any version of any API.
+//! Test helpers: a broker process and a client that can send any version of any API.
 
 use std::io::{ErrorKind, Read, Write};
 use std::net::TcpStream;
@@ -13,7 +13,7 @@ use strandline_wire::messages::{
 use strandline_wire::{Decodable, HeaderVersion, Request, StrBytes};
 use tempfile::TempDir;
 
-/// Nothing in these tests takes longer.
+/// Time limit for any wait in these tests.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(crate) fn text(value: impl Into<String>) -> StrBytes {
@@ -24,7 +24,7 @@ pub(crate) fn topic_name(name: &str) -> TopicName {
     TopicName(text(name))
 }
 
-/// The real binary with a data directory of its own; killed at the end.
+/// A broker process with a temporary data directory. It is killed on drop.
 #[derive(Debug)]
 pub(crate) struct Broker {
     process: Child,
@@ -33,7 +33,7 @@ pub(crate) struct Broker {
 }
 
 impl Broker {
-    /// Starts with these settings, and returns when clients may come.
+    /// Starts a broker with these settings and waits until it accepts clients.
     pub(crate) fn start(settings: &[&str]) -> Self {
         Self::start_in(tempfile::tempdir().unwrap(), settings)
     }
@@ -41,7 +41,7 @@ impl Broker {
     fn start_in(data: TempDir, settings: &[&str]) -> Self {
         let mut command = Command::new(env!("CARGO_BIN_EXE_strandline"));
         command.arg("server");
-        // Those of whoever runs the tests are no settings of this broker.
+        // Do not inherit settings from the environment of the test run.
         let theirs = std::env::vars_os().map(|(name, _)| name);
         for name in theirs.filter(|name| name.as_encoded_bytes().starts_with(b"STRANDLINE_")) {
             command.env_remove(name);
@@ -69,7 +69,7 @@ impl Broker {
         }
     }
 
-    /// As `kill -9`, and a start on the same data.
+    /// Kills the broker with SIGKILL and restarts it on the same data.
     pub(crate) fn kill_and_restart(mut self, settings: &[&str]) -> Self {
         self.process.kill().unwrap();
         self.process.wait().unwrap();
@@ -77,7 +77,7 @@ impl Broker {
         Self::start_in(data, settings)
     }
 
-    /// Memory of the process that is in use now.
+    /// Returns the resident memory of the process.
     pub(crate) fn resident_bytes(&self) -> u64 {
         let status = format!("/proc/{}/status", self.process.id());
         let status = std::fs::read_to_string(status).unwrap();
@@ -86,7 +86,7 @@ impl Broker {
         kib.parse::<u64>().unwrap() << 10
     }
 
-    /// Waits until a file of the data directory has this text in it.
+    /// Waits until a file in the data directory contains `text`.
     pub(crate) fn wait_for_text(&self, file: &str, text: &str) {
         let path = self.data.as_ref().unwrap().path().join(file);
         let deadline = Instant::now() + TIMEOUT;
@@ -97,7 +97,7 @@ impl Broker {
         }
     }
 
-    /// Waits until so many threads have a name that begins like this.
+    /// Waits until exactly `count` threads have a name that starts with `name`.
     pub(crate) fn wait_for_threads(&self, name: &str, count: usize) {
         let tasks = format!("/proc/{}/task", self.process.id());
         let deadline = Instant::now() + TIMEOUT;
@@ -112,7 +112,10 @@ impl Broker {
             .count()
             != count
         {
-            assert!(Instant::now() < deadline, "there are not {count} of {name}");
+            assert!(
+                Instant::now() < deadline,
+                "expected {count} threads named {name}"
+            );
         }
     }
 
@@ -120,7 +123,7 @@ impl Broker {
         Connection::to(self.port).unwrap()
     }
 
-    /// One request on a connection of its own.
+    /// Sends one request on a new connection.
     pub(crate) fn call<Q: Request, A: Decodable + HeaderVersion>(
         &self,
         version: i16,
@@ -129,37 +132,37 @@ impl Broker {
         self.connect().call(version, request)
     }
 
-    /// A request of given bytes; the answer is read in `answer_version` with a header of
-    /// `header_version`.
+    /// Sends a raw request body. Decodes the response with `response_version` and `header_version`.
     pub(crate) fn call_raw<A: Decodable>(
         &self,
         key: i16,
         version: i16,
-        answer_version: i16,
+        response_version: i16,
         header_version: i16,
         body: &[u8],
     ) -> A {
         let mut connection = self.connect();
         connection.send(key, version, 1, body);
-        connection.receive(answer_version, header_version)
+        connection.receive(response_version, header_version)
     }
 
-    /// The first answers are that the coordinator is not there yet, or that it is loading; each
-    /// group has one of its own.
+    /// Waits until this group's coordinator exists and has finished loading. Other groups
+    /// may have other coordinators.
     pub(crate) fn wait_for_coordinator(&self, group: &str) {
         self.wait_for(FindCoordinatorRequest::default().with_key(text(group)));
         let deadline = Instant::now() + TIMEOUT;
         let request = DescribeGroupsRequest::default().with_groups(vec![text(group).into()]);
         while Instant::now() < deadline {
-            let answer: DescribeGroupsResponse = self.call(0, &request);
-            if ![14, 15, 16].contains(&answer.groups[0].error_code) {
+            let response: DescribeGroupsResponse = self.call(0, &request);
+            if ![14, 15, 16].contains(&response.groups[0].error_code) {
                 return;
             }
         }
-        panic!("the coordinator does not come up");
+        panic!("the coordinator did not become ready");
     }
 
-    /// The same for a transactional id; it can be used, too, when this returns.
+    /// Waits until the transactional id has a coordinator and InitProducerId succeeds for a probe
+    /// id.
     pub(crate) fn wait_for_transaction_coordinator(&self, id: &str) {
         let request = FindCoordinatorRequest::default().with_key_type(1);
         self.wait_for(request.with_key(text(id)));
@@ -168,29 +171,29 @@ impl Broker {
             .with_transactional_id(Some(text(format!("probe of {id}")).into()))
             .with_transaction_timeout_ms(1000);
         while Instant::now() < deadline {
-            let answer: InitProducerIdResponse = self.call(1, &request);
-            if answer.error_code == 0 {
+            let response: InitProducerIdResponse = self.call(1, &request);
+            if response.error_code == 0 {
                 return;
             }
-            assert!([14, 15, 16].contains(&answer.error_code), "{answer:?}");
+            assert!([14, 15, 16].contains(&response.error_code), "{response:?}");
         }
-        panic!("the coordinator does not come up");
+        panic!("the coordinator did not become ready");
     }
 
     fn wait_for(&self, request: FindCoordinatorRequest) {
         let deadline = Instant::now() + TIMEOUT;
         while Instant::now() < deadline {
-            let answer: FindCoordinatorResponse = self.call(1, &request);
-            if answer.error_code == 0 {
+            let response: FindCoordinatorResponse = self.call(1, &request);
+            if response.error_code == 0 {
                 return;
             }
-            assert_eq!(answer.error_code, 15);
+            assert_eq!(response.error_code, 15);
         }
         panic!("no coordinator");
     }
 }
 
-/// A request as it goes over the wire, with its length in front.
+/// Builds a length-prefixed request frame.
 pub(crate) fn frame(key: i16, version: i16, header_version: i16, body: &[u8]) -> Bytes {
     let mut frame = BytesMut::new();
     frame.put_i32(0);
@@ -208,18 +211,18 @@ pub(crate) fn frame(key: i16, version: i16, header_version: i16, body: &[u8]) ->
     frame.freeze()
 }
 
-/// Reads the address from what the broker says when it is ready.
+/// Reads the port from the broker's ready line.
 fn port_of(process: &mut Child) -> u16 {
-    let mut said = String::new();
+    let mut line = String::new();
     let mut stdout = process.stdout.take().unwrap();
     let mut byte = [0];
-    while !said.ends_with('\n') {
+    while !line.ends_with('\n') {
         stdout
             .read_exact(&mut byte)
-            .expect("the broker says where it listens");
-        said.push(char::from(byte[0]));
+            .expect("the broker should print its ready line");
+        line.push(char::from(byte[0]));
     }
-    let address = said
+    let address = line
         .split("Kafka on ")
         .nth(1)
         .unwrap()
@@ -231,24 +234,24 @@ fn port_of(process: &mut Child) -> u16 {
 
 impl Drop for Broker {
     fn drop(&mut self) {
-        // It may be gone already.
+        // The process may have exited already.
         let _ = self.process.kill();
         let _ = self.process.wait();
     }
 }
 
-/// One connection.
+/// A client connection to the broker.
 #[derive(Debug)]
 pub(crate) struct Connection {
     socket: TcpStream,
 }
 
 impl Connection {
-    /// `None`: nothing listens there.
+    /// Connects to a local port. Returns `None` if nothing listens there.
     pub(crate) fn to(port: u16) -> Option<Self> {
         let socket = TcpStream::connect(("127.0.0.1", port)).ok()?;
         socket.set_read_timeout(Some(TIMEOUT)).unwrap();
-        // A request is two writes: without this the second waits for the other side's delayed answer.
+        // Without this, a second write would wait for the peer's delayed ACK.
         socket.set_nodelay(true).unwrap();
         Some(Self { socket })
     }
@@ -268,33 +271,33 @@ impl Connection {
         self.send_bytes(&frame(key, version, header_version, body));
     }
 
-    /// Sends bytes as they are, in one write.
+    /// Sends raw bytes in one write.
     pub(crate) fn send_bytes(&mut self, bytes: &[u8]) {
         self.socket.write_all(bytes).unwrap();
     }
 
-    /// Waits until an answer begins, and leaves it there.
+    /// Waits for the first byte of a response without consuming it.
     pub(crate) fn wait_for_bytes(&self) {
         assert_eq!(self.socket.peek(&mut [0]).unwrap(), 1);
     }
 
-    /// Sends until the broker takes no more for a while.
-    pub(crate) fn send_what_is_taken(&mut self, bytes: &[u8]) {
+    /// Sends bytes until all are written or the broker stops reading.
+    pub(crate) fn send_until_blocked(&mut self, bytes: &[u8]) {
         let a_while = Duration::from_millis(100);
         self.socket.set_write_timeout(Some(a_while)).unwrap();
-        // Errors: this was it.
+        // A timeout is expected here.
         let _ = self.socket.write_all(bytes);
     }
 
-    /// Whether there is somebody to send a byte to; it need not be read.
-    pub(crate) fn takes_a_byte(&mut self) -> bool {
+    /// Returns whether the connection is still open, by trying to send one byte.
+    pub(crate) fn is_open(&mut self) -> bool {
         self.socket.set_nonblocking(true).unwrap();
         let written = self.socket.write(&[0]);
         self.socket.set_nonblocking(false).unwrap();
         written.map_or_else(|e| e.kind() == ErrorKind::WouldBlock, |n| n == 1)
     }
 
-    /// What comes until the broker closes.
+    /// Reads until the broker closes the connection.
     pub(crate) fn rest(mut self) -> Vec<u8> {
         let mut rest = Vec::new();
         self.socket.read_to_end(&mut rest).unwrap();
@@ -311,8 +314,8 @@ impl Connection {
         if header_version >= 1 {
             assert_eq!(frame.split_to(1)[..], [0]);
         }
-        let answer = A::decode(&mut frame, version).unwrap();
+        let response = A::decode(&mut frame, version).unwrap();
         assert!(frame.is_empty(), "{} bytes left over", frame.len());
-        answer
+        response
     }
 }

@@ -1,4 +1,4 @@
-//! Groups of one member, their offsets and their end, in every version.
+//! Tests every version of the group and offset APIs with single-member groups.
 
 use bytes::Bytes;
 use strandline_wire::StrBytes;
@@ -132,14 +132,15 @@ fn groups() {
     }
 }
 
-/// A whole life of a group with one member, in the versions that go with a version of JoinGroup.
+/// Joins, syncs and leaves a single-member group, with API versions that match the JoinGroup
+/// `version`.
 fn one_member_group(broker: &Broker, version: i16, group: &str) {
     let member = only_member(broker, version, group);
     let leave_version = version.min(5);
     let mut leave = m::LeaveGroupRequest::default().with_group_id(text(group).into());
     if leave_version >= 3 {
-        let who = m::leave_group_request::MemberIdentity::default().with_member_id(member);
-        leave.members = vec![who];
+        let identity = m::leave_group_request::MemberIdentity::default().with_member_id(member);
+        leave.members = vec![identity];
     } else {
         leave.member_id = member;
     }
@@ -148,7 +149,7 @@ fn one_member_group(broker: &Broker, version: i16, group: &str) {
     assert!(left.members.iter().all(|m| m.error_code == 0));
 }
 
-/// Makes a group stable; gives the id of its member.
+/// Creates a stable single-member group and returns the member id.
 pub(crate) fn only_member(broker: &Broker, version: i16, group: &str) -> StrBytes {
     let join = |member: &str| {
         let protocol = m::join_group_request::JoinGroupRequestProtocol::default()

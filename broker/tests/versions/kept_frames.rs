@@ -1,4 +1,4 @@
-//! What stays of a frame of which little is kept.
+//! Tests that a small batch does not keep a large request frame in memory.
 
 use bytes::{Bytes, BytesMut};
 use strandline_records::{BatchBuilder, Compression};
@@ -12,9 +12,9 @@ use crate::create_topic;
 const FRAMES: usize = 40;
 const JUNK_BYTES: usize = 10 << 20;
 
-// The tail of the log keeps the batches, and the batches what they arrived in.
+// The log's tail holds batches, and a batch normally references its request frame.
 #[test]
-fn a_batch_keeps_no_frame_of_many_times_its_size() {
+fn small_batch_does_not_retain_a_large_frame() {
     let broker = Broker::start(&["strandline.tail.memory.bytes=67108864"]);
     create_topic(&broker, 5, "t", 1);
     let mut builder = BatchBuilder::new(Compression::None, TimestampType::CreateTime, 0);
@@ -26,10 +26,10 @@ fn a_batch_keeps_no_frame_of_many_times_its_size() {
             .with_records(Some(records))
     };
     let good = partition(0, builder.build().unwrap().to_bytes());
-    let nobodys = partition(7, Bytes::from(vec![0; JUNK_BYTES]));
+    let unknown = partition(7, Bytes::from(vec![0; JUNK_BYTES]));
     let topic = m::produce_request::TopicProduceData::default()
         .with_name(topic_name("t"))
-        .with_partition_data(vec![good, nobodys]);
+        .with_partition_data(vec![good, unknown]);
     let request = m::ProduceRequest::default()
         .with_acks(1)
         .with_timeout_ms(5000)

@@ -1,5 +1,5 @@
-//! Every API in every version that is served, against the real binary: the response must decode to
-//! its last byte and say what it should.
+//! Tests every supported version of every API against the real binary. Each response must decode
+//! completely and have the expected content.
 
 #![allow(clippy::disallowed_methods, reason = "tests may use the real time")]
 #![allow(
@@ -10,10 +10,10 @@
 
 mod authorized_operations;
 mod auto_creation;
+mod bad_frames;
 mod broker_configs;
 mod client;
-mod endings;
-mod group_answers;
+mod group_errors;
 mod groups;
 mod kept_frames;
 mod many_groups;
@@ -159,18 +159,19 @@ fn api_versions() {
             (0, served_apis().len())
         );
         if version >= 3 {
-            // what Java and franz-go choose their protocol by (5.9).
+            // the Java client and franz-go choose their transaction protocol by this feature
+            // (5.9).
             let finalized = response.finalized_features.iter();
             let finalized: Vec<_> = finalized
                 .map(|f| (f.name.as_str(), f.min_version_level, f.max_version_level))
                 .collect();
             assert_eq!(finalized, [("transaction.version", 2, 2)]);
             assert!(response.finalized_features_epoch >= 0);
-            // The one with a minimum of 0 is told to those who can take it.
+            // A range that starts at 0 is only sent to clients that accept it.
             assert_eq!(response.supported_features.len(), usize::from(version >= 4));
         }
     }
-    // an unknown version is answered in version 0, with a list.
+    // an unknown version gets a version 0 response with the list of APIs.
     let response: m::ApiVersionsResponse = broker.call_raw(18, 127, 0, 0, &[]);
     assert_eq!(response.error_code, 35);
     assert!(
@@ -179,7 +180,7 @@ fn api_versions() {
             .iter()
             .any(|k| k.api_key == 18 && k.max_version == 4)
     );
-    // W-11: a bad name is an error on a connection that stays open.
+    // W-11: an invalid name returns an error but leaves the connection open.
     let mut connection = broker.connect();
     let bad = m::ApiVersionsRequest::default()
         .with_client_software_name(text("a b"))
@@ -230,11 +231,12 @@ fn topics_and_metadata() {
         let all: m::MetadataResponse = broker.call(
             version,
             &m::MetadataRequest::default().with_topics(
-                // all topics are an empty list in version 0, null later.
+                // version 0 requests all topics with an empty list, later versions with null.
                 if version == 0 { Some(vec![]) } else { None },
             ),
         );
-        // "missing" exists once a version below 4, which always may, has asked for it.
+        // The first iteration creates "missing", because versions below 4 always allow automatic
+        // creation.
         let topics = if version == 0 { 6 } else { 7 };
         assert_eq!(
             (all.brokers.len(), all.topics.len()),
@@ -249,7 +251,7 @@ fn topics_and_metadata() {
             .with_topics(Some(vec![missing]))
             .with_allow_auto_topic_creation(version < 4);
         let response: m::MetadataResponse = broker.call(version, &request);
-        // created by the first who may, and known to the others.
+        // the first request that allows it creates the topic, and later requests find it.
         assert!(
             matches!(response.topics[0].error_code, 0 | 3 | 5),
             "{version}"
@@ -353,7 +355,7 @@ fn produce_fetch_and_offsets() {
         assert_eq!(records, Some(Bytes::new()), "F-11");
     }
     for version in versions("ListOffsets") {
-        let asked = |timestamp| {
+        let list_offset = |timestamp| {
             let partition = m::list_offsets_request::ListOffsetsPartition::default()
                 .with_partition_index(0)
                 .with_current_leader_epoch(-1)
@@ -368,12 +370,12 @@ fn produce_fetch_and_offsets() {
             let p = &response.topics[0].partitions[0];
             (p.error_code, p.offset, p.timestamp)
         };
-        assert_eq!(asked(-1), (0, end, -1));
-        assert_eq!(asked(-2), (0, 0, -1));
+        assert_eq!(list_offset(-1), (0, end, -1));
+        assert_eq!(list_offset(-2), (0, 0, -1));
         let unsupported = (35, -1, -1); // O-1
         let last_ms = 1_000_000 + end - 1;
         assert_eq!(
-            asked(-3),
+            list_offset(-3),
             if version >= 7 {
                 (0, end - 1, last_ms)
             } else {
@@ -381,7 +383,7 @@ fn produce_fetch_and_offsets() {
             }
         );
         assert_eq!(
-            asked(-4),
+            list_offset(-4),
             if version >= 8 {
                 (0, 0, -1)
             } else {
@@ -389,15 +391,15 @@ fn produce_fetch_and_offsets() {
             }
         );
         assert_eq!(
-            asked(-5),
+            list_offset(-5),
             if version >= 9 {
                 (0, -1, -1)
             } else {
                 unsupported
             }
         );
-        assert_eq!(asked(1_000_004), (0, 4, 1_000_004)); // O-5
-        assert_eq!(asked(i64::MAX), (0, -1, -1));
+        assert_eq!(list_offset(1_000_004), (0, 4, 1_000_004)); // O-5
+        assert_eq!(list_offset(i64::MAX), (0, -1, -1));
     }
     for version in versions("OffsetForLeaderEpoch") {
         let partition = m::offset_for_leader_epoch_request::OffsetForLeaderPartition::default()
@@ -448,9 +450,9 @@ fn produce_fetch_and_offsets() {
     }
 }
 
-// nothing of a deleted topic may meet a new one of its name, not even after a crash.
+// a deleted topic's state must not affect a new topic with the same name, even after a crash.
 #[test]
-fn a_topic_of_an_old_name_keeps_its_records_over_a_crash() {
+fn recreated_topic_keeps_its_records_after_a_crash() {
     let broker = Broker::start(&["replica.high.watermark.checkpoint.interval.ms=50"]);
     create_topic(&broker, 5, "t", 1);
     for _ in 0..10 {
@@ -468,7 +470,7 @@ fn a_topic_of_an_old_name_keeps_its_records_over_a_crash() {
     let deleted: m::DeleteRecordsResponse = broker.call(2, &request);
     assert_eq!(deleted.topics[0].partitions[0].low_watermark, 900);
     broker.wait_for_text("log/log-start-offset-checkpoint", "t 0 900");
-    // From here on no checkpoint comes by itself.
+    // Restart with the default interval, so that no periodic checkpoint interferes.
     let broker = broker.kill_and_restart(&[]);
     let request = m::DeleteTopicsRequest::default()
         .with_topic_names(vec![topic_name("t")])
@@ -485,9 +487,9 @@ fn a_topic_of_an_old_name_keeps_its_records_over_a_crash() {
     assert_eq!(partition.log_start_offset, 0);
 }
 
-// F-23: a reader that is ahead on another branch learns where it left ours.
+// F-23: a reader with a longer, diverged log is sent the offset at which it diverged.
 #[test]
-fn divergence_is_told_before_out_of_range() {
+fn divergence_takes_precedence_over_out_of_range() {
     let broker = Broker::start(&[]);
     create_topic(&broker, 5, "t", 1);
     produce(&broker, 7, "t", batch(Compression::None, 10, 1_000_000));
@@ -569,7 +571,7 @@ fn configs_and_cluster() {
         assert_eq!(value_of("retention.ms"), (Some("123456".to_owned()), 1));
         assert_eq!(alter("retention.ms", 1, ""), 0);
         assert_eq!(value_of("retention.ms").1, 5);
-        // D-43 and PEERS 2.14: nothing is swallowed.
+        // D-43 and PEERS 2.14: invalid settings are rejected, not ignored.
         assert_eq!(alter("foo", 0, "bar"), 40);
         assert_eq!(alter("cleanup.policy", 0, "banana"), 40);
         assert_eq!(alter("retention.ms", 2, "1"), 40); // D-41

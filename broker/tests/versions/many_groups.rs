@@ -1,4 +1,4 @@
-//! Requests that name as many groups as a cluster has, and more than any has (W-4).
+//! Tests of requests that list very many groups (W-4).
 
 use bytes::BytesMut;
 use strandline_wire::messages as m;
@@ -10,7 +10,7 @@ fn names(count: usize) -> Vec<StrBytes> {
     (0..count).map(|at| text(format!("group-{at}"))).collect()
 }
 
-// A-29, G-80: a tool asks for all groups at once, and each is answered once.
+// A-29, G-80: a tool requests all groups at once and gets one result for each.
 #[test]
 fn thousands_of_groups_are_found_and_described() {
     let broker = Broker::start(&["offsets.topic.num.partitions=1"]);
@@ -34,9 +34,9 @@ fn thousands_of_groups_are_found_and_described() {
     }
 }
 
-// W-4: nobody gets an answer that is out of proportion.
+// W-4: a small request must not cause a huge response.
 #[test]
-fn more_groups_than_bytes_are_refused() {
+fn request_with_too_many_groups_for_its_size_is_rejected() {
     let broker = Broker::start(&["offsets.topic.num.partitions=1"]);
     broker.wait_for_coordinator("group-0");
     let keys = vec![text("g"); 200_000];

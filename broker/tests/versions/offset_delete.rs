@@ -1,4 +1,4 @@
-//! What OffsetDelete answers for each partition that it names (G-59).
+//! Tests of the per-partition results of OffsetDelete (G-59).
 
 use strandline_wire::messages as m;
 
@@ -6,7 +6,7 @@ use crate::client::{Broker, text, topic_name};
 use crate::create_topic;
 use crate::groups::only_member;
 
-/// The code of the group, and what each partition is answered.
+/// Sends OffsetDelete and returns the error codes of the group and of each partition.
 fn delete(
     broker: &Broker,
     group: &str,
@@ -48,9 +48,9 @@ fn commit(broker: &Broker, group: &str, topic: &str) {
     assert_eq!(response.topics[0].partitions[0].error_code, 0);
 }
 
-// G-59: what does not exist is told so, whatever the group is; what the group is comes first.
+// G-59: unknown partitions are reported in any group state, but a group error takes precedence.
 #[test]
-fn what_does_not_exist_is_unknown() {
+fn missing_partitions_return_unknown_topic_or_partition() {
     let broker = Broker::start(&["group.initial.rebalance.delay.ms=0"]);
     create_topic(&broker, 5, "t", 2);
     let asked: [(&str, &[i32]); 3] = [("t", &[0, 99]), ("foobar", &[0]), ("t", &[1])];
@@ -73,7 +73,7 @@ fn what_does_not_exist_is_unknown() {
     commit(&broker, "simple", "t");
     assert_eq!(delete(&broker, "simple", &asked), (0, answer(0)));
 
-    // A member whose subscription nobody understands may need every topic there is.
+    // A member with an unparsable subscription counts as subscribed to every topic.
     broker.wait_for_coordinator("stable");
     only_member(&broker, 5, "stable");
     assert_eq!(delete(&broker, "stable", &asked), (0, answer(86)));

@@ -1,4 +1,4 @@
-//! What a node that is a cluster by itself says about its metadata quorum.
+//! Tests of the quorum APIs on a standalone node.
 
 use strandline_wire::ErrorCode;
 use strandline_wire::messages as m;
@@ -7,7 +7,8 @@ use uuid::Uuid;
 use crate::client::{Broker, text, topic_name};
 use crate::versions;
 
-/// The quorum as DescribeQuorum shows it, and the error of a partition that is not the quorum's.
+/// Sends DescribeQuorum. Returns the quorum's state and the error code for a partition that does
+/// not exist.
 fn describe(
     broker: &Broker,
     version: i16,
@@ -31,7 +32,7 @@ fn describe(
 }
 
 #[test]
-fn a_node_alone_leads_its_quorum() {
+fn standalone_node_leads_its_quorum() {
     let broker = Broker::start(&["node.id=4"]);
     for version in versions("DescribeQuorum") {
         let (quorum, other) = describe(&broker, version);

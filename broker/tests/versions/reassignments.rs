@@ -1,4 +1,4 @@
-//! What a single broker answers to requests that move replicas.
+//! Tests of the reassignment APIs on a single broker.
 
 use strandline_wire::messages as m;
 use strandline_wire::messages::alter_partition_reassignments_request::{
@@ -9,7 +9,7 @@ use crate::client::{Broker, topic_name};
 use crate::versions;
 
 #[test]
-fn wrong_reassignments_get_kafkas_codes() {
+fn invalid_reassignments_return_the_same_codes_as_kafka() {
     let broker = Broker::start(&["node.id=1"]);
     let topic = m::create_topics_request::CreatableTopic::default()
         .with_name(topic_name("t"))

@@ -1,4 +1,5 @@
-//! Clients that stand still with requests half sent and responses half taken (`queued.max.request.bytes`).
+//! Tests that clients which stall while sending or receiving stay within
+//! `queued.max.request.bytes`.
 
 use std::time::{Duration, Instant};
 
@@ -12,7 +13,7 @@ use crate::client::{Broker, Connection, frame, topic_name};
 use crate::{create_topic, fetch_request, produce};
 
 const MIB: usize = 1 << 20;
-/// The broker's memory besides requests and responses, generously.
+/// A generous allowance for the broker's memory other than requests and responses.
 const OTHER_MEMORY: usize = 150 * MIB;
 
 fn batch(value_bytes: usize) -> Bytes {
@@ -23,7 +24,7 @@ fn batch(value_bytes: usize) -> Bytes {
 }
 
 #[test]
-fn unfinished_requests_share_the_memory_and_give_it_to_those_who_go_on() {
+fn stalled_requests_use_bounded_memory_and_do_not_block_others() {
     let broker = Broker::start(&[
         "queued.max.request.bytes=67108864",
         "socket.request.max.bytes=33554432",
@@ -35,7 +36,7 @@ fn unfinished_requests_share_the_memory_and_give_it_to_those_who_go_on() {
     let stalled: Vec<Connection> = (0..20)
         .map(|_| {
             let mut connection = broker.connect();
-            connection.send_what_is_taken(&begun);
+            connection.send_until_blocked(&begun);
             connection
         })
         .collect();
@@ -45,7 +46,7 @@ fn unfinished_requests_share_the_memory_and_give_it_to_those_who_go_on() {
         "{resident} bytes"
     );
 
-    // Usual ones do not wait for them.
+    // Normal requests do not wait for the stalled ones.
     let began = Instant::now();
     assert_eq!(produce(&broker, 9, "t", batch(1000)), (0, 0));
     assert_eq!(produce(&broker, 9, "t", batch(MIB - 1000)), (0, 1));
@@ -54,7 +55,7 @@ fn unfinished_requests_share_the_memory_and_give_it_to_those_who_go_on() {
 }
 
 #[test]
-fn clients_that_stand_still_lose_their_memory_to_one_that_needs_it() {
+fn stalled_clients_are_disconnected_when_memory_is_needed() {
     let broker = Broker::start(&[
         "queued.max.request.bytes=8388608",
         "socket.request.max.bytes=4194304",
@@ -67,16 +68,20 @@ fn clients_that_stand_still_lose_their_memory_to_one_that_needs_it() {
     for connection in &mut stalled {
         connection.send_bytes(&begun);
     }
-    // The first ones may come before all of them have their memory.
+    // Repeat, because the first requests may arrive before all stalled clients have reserved their
+    // memory.
     let deadline = Instant::now() + Duration::from_secs(30);
-    while stalled.iter_mut().all(Connection::takes_a_byte) {
+    while stalled.iter_mut().all(Connection::is_open) {
         assert_eq!(produce(&broker, 9, "t", batch(MIB - 1000)).0, 0);
-        assert!(Instant::now() < deadline, "all of them are connected");
+        assert!(
+            Instant::now() < deadline,
+            "no stalled client was disconnected"
+        );
     }
 }
 
 #[test]
-fn readers_that_take_nothing_of_cold_data_share_the_memory() {
+fn stalled_readers_of_cold_data_use_bounded_memory() {
     let broker = Broker::start(&[
         "queued.max.request.bytes=67108864",
         "socket.request.max.bytes=33554432",
@@ -103,12 +108,12 @@ fn readers_that_take_nothing_of_cold_data_share_the_memory() {
         .map(|_| {
             let mut connection = broker.connect();
             connection.send_bytes(&request);
-            // Otherwise the broker fetches once for all of them.
+            // Wait, or the broker would share one remote read among all clients.
             connection.wait_for_bytes();
             connection
         })
         .collect();
-    // One that reads gets its data, and the others are in nobody's way.
+    // The stalled clients must not block a client that reads its responses.
     let mut reader = broker.connect();
     let deadline = Instant::now() + Duration::from_secs(30);
     let resident = broker.resident_bytes();
@@ -118,8 +123,8 @@ fn readers_that_take_nothing_of_cold_data_share_the_memory() {
     );
     loop {
         reader.send_bytes(&request);
-        let answer: m::FetchResponse = reader.receive(12, 1);
-        let records = answer.responses[0].partitions[0].records.as_ref();
+        let response: m::FetchResponse = reader.receive(12, 1);
+        let records = response.responses[0].partitions[0].records.as_ref();
         if records.is_some_and(|records| records.len() > 15 * MIB) {
             break;
         }
@@ -128,7 +133,7 @@ fn readers_that_take_nothing_of_cold_data_share_the_memory() {
     drop(stalled);
 }
 
-/// Waits until the local log begins at `offset` or behind it.
+/// Waits until the local log start offset is at least `offset`.
 fn wait_until_cold(broker: &Broker, topic: &str, offset: i64) {
     use m::list_offsets_request as r;
     const EARLIEST_LOCAL: i64 = -4;
@@ -141,11 +146,14 @@ fn wait_until_cold(broker: &Broker, topic: &str, offset: i64) {
         .with_topics(vec![topic]);
     let deadline = Instant::now() + Duration::from_secs(30);
     loop {
-        let answer: m::ListOffsetsResponse = broker.call(8, &request);
-        if answer.topics[0].partitions[0].offset >= offset {
+        let response: m::ListOffsetsResponse = broker.call(8, &request);
+        if response.topics[0].partitions[0].offset >= offset {
             return;
         }
-        assert!(Instant::now() < deadline, "it stays local: {answer:?}");
+        assert!(
+            Instant::now() < deadline,
+            "the records are still local: {response:?}"
+        );
         std::thread::yield_now();
     }
 }

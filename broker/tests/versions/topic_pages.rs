@@ -1,11 +1,11 @@
-//! The pages of DescribeTopicPartitions (9.6).
+//! Tests of pagination in DescribeTopicPartitions (9.6).
 
 use strandline_wire::messages as m;
 
 use crate::client::{Broker, topic_name};
 use crate::create_topic;
 
-/// The code and the partitions of each topic of a page that begins at a cursor.
+/// Requests the page at `cursor` and returns each topic's name, error code and partitions.
 fn page(broker: &Broker, topics: &[&str], cursor: (&str, i32)) -> Vec<(String, i16, Vec<i32>)> {
     use m::describe_topic_partitions_request as r;
     let topics = topics
@@ -27,9 +27,9 @@ fn page(broker: &Broker, topics: &[&str], cursor: (&str, i32)) -> Vec<(String, i
     topics.collect()
 }
 
-// As in Kafka a cursor points into what is asked for, and to a partition that may be.
+// As in Kafka, a cursor needs a requested topic and a non-negative partition.
 #[test]
-fn a_cursor_points_into_the_list() {
+fn cursor_must_point_to_a_requested_topic() {
     let broker = Broker::start(&[]);
     create_topic(&broker, 5, "a", 2);
     create_topic(&broker, 5, "c", 2);
@@ -37,7 +37,8 @@ fn a_cursor_points_into_the_list() {
     let from_a = [topic("a", 0, &[1]), topic("c", 0, &[0, 1])];
     assert_eq!(page(&broker, &["c", "a"], ("a", 1)), from_a);
     assert_eq!(page(&broker, &[], ("a", 1)), from_a);
-    // Of all topics the one of the cursor may be gone; of some it is told to be.
+    // A missing cursor topic is skipped if all topics are requested. If it is requested by name, it
+    // gets an error.
     assert_eq!(page(&broker, &[], ("b", 1)), from_a[1..]);
     let gone = [topic("b", 3, &[]), topic("c", 0, &[0, 1])];
     assert_eq!(page(&broker, &["a", "b", "c"], ("b", 1)), gone);

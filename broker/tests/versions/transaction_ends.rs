@@ -1,5 +1,5 @@
-//! What may come between a transaction and its end: a topic that vanishes, markers of others, sequence
-//! numbers at their edges.
+//! Tests of transactions with deleted topics or externally written markers, and of sequence number
+//! edge cases.
 
 use bytes::Bytes;
 use strandline_records::{BatchBuilder, Compression};
@@ -8,11 +8,11 @@ use strandline_wire::messages as m;
 
 use crate::client::{Broker, topic_name};
 use crate::transactions::{
-    Pid, add, end, patiently, produce_as, producer, transactional, transactional_id,
+    Pid, add, end, produce_as, producer, transactional, transactional_id, with_retry,
 };
 use crate::{create_topic, fetch, produce};
 
-/// The records of these tests are old; a broker that forgets none of them.
+/// Disables retention, because the test records have old timestamps.
 const SETTINGS: [&str; 1] = ["log.retention.ms=-1"];
 
 fn start(id: &str) -> Broker {
@@ -46,8 +46,14 @@ fn last_stable(broker: &Broker, name: &str) -> (i64, i64) {
     (partition.last_stable_offset, partition.high_watermark)
 }
 
-/// The codes of an operator's markers for partition 0 of these topics.
-fn mark(broker: &Broker, pid: Pid, coordinator_epoch: i32, topics: &[&str]) -> Vec<i16> {
+/// Writes abort markers to partition 0 of each topic as an operator would, and returns the error
+/// codes.
+fn write_abort_markers(
+    broker: &Broker,
+    pid: Pid,
+    coordinator_epoch: i32,
+    topics: &[&str],
+) -> Vec<i16> {
     let topics = topics.iter().map(|name| {
         m::write_txn_markers_request::WritableTxnMarkerTopic::default()
             .with_name(topic_name(name))
@@ -65,9 +71,9 @@ fn mark(broker: &Broker, pid: Pid, coordinator_epoch: i32, topics: &[&str]) -> V
     topics.map(|t| t.partitions[0].error_code).collect()
 }
 
-// T-40: in both generations, and whether it comes to its end by the client or by a fence
+// T-40: covers commit, abort and fencing in both generations.
 #[test]
-fn a_topic_that_vanishes_holds_no_end_up() {
+fn deleted_topic_does_not_block_transaction_completion() {
     let broker = start("a");
     for version in [3, 5] {
         for way in ["commit", "abort", "fence"] {
@@ -89,21 +95,21 @@ fn a_topic_that_vanishes_holds_no_end_up() {
                 let ended = end(&broker, version, &id, pid, way == "commit");
                 assert_eq!(ended.0, 0, "{id}");
             }
-            let next = producer_patiently(&broker, &id);
+            let next = producer_with_retry(&broker, &id);
             assert!(next.1 > pid.1);
             assert_eq!(state_of(&broker, &id), "Empty");
             assert_eq!(last_stable(&broker, &id), (2, 2), "{id}");
-            // One of the same name is another topic, and is not concerned.
+            // A new topic with the same name is not affected.
             create_topic(&broker, 5, &gone, 1);
             assert_eq!(last_stable(&broker, &gone), (0, 0));
         }
     }
 }
 
-/// InitProducerId until the last transaction is ended.
-fn producer_patiently(broker: &Broker, id: &str) -> Pid {
+/// Retries InitProducerId until the previous transaction is complete.
+fn producer_with_retry(broker: &Broker, id: &str) -> Pid {
     let mut pid = (-1, -1);
-    let code = patiently(|| {
+    let code = with_retry(|| {
         let (code, given) = crate::transactions::init(broker, 1, id, (-1, -1));
         pid = given;
         code
@@ -112,9 +118,9 @@ fn producer_patiently(broker: &Broker, id: &str) -> Pid {
     pid
 }
 
-// T-40: whoever wrote there with a newer epoch has ended it there
+// T-40: a write with a newer epoch has already ended the transaction on that partition.
 #[test]
-fn a_marker_that_comes_too_late_completes_the_transaction() {
+fn transaction_completes_although_its_marker_has_a_stale_epoch() {
     let broker = start("a");
     create_topic(&broker, 5, "u", 1);
     let pid = producer(&broker, "late");
@@ -123,20 +129,28 @@ fn a_marker_that_comes_too_late_completes_the_transaction() {
         let sent = produce_as(&broker, 9, Some("late"), name, transactional(pid, 0, "x"));
         assert_eq!(sent, (0, 0));
     }
-    assert_eq!(mark(&broker, (pid.0, pid.1 + 1), 0, &["t"]), [0]);
+    assert_eq!(
+        write_abort_markers(&broker, (pid.0, pid.1 + 1), 0, &["t"]),
+        [0]
+    );
     assert_eq!(end(&broker, 3, "late", pid, true).0, 0);
-    let again = patiently(|| end(&broker, 3, "late", pid, true).0);
+    let again = with_retry(|| end(&broker, 3, "late", pid, true).0);
     assert_eq!(
         (again, state_of(&broker, "late").as_str()),
         (0, "CompleteCommit")
     );
-    assert_eq!(last_stable(&broker, "t"), (2, 2), "one marker, the other's");
+    assert_eq!(
+        last_stable(&broker, "t"),
+        (2, 2),
+        "only the operator's marker"
+    );
     assert_eq!(last_stable(&broker, "u"), (2, 2));
 }
 
-// T-40: a coordinator that is deposed writes nothing there, and leaves the end to its successor
+// T-40: a fenced coordinator writes no marker to that partition, and leaves the transaction to its
+// successor.
 #[test]
-fn a_deposed_coordinator_leaves_the_transaction_prepared() {
+fn fenced_coordinator_leaves_the_transaction_prepared() {
     const NEWER: i32 = 1000;
     let broker = start("a");
     create_topic(&broker, 5, "u", 1);
@@ -151,8 +165,8 @@ fn a_deposed_coordinator_leaves_the_transaction_prepared() {
         let sent = produce_as(&broker, 9, Some("deposed"), name, records);
         assert_eq!(sent, (0, 0));
     }
-    assert_eq!(mark(&broker, pid, NEWER, &["t"]), [0]);
-    assert_eq!(mark(&broker, pid, NEWER - 1, &["t"]), [52]);
+    assert_eq!(write_abort_markers(&broker, pid, NEWER, &["t"]), [0]);
+    assert_eq!(write_abort_markers(&broker, pid, NEWER - 1, &["t"]), [52]);
     assert_eq!(end(&broker, 3, "deposed", pid, true).0, 0);
     // The marker of the other partition shows that both were tried.
     while last_stable(&broker, "u") != (2, 2) {
@@ -164,16 +178,16 @@ fn a_deposed_coordinator_leaves_the_transaction_prepared() {
     }
     assert_eq!(state_of(&broker, "deposed"), "PrepareCommit");
     assert_eq!(last_stable(&broker, "t"), (2, 2));
-    // Others are not concerned.
+    // Other transactions are not affected.
     assert_eq!(add(&broker, 0, "other", other, &[("t", 0)]), [0]);
     let sent = produce_as(&broker, 9, Some("other"), "t", transactional(other, 0, "y"));
     assert_eq!(sent, (0, 2));
     assert_eq!(end(&broker, 3, "other", other, true).0, 0);
-    assert_eq!(patiently(|| end(&broker, 3, "other", other, true).0), 0);
+    assert_eq!(with_retry(|| end(&broker, 3, "other", other, true).0), 0);
     assert_eq!(last_stable(&broker, "t"), (4, 4));
 }
 
-fn numbered(pid: Pid, sequence: i32, count: usize) -> Bytes {
+fn idempotent_batch(pid: Pid, sequence: i32, count: usize) -> Bytes {
     let mut builder = BatchBuilder::new(Compression::None, TimestampType::CreateTime, 0)
         .with_producer(pid.0, pid.1, sequence);
     for _ in 0..count {
@@ -182,9 +196,9 @@ fn numbered(pid: Pid, sequence: i32, count: usize) -> Bytes {
     builder.build().unwrap().to_bytes()
 }
 
-// P-50, P-51, P-53, P-54, P-60: before and after kill -9, of which only the last batch is known then
+// P-50, P-51, P-53, P-54, P-60. After `kill -9`, only the last batch is still known.
 #[test]
-fn sequences_wrap_and_what_is_older_than_five_batches_is_refused() {
+fn sequences_wrap_and_duplicates_older_than_five_batches_are_rejected() {
     let broker = Broker::start(&SETTINGS);
     create_topic(&broker, 5, "t", 1);
     let response: m::InitProducerIdResponse = broker.call(
@@ -192,7 +206,9 @@ fn sequences_wrap_and_what_is_older_than_five_batches_is_refused() {
         &m::InitProducerIdRequest::default().with_transactional_id(None),
     );
     let pid = (response.producer_id.0, response.producer_epoch);
-    let send = |broker: &Broker, pid, sequence| produce(broker, 9, "t", numbered(pid, sequence, 3));
+    let send = |broker: &Broker, pid, sequence| {
+        produce(broker, 9, "t", idempotent_batch(pid, sequence, 3))
+    };
     // i32::MAX - 1, i32::MAX, 0
     let first = i32::MAX - 1;
     assert_eq!(send(&broker, pid, first), (0, 0), "P-55");

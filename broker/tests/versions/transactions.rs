@@ -1,4 +1,4 @@
-//! Every version of the APIs about transactions.
+//! Tests every version of the transaction APIs.
 
 use std::time::{Duration, Instant};
 
@@ -106,8 +106,9 @@ pub(crate) fn end(
     (response.error_code, next)
 }
 
-/// Until it is no longer CONCURRENT_TRANSACTIONS: the markers of the last end are being written.
-pub(crate) fn patiently(mut attempt: impl FnMut() -> i16) -> i16 {
+/// Retries on CONCURRENT_TRANSACTIONS, which means that the previous transaction's markers are
+/// still being written.
+pub(crate) fn with_retry(mut attempt: impl FnMut() -> i16) -> i16 {
     let begun = Instant::now();
     while begun.elapsed() < Duration::from_secs(20) {
         match attempt() {
@@ -203,7 +204,7 @@ fn transaction_coordinators_are_found() {
     let broker = start("a");
     for version in versions("FindCoordinator") {
         if version == 0 {
-            continue; // knows groups only
+            continue; // version 0 only supports groups
         }
         let request = m::FindCoordinatorRequest::default().with_key_type(1);
         if version < 4 {
@@ -227,7 +228,7 @@ fn add_partitions_to_txn() {
     for version in versions("AddPartitionsToTxn") {
         let id = format!("add-{version}");
         let pid = producer(&broker, &id);
-        // T-10: all or none.
+        // T-10: either all partitions are added or none.
         let codes = add(&broker, version, &id, pid, &[("t", 0), ("?", 0), ("t", 9)]);
         assert_eq!(codes, [55, 3, 3], "{version}");
         assert_eq!(
@@ -306,7 +307,7 @@ fn offsets_in_a_transaction() {
             partitions.map(|p| p.error_code).collect::<Vec<_>>()
         };
         if version < 5 {
-            // P-70: nobody has added the group's offsets to a transaction.
+            // P-70: the group's offsets have not been added to the transaction.
             let expected = if version >= 4 { 120 } else { 48 };
             assert_eq!(commit(pid, 7, -1), [expected, 3], "{version}");
             let request = m::AddOffsetsToTxnRequest::default()
@@ -375,10 +376,10 @@ fn end_txn_and_committed_reads() {
             if version >= 5 {
                 assert_eq!(next, unset);
             }
-            // A retry has the same answer, when the markers are there.
-            let again = patiently(|| end(&broker, version, &id, pid, committed).0);
+            // Once the markers are written, a retry gets the same response.
+            let again = with_retry(|| end(&broker, version, &id, pid, committed).0);
             assert_eq!(again, 0, "{version}");
-            let other = patiently(|| end(&broker, version, &id, pid, !committed).0);
+            let other = with_retry(|| end(&broker, version, &id, pid, !committed).0);
             assert_eq!(other, 48, "{version}");
             if !committed {
                 expected_aborted.push((pid.0, at));
@@ -401,7 +402,7 @@ fn end_txn_and_committed_reads() {
         let aborted: Vec<_> = aborted.map(|a| (a.producer_id.0, a.first_offset)).collect();
         assert_eq!(aborted, expected_aborted, "{version}");
     }
-    // F-31, F-34: what ended before the offset is not listed.
+    // F-31, F-34: transactions that ended before the fetch offset are not listed.
     let response = fetch(&broker, 11, "t", expected_aborted[1].1 + 1);
     let partition = &response.responses[0].partitions[0];
     let first = &partition.aborted_transactions.as_ref().unwrap()[0];
@@ -456,7 +457,7 @@ fn transactional_produce() {
 // T-40, T-41, T-53
 #[test]
 #[expect(clippy::too_many_lines, reason = "one case after the other")]
-fn markers_and_what_operators_see() {
+fn operators_can_inspect_and_abort_a_hanging_transaction() {
     let broker = start("a");
     let pid = producer(&broker, "hangs");
     let sent = produce_as(&broker, 12, Some("hangs"), "t", transactional(pid, 0, "x"));
@@ -551,21 +552,21 @@ fn markers_and_what_operators_see() {
         assert_eq!(write(5, -1), [47, 3], "T-40");
     }
     assert_eq!(describe_producers().current_txn_start_offset, -1);
-    // P-74: what was verified before the marker must be verified again; it is, since the
-    // coordinator still knows the transaction.
+    // P-74: after the marker, the partition must be verified again. That succeeds because the
+    // coordinator still considers the transaction open.
     let sent = produce_as(&broker, 11, Some("hangs"), "t", transactional(pid, 1, "y"));
     assert_eq!(sent.0, 0);
 }
 
-// P-71, P-74: the answer to an end comes before its markers, so the next transaction of a fast
-// client meets them; it is told to come back, and never that it is not ongoing.
+// P-71, P-74: the EndTxn response precedes the markers, so a fast client's next transaction races
+// with them. The client may have to retry, but must never get INVALID_TXN_STATE.
 #[test]
 fn the_next_transaction_may_follow_at_once() {
     let broker = start("a");
     let mut pid = producer(&broker, "fast");
     let mut connection = broker.connect();
     for round in 0..300 {
-        let sent = patiently(|| {
+        let sent = with_retry(|| {
             let records = transactional(pid, 0, "x");
             let partition = m::produce_request::PartitionProduceData::default()
                 .with_index(0)

@@ -7,27 +7,27 @@ use strandline_wire::messages::FetchRequest;
 
 use crate::api::context::RequestContext;
 
-/// How much may be read, and how long the request may wait.
+/// The size limits, wait time and read options of one fetch.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Limits {
     pub(super) max_bytes: usize,
     pub(super) min_bytes: usize,
     pub(super) max_wait: Duration,
     pub(super) isolation: IsolationLevel,
-    /// A follower asks (F-10).
+    /// The request comes from a follower (F-10).
     pub(super) is_follower: bool,
-    /// A consumer asks, and names its rack (F-26).
+    /// The request comes from a consumer with a rack id (F-26).
     pub(super) has_rack: bool,
-    /// Followers serve consumers (F-25).
+    /// Consumers may fetch from followers (F-25).
     pub(super) selects_replicas: bool,
     /// Batches may stay in memory until they are sent.
     pub(super) may_hold_batches: bool,
-    /// Throttled partitions get no records now.
+    /// The replication rate limit is exceeded, so throttled partitions return no records.
     pub(super) is_over_rate: bool,
 }
 
 impl Limits {
-    /// F-3.
+    /// Derives the limits from the request and the broker's settings (F-3).
     pub(super) fn new(context: &RequestContext, request: &FetchRequest, is_follower: bool) -> Self {
         let size = |n: i32| usize::try_from(n).unwrap_or(0);
         let max_bytes = size(request.max_bytes).min(context.broker.config.fetch_max_bytes());

@@ -1,4 +1,4 @@
-//! One partition of a fetch: what is asked, what was read, and what may still come.
+//! Per-partition state of a fetch: the request, the result so far, and the remaining work.
 
 use std::sync::Arc;
 
@@ -11,18 +11,18 @@ use strandline_wire::ErrorCode;
 use crate::error_codes;
 use crate::fetch_session::PartitionFetch;
 
-/// A partition of the request, if it is here.
+/// A requested partition and the result of looking it up on this broker.
 #[derive(Debug, Clone)]
-pub(super) struct Wanted {
+pub(super) struct RequestedPartition {
     pub(super) partition: Result<Arc<Partition>, ErrorCode>,
     pub(super) fetch: PartitionFetch,
-    /// A follower catches up at a limited rate.
+    /// The follower catches up at a limited rate.
     pub(super) is_throttled: bool,
-    /// The consumer gets no records here, and is sent to this follower (F-25).
+    /// The follower that the consumer is redirected to instead of getting records (F-25).
     pub(super) read_replica: Option<BrokerId>,
 }
 
-/// The answer of one partition.
+/// The result of reading one partition.
 #[derive(Debug)]
 pub(super) struct PartitionRead {
     pub(super) visible: Option<Visible>,
@@ -33,13 +33,13 @@ pub(super) struct PartitionRead {
     pub(super) bytes: usize,
     /// Offset after the records, if there are any.
     pub(super) end_offset: Offset,
-    /// For a committed reader: the aborted transactions that the records meet (F-31).
+    /// The aborted transactions that overlap the records, for `read_committed` fetches (F-31).
     pub(super) aborted: Vec<Aborted>,
-    /// Name of the topic, which requests from version 13 on do not carry.
+    /// The topic name, which requests do not contain since version 13.
     pub(super) topic: Option<TopicName>,
-    /// The memory of what came from the bucket.
+    /// The memory reserved for records read from the bucket.
     pub(super) memory: Option<Share>,
-    /// For a follower: where the records in the bucket end.
+    /// The end offset of the records in the bucket. Only set for followers.
     pub(super) tiered_end: Option<Offset>,
 }
 
@@ -60,7 +60,7 @@ impl PartitionRead {
         }
     }
 
-    pub(super) fn refused(error: PartitionError) -> Self {
+    pub(super) fn from_error(error: PartitionError) -> Self {
         Self::error(error_codes::for_partition(error))
     }
 
@@ -93,37 +93,37 @@ fn part(part: FetchPart) -> Part {
     }
 }
 
-/// What a remote partition may return; set aside in the order of the request, before it is known
-/// whether it will be used.
+/// The part of the byte budget reserved for a remote read. Shares are reserved in request order and
+/// may end up unused.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct RemoteShare {
     pub(super) max_bytes: usize,
     pub(super) min_one: bool,
 }
 
-/// What a partition still needs after the disk was asked.
+/// The work that remains for a partition after the local read.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Rest {
-    /// Nothing.
+pub(super) enum Remaining {
+    /// The read is complete.
     Nothing,
-    /// Records from this offset on, if the others leave room for them.
-    Room(Offset),
-    /// The share of it that the bucket is to fill, from this offset on.
+    /// Read from this offset if the other partitions leave room in the budget.
+    NeedsBudget(Offset),
+    /// Read this share from the bucket, starting at this offset.
     Bucket(Offset, RemoteShare),
-    /// Nothing, or nothing in time: the bucket was asked.
-    Asked,
+    /// The remote read has finished or timed out.
+    RemoteDone,
 }
 
-/// A partition after the disk was asked.
+/// The result of a local read and the remaining work.
 #[derive(Debug)]
 pub(super) struct DiskRead {
     pub(super) read: PartitionRead,
-    pub(super) rest: Rest,
+    pub(super) rest: Remaining,
 }
 
 impl DiskRead {
     pub(super) fn done(read: PartitionRead) -> Self {
-        let rest = Rest::Nothing;
+        let rest = Remaining::Nothing;
         Self { read, rest }
     }
 }

@@ -1,4 +1,4 @@
-//! One pass over the partitions of a fetch: gives out the byte budget in order and reads.
+//! One pass over the partitions of a fetch, which reads them in order within the byte budget.
 //!
 //! Rules: F-4, F-6, F-7, F-31, F-60, F-62, F-64, F-66, F-67.
 
@@ -9,28 +9,32 @@ use strandline_net::{FREE_BYTES, Part, Share};
 use strandline_types::IsolationLevel;
 use strandline_wire::ErrorCode;
 
-use self::remote::{RemoteWait, Turn, read_remote};
+use self::remote::{RemoteRound, RemoteWait, read_remote};
 use crate::api::context::RequestContext;
 use crate::api::fetch::limits::Limits;
-use crate::api::fetch::partition_read::{DiskRead, PartitionRead, RemoteShare, Rest, Wanted};
+use crate::api::fetch::partition_read::{
+    DiskRead, PartitionRead, Remaining, RemoteShare, RequestedPartition,
+};
 use crate::error_codes;
 use crate::fetch_session::Reported;
 
-/// What one pass over all partitions found.
+/// The result of one pass over all partitions.
 #[derive(Debug, Default)]
 pub(super) struct Pass {
-    /// In the order of the request.
+    /// The result for each partition, in request order.
     pub(super) reads: Vec<PartitionRead>,
-    /// Bytes of records in all.
+    /// Total size of the records.
     pub(super) bytes: usize,
-    /// An error, a divergence or a redirection does not wait (F-6).
-    pub(super) must_answer: bool,
-    /// The memory of the batches that are held.
+    /// The response must be sent now, for example after an error, a divergence or a redirection
+    /// (F-6).
+    pub(super) must_respond: bool,
+    /// The memory reserved for the in-memory batches of the response.
     pub(super) memory: Option<Share>,
 }
 
 impl Pass {
-    /// Bytes of batches in memory that the answer would hold.
+    /// Returns the size of the in-memory batches that the response would keep alive. Returns 0 for
+    /// a response that is too small to need a reservation.
     fn batch_bytes(&self) -> usize {
         if self.bytes <= FREE_BYTES {
             return 0;
@@ -43,9 +47,10 @@ impl Pass {
         held.sum()
     }
 
-    /// True if a follower must hear of a change at once. DeleteRecords waits until it knows the log start, and its own consumers
-    /// wait until it knows the high watermark.
-    pub(super) fn has_news(&self, reported: &[Reported], limits: &Limits) -> bool {
+    /// Returns whether the follower needs an immediate update. DeleteRecords waits until the
+    /// follower knows the log start offset. The follower's consumers wait until it knows the high
+    /// watermark.
+    pub(super) fn has_offset_update(&self, reported: &[Reported], limits: &Limits) -> bool {
         reported.iter().zip(&self.reads).any(|(known, read)| {
             read.visible.is_some_and(|now| {
                 now.log_start_offset != known.log_start_offset
@@ -54,8 +59,9 @@ impl Pass {
         })
     }
 
-    /// F-6: records of a sealed segment do not wait for others to be appended.
-    pub(super) fn is_catching_up(&self, wanted: &[Wanted]) -> bool {
+    /// Returns whether any records come from a sealed segment. Such a fetch does not wait for new
+    /// appends (F-6).
+    pub(super) fn is_catching_up(&self, wanted: &[RequestedPartition]) -> bool {
         let mut with_records = wanted.iter().zip(&self.reads).filter(|(_, r)| r.bytes > 0);
         with_records.any(|(w, _)| {
             let log = w.partition.as_ref().map(|partition| &partition.log);
@@ -66,7 +72,7 @@ impl Pass {
 
 struct Budget {
     left: usize,
-    /// Nobody has data yet: the next one gets at least one batch (F-4).
+    /// No partition has returned records yet, so the next one returns at least one batch (F-4).
     is_first: bool,
 }
 
@@ -85,15 +91,20 @@ impl Budget {
     }
 }
 
-pub(super) async fn read(context: &RequestContext, wanted: &[Wanted], limits: &Limits) -> Pass {
+pub(super) async fn read(
+    context: &RequestContext,
+    wanted: &[RequestedPartition],
+    limits: &Limits,
+) -> Pass {
     let mut pass = read_tiers(context, wanted, limits).await;
     if limits.is_follower {
         for (w, read) in wanted.iter().zip(&mut pass.reads) {
             let partition = w.partition.as_ref().ok();
-            // A leader that was deposed during the read may have truncated its log, and read records of another history.
+            // A broker that lost leadership during the read may have truncated its log and read a
+            // later leader's records.
             if let Some(Err(error)) = partition.map(|p| p.check_epoch(w.fetch.current_leader_epoch))
             {
-                (*read, pass.must_answer) = (PartitionRead::refused(error), true);
+                (*read, pass.must_respond) = (PartitionRead::from_error(error), true);
             }
             let highest = partition.and_then(|partition| partition.remote.highest_offset());
             read.tiered_end = highest.map(|highest| highest + 1);
@@ -103,7 +114,8 @@ pub(super) async fn read(context: &RequestContext, wanted: &[Wanted], limits: &L
     if held > FREE_BYTES {
         pass.memory = context.broker.network.memory.try_for_response(held);
         if pass.memory.is_none() {
-            // The client gets them from the files, which takes no memory however slow it is.
+            // Send the records from the files instead. That needs no memory, even for a slow
+            // client.
             let limits = Limits {
                 may_hold_batches: false,
                 ..*limits
@@ -117,9 +129,9 @@ pub(super) async fn read(context: &RequestContext, wanted: &[Wanted], limits: &L
     pass
 }
 
-/// F-31: of each partition that gives records, and up to where they end; all at once, as each may wait
-/// for the bucket (F-8).
-async fn list_aborted(context: &RequestContext, wanted: &[Wanted], pass: &mut Pass) {
+/// Lists the aborted transactions that overlap each partition's records (F-31). The lookups run
+/// concurrently, because each may wait for the bucket (F-8).
+async fn list_aborted(context: &RequestContext, wanted: &[RequestedPartition], pass: &mut Pass) {
     let wait = RemoteWait::begin(context);
     let mut jobs = Vec::new();
     for (w, read) in wanted.iter().zip(&mut pass.reads) {
@@ -127,15 +139,16 @@ async fn list_aborted(context: &RequestContext, wanted: &[Wanted], pass: &mut Pa
             jobs.push(list_aborted_of(context, w, read, wait));
         }
     }
-    let taken_back: usize = futures::future::join_all(jobs).await.into_iter().sum();
-    pass.bytes -= taken_back;
-    pass.must_answer |= taken_back > 0;
+    let dropped_bytes: usize = futures::future::join_all(jobs).await.into_iter().sum();
+    pass.bytes -= dropped_bytes;
+    pass.must_respond |= dropped_bytes > 0;
 }
 
-/// Records without the list would show what was aborted: how many bytes are taken back for want of it.
+/// Adds the aborted transactions to `read`. If the list is unavailable, drops the records so that
+/// the consumer sees no aborted data. Returns the number of bytes dropped.
 async fn list_aborted_of(
     context: &RequestContext,
-    wanted: &Wanted,
+    wanted: &RequestedPartition,
     read: &mut PartitionRead,
     wait: RemoteWait,
 ) -> usize {
@@ -144,13 +157,14 @@ async fn list_aborted_of(
     };
     let (from, to) = (wanted.fetch.fetch_offset, read.end_offset);
     let listed = partition.aborted(&context.broker.io, from, to);
-    let without = match wait.bound(context, partition, listed).await {
+    let no_records = match wait.with_timeout(context, partition, listed).await {
         Some(Ok(aborted)) => {
             read.aborted = aborted;
             return 0;
         }
-        Some(Err(error)) => PartitionRead::refused(error),
-        // The bucket's part of the list is on its way, as its records would be (F-60).
+        Some(Err(error)) => PartitionRead::from_error(error),
+        // The bucket's part of the list is still loading. Treat this like a slow remote read
+        // (F-60).
         None => PartitionRead {
             visible: read.visible,
             ..PartitionRead::error(ErrorCode::None)
@@ -159,13 +173,17 @@ async fn list_aborted_of(
     let bytes = read.bytes;
     *read = PartitionRead {
         topic: read.topic.take(),
-        ..without
+        ..no_records
     };
     bytes
 }
 
-/// Reads without asking what was aborted.
-async fn read_tiers(context: &RequestContext, wanted: &[Wanted], limits: &Limits) -> Pass {
+/// Reads the records from memory, disk and bucket, without listing aborted transactions.
+async fn read_tiers(
+    context: &RequestContext,
+    wanted: &[RequestedPartition],
+    limits: &Limits,
+) -> Pass {
     let budget = Budget {
         left: limits.max_bytes,
         is_first: true,
@@ -179,14 +197,15 @@ async fn read_tiers(context: &RequestContext, wanted: &[Wanted], limits: &Limits
         Ok(reads) => return total(wanted, reads),
         Err(stopped) => stopped,
     };
-    // The disk, or the bucket, is needed: everything from here on goes to the I/O pool in one job.
+    // This partition needs the disk or the bucket. Pass it and all later ones to the I/O pool as
+    // one job.
     let (tail, limits) = (wanted[rest..].to_vec(), *limits);
     let on_disk = context
         .broker
         .io
         .run(move || read_disk(&tail, &limits, budget))
         .await;
-    let Ok(mut more) = on_disk else {
+    let Ok(mut disk_reads) = on_disk else {
         let closing = wanted[rest..]
             .iter()
             .map(|_| PartitionRead::error(ErrorCode::NotLeaderOrFollower));
@@ -194,51 +213,63 @@ async fn read_tiers(context: &RequestContext, wanted: &[Wanted], limits: &Limits
         return total(wanted, reads);
     };
     let wait = RemoteWait::begin(context);
-    let turn = read_remote(context, &wanted[rest..], &mut more, wait).await;
-    // The wait for the bucket was the wait of this request (F-60).
-    let is_remote = |read: &DiskRead| matches!(read.rest, Rest::Bucket(..) | Rest::Asked);
-    let has_waited = more.iter().any(is_remote);
+    let round = read_remote(context, &wanted[rest..], &mut disk_reads, wait).await;
+    // A request that has waited for the bucket does not wait again (F-60).
+    let is_remote =
+        |read: &DiskRead| matches!(read.rest, Remaining::Bucket(..) | Remaining::RemoteDone);
+    let has_waited = disk_reads.iter().any(is_remote);
     let bytes: usize = reads.iter().map(|r| r.bytes).sum();
-    read_again(context, &wanted[rest..], &limits, bytes, &mut more, turn).await;
-    reads.extend(more.into_iter().map(|r| r.read));
+    read_again(
+        context,
+        &wanted[rest..],
+        &limits,
+        bytes,
+        &mut disk_reads,
+        round,
+    )
+    .await;
+    reads.extend(disk_reads.into_iter().map(|r| r.read));
     let mut pass = total(wanted, reads);
-    pass.must_answer |= has_waited;
+    pass.must_respond |= has_waited;
     pass
 }
 
-/// What the bucket did not use of its shares goes to those that got nothing, in the order of the request:
-/// to the local partitions, which must not starve while the store is away (F-62); to the cold ones if
-/// another one failed, behind which they might wait for ever; and who found nothing up to the end of the
-/// bucket goes on here (F-66).
+/// Gives the budget that remote reads left unused to partitions without records, in request order:
+///
+/// - Local partitions, which must not starve while the object store is unavailable (F-62).
+/// - Remote partitions, if another remote read failed and could otherwise block them forever.
+/// - Partitions that found no records up to the end of the bucket and continue locally (F-66).
 async fn read_again(
     context: &RequestContext,
-    wanted: &[Wanted],
+    wanted: &[RequestedPartition],
     limits: &Limits,
     bytes_before: usize,
     reads: &mut [DiskRead],
-    mut turn: Turn,
+    mut round: RemoteRound,
 ) {
-    while turn.has_asked {
+    while round.has_reads {
         let at = |(at, read): (usize, &DiskRead)| {
             let from = match read.rest {
-                Rest::Room(offset) => offset,
-                Rest::Bucket(offset, _) if turn.has_failed => offset,
+                Remaining::NeedsBudget(offset) => offset,
+                Remaining::Bucket(offset, _) if round.has_failed => offset,
                 _ => return None,
             };
             let mut again = wanted[at].clone();
-            // The epochs were compared at the offset that was asked for.
+            // The epochs were already compared at the requested offset.
             again.fetch.last_fetched_epoch = -1;
             again.fetch.fetch_offset = from;
             Some((at, again))
         };
-        let (places, again): (Vec<_>, Vec<_>) = reads.iter().enumerate().filter_map(at).unzip();
-        let Some(first) = places.first() else { return };
+        let (positions, again): (Vec<_>, Vec<_>) = reads.iter().enumerate().filter_map(at).unzip();
+        let Some(first) = positions.first() else {
+            return;
+        };
         let bytes_of = |reads: &[DiskRead]| reads.iter().map(|r| r.read.bytes).sum::<usize>();
         let budget = Budget {
             left: limits
                 .max_bytes
                 .saturating_sub(bytes_before + bytes_of(reads)),
-            // F-4: whoever comes first in the request, not whoever was read first.
+            // F-4: "first" refers to request order, not to the order of the reads.
             is_first: bytes_before + bytes_of(&reads[..*first]) == 0,
         };
         if budget.left == 0 && !budget.is_first {
@@ -246,18 +277,18 @@ async fn read_again(
         }
         let limits = *limits;
         let job = move || (read_disk(&again, &limits, budget), again);
-        // Errors: the pool is closed; what was read goes out.
+        // If the pool is closed, respond with the records read so far.
         let Ok((mut found, again)) = context.broker.io.run(job).await else {
             return;
         };
-        turn = read_remote(context, &again, &mut found, turn.wait).await;
-        for (at, found) in places.into_iter().zip(found) {
+        round = read_remote(context, &again, &mut found, round.wait).await;
+        for (at, found) in positions.into_iter().zip(found) {
             reads[at] = found;
         }
     }
 }
 
-fn total(wanted: &[Wanted], mut reads: Vec<PartitionRead>) -> Pass {
+fn total(wanted: &[RequestedPartition], mut reads: Vec<PartitionRead>) -> Pass {
     for (w, read) in wanted.iter().zip(&mut reads) {
         read.topic = w.partition.as_ref().ok().map(|p| p.id.topic.clone());
         read.read_replica = w
@@ -265,18 +296,21 @@ fn total(wanted: &[Wanted], mut reads: Vec<PartitionRead>) -> Pass {
             .filter(|_| read.code == ErrorCode::None && read.diverging.is_none());
     }
     let bytes = reads.iter().map(|r| r.bytes).sum();
-    let must_answer = reads
+    let must_respond = reads
         .iter()
         .any(|r| r.code != ErrorCode::None || r.diverging.is_some() || r.read_replica.is_some());
     Pass {
         reads,
         bytes,
-        must_answer,
+        must_respond,
         memory: None,
     }
 }
 
-pub(super) fn plan(wanted: &Wanted, limits: &Limits) -> Result<(Visible, ReadPlan), ErrorCode> {
+pub(super) fn plan(
+    wanted: &RequestedPartition,
+    limits: &Limits,
+) -> Result<(Visible, ReadPlan), ErrorCode> {
     let partition = wanted.partition.as_ref().map_err(|code| *code)?;
     let request = ReadRequest {
         offset: wanted.fetch.fetch_offset,
@@ -296,8 +330,8 @@ pub(super) fn plan(wanted: &Wanted, limits: &Limits) -> Result<(Visible, ReadPla
     }
 }
 
-/// Answers that need neither disk nor bucket.
-fn settled(plan: &Result<(Visible, ReadPlan), ErrorCode>) -> Option<PartitionRead> {
+/// Returns the result if it needs no read from memory, disk or bucket.
+fn immediate_result(plan: &Result<(Visible, ReadPlan), ErrorCode>) -> Option<PartitionRead> {
     match *plan {
         Err(code) => Some(PartitionRead::error(code)),
         Ok((visible, ReadPlan::AtEnd)) => Some(PartitionRead::empty(visible)),
@@ -311,17 +345,17 @@ fn settled(plan: &Result<(Visible, ReadPlan), ErrorCode>) -> Option<PartitionRea
 
 type Stopped = (Vec<PartitionRead>, usize, Budget);
 
-/// Reads what lies in memory; stops at the first partition that needs more.
+/// Reads partitions from memory. Stops at the first one that needs the disk or the bucket.
 fn read_memory(
-    wanted: &[Wanted],
+    wanted: &[RequestedPartition],
     limits: &Limits,
     mut budget: Budget,
 ) -> Result<Vec<PartitionRead>, Stopped> {
     let mut reads = Vec::with_capacity(wanted.len());
     for (at, w) in wanted.iter().enumerate() {
         let plan = plan(w, limits);
-        if let Some(answer) = settled(&plan) {
-            reads.push(answer);
+        if let Some(result) = immediate_result(&plan) {
+            reads.push(result);
             continue;
         }
         let (Ok((visible, ReadPlan::Local)), Ok(partition)) = (plan, &w.partition) else {
@@ -335,18 +369,18 @@ fn read_memory(
                 budget.spend(read.size_in_bytes);
                 reads.push(PartitionRead::local(visible, read));
             }
-            Some(Err(error)) => reads.push(PartitionRead::refused(error)),
+            Some(Err(error)) => reads.push(PartitionRead::from_error(error)),
             None => return Err((reads, at, budget)),
         }
     }
     Ok(reads)
 }
 
-fn read_disk(wanted: &[Wanted], limits: &Limits, mut budget: Budget) -> Vec<DiskRead> {
+fn read_disk(wanted: &[RequestedPartition], limits: &Limits, mut budget: Budget) -> Vec<DiskRead> {
     let mut out = Vec::with_capacity(wanted.len());
     for w in wanted {
         let plan = plan(w, limits);
-        if let Some(read) = settled(&plan) {
+        if let Some(read) = immediate_result(&plan) {
             out.push(DiskRead::done(read));
             continue;
         }
@@ -363,7 +397,7 @@ fn read_disk(wanted: &[Wanted], limits: &Limits, mut budget: Budget) -> Vec<Disk
             budget.spend(share.max_bytes.max(usize::from(share.min_one)));
             out.push(DiskRead {
                 read: PartitionRead::empty(visible),
-                rest: Rest::Bucket(w.fetch.fetch_offset, share),
+                rest: Remaining::Bucket(w.fetch.fetch_offset, share),
             });
             continue;
         }
@@ -375,13 +409,13 @@ fn read_disk(wanted: &[Wanted], limits: &Limits, mut budget: Budget) -> Vec<Disk
                 budget.spend(read.size_in_bytes);
                 PartitionRead::local(visible, read)
             }
-            Err(error) => PartitionRead::refused(error),
+            Err(error) => PartitionRead::from_error(error),
         };
         let is_starved = read.code == ErrorCode::None && read.bytes == 0;
         let rest = if is_starved {
-            Rest::Room(offset)
+            Remaining::NeedsBudget(offset)
         } else {
-            Rest::Nothing
+            Remaining::Nothing
         };
         out.push(DiskRead { read, rest });
     }

@@ -1,4 +1,4 @@
-//! Puts a fetch response together: own bytes with the records of each partition between them.
+//! Builds a fetch response by splicing each partition's records into the encoded fields.
 
 use std::collections::HashMap;
 
@@ -25,18 +25,18 @@ pub(super) fn build(
 ) -> Outcome {
     let (isolation, is_follower) = (limits.isolation, limits.is_follower);
     let outcomes: Vec<PartitionOutcome> = pass.reads.iter().map(outcome).collect();
-    let named = fetch.finish(&outcomes);
+    let included = fetch.finish(&outcomes);
     let mut head = FetchResponseHead {
         session_id: fetch.session_id(),
         ..FetchResponseHead::default()
     };
-    // Records in the order in which the head names their partitions.
+    // The records, in the order of the partitions in `head`.
     let mut by_topic: Vec<Vec<Vec<Part>>> = Vec::new();
-    let mut places = HashMap::new();
+    let mut positions = HashMap::new();
     let mut hints = LeaderHints::default();
     let mut memory: Vec<Share> = pass.memory.into_iter().collect();
-    for ((asked, read), is_named) in fetch.partitions.iter().zip(pass.reads).zip(named) {
-        if !is_named {
+    for ((requested, read), is_included) in fetch.partitions.iter().zip(pass.reads).zip(included) {
+        if !is_included {
             continue;
         }
         if is_follower {
@@ -49,20 +49,21 @@ pub(super) fn build(
         } else if let Some(topic) = read.topic.as_ref().filter(|_| read.bytes > 0) {
             context.broker.metrics.topics.consumed(topic, read.bytes);
         }
-        // One entry for each topic, however its partitions are interleaved.
-        let key = (asked.key.topic_id, asked.key.topic.as_str());
-        let at = *places.entry(key).or_insert_with(|| {
+        // Each topic gets one entry, even if its partitions are interleaved with other topics
+        //
+        let key = (requested.key.topic_id, requested.key.topic.as_str());
+        let at = *positions.entry(key).or_insert_with(|| {
             head.topics.push(FetchTopicHead {
-                name: asked.key.topic.clone(),
-                topic_id: asked.key.topic_id,
+                name: requested.key.topic.clone(),
+                topic_id: requested.key.topic_id,
                 partitions: Vec::new(),
             });
             by_topic.push(Vec::new());
             head.topics.len() - 1
         });
-        let mut partition = partition_head(context.version(), asked, isolation, &read);
+        let mut partition = partition_head(context.version(), requested, isolation, &read);
         if context.version() >= 16 && !is_follower {
-            let place = (key.1, key.0, asked.key.partition);
+            let place = (key.1, key.0, requested.key.partition);
             partition.current_leader = hints.leader(context, read.code, place);
         }
         head.topics[at].partitions.push(partition);
@@ -87,12 +88,12 @@ fn outcome(read: &PartitionRead) -> PartitionOutcome {
 
 fn partition_head(
     version: i16,
-    asked: &PartitionFetch,
+    requested: &PartitionFetch,
     isolation: IsolationLevel,
     read: &PartitionRead,
 ) -> FetchPartitionHead {
     FetchPartitionHead {
-        partition: asked.key.partition,
+        partition: requested.key.partition,
         error_code: match read.code {
             // F-2: old clients do not know this code.
             ErrorCode::KafkaStorageError if version <= 5 => ErrorCode::NotLeaderOrFollower,
@@ -134,7 +135,7 @@ fn splice(
     let frame = match encode_fetch_response(&context.header, head) {
         Ok(frame) => frame,
         Err(e) => {
-            tracing::error!(error = %e, "fetch response lost");
+            tracing::error!(error = %e, "cannot encode a fetch response: closing the connection");
             return Outcome::Close("a fetch response could not be encoded");
         }
     };

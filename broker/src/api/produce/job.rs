@@ -1,4 +1,4 @@
-//! One partition of a produce request, on its way to its answer.
+//! Per-partition state and result of a produce request.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use strandline_wire::ErrorCode;
 
 use crate::error_codes;
 
-/// What became of one partition's batch.
+/// The result for one partition's batch.
 #[derive(Debug)]
 pub(super) struct PartitionResult {
     pub(super) code: ErrorCode,
@@ -38,15 +38,15 @@ impl PartitionResult {
     }
 }
 
-/// A partition, and the batch for it if it is good.
-pub(super) type Found = (Arc<Partition>, Result<Batch, RejectedBatch>);
+/// A partition and the result of validating its batch.
+pub(super) type ValidatedBatch = (Arc<Partition>, Result<Batch, RejectedBatch>);
 
-/// One partition of the request on its way.
+/// One partition of a produce request in progress.
 #[derive(Debug)]
 pub(super) struct Job {
     pub(super) topic: usize,
     pub(super) index: i32,
-    pub(super) state: Result<Found, PartitionResult>,
-    /// What the partition wants to see with the first batch of a transaction (P-74).
+    pub(super) state: Result<ValidatedBatch, PartitionResult>,
+    /// The guard needed to append the first batch of a transaction (P-74).
     pub(super) guard: Option<VerificationGuard>,
 }

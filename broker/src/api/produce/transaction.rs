@@ -1,4 +1,5 @@
-//! What a transactional produce must satisfy before it is appended. Rules: P-2, P-8, P-70 … P-74.
+//! Checks a transactional produce request before its batches are appended. Rules: P-2, P-8, P-70 …
+//! P-74.
 
 use std::collections::BTreeMap;
 
@@ -8,15 +9,15 @@ use strandline_records::BatchHeader;
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::ProduceRequest;
 
-use crate::api::admission::{self, Generation, Wish};
+use crate::api::admission::{self, Generation, WriteTarget};
 use crate::api::context::RequestContext;
 use crate::api::produce::job::{Job, PartitionResult};
 use crate::error_codes;
 
-/// The first version whose clients know TRANSACTION_ABORTABLE, and the first of those that leave
-/// adding partitions to the broker.
-const FIRST_WITH_ABORTABLE: i16 = 11;
-const FIRST_OF_SECOND_GENERATION: i16 = 12;
+/// The first version with TRANSACTION_ABORTABLE. From the next version on, the broker adds
+/// partitions for the client.
+const MIN_ABORTABLE_VERSION: i16 = 11;
+const MIN_SECOND_GENERATION_VERSION: i16 = 12;
 
 /// A transaction that some batches of a request belong to.
 #[derive(Debug, Clone)]
@@ -25,7 +26,8 @@ pub(super) struct Transaction {
     producer_id: i64,
 }
 
-/// The transaction of a request, if it has transactional batches. Errors hold for all of it.
+/// Returns the request's transaction, if it has transactional batches. An error applies to the
+/// whole request.
 pub(super) fn of_request(request: &ProduceRequest) -> Result<Option<Transaction>, ErrorCode> {
     let partitions = request.topic_data.iter().flat_map(|t| &t.partition_data);
     let headers = partitions
@@ -48,64 +50,64 @@ pub(super) fn of_request(request: &ProduceRequest) -> Result<Option<Transaction>
     }))
 }
 
-/// Asks the coordinator about the partitions where the transaction is not open yet; jobs that it
-/// refuses get their error.
+/// Asks the coordinator to admit the partitions on which the transaction is not open yet. Stores an
+/// error in each rejected job.
 pub(super) async fn admit(context: &RequestContext, transaction: Transaction, jobs: &mut [Job]) {
     let generation = match context.version() {
-        v if v >= FIRST_OF_SECOND_GENERATION => Generation::Second,
-        v if v >= FIRST_WITH_ABORTABLE => Generation::FirstWithAbortable,
+        v if v >= MIN_SECOND_GENERATION_VERSION => Generation::Second,
+        v if v >= MIN_ABORTABLE_VERSION => Generation::FirstWithAbortable,
         _ => Generation::First,
     };
-    // All batches have one producer id; of its epochs more than one would be a mistake, and each is
-    // judged by itself.
-    let mut by_epoch: BTreeMap<i16, (Vec<usize>, Vec<Wish>)> = BTreeMap::new();
+    // All batches have the same producer id. A faulty client may mix epochs, so each epoch is
+    // checked separately.
+    let mut by_epoch: BTreeMap<i16, (Vec<usize>, Vec<WriteTarget>)> = BTreeMap::new();
     for (at, job) in jobs.iter().enumerate() {
-        if let Some((wish, epoch)) = wish(job) {
-            let (places, wishes) = by_epoch.entry(epoch).or_default();
-            places.push(at);
-            wishes.push(wish);
+        if let Some((target, epoch)) = target(job) {
+            let (positions, targets) = by_epoch.entry(epoch).or_default();
+            positions.push(at);
+            targets.push(target);
         }
     }
-    for (epoch, (places, wishes)) in by_epoch {
+    for (epoch, (positions, targets)) in by_epoch {
         let producer = Producer {
             id: transaction.producer_id,
             epoch,
         };
         let id = &transaction.id;
-        let admitted = admission::admit(context, id, producer, &wishes, generation).await;
-        for (at, result) in places.into_iter().zip(admitted) {
-            settle(&mut jobs[at], result, generation);
+        let admitted = admission::admit(context, id, producer, &targets, generation).await;
+        for (at, result) in positions.into_iter().zip(admitted) {
+            store_result(&mut jobs[at], result, generation);
         }
     }
 }
 
-/// The code for a batch that the log refused.
+/// Returns the error code for a batch that the log rejected.
 pub(super) fn code(version: i16, error: &AppendError) -> ErrorCode {
     match error {
-        // Between the coordinator's consent and the append a marker came, that of the last
-        // transaction or of this one: the next attempt tells (P-74).
-        AppendError::NotVerified { .. } if version >= FIRST_OF_SECOND_GENERATION => {
+        // A marker arrived between the coordinator's approval and the append. A retry shows whether
+        // it ended the previous transaction or this one (P-74).
+        AppendError::NotVerified { .. } if version >= MIN_SECOND_GENERATION_VERSION => {
             ErrorCode::ConcurrentTransactions
         }
         error => error_codes::for_append(error),
     }
 }
 
-/// What a job of a transaction wants, and its producer's epoch.
-fn wish(job: &Job) -> Option<(Wish, i16)> {
+/// Returns the write target and producer epoch of a transactional job.
+fn target(job: &Job) -> Option<(WriteTarget, i16)> {
     let (partition, checked) = job.state.as_ref().ok()?;
     let header = checked.as_ref().ok()?.header();
-    let wish = Wish {
+    let target = WriteTarget {
         partition: partition.clone(),
         base_sequence: header.base_sequence,
     };
     header
         .attributes
         .is_transactional()
-        .then_some((wish, header.producer_epoch))
+        .then_some((target, header.producer_epoch))
 }
 
-fn settle(
+fn store_result(
     job: &mut Job,
     result: Result<Option<VerificationGuard>, strandline_transaction_coordinator::TransactionError>,
     generation: Generation,

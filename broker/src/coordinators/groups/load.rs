@@ -31,9 +31,10 @@ fn feed(loader: &mut Loader, batch: &Batch, partition: &Partition) -> Result<(),
             loader.feed(key, value)
         };
         if let Err(e) = fed {
-            // A tool wrote it; what it meant is unknown, and the others must not suffer.
+            // An external tool wrote this record. Skip it so that the other records can still be
+            // loaded.
             let (partition, offset) = (&partition.id, record.offset);
-            tracing::warn!(%partition, offset, error = %e, "unreadable record is passed over");
+            tracing::warn!(%partition, offset, error = %e, "skipping an unreadable record while loading the group coordinator");
         }
     }
     Ok(())

@@ -1,5 +1,5 @@
-//! May a producer write to a partition as a part of its transaction? The coordinator is asked
-//! before the first batch (KIP-890).
+//! Verifies or adds the partitions of a transaction with its coordinator before the first batch is
+//! written (KIP-890).
 //!
 //! Rules: P-70, P-71, T-12, T-22.
 
@@ -9,15 +9,16 @@ use strandline_transaction_coordinator::{
 };
 use strandline_types::TopicPartition;
 
-use super::patient::Patience;
-use super::remote_admission::Question;
+use super::remote_admission::AdmissionQuery;
+use super::retry::RetryPolicy;
 use super::{Shard, TransactionCoordinators};
 
 impl TransactionCoordinators {
-    /// Which partitions the client has added already, in their order (P-70), wherever the coordinator is.
+    /// Checks for each partition whether the client has added it to the transaction (P-70). The
+    /// coordinator may be on any broker.
     ///
     /// # Errors
-    /// The same for all of them.
+    /// An outer error applies to all partitions.
     pub(crate) async fn verify_anywhere(
         &self,
         transactional_id: &str,
@@ -25,45 +26,46 @@ impl TransactionCoordinators {
         partitions: Vec<TopicPartition>,
     ) -> Result<Vec<Result<(), TransactionError>>, TransactionError> {
         let verified = self.verify(transactional_id, producer, &partitions);
-        // The metadata are looked at only when the coordinator is not here.
+        // Consult the metadata only if the coordinator is not on this broker.
         if !verified.as_ref().is_err_and(|e| e.is_about_coordinator()) {
             return verified;
         }
-        let Some(coordinator) = self.others.coordinator(transactional_id) else {
+        let Some(coordinator) = self.remote.coordinator(transactional_id) else {
             return verified;
         };
-        let question = Question {
+        let query = AdmissionQuery {
             transactional_id: transactional_id.to_owned(),
             producer,
             partitions,
             verify_only: true,
         };
-        self.others.ask(coordinator, question).await
+        self.remote.submit(coordinator, query).await
     }
 
-    /// Adds partitions that exist to a transaction (P-71), wherever the coordinator is. `before_each` is called
-    /// before each attempt, and may change what it asks for.
+    /// Adds existing partitions to a transaction (P-71). The coordinator may be on any broker.
+    /// `before_each` runs before each attempt and may change the request.
     pub(crate) async fn add_anywhere(
         &self,
         request: AddPartitionsRequest,
-        patience: Patience,
+        retry: RetryPolicy,
         before_each: impl FnMut(&mut AddPartitionsRequest),
     ) -> Result<(), TransactionError> {
         let id = &request.transactional_id;
         let error = match self.shard(id) {
-            Ok(shard) => return self.add_here(&shard, request, patience, before_each).await,
+            Ok(shard) => return self.add_locally(&shard, request, retry, before_each).await,
             Err(error) => error,
         };
-        let coordinator = self.others.coordinator(id).ok_or(error)?;
-        let others = &self.others;
-        let added = others.add_patiently(coordinator, request, patience, before_each);
+        let coordinator = self.remote.coordinator(id).ok_or(error)?;
+        let remote = &self.remote;
+        let added = remote.add_with_retry(coordinator, request, retry, before_each);
         added.await
     }
 
-    /// Which partitions the client has added already, in their order (P-70), if the coordinator is here.
+    /// Checks for each partition whether the client has added it to the transaction (P-70). The
+    /// coordinator must be on this broker.
     ///
     /// # Errors
-    /// The same for all of them.
+    /// An outer error applies to all partitions.
     pub(crate) fn verify(
         &self,
         transactional_id: &str,
@@ -74,46 +76,47 @@ impl TransactionCoordinators {
         shard.read(|machine| machine.verify_partitions(transactional_id, producer, partitions))
     }
 
-    /// AddPartitionsToTxn and AddOffsetsToTxn (T-10…T-13), if the coordinator is here; the partitions exist.
-    pub(crate) async fn add_patiently(
+    /// Adds partitions for AddPartitionsToTxn and AddOffsetsToTxn (T-10…T-13). The partitions must
+    /// exist, and the coordinator must be on this broker.
+    pub(crate) async fn add_with_retry(
         &self,
         request: AddPartitionsRequest,
-        patience: Patience,
+        retry: RetryPolicy,
     ) -> Result<(), TransactionError> {
         let shard = self.shard(&request.transactional_id)?;
-        self.add_here(&shard, request, patience, |_| {}).await
+        self.add_locally(&shard, request, retry, |_| {}).await
     }
 
-    async fn add_here(
+    async fn add_locally(
         &self,
         shard: &Shard,
         mut request: AddPartitionsRequest,
-        patience: Patience,
+        retry: RetryPolicy,
         mut before_each: impl FnMut(&mut AddPartitionsRequest),
     ) -> Result<(), TransactionError> {
         let id = request.transactional_id.clone();
-        let attempts = self.patient.attempts(shard, &id, patience);
+        let attempts = self.waiters.attempts(shard, &id, retry);
         loop {
             before_each(&mut request);
             let added = self.add_partitions(request.clone()).await;
-            if !attempts.go_on(&added).await {
+            if !attempts.wait_for_retry(&added).await {
                 return added;
             }
         }
     }
 
-    /// InitProducerId with a transactional id (T-2…T-6).
-    pub(crate) async fn init_patiently(
+    /// Handles InitProducerId with a transactional id (T-2…T-6).
+    pub(crate) async fn init_with_retry(
         &self,
         request: InitProducerIdRequest,
-        patience: Patience,
+        retry: RetryPolicy,
     ) -> Result<Producer, TransactionError> {
         let id = request.transactional_id.clone();
         let shard = self.shard(&id)?;
-        let attempts = self.patient.attempts(&shard, &id, patience);
+        let attempts = self.waiters.attempts(&shard, &id, retry);
         loop {
             let initialised = self.init_producer_id(request.clone()).await;
-            if !attempts.go_on(&initialised).await {
+            if !attempts.wait_for_retry(&initialised).await {
                 return initialised;
             }
         }

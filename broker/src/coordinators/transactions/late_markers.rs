@@ -1,7 +1,6 @@
-//! Markers that could not be written at the first attempt: counted while they are tried again, and
-//! told of when that does not end.
+//! Counts transaction markers that are being retried, and decides when to warn about them.
 //!
-//! Rules: T-40, X-75: what waits for a marker holds back committed readers and uploads.
+//! A missing marker blocks `read_committed` consumers and uploads. Rules: T-40, X-75.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -9,11 +8,11 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use strandline_types::TopicPartition;
 
-/// From the first failure on a partition until somebody is told, in ms: at a start, and while a disk
-/// is slow, it may take a moment.
-const TELL_AFTER_MS: i64 = 10_000;
-/// Between two lines about one partition, in ms.
-const TELL_EVERY_MS: i64 = 60_000;
+/// Delay from a partition's first failure to the first warning. Short delays are normal during
+/// startup or on a slow disk.
+const WARN_AFTER_MS: i64 = 10_000;
+/// Minimum interval between warnings about one partition.
+const WARN_INTERVAL_MS: i64 = 60_000;
 
 /// The partitions that lack markers.
 #[derive(Debug, Default)]
@@ -25,31 +24,31 @@ pub(crate) struct LateMarkers {
 struct Late {
     markers: usize,
     since_ms: i64,
-    next_told_ms: i64,
+    next_warning_ms: i64,
 }
 
-/// What there is to tell of a partition.
+/// The details for a warning about one partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Told {
-    /// Markers that wait.
+pub(super) struct Warning {
+    /// Number of pending markers.
     pub(super) markers: usize,
-    /// For how long the partition has taken none, in ms.
+    /// Time since the first failure.
     pub(super) late_ms: i64,
 }
 
 impl LateMarkers {
-    /// How many partitions lack a marker that was tried before.
+    /// Returns the number of partitions with a marker that is being retried.
     pub(crate) fn partitions(&self) -> usize {
         self.partitions.lock().len()
     }
 
-    /// A marker is late from now (monotonic, in ms) until the guard goes.
+    /// Counts a marker as late until the returned guard is dropped. `now_ms` is monotonic time.
     pub(super) fn begin(self: &Arc<Self>, partition: &TopicPartition, now_ms: i64) -> LateMarker {
         let mut partitions = self.partitions.lock();
         let late = partitions.entry(partition.clone()).or_insert(Late {
             markers: 0,
             since_ms: now_ms,
-            next_told_ms: now_ms.saturating_add(TELL_AFTER_MS),
+            next_warning_ms: now_ms.saturating_add(WARN_AFTER_MS),
         });
         late.markers += 1;
         drop(partitions);
@@ -60,7 +59,7 @@ impl LateMarkers {
     }
 }
 
-/// One marker that is late.
+/// A guard for one late marker.
 #[derive(Debug)]
 pub(super) struct LateMarker {
     all: Arc<LateMarkers>,
@@ -68,15 +67,15 @@ pub(super) struct LateMarker {
 }
 
 impl LateMarker {
-    /// It has failed once more: what to tell, if it is time to.
-    pub(super) fn failed(&self, now_ms: i64) -> Option<Told> {
+    /// Returns the warning to log after a failed attempt, if one is due.
+    pub(super) fn failed(&self, now_ms: i64) -> Option<Warning> {
         let mut partitions = self.all.partitions.lock();
         let late = partitions.get_mut(&self.partition)?;
-        if now_ms < late.next_told_ms {
+        if now_ms < late.next_warning_ms {
             return None;
         }
-        late.next_told_ms = now_ms.saturating_add(TELL_EVERY_MS);
-        Some(Told {
+        late.next_warning_ms = now_ms.saturating_add(WARN_INTERVAL_MS);
+        Some(Warning {
             markers: late.markers,
             late_ms: now_ms.saturating_sub(late.since_ms),
         })
@@ -107,23 +106,23 @@ mod tests {
 
     // T-40
     #[test]
-    fn a_partition_is_told_of_once_a_minute_however_many_markers_wait() {
+    fn warns_once_per_minute_per_partition() {
         let all = Arc::new(LateMarkers::default());
         let first = all.begin(&partition(0), 1_000);
         let second = all.begin(&partition(0), 3_000);
         let other = all.begin(&partition(1), 5_000);
         assert_eq!(all.partitions(), 2);
-        assert_eq!(first.failed(1_000 + TELL_AFTER_MS - 1), None);
-        let told = |markers, late_ms| Some(Told { markers, late_ms });
-        assert_eq!(first.failed(11_000), told(2, 10_000));
+        assert_eq!(first.failed(1_000 + WARN_AFTER_MS - 1), None);
+        let warning = |markers, late_ms| Some(Warning { markers, late_ms });
+        assert_eq!(first.failed(11_000), warning(2, 10_000));
         assert_eq!(second.failed(11_001), None);
-        assert_eq!(other.failed(16_000), told(1, 11_000));
+        assert_eq!(other.failed(16_000), warning(1, 11_000));
         assert_eq!(second.failed(70_999), None);
         drop(first);
-        assert_eq!(second.failed(71_000), told(1, 70_000));
+        assert_eq!(second.failed(71_000), warning(1, 70_000));
         drop(second);
         assert_eq!(all.partitions(), 1);
-        // Whatever is late later is late anew.
+        // A later failure restarts the delay.
         let third = all.begin(&partition(0), 100_000);
         assert_eq!(third.failed(100_000), None);
         drop((third, other));

@@ -18,9 +18,10 @@ pub(super) fn load(partition: &Partition) -> Result<Loader, LoadError> {
     loading.finish()
 }
 
-/// What is read so far, and the keys whose newest record cannot be read. Passed over, it would leave the
-/// state before it in force: a commit that the client was told of would be aborted (T-32). One that
-/// another record has replaced says nothing any more.
+/// The state loaded so far, and the keys whose newest record is unreadable.
+///
+/// Skipping such a record would restore the previous state, which could abort an acknowledged
+/// commit (T-32). An unreadable record is harmless once a later record replaces it.
 #[derive(Default)]
 struct Loading {
     loader: Loader,
@@ -63,7 +64,7 @@ mod tests {
 
     // T-32
     #[test]
-    fn a_damaged_record_counts_until_it_is_replaced() {
+    fn damaged_record_fails_the_load_unless_replaced() {
         let key = |id: &str| {
             let length = (id.len() as i16).to_be_bytes();
             Bytes::from([&[0, 0], &length[..], id.as_bytes()].concat())

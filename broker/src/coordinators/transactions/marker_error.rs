@@ -1,20 +1,20 @@
-//! Why a partition has no marker (T-40).
+//! The error type for writing a transaction marker (T-40).
 
 use strandline_coordinator::AppendError;
 
-/// Why a partition has no marker.
+/// Why a marker could not be written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum MarkerError {
-    /// It does not exist, in the newest metadata.
+    /// The partition is not in the newest metadata.
     #[error("the partition does not exist")]
     Unknown,
-    /// It is led elsewhere, or not yet by anybody.
-    #[error("the partition is not led here")]
+    /// The partition has another leader or no leader yet.
+    #[error("this broker does not lead the partition")]
     NotLeader,
-    /// It could not be written or committed.
+    /// The marker could not be appended or committed.
     #[error(transparent)]
     Append(AppendError),
-    /// Another broker leads the partition, and whether it has written the marker is not known.
-    #[error("the leader of the partition has not answered")]
-    Unanswered,
+    /// The remote leader did not respond, so the marker may or may not have been written.
+    #[error("the partition's leader did not respond")]
+    NoResponse,
 }

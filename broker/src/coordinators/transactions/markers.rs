@@ -1,10 +1,14 @@
-//! Writing the markers of transactions that have ended, until each partition has its own.
+//! Writes commit and abort markers to all partitions of a transaction, with retries.
 //!
-//! Rules: T-31, T-32, T-40…T-44. **Crash safety**: the end is in `__transaction_state` before the
-//! first marker is written; whoever loads that partition next asks for all of them again, and a
-//! marker that comes twice finds nothing open. **Stale metadata**: each attempt asks the newest metadata for the leader.
-//! They are never older than the transaction: its partitions were looked up here or by an earlier run of this broker,
-//! and a start waits until the metadata include its own registration.
+//! Rules: T-31, T-32, T-40…T-44.
+//!
+//! **Crash safety**: the outcome is stored in `__transaction_state` before the first marker is
+//! written. The next coordinator that loads that partition sends all markers again. A duplicate
+//! marker finds no open transaction.
+//!
+//! **Stale metadata**: each attempt looks up the leader in the newest local metadata. That metadata
+//! is never older than the transaction, because the broker looked up each partition when it was
+//! added. After a restart, the broker first waits until its metadata includes its new registration.
 
 use std::future::poll_fn;
 use std::pin::pin;
@@ -26,15 +30,16 @@ use crate::coordinators::transactions::marker_error::MarkerError;
 use crate::coordinators::transactions::remote_markers::RemoteMarkers;
 use crate::peers::{RequestOrder, Sender};
 
-/// A marker that is not committed after this long is tried again.
+/// A marker that is not committed within this time is retried.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(30);
-/// The same for a marker that another broker asks for: its other markers wait for the answer.
+/// Commit timeout for markers sent by another broker. It is shorter because that broker's other
+/// markers wait for the response.
 const REQUESTED_COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
-/// Between attempts: the first wait, and the longest.
-const RETRY: Duration = Duration::from_millis(20);
-const MAX_RETRY: Duration = Duration::from_secs(1);
+/// The initial retry backoff. It doubles up to `MAX_BACKOFF`.
+const FIRST_BACKOFF: Duration = Duration::from_millis(20);
+const MAX_BACKOFF: Duration = Duration::from_secs(1);
 
-/// Writes markers to the partitions that this broker leads, and has other brokers write the rest.
+/// Writes markers to the partitions that this broker leads, and sends the rest to their leaders.
 #[derive(Debug)]
 pub(crate) struct MarkerWriter {
     pub(crate) replicas: Arc<ReplicaManager>,
@@ -44,13 +49,14 @@ pub(crate) struct MarkerWriter {
     pub(crate) late: Arc<LateMarkers>,
     pub(crate) node_id: BrokerId,
     pub(crate) remote: RemoteMarkers,
-    /// Which requests of other brokers have come too late.
+    /// Detects requests from other brokers that arrive out of order.
     pub(crate) requests: RequestOrder,
 }
 
 impl MarkerWriter {
-    /// Writes a marker that another broker or an operator asks for, if this broker leads the partition. Refuses it if
-    /// the broker has sent a later request in the meantime: that one may have written the same marker already.
+    /// Writes a marker requested by another broker or an operator, if this broker leads the
+    /// partition. Rejects it if a later request from the same broker has already run, because that
+    /// request may have written the same marker.
     pub(crate) async fn write_requested(
         &self,
         sender: Option<&Sender>,
@@ -73,7 +79,7 @@ impl MarkerWriter {
         }
     }
 
-    /// Writes one marker wherever the partition is.
+    /// Writes one marker locally or sends it to the partition's leader.
     async fn write_anywhere(
         &self,
         partition: &TopicPartition,
@@ -91,7 +97,8 @@ impl MarkerWriter {
         }
     }
 
-    /// Writes one marker here and waits until it is committed (T-41, T-44). Appends it before it waits for anything.
+    /// Writes one marker locally and waits until it is committed (T-41, T-44). The append happens
+    /// on the first poll.
     async fn write(
         &self,
         partition: &TopicPartition,
@@ -99,26 +106,27 @@ impl MarkerWriter {
         timeout: Duration,
     ) -> Result<(), MarkerError> {
         let found = self.replicas.by_name(&partition.topic, partition.partition);
-        let here = found.map_err(|error| self.absence(partition, error))?;
+        let replica = found.map_err(|error| self.lookup_error(partition, error))?;
         if partition.topic.as_str() == CONSUMER_OFFSETS_TOPIC {
-            // Its coordinator must see the end in the order of the log (T-43).
+            // The group coordinator must see the marker in log order (T-43).
             let ended = self.groups.end_transaction(partition.partition, end);
             return ended.await.map_err(MarkerError::Append);
         }
-        if !here.has_enough_in_sync() {
+        if !replica.has_enough_in_sync() {
             return Err(MarkerError::Append(AppendError::NotEnoughReplicas));
         }
-        let appended = here
+        let appended = replica
             .append_marker(end, self.clock.now_ms())
             .map_err(|e| MarkerError::Append(append_error(e)))?;
-        let committed = here.acknowledged(&appended, RequiredAcks::All, timeout);
+        let committed = replica.acknowledged(&appended, RequiredAcks::All, timeout);
         committed
             .await
             .map_err(|e| MarkerError::Append(commit_error(e)))
     }
 
-    /// Appends a marker; `then` is called when it is committed. False when that must be tried in
-    /// another way: nothing is there, or it could not be appended.
+    /// Tries to append a marker immediately, and later calls `then` with the commit result. Returns
+    /// `false` if the marker was not appended, in which case the caller must use the background
+    /// path.
     fn write_now(
         &self,
         partition: &TopicPartition,
@@ -129,22 +137,22 @@ impl MarkerWriter {
             return false;
         }
         let found = self.replicas.by_name(&partition.topic, partition.partition);
-        let Ok(here) = found else { return false };
-        if !here.has_enough_in_sync() {
+        let Ok(replica) = found else { return false };
+        if !replica.has_enough_in_sync() {
             return false;
         }
-        let Ok(appended) = here.append_marker(end, self.clock.now_ms()) else {
+        let Ok(appended) = replica.append_marker(end, self.clock.now_ms()) else {
             return false;
         };
-        here.on_committed(&appended, move |committed| {
+        replica.on_committed(&appended, move |committed| {
             then(committed.map_err(commit_error));
         });
         true
     }
 
-    /// The partitions here follow the metadata a moment later: what is not here may still be about
-    /// to come.
-    fn absence(&self, partition: &TopicPartition, error: PartitionError) -> MarkerError {
+    /// Returns the error for a failed partition lookup. Local partitions lag the metadata slightly,
+    /// so a missing one may still appear.
+    fn lookup_error(&self, partition: &TopicPartition, error: PartitionError) -> MarkerError {
         let image = self.metadata.image();
         let topic = image.topics().by_name(&partition.topic);
         let exists = topic.is_some_and(|t| t.partition(partition.partition).is_some());
@@ -156,8 +164,10 @@ impl MarkerWriter {
     }
 }
 
-/// Writes the markers of one end, each until it is written, or not needed any more: at once where that
-/// goes well, and else in the background. Dropping the task is a crash of the coordinator: see above.
+/// Writes the markers of one transaction. Markers that cannot be written immediately are retried in
+/// the background until they are written or no longer needed.
+///
+/// Dropping a background task is equivalent to a coordinator crash. See the module documentation.
 pub(super) fn send(
     writer: &Arc<MarkerWriter>,
     shard: &Arc<Runtime<TransactionShard>>,
@@ -166,28 +176,27 @@ pub(super) fn send(
 ) {
     let markers = Arc::new(markers);
     for partition in &markers.partitions {
-        let sending = Sending {
+        let pending = PendingMarker {
             writer: Arc::clone(writer),
             shard: Arc::clone(shard),
             markers: Arc::clone(&markers),
             partition: partition.clone(),
             shutdown: shutdown.clone(),
         };
-        let (this, partition) = (sending.clone(), partition.clone());
-        let is_on_its_way =
-            writer.write_now(&partition, markers.end, move |written| match written {
-                Ok(()) => this.done(),
-                Err(_) => this.go_on(),
-            });
-        if !is_on_its_way {
-            sending.go_on();
+        let (this, partition) = (pending.clone(), partition.clone());
+        let is_appended = writer.write_now(&partition, markers.end, move |written| match written {
+            Ok(()) => this.done(),
+            Err(_) => this.write_in_background(),
+        });
+        if !is_appended {
+            pending.write_in_background();
         }
     }
 }
 
-/// The marker of one partition.
+/// A pending marker for one partition.
 #[derive(Clone)]
-struct Sending {
+struct PendingMarker {
     writer: Arc<MarkerWriter>,
     shard: Arc<Runtime<TransactionShard>>,
     markers: Arc<Markers>,
@@ -195,58 +204,60 @@ struct Sending {
     shutdown: Shutdown,
 }
 
-impl Sending {
+impl PendingMarker {
     fn done(&self) {
         let (id, producer) = (&*self.markers.transactional_id, self.markers.end.producer);
         self.shard
             .call(|machine, now| machine.on_marker_written(id, producer, &self.partition, now));
     }
 
-    /// Writes it in the background, however long that takes.
-    fn go_on(self) {
+    /// Spawns a task that retries the marker without a time limit.
+    fn write_in_background(self) {
         let shard = Arc::clone(&self.shard);
         shard.spawn("write a marker", async move {
             let shutdown = self.shutdown.clone();
             tokio::select! {
                 () = shutdown.cancelled() => {}
-                () = send_one(&self.writer, &self.shard, &self.markers, &self.partition) => {}
+                () = write_with_retry(&self.writer, &self.shard, &self.markers, &self.partition) => {}
             }
         });
     }
 }
 
-async fn send_one(
+async fn write_with_retry(
     writer: &MarkerWriter,
     shard: &Arc<Runtime<TransactionShard>>,
     markers: &Markers,
     partition: &TopicPartition,
 ) {
     let (id, producer) = (&*markers.transactional_id, markers.end.producer);
-    let (mut wait, mut late) = (RETRY, None);
-    // A shard that was unloaded has left its transactions to its successor.
+    let (mut wait, mut late) = (FIRST_BACKOFF, None);
+    // Once the shard is unloaded, the next coordinator is responsible for its transactions.
     while shard.read(TransactionShard::is_active) {
         match writer.write_anywhere(partition, markers.end).await {
-            Ok(()) | Err(MarkerError::Unknown) => break, // T-40: what is gone is done
+            Ok(()) | Err(MarkerError::Unknown) => break, // T-40: a deleted partition needs no marker
             Err(MarkerError::Append(AppendError::CoordinatorFenced)) => {
-                // It stays prepared here, for the newer one to end. This one was frozen or cut off.
+                // This coordinator was frozen or cut off. Leave the transaction prepared, and let
+                // the newer coordinator complete it.
                 tracing::info!(transactional_id = id, %partition, "a newer transaction coordinator exists: this one leaves the transaction to it");
                 return;
             }
             Err(MarkerError::Append(AppendError::InvalidProducerEpoch)) => {
-                // A newer epoch has written there, so this end was completed before.
-                tracing::warn!(transactional_id = id, %partition, "a marker comes too late and is left out");
+                // A newer producer epoch has written to the partition, so this transaction was
+                // already completed.
+                tracing::warn!(transactional_id = id, %partition, "skipping a transaction marker: the partition already has a newer producer epoch");
                 break;
             }
             Err(error) => {
-                tracing::debug!(transactional_id = id, %partition, %error, "a marker must wait");
+                tracing::debug!(transactional_id = id, %partition, %error, "cannot write a marker yet: retrying");
                 let now_ms = writer.clock.monotonic_ms();
                 let late = late.get_or_insert_with(|| writer.late.begin(partition, now_ms));
-                if let Some(told) = late.failed(now_ms) {
-                    let (markers, late_ms) = (told.markers, told.late_ms);
-                    tracing::warn!(transactional_id = id, %partition, %error, markers, late_ms, "markers cannot be written, and are tried again: committed readers of the partition wait");
+                if let Some(warning) = late.failed(now_ms) {
+                    let (markers, late_ms) = (warning.markers, warning.late_ms);
+                    tracing::warn!(transactional_id = id, %partition, %error, markers, late_ms, "transaction markers cannot be written: read_committed consumers of the partition are blocked until a retry succeeds");
                 }
                 writer.clock.sleep(wait).await;
-                wait = (wait * 2).min(MAX_RETRY);
+                wait = (wait * 2).min(MAX_BACKOFF);
             }
         }
     }

@@ -1,11 +1,13 @@
-//! Transactions whose coordinator is on another broker: AddPartitionsToTxn between brokers. Rules: P-70, P-71, P-72,
+//! Sends AddPartitionsToTxn to transaction coordinators on other brokers. Rules: P-70, P-71, P-72,
 //! T-12.
 //!
-//! **Repeated requests**: a verification changes nothing, and a partition that is added twice is added once. **Delays**:
-//! a late request adds a partition only while the transaction is open; in the second generation each transaction has an
-//! epoch of its own. The partition then gets a marker that finds nothing. **Crash safety**: without an answer nothing is
-//! appended, and the client comes back (P-72). **Stale peers**: a broker that no longer coordinates the id says so, and
-//! one whose metadata lack the partition is asked again later.
+//! - **Repeated requests**: verification changes nothing, and adding a partition is idempotent.
+//! - **Delays**: a late request adds a partition only while the transaction is open. In the second
+//!   generation, each transaction has its own epoch. A partition added late just gets a marker that
+//!   has no effect.
+//! - **Crash safety**: without a response nothing is appended, and the client retries (P-72).
+//! - **Stale peers**: a former coordinator returns an error. If the coordinator's metadata lacks
+//!   the partition, the request is retried later.
 
 use std::time::Duration;
 
@@ -22,39 +24,40 @@ use strandline_wire::messages::{
 };
 use strandline_wire::{ErrorCode, StrBytes};
 
-use crate::coordinators::transactions::patient::Patience;
+use crate::coordinators::transactions::retry::RetryPolicy;
 use crate::peers::{Bundles, Peers, SENDER_TAG};
 
-/// The first version that knows TRANSACTION_ABORTABLE.
+/// The first version with TRANSACTION_ABORTABLE.
 const VERSION: i16 = 5;
-/// Most transactions in one request.
-const MOST: usize = 256;
-/// The producer waits for the answer.
+/// Maximum number of transactions in one request.
+const MAX_PER_REQUEST: usize = 256;
+/// Request timeout. The producer is blocked during this time.
 const TIMEOUT: Duration = Duration::from_secs(10);
-/// First wait before a coordinator that is busy with the last end is asked again. It doubles each time.
+/// Initial backoff while the coordinator completes the previous transaction. It doubles after each
+/// attempt.
 const FIRST_BACKOFF: Duration = Duration::from_millis(1);
 
-/// What is asked about one transaction.
+/// A request to verify or add the partitions of one transaction.
 #[derive(Debug, Clone)]
-pub(super) struct Question {
+pub(super) struct AdmissionQuery {
     pub(super) transactional_id: String,
     pub(super) producer: Producer,
     pub(super) partitions: Vec<TopicPartition>,
-    /// Whether the partitions are in the transaction already; otherwise they are added.
+    /// Only check that the partitions are in the transaction, without adding them.
     pub(super) verify_only: bool,
 }
 
-/// The verdict on each partition, or one on all.
+/// A result for each partition, or one error for all of them.
 type Verdicts = Result<Vec<Result<(), TransactionError>>, TransactionError>;
 
-/// Asks transaction coordinators on other brokers.
+/// A client for transaction coordinators on other brokers.
 #[derive(Debug)]
 pub(crate) struct RemoteAdmission {
     node_id: BrokerId,
     clock: Clock,
     metadata: Metadata,
     peers: Peers,
-    bundles: Bundles<Question, Verdicts>,
+    bundles: Bundles<AdmissionQuery, Verdicts>,
 }
 
 impl RemoteAdmission {
@@ -64,11 +67,11 @@ impl RemoteAdmission {
             clock,
             metadata,
             peers,
-            bundles: Bundles::new(MOST),
+            bundles: Bundles::new(MAX_PER_REQUEST),
         }
     }
 
-    /// The broker that coordinates a transactional id, if it is another one.
+    /// Returns the coordinator of a transactional id if it is another broker.
     pub(super) fn coordinator(&self, transactional_id: &str) -> Option<BrokerId> {
         let image = self.metadata.image();
         let topic = image.topics().by_name(TRANSACTION_STATE_TOPIC)?;
@@ -77,91 +80,92 @@ impl RemoteAdmission {
         partition.leader.filter(|leader| *leader != self.node_id)
     }
 
-    /// Asks a coordinator once.
-    pub(super) async fn ask(&self, coordinator: BrokerId, question: Question) -> Verdicts {
-        let send = |questions| self.send(coordinator, questions);
-        let verdicts = self.bundles.ask(coordinator, question, send).await;
+    /// Sends one query to a coordinator, without retries.
+    pub(super) async fn submit(&self, coordinator: BrokerId, query: AdmissionQuery) -> Verdicts {
+        let send = |queries| self.send(coordinator, queries);
+        let verdicts = self.bundles.submit(coordinator, query, send).await;
         verdicts.unwrap_or(Err(TransactionError::CoordinatorNotAvailable))
     }
 
-    /// Has a coordinator add partitions, and asks again while it is busy with the last end (P-71). `before_each` is
-    /// called before each attempt, and may change what it asks for.
-    pub(super) async fn add_patiently(
+    /// Asks a coordinator to add partitions, and retries while it completes the previous
+    /// transaction (P-71). `before_each` runs before each attempt and may change the request.
+    pub(super) async fn add_with_retry(
         &self,
         coordinator: BrokerId,
         mut request: AddPartitionsRequest,
-        patience: Patience,
+        retry: RetryPolicy,
         mut before_each: impl FnMut(&mut AddPartitionsRequest),
     ) -> Result<(), TransactionError> {
-        let deadline = self.clock.monotonic() + patience.max;
-        let mut backoff = FIRST_BACKOFF.min(patience.backoff);
+        let deadline = self.clock.monotonic() + retry.max;
+        let mut backoff = FIRST_BACKOFF.min(retry.backoff);
         loop {
             before_each(&mut request);
-            let question = Question {
+            let query = AdmissionQuery {
                 transactional_id: request.transactional_id.clone(),
                 producer: request.producer,
                 partitions: request.partitions.clone(),
                 verify_only: false,
             };
-            let verdicts = self.ask(coordinator, question).await;
-            // All or none are added (T-10).
+            let verdicts = self.submit(coordinator, query).await;
+            // Either all partitions are added or none (T-10).
             let added = verdicts.and_then(|each| each.into_iter().collect());
             let is_busy = added == Err(TransactionError::ConcurrentTransactions);
             if !is_busy || self.clock.monotonic() >= deadline {
                 return added;
             }
             self.clock.sleep(backoff).await;
-            backoff = (backoff * 2).min(patience.backoff);
+            backoff = (backoff * 2).min(retry.backoff);
         }
     }
 
-    async fn send(&self, coordinator: BrokerId, questions: Vec<Question>) -> Vec<Verdicts> {
-        let request = request(&questions).with_unknown_tagged_field(SENDER_TAG, self.peers.stamp());
+    async fn send(&self, coordinator: BrokerId, queries: Vec<AdmissionQuery>) -> Vec<Verdicts> {
+        let request = request(&queries).with_unknown_tagged_field(SENDER_TAG, self.peers.stamp());
         let call = self.peers.call(coordinator, VERSION, &request, TIMEOUT);
         match call.await {
-            Ok(answer) => verdicts(&answer, &questions),
+            Ok(response) => verdicts(&response, &queries),
             Err(error) => {
-                tracing::debug!(broker = %coordinator, %error, "a transaction coordinator does not answer");
-                vec![Err(TransactionError::CoordinatorNotAvailable); questions.len()]
+                tracing::debug!(broker = %coordinator, %error, "a transaction coordinator did not respond");
+                vec![Err(TransactionError::CoordinatorNotAvailable); queries.len()]
             }
         }
     }
 }
 
-/// One topic for each partition, so that the answers are in the same order.
-fn request(questions: &[Question]) -> AddPartitionsToTxnRequest {
-    let transactions = questions.iter().map(|question| {
-        let topics = question.partitions.iter().map(|partition| {
+/// Builds a request with one topic entry per partition, so that the results have the same order.
+fn request(queries: &[AdmissionQuery]) -> AddPartitionsToTxnRequest {
+    let transactions = queries.iter().map(|query| {
+        let topics = query.partitions.iter().map(|partition| {
             let name = StrBytes::from_string(partition.topic.to_string());
             AddPartitionsToTxnTopic::default()
                 .with_name(TopicName(name))
                 .with_partitions(vec![partition.partition])
         });
-        let id = StrBytes::from_string(question.transactional_id.clone());
+        let id = StrBytes::from_string(query.transactional_id.clone());
         AddPartitionsToTxnTransaction::default()
             .with_transactional_id(TransactionalId(id))
-            .with_producer_id(ProducerId(question.producer.id))
-            .with_producer_epoch(question.producer.epoch)
-            .with_verify_only(question.verify_only)
+            .with_producer_id(ProducerId(query.producer.id))
+            .with_producer_epoch(query.producer.epoch)
+            .with_verify_only(query.verify_only)
             .with_topics(topics.collect())
     });
     AddPartitionsToTxnRequest::default().with_transactions(transactions.collect())
 }
 
-/// The verdicts on each question; an answer of another shape tells nothing.
-fn verdicts(answer: &AddPartitionsToTxnResponse, questions: &[Question]) -> Vec<Verdicts> {
-    if let Err(error) = verdict(answer.error_code) {
-        return vec![Err(error); questions.len()];
+/// Returns the verdicts for each query. If the response does not match a query, the coordinator
+/// counts as unavailable.
+fn verdicts(response: &AddPartitionsToTxnResponse, queries: &[AdmissionQuery]) -> Vec<Verdicts> {
+    if let Err(error) = verdict(response.error_code) {
+        return vec![Err(error); queries.len()];
     }
-    let mut results = answer.results_by_transaction.iter();
-    let verdicts = questions.iter().map(|question| {
+    let mut results = response.results_by_transaction.iter();
+    let verdicts = queries.iter().map(|query| {
         let result = results.next();
         let topics = result.map_or(&[][..], |result| &result.topic_results);
         let partitions = topics.iter().flat_map(|topic| &topic.results_by_partition);
         let each: Vec<_> = partitions
             .map(|partition| verdict(partition.partition_error_code))
             .collect();
-        if each.len() == question.partitions.len() {
+        if each.len() == query.partitions.len() {
             Ok(each)
         } else {
             Err(TransactionError::CoordinatorNotAvailable)
@@ -170,7 +174,7 @@ fn verdicts(answer: &AddPartitionsToTxnResponse, questions: &[Question]) -> Vec<
     verdicts.collect()
 }
 
-/// The meaning of a code for the leader of the partition (P-72, P-73).
+/// Converts the coordinator's error code into a result for the partition leader (P-72, P-73).
 fn verdict(code: i16) -> Result<(), TransactionError> {
     Err(match ErrorCode::from_code(code) {
         Some(ErrorCode::None) => return Ok(()),
@@ -178,7 +182,7 @@ fn verdict(code: i16) -> Result<(), TransactionError> {
         Some(ErrorCode::NotCoordinator) => TransactionError::NotCoordinator,
         Some(
             ErrorCode::CoordinatorNotAvailable
-            // It has not heard of the partition yet, which is here.
+            // The partition exists on this broker, but the coordinator does not know it yet.
             | ErrorCode::UnknownTopicOrPartition
             | ErrorCode::OperationNotAttempted,
         ) => TransactionError::CoordinatorNotAvailable,
@@ -205,9 +209,9 @@ mod tests {
 
     use super::*;
 
-    fn question(partitions: i32) -> Question {
+    fn query(partitions: i32) -> AdmissionQuery {
         let partition = |index| TopicPartition::new(Name::new("t").unwrap(), index);
-        Question {
+        AdmissionQuery {
             transactional_id: "mine".to_owned(),
             producer: Producer { id: 4, epoch: 2 },
             partitions: (0..partitions).map(partition).collect(),
@@ -231,19 +235,19 @@ mod tests {
             result(&[ErrorCode::None, ErrorCode::TransactionAbortable]),
             result(&[ErrorCode::UnknownTopicOrPartition]),
         ];
-        let answer = AddPartitionsToTxnResponse::default().with_results_by_transaction(results);
-        let questions = [question(2), question(1), question(1)];
-        assert_eq!(request(&questions).transactions[0].topics.len(), 2);
+        let response = AddPartitionsToTxnResponse::default().with_results_by_transaction(results);
+        let queries = [query(2), query(1), query(1)];
+        assert_eq!(request(&queries).transactions[0].topics.len(), 2);
         let unavailable = TransactionError::CoordinatorNotAvailable;
         let expected = [
             Ok(vec![Ok(()), Err(TransactionError::TransactionAbortable)]),
             Ok(vec![Err(unavailable)]),
-            // There is no answer to the last one.
+            // The response has no result for the last query.
             Err(unavailable),
         ];
-        assert_eq!(verdicts(&answer, &questions), expected);
-        let refused = answer.with_error_code(ErrorCode::NotCoordinator.code());
-        let refused = verdicts(&refused, &questions);
+        assert_eq!(verdicts(&response, &queries), expected);
+        let refused = response.with_error_code(ErrorCode::NotCoordinator.code());
+        let refused = verdicts(&refused, &queries);
         assert_eq!(refused, vec![Err(TransactionError::NotCoordinator); 3]);
     }
 }

@@ -1,13 +1,16 @@
-//! Markers for partitions that other brokers lead: WriteTxnMarkers. Rules: T-40 … T-43.
+//! Sends WriteTxnMarkers for partitions that other brokers lead. Rules: T-40 … T-43.
 //!
-//! The protocol has no field that says whether an end has raised the producer's epoch (T-42) before version 2, which
-//! the codec lacks. A tagged field of the marker says it; brokers of other makes pass over it. Without it, a marker of the
-//! second generation that comes late could end the producer's next transaction.
+//! Only version 2 can say whether ending the transaction bumped the producer epoch (T-42), and the
+//! codec lacks that version. A tagged field carries the flag instead, and other broker
+//! implementations ignore it. Without the flag, a late second-generation marker could end the
+//! producer's next transaction.
 //!
-//! **Crash safety**: either broker may end at any point. The caller sends the marker again until it is written, also
-//! after a restart (see `markers.rs`). **Repeated requests**: a marker that comes twice finds nothing open. One that was
-//! delayed and overtaken is refused (`peers/sender.rs`). **Stale peers**: a broker that does not lead the partition, or
-//! has not heard of it yet, refuses the marker. Only the newest metadata here decide that a partition is gone.
+//! - **Crash safety**: either broker may crash at any point. The caller resends the marker until it
+//!   is written, even after a restart (see `markers.rs`).
+//! - **Repeated requests**: a duplicate marker finds no open transaction. A request that was
+//!   overtaken by a later one is rejected (`peers/sender.rs`).
+//! - **Stale peers**: a broker that does not lead the partition, or does not know it yet, rejects
+//!   the marker. Only the newest local metadata decides whether a partition was deleted.
 
 use std::time::Duration;
 
@@ -23,13 +26,14 @@ use strandline_wire::{ErrorCode, StrBytes};
 use crate::coordinators::transactions::marker_error::MarkerError;
 use crate::peers::{Bundles, Peers, SENDER_TAG};
 
-/// Number of the tagged field of a marker whose end has raised the epoch. It has no content.
+/// Tag of the empty field which signals that ending the transaction bumped the producer epoch.
 pub(crate) const RAISES_EPOCH_TAG: i32 = 21_333;
-/// The newest version that the codec has.
+/// The newest version that the codec supports.
 const VERSION: i16 = 1;
-/// Most markers in one request.
-const MOST: usize = 256;
-/// An answer comes after the markers are committed. A slow disk may take its time.
+/// Maximum number of markers in one request.
+const MAX_PER_REQUEST: usize = 256;
+/// Request timeout. The leader responds after committing the markers, which can take long on a slow
+/// disk.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 type Marker = (TopicPartition, TransactionEnd);
@@ -46,33 +50,33 @@ impl RemoteMarkers {
     pub(crate) fn new(peers: Peers) -> Self {
         Self {
             peers,
-            bundles: Bundles::new(MOST),
+            bundles: Bundles::new(MAX_PER_REQUEST),
         }
     }
 
-    /// Has the leader of a partition write a marker, and waits until it is committed. The markers of all transactions
-    /// that wait for the same broker share a request.
+    /// Sends a marker to the partition's leader and waits until it is committed. Pending markers
+    /// for the same broker share a request.
     pub(super) async fn write(&self, leader: BrokerId, marker: Marker) -> Written {
         let send = |markers| self.send(leader, markers);
-        let written = self.bundles.ask(leader, marker, send).await;
-        written.unwrap_or(Err(MarkerError::Unanswered))
+        let written = self.bundles.submit(leader, marker, send).await;
+        written.unwrap_or(Err(MarkerError::NoResponse))
     }
 
     async fn send(&self, leader: BrokerId, markers: Vec<Marker>) -> Vec<Written> {
         let request = request(&markers).with_unknown_tagged_field(SENDER_TAG, self.peers.stamp());
-        let answer = self.peers.call(leader, VERSION, &request, TIMEOUT).await;
-        match answer {
-            Ok(answer) => results(&answer, markers.len()),
+        let response = self.peers.call(leader, VERSION, &request, TIMEOUT).await;
+        match response {
+            Ok(response) => results(&response, markers.len()),
             Err(error) => {
-                // The caller says so if it does not end.
-                tracing::debug!(broker = %leader, %error, "markers are not written");
-                vec![Err(MarkerError::Unanswered); markers.len()]
+                // The caller logs a warning if the failure persists.
+                tracing::debug!(broker = %leader, %error, "a WriteTxnMarkers request failed");
+                vec![Err(MarkerError::NoResponse); markers.len()]
             }
         }
     }
 }
 
-/// One marker for each partition, so that the answers are in the same order.
+/// Builds a request with one marker entry per partition, so that the results have the same order.
 fn request(markers: &[Marker]) -> WriteTxnMarkersRequest {
     let markers = markers.iter().map(|(partition, end)| {
         let name = StrBytes::from_string(partition.topic.to_string());
@@ -94,25 +98,26 @@ fn request(markers: &[Marker]) -> WriteTxnMarkersRequest {
     WriteTxnMarkersRequest::default().with_markers(markers.collect())
 }
 
-/// What became of each marker; an answer of another shape tells nothing.
-fn results(answer: &WriteTxnMarkersResponse, count: usize) -> Vec<Written> {
-    let partitions = answer.markers.iter().map(|marker| {
+/// Returns the result for each marker. A response that does not match the request counts as no
+/// response.
+fn results(response: &WriteTxnMarkersResponse, count: usize) -> Vec<Written> {
+    let partitions = response.markers.iter().map(|marker| {
         let partitions = marker.topics.first().map(|topic| &topic.partitions);
         partitions.and_then(|partitions| partitions.first())
     });
     let results = partitions.map(|partition| match partition {
         Some(partition) => result(ErrorCode::from_code(partition.error_code)),
-        None => Err(MarkerError::Unanswered),
+        None => Err(MarkerError::NoResponse),
     });
-    if answer.markers.len() == count {
+    if response.markers.len() == count {
         results.collect()
     } else {
-        vec![Err(MarkerError::Unanswered); count]
+        vec![Err(MarkerError::NoResponse); count]
     }
 }
 
-/// The meaning of a code for the coordinator (T-40): whether the marker is written, will never be, or must be sent
-/// again.
+/// Converts the leader's error code into a result, from which the coordinator decides whether to
+/// retry (T-40).
 fn result(code: Option<ErrorCode>) -> Written {
     let error = match code {
         Some(ErrorCode::None) => return Ok(()),
@@ -121,7 +126,7 @@ fn result(code: Option<ErrorCode>) -> Written {
         Some(ErrorCode::NotEnoughReplicas) => AppendError::NotEnoughReplicas,
         Some(ErrorCode::RequestTimedOut) => AppendError::RequestTimedOut,
         Some(ErrorCode::KafkaStorageError) => AppendError::StorageError,
-        // It may not have heard of a new partition yet.
+        // The leader may not know a new partition yet.
         Some(ErrorCode::NotLeaderOrFollower | ErrorCode::UnknownTopicOrPartition) => {
             return Err(MarkerError::NotLeader);
         }
@@ -153,7 +158,7 @@ mod tests {
 
     // T-42
     #[test]
-    fn a_request_says_which_ends_have_raised_the_epoch() {
+    fn request_tags_markers_that_bumped_the_epoch() {
         let request = request(&[marker(0, true), marker(1, false)]);
         let tags = request.markers.iter();
         let tags = tags.map(|m| m.unknown_tagged_fields.contains_key(&RAISES_EPOCH_TAG));
@@ -162,7 +167,7 @@ mod tests {
         assert_eq!(request.markers[1].coordinator_epoch, 9);
     }
 
-    fn answer(codes: &[ErrorCode]) -> WriteTxnMarkersResponse {
+    fn response(codes: &[ErrorCode]) -> WriteTxnMarkersResponse {
         let markers = codes.iter().map(|code| {
             let partition =
                 WritableTxnMarkerPartitionResult::default().with_error_code(code.code());
@@ -174,7 +179,7 @@ mod tests {
 
     // T-40
     #[test]
-    fn only_the_leader_can_end_the_attempts_and_never_by_not_knowing_the_partition() {
+    fn unknown_partition_and_mismatched_response_are_retriable() {
         let codes = [
             ErrorCode::None,
             ErrorCode::UnknownTopicOrPartition,
@@ -182,14 +187,14 @@ mod tests {
         ];
         let fenced = MarkerError::Append(AppendError::CoordinatorFenced);
         let expected = [Ok(()), Err(MarkerError::NotLeader), Err(fenced)];
-        assert_eq!(results(&answer(&codes), 3), expected);
-        // An answer to something else.
+        assert_eq!(results(&response(&codes), 3), expected);
+        // The response does not match the request.
         assert_eq!(
-            results(&answer(&codes), 2),
-            [Err(MarkerError::Unanswered); 2]
+            results(&response(&codes), 2),
+            [Err(MarkerError::NoResponse); 2]
         );
         let empty = WriteTxnMarkersResponse::default()
             .with_markers(vec![WritableTxnMarkerResult::default()]);
-        assert_eq!(results(&empty, 1), [Err(MarkerError::Unanswered)]);
+        assert_eq!(results(&empty, 1), [Err(MarkerError::NoResponse)]);
     }
 }

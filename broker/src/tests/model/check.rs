@@ -1,4 +1,4 @@
-//! What readers get, compared with the model: fetches as a client makes sense of them, and lookups.
+//! Compares the results of fetches and offset lookups with the model.
 
 use std::collections::HashMap;
 use std::ops::Range;
@@ -6,17 +6,17 @@ use std::ops::Range;
 use strandline_records::{Batch, EndTransactionMarker, records};
 use strandline_types::Offset;
 
+use crate::tests::model::client::Deadline;
 use crate::tests::model::client::Fetched;
-use crate::tests::model::client::Patience;
 use crate::tests::model::expected::{ModelPartition, ModelRecord, Transaction};
 use crate::tests::model::plan::COMPACTED;
 use crate::tests::model::world::World;
 
 const MAX_RECORDS_BYTES: usize = 1 << 20;
-/// More than a partition holds.
+/// A fetch size larger than any test partition.
 pub(super) const EVERYTHING: i32 = 8 << 20;
 
-/// All records of a batch, a marker's too.
+/// Returns all records of a batch, including control records.
 pub(super) fn records_of(batch: &Batch) -> Vec<ModelRecord> {
     let records = records(batch, MAX_RECORDS_BYTES).unwrap();
     let read = records.map(|record| {
@@ -31,20 +31,21 @@ pub(super) fn records_of(batch: &Batch) -> Vec<ModelRecord> {
     read.collect()
 }
 
-/// What a committed reader makes of an answer, as Kafka's own consumer does: it leaves a producer's
-/// records out from the first offset that it is told on, until an abort marker.
+/// Returns the records that Kafka's consumer would deliver with `read_committed`. It skips a
+/// producer's records from the first offset of an aborted transaction up to the abort marker.
 fn delivered(fetched: &Fetched) -> Vec<ModelRecord> {
-    let mut told = fetched.aborted.clone().unwrap_or_default();
-    told.reverse();
+    let mut reported = fetched.aborted.clone().unwrap_or_default();
+    reported.reverse();
     let mut aborting: HashMap<i64, ()> = HashMap::new();
     let mut out = Vec::new();
     for batch in &fetched.batches {
         let header = batch.header();
-        while let Some((producer, _)) = told.pop_if(|(_, first)| *first <= header.last_offset()) {
+        while let Some((producer, _)) = reported.pop_if(|(_, first)| *first <= header.last_offset())
+        {
             aborting.insert(producer, ());
         }
         if header.attributes.is_control() {
-            // An empty one is what cleaning left of a marker.
+            // Compaction may have left an empty control batch.
             let marker = EndTransactionMarker::of_batch(batch).ok().flatten();
             if marker.is_some_and(|marker| !marker.committed) {
                 aborting.remove(&header.producer_id);
@@ -72,7 +73,7 @@ impl Reader<'_> {
         self.model.upper(self.committed)
     }
 
-    /// Records of the model that this reader is to have, in a range.
+    /// Returns the model's records in `range` that this reader should see.
     fn expected(&self, range: Range<Offset>) -> Vec<&ModelRecord> {
         let records = self.model.records(range.start, range.end).into_iter();
         let visible = records.filter(|(batch, _)| {
@@ -82,16 +83,16 @@ impl Reader<'_> {
         visible.map(|(_, record)| record).collect()
     }
 
-    /// Reads once from `offset`; where the records end that were given.
+    /// Fetches from `offset`, checks the response, and returns the next offset.
     pub(super) async fn read(&self, offset: Offset, max_bytes: i32) -> Offset {
-        // A fetch may give nothing while a chunk of the bucket is on its way.
-        let patience = Patience::begin();
+        // A fetch may be empty while a chunk is loading from the bucket.
+        let deadline = Deadline::begin();
         let fetched = loop {
             let (topic, committed) = (self.topic, self.committed);
             let fetched = self.world.fetch(topic, committed, offset, max_bytes).await;
             let is_done = !fetched.batches.is_empty() || fetched.code != 0;
             let waits = self.world.partition(topic).log.local_log_start_offset() > offset;
-            if is_done || !waits || offset >= self.upper() || patience.is_over() {
+            if is_done || !waits || offset >= self.upper() || deadline.is_over() {
                 break fetched;
             }
         };
@@ -106,13 +107,13 @@ impl Reader<'_> {
     }
 
     fn check_positions(&self, fetched: &Fetched) {
-        let told = (
+        let reported = (
             fetched.log_start,
             fetched.last_stable,
             fetched.high_watermark,
         );
         let model = self.model;
-        assert_eq!(told, (model.start, model.last_stable(), model.end));
+        assert_eq!(reported, (model.start, model.last_stable(), model.end));
         assert!(fetched.last_stable <= fetched.high_watermark);
         assert_eq!(fetched.aborted.is_some(), self.committed, "F-31");
     }
@@ -130,24 +131,27 @@ impl Reader<'_> {
         };
         let end = last.header().next_offset();
         assert!(end <= upper, "F-10: up to {end}, beyond {upper}");
-        assert!(end > offset, "nothing but what is before {offset}");
+        assert!(end > offset, "all records are before {offset}");
         let sizes = fetched.batches.iter().map(Batch::size_in_bytes);
         let size: usize = sizes.sum();
         let is_one = fetched.batches.len() == 1;
         assert!(is_one || size <= max_bytes as usize, "F-4: {size} bytes");
         let got = if self.committed {
-            let told = fetched.aborted.clone().unwrap_or_default();
+            let reported = fetched.aborted.clone().unwrap_or_default();
             let listed = self.model.aborted_in(offset, end);
             if self.topic == COMPACTED {
-                // Cleaning forgets a transaction once nothing of it is left, or only its end.
+                // Compaction drops a transaction from the list once at most its marker is left.
                 let aborted = &self.model.aborted;
                 let is_known = |(producer, first): &(i64, Offset)| {
                     let mut of_it = aborted.iter().filter(|a| a.producer_id == *producer);
                     of_it.any(|a| (a.first..=a.last).contains(first))
                 };
-                assert!(told.iter().all(is_known), "F-31: {told:?}, not {listed:?}");
+                assert!(
+                    reported.iter().all(is_known),
+                    "F-31: {reported:?}, not {listed:?}"
+                );
             } else {
-                assert_eq!(told, listed, "F-31, F-34: read of {offset} up to {end}");
+                assert_eq!(reported, listed, "F-31, F-34: read of {offset} up to {end}");
             }
             delivered(fetched)
         } else {
@@ -161,7 +165,7 @@ impl Reader<'_> {
         end
     }
 
-    /// Reads from the beginning to the end, in pieces.
+    /// Reads and checks the whole log in fetches of `max_bytes`.
     pub(super) async fn read_all(&self, max_bytes: i32) {
         let mut at = self.model.start;
         loop {
@@ -173,8 +177,8 @@ impl Reader<'_> {
         }
     }
 
-    /// The ends of the log.
-    pub(super) async fn list_ends(&self) {
+    /// Checks the earliest and latest offsets.
+    pub(super) async fn check_end_offsets(&self) {
         let ends = [(-1, self.upper()), (-2, self.model.start)];
         for (special, expected) in ends {
             let found = self
@@ -185,8 +189,8 @@ impl Reader<'_> {
         }
     }
 
-    /// O-2, O-5: the first record at or after a time; O-9: that of the greatest timestamp.
-    pub(super) async fn look_up(&self, timestamp: i64) {
+    /// Checks the lookup by timestamp (O-2, O-5) and the lookup of the maximum timestamp (O-9).
+    pub(super) async fn check_timestamp_lookup(&self, timestamp: i64) {
         let all = self.model.records(0, self.model.end);
         let all: Vec<_> = all
             .into_iter()
@@ -201,7 +205,7 @@ impl Reader<'_> {
             .world
             .list_offset(self.topic, self.committed, timestamp);
         assert_eq!(found.await, visible(first), "O-5: lookup of {timestamp}");
-        // Of equal timestamps the first.
+        // If timestamps are equal, the first record wins.
         let newest = all.iter().rev().max_by_key(|(_, at)| *at).copied();
         let found = self.world.list_offset(self.topic, self.committed, -3).await;
         assert_eq!(found, visible(newest), "O-9");

@@ -1,4 +1,4 @@
-//! The requests of a history, each with its answer in short.
+//! Client helpers for the model tests, which send requests and return simplified responses.
 
 use std::time::{Duration, Instant};
 
@@ -16,26 +16,26 @@ use crate::tests::model::world::World;
 
 /// A producer id and an epoch.
 pub(super) type Pid = (i64, i16);
-/// An error code as it is on the wire.
+/// An error code in its wire format.
 pub(super) type Code = i16;
 
-/// Answers that mean "a moment": the coordinator is being loaded, or the last end is under way.
-const LATER: [ErrorCode; 4] = [
+/// Temporary errors: the coordinator is not ready, or the previous transaction is still completing.
+const RETRIABLE: [ErrorCode; 4] = [
     ErrorCode::CoordinatorLoadInProgress,
     ErrorCode::CoordinatorNotAvailable,
     ErrorCode::NotCoordinator,
     ErrorCode::ConcurrentTransactions,
 ];
 
-/// How long something may take that is under way, on a machine however loaded.
-const PATIENCE: Duration = Duration::from_secs(60);
+/// Time limit for any wait, long enough for a heavily loaded machine.
+const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Ends the wait for what does not come.
-pub(super) struct Patience(Instant);
+/// The deadline of a polling loop.
+pub(super) struct Deadline(Instant);
 
-impl Patience {
+impl Deadline {
     pub(super) fn begin() -> Self {
-        Self(Instant::now() + PATIENCE)
+        Self(Instant::now() + TIMEOUT)
     }
 
     pub(super) fn is_over(&self) -> bool {
@@ -43,14 +43,14 @@ impl Patience {
     }
 }
 
-/// What a fetch of one partition gave.
+/// The fetch result for one partition.
 #[derive(Debug)]
 pub(super) struct Fetched {
     pub(super) code: Code,
     pub(super) high_watermark: Offset,
     pub(super) last_stable: Offset,
     pub(super) log_start: Offset,
-    /// Producer and first offset; `None` for null.
+    /// Producer id and first offset of each aborted transaction, or `None` for a null list.
     pub(super) aborted: Option<Vec<(i64, Offset)>>,
     pub(super) batches: Vec<Batch>,
 }
@@ -72,9 +72,9 @@ fn wire_id(which: usize) -> m::TransactionalId {
 }
 
 impl World {
-    /// The first answers are that it is not there yet, or that it is being loaded.
+    /// Waits until the group's coordinator exists and has finished loading.
     pub(super) async fn wait_for_group_coordinator(&self, group: &str) {
-        let patience = Patience::begin();
+        let deadline = Deadline::begin();
         loop {
             let request = m::FindCoordinatorRequest::default().with_key(text(group));
             let found: m::FindCoordinatorResponse = self.call(1, &request).await;
@@ -83,12 +83,12 @@ impl World {
             if (found.error_code, described.groups[0].error_code) == (0, 0) {
                 return;
             }
-            assert!(!patience.is_over(), "no coordinator");
+            assert!(!deadline.is_over(), "no coordinator");
             tokio::task::yield_now().await;
         }
     }
 
-    /// Creates the topics, and waits for the coordinator of transactions.
+    /// Creates the topics and waits for the transaction coordinator.
     pub(super) async fn prepare(&self, setup: &Setup) {
         let of = |at: usize, pairs: &[(&str, String)]| {
             let config = |(name, value): &(&str, String)| {
@@ -138,17 +138,17 @@ impl World {
         let request = m::CreateTopicsRequest::default()
             .with_topics(topics)
             .with_timeout_ms(10_000);
-        let answer: m::CreateTopicsResponse = self.call(5, &request).await;
-        for topic in &answer.topics {
+        let response: m::CreateTopicsResponse = self.call(5, &request).await;
+        for topic in &response.topics {
             assert_eq!(topic.error_code, 0, "{topic:?}");
         }
         self.shrink_segments();
         let request = m::FindCoordinatorRequest::default()
             .with_key(text("any"))
             .with_key_type(1);
-        self.patiently(async || {
-            let answer: m::FindCoordinatorResponse = self.call(1, &request).await;
-            (answer.error_code, ())
+        self.with_retry(async || {
+            let response: m::FindCoordinatorResponse = self.call(1, &request).await;
+            (response.error_code, ())
         })
         .await;
         assert!(
@@ -159,7 +159,7 @@ impl World {
         );
     }
 
-    /// IncrementalAlterConfigs of one setting.
+    /// Changes one setting with IncrementalAlterConfigs.
     pub(super) async fn set_config(&self, kind: i8, resource: &str, name: &str, value: i64) {
         use m::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
         let config = AlterableConfig::default()
@@ -170,50 +170,50 @@ impl World {
             .with_resource_name(text(resource))
             .with_configs(vec![config]);
         let request = m::IncrementalAlterConfigsRequest::default().with_resources(vec![resource]);
-        let answer: m::IncrementalAlterConfigsResponse = self.call(1, &request).await;
-        for resource in &answer.responses {
+        let response: m::IncrementalAlterConfigsResponse = self.call(1, &request).await;
+        for resource in &response.responses {
             assert_eq!(resource.error_code, 0, "{resource:?}");
         }
     }
 
-    /// DeleteTopics of all topics.
+    /// Deletes all test topics.
     pub(super) async fn delete_topics(&self) {
         let request = m::DeleteTopicsRequest::default()
             .with_topic_names((0..TOPICS.len()).map(name).collect())
             .with_timeout_ms(10_000);
-        let answer: m::DeleteTopicsResponse = self.call(5, &request).await;
-        for topic in &answer.responses {
+        let response: m::DeleteTopicsResponse = self.call(5, &request).await;
+        for topic in &response.responses {
             assert_eq!(topic.error_code, 0, "{topic:?}");
         }
     }
 
-    /// Asks until the answer is not "later".
-    pub(super) async fn patiently<T>(
+    /// Repeats `attempt` while it returns a retriable error.
+    pub(super) async fn with_retry<T>(
         &self,
         mut attempt: impl AsyncFnMut() -> (Code, T),
     ) -> (Code, T) {
-        let patience = Patience::begin();
+        let deadline = Deadline::begin();
         loop {
             let (code, value) = attempt().await;
-            if !LATER.iter().any(|later| later.code() == code) {
+            if !RETRIABLE.iter().any(|retriable| retriable.code() == code) {
                 return (code, value);
             }
-            assert!(!patience.is_over(), "it stays 'later'");
+            assert!(!deadline.is_over(), "timed out while retrying");
             tokio::task::yield_now().await;
         }
     }
 
-    /// InitProducerId without an id.
+    /// Sends InitProducerId without a transactional id.
     pub(super) async fn init_idempotent(&self) -> Pid {
         let request = m::InitProducerIdRequest::default()
             .with_transactional_id(None)
             .with_transaction_timeout_ms(1);
-        let answer: m::InitProducerIdResponse = self.call(1, &request).await;
-        assert_eq!(answer.error_code, 0);
-        (answer.producer_id.0, answer.producer_epoch)
+        let response: m::InitProducerIdResponse = self.call(1, &request).await;
+        assert_eq!(response.error_code, 0);
+        (response.producer_id.0, response.producer_epoch)
     }
 
-    /// InitProducerId of a transactional id.
+    /// Sends InitProducerId with a transactional id.
     pub(super) async fn init(&self, which: usize) -> Pid {
         let request = m::InitProducerIdRequest::default()
             .with_transactional_id(Some(wire_id(which)))
@@ -221,17 +221,17 @@ impl World {
             .with_producer_id((-1).into())
             .with_producer_epoch(-1);
         let (code, pid) = self
-            .patiently(async || {
-                let answer: m::InitProducerIdResponse = self.call(4, &request).await;
-                let pid = (answer.producer_id.0, answer.producer_epoch);
-                (answer.error_code, pid)
+            .with_retry(async || {
+                let response: m::InitProducerIdResponse = self.call(4, &request).await;
+                let pid = (response.producer_id.0, response.producer_epoch);
+                (response.error_code, pid)
             })
             .await;
         assert_eq!(code, 0, "InitProducerId");
         pid
     }
 
-    /// AddPartitionsToTxn of the first generation.
+    /// Sends a first-generation AddPartitionsToTxn.
     pub(super) async fn add(&self, which: usize, pid: Pid, topic: usize) -> Code {
         let topic = m::add_partitions_to_txn_request::AddPartitionsToTxnTopic::default()
             .with_name(name(topic))
@@ -241,16 +241,16 @@ impl World {
             .with_v3_and_below_producer_id(pid.0.into())
             .with_v3_and_below_producer_epoch(pid.1)
             .with_v3_and_below_topics(vec![topic]);
-        let added = self.patiently(async || {
-            let answer: m::AddPartitionsToTxnResponse = self.call(3, &request).await;
-            let topic = &answer.results_by_topic_v3_and_below[0];
+        let added = self.with_retry(async || {
+            let response: m::AddPartitionsToTxnResponse = self.call(3, &request).await;
+            let topic = &response.results_by_topic_v3_and_below[0];
             let code = topic.results_by_partition[0].partition_error_code;
             (code, ())
         });
         added.await.0
     }
 
-    /// As [`World::produce_once`], until the answer is not "later".
+    /// Like [`World::produce_once`], but retries after retriable errors.
     pub(super) async fn produce(
         &self,
         version: i16,
@@ -258,12 +258,12 @@ impl World {
         topic: usize,
         records: Bytes,
     ) -> (Code, (Offset, i64)) {
-        self.patiently(async || {
+        self.with_retry(async || {
             let records = records.clone();
             let (code, at) = self.produce_once(version, which, topic, records).await;
             let code = match code {
-                // P-72: what an older client is told when it must come back.
-                code if code == ErrorCode::NotEnoughReplicas.code() => LATER[3].code(),
+                // P-72: older clients get this code when they should retry.
+                code if code == ErrorCode::NotEnoughReplicas.code() => RETRIABLE[3].code(),
                 code => code,
             };
             (code, at)
@@ -271,8 +271,8 @@ impl World {
         .await
     }
 
-    /// Produce with acks=all; `which` is given for a transactional batch. The base offset, and the
-    /// time that the broker gave.
+    /// Produces with acks=all. `which` selects the transactional id, if any. Returns the error
+    /// code, the base offset and the log append time.
     pub(super) async fn produce_once(
         &self,
         version: i16,
@@ -280,13 +280,13 @@ impl World {
         topic: usize,
         records: Bytes,
     ) -> (Code, (Offset, i64)) {
-        let answer = self.produce_to(version, which, &[(topic, records)]).await;
-        let partition = &answer.responses[0].partition_responses[0];
+        let response = self.produce_to(version, which, &[(topic, records)]).await;
+        let partition = &response.responses[0].partition_responses[0];
         let at = (partition.base_offset, partition.log_append_time_ms);
         (partition.error_code, at)
     }
 
-    /// One Produce to several topics with acks=all, as it is answered.
+    /// Produces to several topics in one request with acks=all, and returns the full response.
     pub(super) async fn produce_to(
         &self,
         version: i16,
@@ -309,7 +309,7 @@ impl World {
         self.call(version, &request).await
     }
 
-    /// EndTxn; from version 5 on the answer says who the producer is from now on.
+    /// Sends EndTxn. Since version 5, the response has the next producer id and epoch.
     pub(super) async fn end(
         &self,
         version: i16,
@@ -322,15 +322,15 @@ impl World {
             .with_producer_id(pid.0.into())
             .with_producer_epoch(pid.1)
             .with_committed(commit);
-        self.patiently(async || {
-            let answer: m::EndTxnResponse = self.call(version, &request).await;
-            let next = (answer.producer_id.0, answer.producer_epoch);
-            (answer.error_code, next)
+        self.with_retry(async || {
+            let response: m::EndTxnResponse = self.call(version, &request).await;
+            let next = (response.producer_id.0, response.producer_epoch);
+            (response.error_code, next)
         })
         .await
     }
 
-    /// One fetch, which does not wait.
+    /// Fetches from one topic without waiting.
     pub(super) async fn fetch(
         &self,
         topic: usize,
@@ -343,7 +343,7 @@ impl World {
         fetched.await.remove(0)
     }
 
-    /// The same of several topics; the limits are those of a partition and of all.
+    /// Fetches from several topics without waiting, with a per-partition limit and a total limit.
     pub(super) async fn fetch_of(
         &self,
         topics: &[(usize, Offset)],
@@ -368,13 +368,13 @@ impl World {
             .with_max_bytes(max_bytes)
             .with_isolation_level(i8::from(committed))
             .with_topics(topics.iter().map(topic).collect());
-        let answer: m::FetchResponse = self.call(12, &request).await;
-        assert_eq!(answer.error_code, 0);
-        let partitions = answer.responses.iter().map(|topic| &topic.partitions[0]);
+        let response: m::FetchResponse = self.call(12, &request).await;
+        assert_eq!(response.error_code, 0);
+        let partitions = response.responses.iter().map(|topic| &topic.partitions[0]);
         partitions.map(fetched).collect()
     }
 
-    /// ListOffsets: the offset, and the timestamp.
+    /// Sends ListOffsets and returns the offset and the timestamp.
     pub(super) async fn list_offset(
         &self,
         topic: usize,
@@ -391,13 +391,13 @@ impl World {
             .with_replica_id((-1).into())
             .with_isolation_level(i8::from(committed))
             .with_topics(vec![topic]);
-        let answer: m::ListOffsetsResponse = self.call(9, &request).await;
-        let partition = &answer.topics[0].partitions[0];
+        let response: m::ListOffsetsResponse = self.call(9, &request).await;
+        let partition = &response.topics[0].partitions[0];
         assert_eq!(partition.error_code, 0, "ListOffsets of {timestamp}");
         (partition.offset, partition.timestamp)
     }
 
-    /// DeleteRecords: the low watermark.
+    /// Sends DeleteRecords and returns the error code and the low watermark.
     pub(super) async fn delete_records(&self, topic: usize, offset: Offset) -> (Code, Offset) {
         let partition = m::delete_records_request::DeleteRecordsPartition::default()
             .with_partition_index(0)
@@ -408,8 +408,8 @@ impl World {
         let request = m::DeleteRecordsRequest::default()
             .with_topics(vec![topic])
             .with_timeout_ms(30_000);
-        let answer: m::DeleteRecordsResponse = self.call(2, &request).await;
-        let partition = &answer.topics[0].partitions[0];
+        let response: m::DeleteRecordsResponse = self.call(2, &request).await;
+        let partition = &response.topics[0].partitions[0];
         (partition.error_code, partition.low_watermark)
     }
 }
@@ -430,12 +430,12 @@ fn fetched(partition: &m::fetch_response::PartitionData) -> Fetched {
     }
 }
 
-/// The disk may not keep more than the whole.
+/// Caps local retention at total retention.
 fn local(local: i64, total: i64) -> i64 {
     if total < 0 { local } else { local.min(total) }
 }
 
-/// Whole batches; a reader checks them as a client does.
+/// Splits `bytes` into batches and verifies their checksums, as a client does.
 fn batches(mut bytes: Bytes) -> Vec<Batch> {
     let mut out = Vec::new();
     while !bytes.is_empty() {

@@ -1,4 +1,4 @@
-//! The wall clock of the machine jumps, and the time that passes does not.
+//! Tests that jumps of the wall clock do not affect group timeouts.
 
 use bytes::Bytes;
 use strandline_wire::messages as m;
@@ -35,13 +35,13 @@ async fn join(world: &World) -> m::JoinGroupResponse {
     world.call(2, &request).await
 }
 
-/// Two members join; `between` happens while they wait.
+/// Joins two members and calls `between` while they wait.
 async fn join_two(world: &World, between: impl FnOnce()) -> [m::JoinGroupResponse; 2] {
     let (first, second) = (join(world), join(world));
     let mut both = std::pin::pin!(futures::future::join(first, second));
     assert!(futures::poll!(both.as_mut()).is_pending());
     between();
-    // The second one has extended the delay (G-5).
+    // The second member extended the delay (G-5).
     world.advance(DELAY_MS);
     world.advance(DELAY_MS);
     let answered = tokio::time::timeout(std::time::Duration::ZERO, both).await;
@@ -67,9 +67,9 @@ async fn sync(world: &World, joined: &m::JoinGroupResponse) -> i16 {
     response.error_code
 }
 
-// G-41, X-19: a clock that is set forward makes nobody silent.
+// G-41, X-19
 #[tokio::test]
-async fn a_step_forward_evicts_nobody() {
+async fn forward_clock_jump_does_not_evict_members() {
     let world = World::coordinating(GROUP).await;
     let [first, second] = join_two(&world, || {}).await;
     let synced = futures::future::join(sync(&world, &first), sync(&world, &second)).await;
@@ -79,15 +79,15 @@ async fn a_step_forward_evicts_nobody() {
     let group = describe(&world).await;
     assert_eq!(group.group_state.as_str(), "Stable");
     assert_eq!(group.members.len(), 2);
-    // Time that does pass counts.
+    // The session still expires when monotonic time passes.
     world.advance(u64::try_from(SESSION_MS).unwrap());
     let gone = ErrorCode::UnknownMemberId.code();
     assert_eq!(heartbeat(&world, &second).await, gone);
 }
 
-// G-4, G-5: a clock that is set back parks nobody.
+// G-4, G-5
 #[tokio::test]
-async fn a_step_back_parks_no_join() {
+async fn backward_clock_jump_does_not_delay_joins() {
     let world = World::coordinating(GROUP).await;
     let back = || world.set_wall_ms(world.now_ms() - HOUR_MS);
     let [first, second] = join_two(&world, back).await;

@@ -1,6 +1,6 @@
-//! What happened in the histories: a test in which nothing happens finds nothing.
+//! Counts events in the random histories, to check that they cover the interesting cases.
 
-/// How often each thing happened.
+/// How often each event occurred.
 #[derive(Debug, Default, Clone, Copy)]
 pub(super) struct Coverage {
     pub(super) committed: usize,
@@ -45,7 +45,7 @@ impl Coverage {
         ]
     }
 
-    /// Each of these things happened.
+    /// Asserts that every event occurred at least once.
     pub(super) fn check(mut self) {
         let all = self;
         assert!(self.counts_mut().iter().all(|count| **count > 0), "{all:?}");

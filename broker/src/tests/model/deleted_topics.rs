@@ -1,5 +1,5 @@
-//! Requests that meet the deletion of their topic. What comes later under its name must not inherit committed
-//! offsets, and must not lose its own (G-61).
+//! Tests of requests that race with a topic deletion. A recreated topic must neither inherit old
+//! committed offsets nor lose its own (G-61).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use strandline_types::{IsolationLevel, ListOffsetsTimestamp, RequiredAcks, Topic
 use strandline_wire::StrBytes;
 use strandline_wire::messages as m;
 
-use crate::tests::model::client::Patience;
+use crate::tests::model::client::Deadline;
 use crate::tests::model::leadership::appended_at;
 use crate::tests::model::world::World;
 
@@ -54,7 +54,7 @@ fn image(world: &World) -> Arc<Image> {
     world.broker().metadata.image()
 }
 
-/// A commit by a request that saw `image`; whether it was taken.
+/// Commits an offset as a request that saw `image`. Returns whether the commit was accepted.
 async fn commit(world: &World, image: &Image, offset: i64) -> bool {
     let request = OffsetCommitRequest {
         group_id: GROUP.to_owned(),
@@ -77,7 +77,7 @@ async fn commit(world: &World, image: &Image, offset: i64) -> bool {
     let groups = &world.broker().groups;
     let reply = groups.commit(Request::OffsetCommit(request), image, None);
     let Ok(Reply::OffsetCommit(reply)) = reply.await else {
-        panic!("no answer");
+        panic!("no OffsetCommit reply");
     };
     let mut partitions = reply.topics.iter().flat_map(|t| &t.partitions);
     partitions.next().is_some_and(|(_, error)| error.is_none())
@@ -95,27 +95,33 @@ fn committed(world: &World) -> i64 {
 
 // G-61: the topic is deleted while a commit waits for the verification of its transaction.
 #[tokio::test]
-async fn a_commit_that_comes_after_the_deletion_is_not_taken() {
+async fn commit_after_deletion_is_rejected() {
     let world = world().await;
     let old = image(&world);
     assert!(commit(&world, &old, 3).await);
     delete(&world).await;
     assert!(!commit(&world, &old, 4).await);
     create(&world).await;
-    let patience = Patience::begin();
+    let deadline = Deadline::begin();
     while committed(&world) != -1 {
-        assert!(!patience.is_over(), "the offset of the old one stays");
+        assert!(
+            !deadline.is_over(),
+            "the deleted topic's offset was not removed"
+        );
         tokio::task::yield_now().await;
     }
-    assert!(!commit(&world, &old, 5).await, "meant for the old one");
+    assert!(
+        !commit(&world, &old, 5).await,
+        "the commit is for the deleted topic"
+    );
     assert_eq!(committed(&world), -1);
     assert!(commit(&world, &image(&world), 6).await);
     assert_eq!(committed(&world), 6);
 }
 
-// G-61: the topic has come again, and the coordinators have not been told yet that the old one is gone.
+// G-61: the topic was recreated, but the coordinators have not applied the deletion yet.
 #[tokio::test]
-async fn a_commit_before_the_deletion_is_told_is_not_taken_for_an_old_one() {
+async fn commit_to_recreated_topic_is_rejected_until_the_deletion_is_applied() {
     let world = world().await;
     let old = image(&world);
     delete(&world).await;
@@ -132,24 +138,24 @@ async fn a_commit_before_the_deletion_is_told_is_not_taken_for_an_old_one() {
 }
 
 #[tokio::test]
-async fn groups_answer_as_soon_as_their_coordinators_are_said_to_be_loaded() {
+async fn offsets_are_readable_once_coordinators_have_loaded() {
     let mut world = world().await;
     assert!(commit(&world, &image(&world), 3).await);
     world.restart().await;
-    world.broker().groups.tried().await;
+    world.broker().groups.wait_for_load().await;
     assert_eq!(committed(&world), 3);
 }
 
-// P-81, F-2: as Kafka answers what waits when the topic goes.
+// P-81, F-2: pending requests get the same errors as in Kafka.
 #[tokio::test]
-async fn requests_that_wait_are_told_that_the_topic_is_gone() {
+async fn deletion_fails_pending_requests_with_unknown_topic() {
     const UNKNOWN_TOPIC_OR_PARTITION: i16 = 3;
     let world = world().await;
     let partition = world.broker().replicas.by_name(TOPIC, 0).unwrap();
-    let asked = m::fetch_request::FetchPartition::default().with_partition_max_bytes(1000);
+    let requested = m::fetch_request::FetchPartition::default().with_partition_max_bytes(1000);
     let topic = m::fetch_request::FetchTopic::default()
         .with_topic(wire_name())
-        .with_partitions(vec![asked]);
+        .with_partitions(vec![requested]);
     let request = m::FetchRequest::default()
         .with_replica_id((-1).into())
         .with_session_epoch(-1)
@@ -166,7 +172,7 @@ async fn requests_that_wait_are_told_that_the_topic_is_gone() {
     assert_eq!(code, UNKNOWN_TOPIC_OR_PARTITION);
     assert_eq!(committed, Err(CommitError::Deleted));
 
-    // Those that found the partition just before.
+    // Requests that looked up the partition just before the deletion also fail.
     let gone = Some(PartitionError::Unknown);
     assert_eq!(partition.delete_records(0).err(), gone);
     let earliest = ListOffsetsTimestamp::Earliest;

@@ -1,17 +1,17 @@
-//! The steps that end transactions: at the client's word, by a fence, by the time.
+//! Model steps that end transactions by EndTxn, by fencing or by timeout.
 
 use crate::tests::model::expected::Marker;
 use crate::tests::model::history::History;
-use crate::tests::model::plan::{TRANSACTION_TIMEOUT_MS, TRANSACTIONAL, Who};
+use crate::tests::model::plan::{TRANSACTION_TIMEOUT_MS, TRANSACTIONAL, Writer};
 use crate::tests::model::producing::plain_spec;
 
-/// The version of EndTxn that each generation speaks.
+/// The EndTxn version of each generation.
 const END: [i16; 2] = [3, 5];
 
 impl History {
-    /// Number of the transaction that it ended, if one was open.
+    /// Ends an open transaction, if there is one, and returns its number.
     pub(super) async fn end(&mut self, which: usize, commit: bool) -> Option<usize> {
-        // Whoever has one open, beginning with this one.
+        // Find a producer with an open transaction, starting at `which`.
         let mut all = (which..TRANSACTIONAL).chain(0..which);
         let which = all.find(|which| self.transactional[*which].open.is_some())?;
         let number = self.transactional[which].open?;
@@ -24,13 +24,13 @@ impl History {
         producer.last_end = Some((pid, commit, next));
         if which > 0 {
             assert_eq!(next, (pid.0, pid.1 + 1), "T-33");
-            producer.become_new(Some(next));
+            producer.reset(Some(next));
         }
         producer.last.clear();
         Some(number)
     }
 
-    /// Whoever starts finds the end decided, and writes the markers that are there already.
+    /// Kills the broker so that it finds the transaction prepared and writes its markers again.
     pub(super) async fn kill_before_complete(&mut self, number: usize) {
         self.settle().await;
         self.coverage.kills += 1;
@@ -38,7 +38,7 @@ impl History {
         self.coverage.repeated_markers += self.expect_markers(number);
     }
 
-    /// The markers of a transaction are due; how many.
+    /// Expects a marker on each partition of a transaction. Returns the number of markers.
     fn expect_markers(&mut self, number: usize) -> usize {
         let transaction = &self.transactions[number];
         for topic in &transaction.topics {
@@ -51,7 +51,7 @@ impl History {
         transaction.topics.len()
     }
 
-    /// The outcome is decided; markers are due.
+    /// Records a transaction's outcome and expects its markers.
     fn note_end(&mut self, number: usize, committed: bool) {
         self.transactions[number].outcome = Some(committed);
         self.expect_markers(number);
@@ -65,25 +65,25 @@ impl History {
         *count += 1;
     }
 
-    /// The table of 5.5, and T-33: the answer to the last end was lost.
+    /// Resends the last EndTxn as if its response was lost (T-33, table in section 5.5).
     pub(super) async fn end_again(&mut self, which: usize, commit: bool) {
         let producer = &self.transactional[which];
         if producer.open.is_some() {
             return;
         }
-        let Some((asked, was, told)) = producer.last_end else {
+        let Some((requested, was, returned)) = producer.last_end else {
             return;
         };
         let version = END[usize::from(which > 0)];
-        let answer = self.world.end(version, which, asked, commit).await;
+        let result = self.world.end(version, which, requested, commit).await;
         if commit == was {
-            assert_eq!(answer, (0, told), "T-33");
+            assert_eq!(result, (0, returned), "T-33");
         } else {
-            assert_eq!(answer.0, 48, "5.5");
+            assert_eq!(result.0, 48, "5.5");
         }
     }
 
-    /// T-3
+    /// Fences a producer by initializing its transactional id again (T-3).
     pub(super) async fn fence(&mut self, which: usize) {
         let Some(old) = self.transactional[which].pid else {
             return;
@@ -97,29 +97,30 @@ impl History {
             self.note_end(number, false);
         }
         let producer = &mut self.transactional[which];
-        producer.become_new(Some(new));
+        producer.reset(Some(new));
         producer.last_end = None;
         producer.zombie = Some(old);
     }
 
-    /// T-52
+    /// Checks that a fenced producer cannot write or commit (T-52).
     pub(super) async fn zombie(&mut self, which: usize, to: usize) {
         let Some(zombie) = self.transactional[which].zombie else {
             return;
         };
         let pid = self.transactional[which].pid.replace(zombie);
-        let who = Who::Transactional(which);
-        let (bytes, _) = self.batch(who, to, &[plain_spec()], 0, 0);
-        assert_eq!(self.send(who, to, bytes).await.0, 47, "T-52");
+        let writer = Writer::Transactional(which);
+        let (bytes, _) = self.batch(writer, to, &[plain_spec()], 0, 0);
+        assert_eq!(self.send(writer, to, bytes).await.0, 47, "T-52");
         let version = END[usize::from(which > 0)];
         let commit = self.world.end(version, which, zombie, true).await;
         let abort = self.world.end(version, which, zombie, false).await;
         self.transactional[which].pid = pid;
         if which > 0 && pid.is_none() {
-            // The time fenced it, and nobody has taken its place: it may abort, and go on (T-33).
+            // A timeout fenced the producer, and no other producer replaced it. It may abort and
+            // continue (T-33).
             let next = (zombie.0, zombie.1 + 1);
             assert_eq!((commit.0, abort), (48, (0, next)), "T-50");
-            self.transactional[which].become_new(Some(next));
+            self.transactional[which].reset(Some(next));
             self.transactional[which].zombie = None;
         } else {
             assert_eq!((commit.0, abort.0), (90, 90), "T-52");
@@ -128,7 +129,7 @@ impl History {
 
     pub(super) async fn advance(&mut self, ms: u64) {
         self.world.advance(ms);
-        self.world.settled().await;
+        self.world.wait_until_settled().await;
         let now_ms = self.world.now_ms();
         for which in 0..TRANSACTIONAL {
             let Some(number) = self.transactional[which].open else {
@@ -145,10 +146,10 @@ impl History {
         }
     }
 
-    /// T-50
+    /// Lets all open transactions time out (T-50).
     pub(super) async fn time_out(&mut self) {
         self.world.advance(TRANSACTION_TIMEOUT_MS as u64 + 1);
-        self.world.settled().await;
+        self.world.wait_until_settled().await;
         for which in 0..TRANSACTIONAL {
             if let Some(number) = self.transactional[which].open {
                 assert!(!self.world.is_ongoing(which), "T-50");
@@ -162,6 +163,6 @@ impl History {
         self.note_end(number, false);
         let producer = &mut self.transactional[which];
         producer.zombie = producer.pid;
-        producer.become_new(None);
+        producer.reset(None);
     }
 }

@@ -1,4 +1,4 @@
-//! The simple model: what each partition must hold, as a list of batches with their fate.
+//! The model: the expected batches of each partition and the outcomes of their transactions.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry as MapEntry;
@@ -8,7 +8,7 @@ use strandline_types::Offset;
 
 use crate::tests::model::client::Pid;
 
-/// A record, also one of a marker.
+/// A data record or a control record.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct ModelRecord {
     pub(super) offset: Offset,
@@ -18,7 +18,7 @@ pub(super) struct ModelRecord {
     pub(super) value: Option<Bytes>,
 }
 
-/// Which transaction a batch belongs to: the number of a transaction in its history.
+/// The index of a transaction in its history.
 pub(super) type TransactionNumber = usize;
 
 #[derive(Debug, Clone)]
@@ -28,26 +28,26 @@ pub(super) struct ModelBatch {
     pub(super) size: usize,
     pub(super) transaction: Option<TransactionNumber>,
     pub(super) is_control: bool,
-    /// Those that are still there: cleaning takes some away.
+    /// The records that compaction has not removed.
     pub(super) records: Vec<ModelRecord>,
-    /// When a cleaning could first have seen the batch.
+    /// The earliest time at which the cleaner could have seen the batch.
     pub(super) cleaned_ms: Option<i64>,
 }
 
-/// A transaction, of which a partition may have a part.
+/// A transaction, which may span several partitions.
 #[derive(Debug, Clone)]
 pub(super) struct Transaction {
     pub(super) which: usize,
-    /// The producer of its records.
+    /// The producer id and epoch of its records.
     pub(super) pid: Pid,
     pub(super) start_ms: i64,
-    /// Partitions that were added to it: each gets a marker.
+    /// The added partitions. Each gets a marker.
     pub(super) topics: Vec<usize>,
-    /// True when it was committed, `None` while it is open.
+    /// Whether the transaction was committed, or `None` while it is open.
     pub(super) outcome: Option<bool>,
 }
 
-/// A marker that must come, or has come.
+/// An expected or observed transaction marker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Marker {
     pub(super) transaction: TransactionNumber,
@@ -55,7 +55,7 @@ pub(super) struct Marker {
     pub(super) committed: bool,
 }
 
-/// A transaction that was aborted, as readers are told.
+/// An aborted transaction, as reported to consumers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Aborted {
     pub(super) producer_id: i64,
@@ -64,25 +64,26 @@ pub(super) struct Aborted {
     pub(super) last: Offset,
 }
 
-/// What a partition must hold.
+/// The expected content of a partition.
 #[derive(Debug, Default)]
 pub(super) struct ModelPartition {
     pub(super) batches: BTreeMap<Offset, ModelBatch>,
     pub(super) start: Offset,
     pub(super) end: Offset,
-    /// The part of each open transaction, by its first offset.
+    /// The first offset of each open transaction.
     pub(super) open: BTreeMap<TransactionNumber, Offset>,
     pub(super) aborted: Vec<Aborted>,
-    /// Markers that must come.
+    /// Markers that are expected but not seen yet.
     pub(super) due: Vec<Marker>,
-    /// Markers that may come twice: the coordinator was killed between them and their complete end.
+    /// Markers that may be written twice, because the coordinator stopped before it recorded the
+    /// completion.
     pub(super) may_repeat: Vec<Marker>,
-    /// The last stable offset that was seen last; it never moves back.
+    /// The most recently observed last stable offset, which must never decrease.
     pub(super) seen_stable: Offset,
 }
 
 impl ModelPartition {
-    /// First offset of an open transaction that the log still has, or the end (F-30).
+    /// Returns the first retained offset of any open transaction, or the log end (F-30).
     pub(super) fn last_stable(&self) -> Offset {
         let first = self.open.values().copied().min();
         first.map_or(self.end, |first| first.max(self.start))
@@ -96,7 +97,7 @@ impl ModelPartition {
         }
     }
 
-    /// A batch is in the log.
+    /// Records a batch that was appended to the log.
     pub(super) fn insert(&mut self, batch: ModelBatch) {
         if let (Some(number), false) = (batch.transaction, batch.is_control) {
             let first = self.open.entry(number).or_insert(batch.base);
@@ -105,21 +106,23 @@ impl ModelPartition {
         self.end = self.end.max(batch.last + 1);
         match self.batches.entry(batch.base) {
             MapEntry::Vacant(free) => free.insert(batch),
-            MapEntry::Occupied(other) => panic!("{batch:?} where {:?} is", other.get()),
+            MapEntry::Occupied(other) => {
+                panic!("{batch:?} has the same offset as {:?}", other.get())
+            }
         };
     }
 
-    /// A marker is in the log: which transaction it ends here.
+    /// Matches a marker found in the log with an expected marker.
     pub(super) fn take_marker(&mut self, producer_id: i64, committed: bool) -> Marker {
         let is_it = |m: &Marker| m.producer_id == producer_id && m.committed == committed;
         if let Some(at) = self.due.iter().position(is_it) {
             return self.due.remove(at);
         }
         let repeated = self.may_repeat.iter().find(|m| is_it(m)).copied();
-        repeated.unwrap_or_else(|| panic!("a marker of {producer_id} that nobody asked for"))
+        repeated.unwrap_or_else(|| panic!("unexpected marker for producer {producer_id}"))
     }
 
-    /// The marker of a transaction is at this offset.
+    /// Ends a transaction whose marker is at offset `last`.
     pub(super) fn end_transaction(&mut self, marker: Marker, last: Offset) {
         let first = self.open.remove(&marker.transaction);
         if let (Some(first), false) = (first, marker.committed) {
@@ -132,7 +135,7 @@ impl ModelPartition {
         }
     }
 
-    /// Nothing is at these offsets yet, as far as the model knows.
+    /// Returns the first offset for which the model has no batch.
     pub(super) fn first_unknown(&self) -> Offset {
         let mut next = 0;
         for batch in self.batches.values() {
@@ -144,7 +147,7 @@ impl ModelPartition {
         next
     }
 
-    /// Records in `[from, to)`.
+    /// Returns the records in `[from, to)`.
     pub(super) fn records(&self, from: Offset, to: Offset) -> Vec<(&ModelBatch, &ModelRecord)> {
         let batches = self.batches.values();
         let all = batches.flat_map(|b| b.records.iter().map(move |r| (b, r)));
@@ -152,14 +155,14 @@ impl ModelPartition {
             .collect()
     }
 
-    /// Bytes of the batches from an offset on.
+    /// Returns the size of the batches from `offset` to the end.
     pub(super) fn bytes_from(&self, offset: Offset) -> i64 {
         let batches = self.batches.values();
         let batches = batches.filter(|b| b.last >= offset);
         batches.map(|b| b.size as i64).sum()
     }
 
-    /// Aborted transactions that overlap `[from, to)`, by first offset (F-31).
+    /// Returns the aborted transactions that overlap `[from, to)`, sorted by first offset (F-31).
     pub(super) fn aborted_in(&self, from: Offset, to: Offset) -> Vec<(i64, Offset)> {
         let aborted = self.aborted.iter();
         let aborted = aborted.filter(|a| a.last >= from && a.first < to);

@@ -1,4 +1,4 @@
-//! Takes the steps of a history on the broker and on the model, and compares the two.
+//! Runs the steps of a history on the broker and on the model, and compares the two.
 
 use std::collections::HashMap;
 
@@ -10,7 +10,7 @@ use crate::tests::model::check::{EVERYTHING, Reader, records_of};
 use crate::tests::model::client::Pid;
 use crate::tests::model::coverage::Coverage;
 use crate::tests::model::expected::{ModelBatch, ModelPartition, Transaction};
-use crate::tests::model::plan::{IDEMPOTENT, Setup, Step, TOPICS, TRANSACTIONAL, Then, Who};
+use crate::tests::model::plan::{IDEMPOTENT, Setup, Step, TOPICS, TRANSACTIONAL, Then, Writer};
 use crate::tests::model::world::World;
 
 /// A batch as it was sent.
@@ -20,31 +20,31 @@ pub(super) struct Sent {
     pub(super) base: Offset,
 }
 
-/// A producer with an id.
+/// The state of an idempotent or transactional producer.
 #[derive(Debug, Default)]
 pub(super) struct Producer {
     pub(super) pid: Option<Pid>,
-    /// Number of the transaction that it has open.
+    /// Index of the producer's open transaction.
     pub(super) open: Option<usize>,
-    /// By topic: the next sequence number, and what was sent last.
+    /// The next sequence number for each topic. `last` holds the last batch sent.
     pub(super) next: HashMap<usize, i32>,
     pub(super) last: HashMap<usize, Sent>,
-    /// Who it was before it was fenced.
+    /// The producer id and epoch from before it was fenced.
     pub(super) zombie: Option<Pid>,
-    /// The last end: as whom it asked, for what, and what it was told.
+    /// The last EndTxn: the request's producer, its commit flag, and the response's producer.
     pub(super) last_end: Option<(Pid, bool, Pid)>,
 }
 
 impl Producer {
-    /// It has a new epoch.
-    pub(super) fn become_new(&mut self, pid: Option<Pid>) {
+    /// Resets the producer for a new id or epoch.
+    pub(super) fn reset(&mut self, pid: Option<Pid>) {
         self.pid = pid;
         self.next.clear();
         self.last.clear();
     }
 }
 
-/// A history under way.
+/// A running history.
 pub(super) struct History {
     pub(super) setup: Setup,
     pub(super) world: World,
@@ -73,19 +73,20 @@ impl History {
         }
     }
 
-    /// Takes one step, and compares everything that readers may see.
+    /// Runs one step, then compares everything that readers can see with the model.
     pub(super) async fn take(&mut self, step: &Step) {
         if let Step::End {
-            then: Then::Hurry, ..
+            then: Then::DoNotWait,
+            ..
         } = step
         {
             return self.step(step).await;
         }
-        let may_be_under_way = matches!(
+        let allows_pending_markers = matches!(
             step,
             Step::Produce { .. } | Step::Burst { .. } | Step::Kill | Step::Restart
         );
-        if !may_be_under_way {
+        if !allows_pending_markers {
             self.settle().await;
         }
         self.step(step).await;
@@ -96,18 +97,20 @@ impl History {
     async fn step(&mut self, step: &Step) {
         match step {
             Step::Produce {
-                who,
+                writer,
                 to,
                 records,
                 codec,
-            } => self.produce(*who, *to, records, *codec).await,
+            } => self.produce(*writer, *to, records, *codec).await,
             Step::Burst { to, ages_ms } => self.burst(*to, ages_ms).await,
-            Step::Again { who, to } => self.again(*who, *to).await,
-            Step::Gap { who, to } => self.gap(*who, *to).await,
+            Step::Resend { writer, to } => self.resend(*writer, *to).await,
+            Step::Gap { writer, to } => self.gap(*writer, *to).await,
             Step::NewEpoch { which, to } => self.new_epoch(*which, *to).await,
             Step::AddOnly { which, to } => self.add_only(*which, *to).await,
-            Step::Unadded { to } => self.unadded(*to).await,
-            Step::Outside { which, to } => self.outside(*which, *to).await,
+            Step::ProduceWithoutAdd { to } => self.produce_without_add(*to).await,
+            Step::ProduceOutsideTransaction { which, to } => {
+                self.produce_outside_transaction(*which, *to).await
+            }
             Step::End {
                 which,
                 commit,
@@ -123,21 +126,21 @@ impl History {
             Step::Zombie { which, to } => self.zombie(*which, *to).await,
             Step::Advance { ms } => self.advance(*ms).await,
             Step::TimeOut => self.time_out().await,
-            upkeep => self.keep_up(upkeep).await,
+            upkeep => self.run_upkeep(upkeep).await,
         }
     }
 
-    pub(super) fn producer(&mut self, who: Who) -> Option<&mut Producer> {
-        match who {
-            Who::Plain => None,
-            Who::Idempotent(which) => Some(&mut self.idempotent[which]),
-            Who::Transactional(which) => Some(&mut self.transactional[which]),
+    pub(super) fn producer(&mut self, writer: Writer) -> Option<&mut Producer> {
+        match writer {
+            Writer::Plain => None,
+            Writer::Idempotent(which) => Some(&mut self.idempotent[which]),
+            Writer::Transactional(which) => Some(&mut self.transactional[which]),
         }
     }
 
-    /// Waits until every end is complete, and takes note of the markers.
+    /// Waits until all ended transactions are complete, and adds their markers to the model.
     pub(super) async fn settle(&mut self) {
-        self.world.settled().await;
+        self.world.wait_until_settled().await;
         for topic in 0..TOPICS.len() {
             self.take_markers(topic).await;
         }
@@ -162,7 +165,7 @@ impl History {
                     continue;
                 }
                 let marker = EndTransactionMarker::of_batch(batch).unwrap();
-                let committed = marker.expect("a batch that nobody sent").committed;
+                let committed = marker.expect("an unknown batch must be a marker").committed;
                 let marker = model.take_marker(header.producer_id, committed);
                 model.insert(ModelBatch {
                     base: header.base_offset,
@@ -177,7 +180,7 @@ impl History {
             }
         }
         let model = &mut self.model[topic];
-        assert_eq!(model.due, Vec::new(), "markers that did not come");
+        assert_eq!(model.due, Vec::new(), "missing markers");
         model.may_repeat.clear();
         assert_eq!(model.end, end, "high watermark of {}", TOPICS[topic]);
     }
@@ -196,7 +199,7 @@ impl History {
         for topic in 0..TOPICS.len() {
             for committed in [false, true] {
                 let reader = self.reader(topic, committed);
-                reader.list_ends().await;
+                reader.check_end_offsets().await;
                 reader.read_all(EVERYTHING).await;
             }
             let model = &mut self.model[topic];

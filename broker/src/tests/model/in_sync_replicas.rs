@@ -1,4 +1,5 @@
-//! What a producer is answered while other replicas are in sync, or too few. No other broker runs: the metadata says so.
+//! Tests of produce responses with different sets of in-sync replicas. The second broker exists
+//! only in the metadata.
 
 use std::time::Duration;
 
@@ -16,7 +17,7 @@ use crate::tests::model::world::World;
 const OTHER: BrokerId = BrokerId(77);
 const TOPIC_CONFIG: i8 = 2;
 
-/// Produces one record. The error code.
+/// Produces one record and returns the error code.
 async fn produce(world: &World, acks: i16) -> i16 {
     produce_within(world, acks, 60_000).await
 }
@@ -35,7 +36,7 @@ async fn produce_within(world: &World, acks: i16, timeout_ms: i32) -> i16 {
     response.responses[0].partition_responses[0].error_code
 }
 
-/// Assigns the partition to two brokers, of which these are in sync.
+/// Assigns the partition to two brokers and sets its ISR.
 async fn replicate(world: &World, image: &Image, in_sync: Vec<BrokerId>) -> Image {
     let replicas = vec![world.broker().node_id, OTHER];
     change_partition(world, image, TOPICS[PLAIN], |change| {
@@ -51,7 +52,7 @@ async fn high_watermark(world: &World) -> i64 {
 
 // P-80, P-84
 #[tokio::test]
-async fn acks_1_is_answered_after_the_write_and_acks_all_after_the_commit() {
+async fn acks_1_waits_for_the_write_and_acks_all_for_the_commit() {
     let world = world_of(SETUP).await;
     let here = world.broker().node_id;
     write(&world, PLAIN, 1).await;
@@ -60,12 +61,12 @@ async fn acks_1_is_answered_after_the_write_and_acks_all_after_the_commit() {
     assert_eq!(produce(&world, 1).await, 0);
     let timed_out = ErrorCode::RequestTimedOut.code();
     assert_eq!(produce_within(&world, -1, 1).await, timed_out);
-    // That was 1 ms, in which the batch need not have been written.
+    // The batch may not have been written within the 1 ms timeout.
     while world.partition(PLAIN).log.written_end_offset() < 3 {
         tokio::task::yield_now().await;
     }
     assert_eq!(high_watermark(&world).await, 1);
-    // The other one is late, and leaves the replicas in sync: what is here is committed.
+    // Removing the lagging follower from the ISR commits the leader's records.
     replicate(&world, &image, vec![here]).await;
     assert_eq!(high_watermark(&world).await, 3);
     assert_eq!(produce(&world, -1).await, 0);
@@ -73,13 +74,13 @@ async fn acks_1_is_answered_after_the_write_and_acks_all_after_the_commit() {
 
 // P-10, P-81, P-82
 #[tokio::test]
-async fn acks_all_is_refused_with_too_few_replicas_in_sync() {
+async fn acks_all_is_rejected_below_min_isr() {
     let world = world_of(SETUP).await;
     let here = world.broker().node_id;
     world
         .set_config(TOPIC_CONFIG, TOPICS[PLAIN], "min.insync.replicas", 2)
         .await;
-    // The topic has one replica, and cannot have more in sync.
+    // With only one replica, the effective minimum is 1.
     write(&world, PLAIN, 1).await;
     let partition = world.partition(PLAIN);
     assert_eq!(partition.config().min_insync_replicas, 2);
@@ -89,16 +90,16 @@ async fn acks_all_is_refused_with_too_few_replicas_in_sync() {
     let refused = ErrorCode::NotEnoughReplicas.code();
     assert_eq!(produce(&world, -1).await, refused);
     assert_eq!(partition.log.log_end_offset(), 1);
-    // Readers must not see what the next leader may not have.
+    // Consumers must not see records that the next leader may lack.
     assert_eq!(produce(&world, 1).await, 0);
     assert_eq!(high_watermark(&world).await, 1);
 
     let committed = appended_at(&partition, 0);
-    let answer = partition.acknowledged(&committed, RequiredAcks::All, Duration::ZERO);
-    assert_eq!(answer.await, Err(CommitError::NotEnoughReplicas));
+    let result = partition.acknowledged(&committed, RequiredAcks::All, Duration::ZERO);
+    assert_eq!(result.await, Err(CommitError::NotEnoughReplicas));
     replicate(&world, &image, vec![here, OTHER]).await;
-    let answer = partition.acknowledged(&committed, RequiredAcks::All, Duration::ZERO);
-    assert_eq!(answer.await, Ok(()));
+    let result = partition.acknowledged(&committed, RequiredAcks::All, Duration::ZERO);
+    assert_eq!(result.await, Ok(()));
 }
 
 //

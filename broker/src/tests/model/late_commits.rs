@@ -1,4 +1,4 @@
-//! Commits of offsets that are in the log later than their clients wait (G-53).
+//! Tests of offset commits that complete after their request timed out (G-53).
 
 use std::future::Future;
 use std::task::Poll;
@@ -8,7 +8,7 @@ use strandline_types::CONSUMER_OFFSETS_TOPIC;
 use strandline_wire::StrBytes;
 use strandline_wire::messages as m;
 
-use crate::tests::model::client::Patience;
+use crate::tests::model::client::Deadline;
 use crate::tests::model::world::World;
 
 pub(super) const GROUP: &str = "group";
@@ -20,7 +20,7 @@ fn wire_name() -> m::TopicName {
     m::TopicName(StrBytes::from_static_str(TOPIC))
 }
 
-/// A broker with a topic and a coordinator.
+/// Starts a broker with a topic and a group coordinator.
 pub(super) async fn world() -> World {
     let world = World::coordinating(GROUP).await;
     create(&world).await;
@@ -69,22 +69,23 @@ pub(super) async fn fetch(world: &World, require_stable: bool) -> (i16, i64) {
     (partition.error_code, partition.committed_offset)
 }
 
-/// Moves the time on until `what` gives up.
-async fn late<T>(world: &World, what: impl Future<Output = T>) -> T {
-    let (mut what, patience) = (std::pin::pin!(what), Patience::begin());
+/// Advances the clock until `request` times out.
+async fn advance_until_timeout<T>(world: &World, request: impl Future<Output = T>) -> T {
+    let (mut request, deadline) = (std::pin::pin!(request), Deadline::begin());
     loop {
-        if let Poll::Ready(outcome) = poll!(&mut what) {
+        if let Poll::Ready(outcome) = poll!(&mut request) {
             return outcome;
         }
-        assert!(!patience.is_over(), "it waits without an end");
+        assert!(!deadline.is_over(), "the request never timed out");
         world.advance(COMMIT_TIMEOUT_MS);
         tokio::task::yield_now().await;
     }
 }
 
-// G-53, G-56: the client is told in time; who must know waits for the log, and the offset counts at last.
+// G-53, G-56: the client gets a timeout. Fetches that require stable offsets fail until the commit
+// takes effect.
 #[tokio::test]
-async fn a_late_commit_counts() {
+async fn timed_out_commit_still_takes_effect() {
     let world = world().await;
     assert_eq!(commit(&world, 1).await, 0);
     assert_eq!(fetch(&world, true).await, (0, 1));
@@ -92,29 +93,29 @@ async fn a_late_commit_counts() {
     let replicas = &world.broker().replicas;
     let offsets = replicas.by_name(CONSUMER_OFFSETS_TOPIC, 0).unwrap();
     let end = offsets.log.written_end_offset();
-    // The disk says nothing for a while.
+    // Simulate a stalled disk.
     offsets.log.set_on_written(Box::new(|_| {}));
     {
         let commit = commit(&world, 2);
         tokio::pin!(commit);
         assert_eq!(poll!(&mut commit), Poll::Pending);
         assert_eq!(fetch(&world, true).await, (88, -1));
-        assert_eq!(late(&world, commit).await, 15);
+        assert_eq!(advance_until_timeout(&world, commit).await, 15);
     }
     assert_eq!(fetch(&world, false).await, (0, 1));
     assert_eq!(fetch(&world, true).await, (88, -1));
 
-    let patience = Patience::begin();
+    let deadline = Deadline::begin();
     while offsets.log.written_end_offset() == end {
-        assert!(!patience.is_over(), "the batch is not written");
+        assert!(!deadline.is_over(), "the batch is not written");
         std::thread::yield_now();
     }
     offsets.commit_written();
     assert_eq!(fetch(&world, true).await, (0, 2));
-    // Somebody looks after the next one, too.
+    // The next commit times out too.
     let commit = commit(&world, 3);
-    assert_eq!(late(&world, commit).await, 15);
-    // The partition is gone from here, and with it what was under way.
+    assert_eq!(advance_until_timeout(&world, commit).await, 15);
+    // Losing leadership discards the pending commit.
     offsets.resign();
     assert_eq!(fetch(&world, true).await, (0, 2));
 }

@@ -1,4 +1,4 @@
-//! A broker that stops to lead, and leads again, without a restart.
+//! Tests of a broker that loses and regains leadership without a restart.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use strandline_wire::ErrorCode;
 use tokio::sync::watch;
 
 use crate::housekeeping;
-use crate::tests::model::client::Patience;
+use crate::tests::model::client::Deadline;
 use crate::tests::model::late_commits::{self, GROUP};
 use crate::tests::model::plan::{TIERED, TOPICS};
 use crate::tests::model::situations::{SETUP, plain_record, tier_all, world_of, write};
@@ -20,7 +20,7 @@ use crate::tests::model::world::World;
 
 const NOT_LEADER: i16 = ErrorCode::NotLeaderOrFollower.code();
 
-/// What an append in the present leadership returns, for a record at this offset.
+/// Returns the result of appending a record at `offset` in the current leader epoch.
 pub(super) fn appended_at(partition: &Partition, offset: Offset) -> Appended {
     Appended {
         base_offset: offset,
@@ -54,7 +54,7 @@ pub(super) async fn change_partition(
     next
 }
 
-// P-9, P-81, R-9: nothing is taken or given while another broker leads, and nothing is lost by it
+// P-9, P-81, R-9: a former leader rejects produce and fetch requests but loses no records.
 #[tokio::test]
 async fn a_partition_is_served_again_when_its_leader_comes_back() {
     let world = world_of(SETUP).await;
@@ -77,7 +77,7 @@ async fn a_partition_is_served_again_when_its_leader_comes_back() {
         world.fetch(TIERED, false, 0, 1 << 20).await.code,
         NOT_LEADER
     );
-    // One who found the partition before this is refused, too.
+    // A request that looked up the partition earlier is rejected too.
     assert_eq!(partition.check_epoch(-1), Err(PartitionError::NotLeader));
 
     let node = world.broker().node_id;
@@ -86,12 +86,12 @@ async fn a_partition_is_served_again_when_its_leader_comes_back() {
     assert_eq!(write(&world, TIERED, 2).await, 3);
     let fetched = world.fetch(TIERED, false, 0, 1 << 20).await;
     assert_eq!((fetched.code, fetched.high_watermark), (0, 5));
-    // What was appended in an earlier leadership may be another's by now.
+    // Records from an earlier leadership may have been replaced by another leader's.
     let late = partition.acknowledged(&never, RequiredAcks::All, Duration::from_secs(3600));
     assert_eq!(late.await, Err(CommitError::NotLeader));
 }
 
-// S-1, S-5: who does not lead writes nothing to the bucket
+// S-1, S-5
 #[tokio::test]
 async fn only_the_leader_uploads() {
     let world = world_of(SETUP).await;
@@ -100,7 +100,7 @@ async fn only_the_leader_uploads() {
     write(&world, TIERED, 2).await;
     let partition = world.partition(TIERED);
     partition.log.roll(world.now_ms()).unwrap();
-    world.sealed(TIERED);
+    world.wait_until_sealed(TIERED);
 
     let before = world.broker().metadata.image();
     let away = elect(&world, &before, TOPICS[TIERED], None).await;
@@ -108,7 +108,8 @@ async fn only_the_leader_uploads() {
     assert!(!matches!(partition.tier(io, clock).await, Ok(true)));
     let chain = partition.remote.open().await.unwrap();
     assert_eq!(chain.highest_offset(), Some(1));
-    // A follower frees its disk by what its leader says, and not by a manifest that it read once.
+    // A follower frees disk space based on its leader's tiered offset, not on a manifest that it
+    // read earlier.
     assert_eq!(partition.remote.highest_offset(), None);
 
     let node = world.broker().node_id;
@@ -116,9 +117,9 @@ async fn only_the_leader_uploads() {
     assert_eq!(tier_all(&world, TIERED).await, Some(3));
 }
 
-// G-53: the offsets of a group are its coordinator's, which is where the partition is led
+// G-53: only the leader of the group's partition serves its offsets.
 #[tokio::test]
-async fn a_coordinator_goes_and_comes_back_with_its_partition() {
+async fn coordinator_follows_partition_leadership() {
     let world = late_commits::world().await;
     assert_eq!(late_commits::commit(&world, 5).await, 0);
     let before = world.broker().metadata.image();
@@ -130,22 +131,22 @@ async fn a_coordinator_goes_and_comes_back_with_its_partition() {
     let node = world.broker().node_id;
     elect(&world, &away, CONSUMER_OFFSETS_TOPIC, Some(node)).await;
     let loading = ErrorCode::CoordinatorLoadInProgress.code();
-    let patience = Patience::begin();
+    let deadline = Deadline::begin();
     let fetched = loop {
         let fetched = late_commits::fetch(&world, false).await;
         if fetched.0 != loading {
             break fetched;
         }
-        assert!(!patience.is_over(), "{GROUP} is loaded forever");
+        assert!(!deadline.is_over(), "{GROUP} never finished loading");
         tokio::task::yield_now().await;
     };
     assert_eq!(fetched, (0, 5));
     assert_eq!(late_commits::commit(&world, 7).await, 0);
 }
 
-// Restored metadata raise the epochs: the same broker leads on, and what is under way counts.
+// Restoring metadata raises the epochs. The leader stays the same, so pending appends remain valid.
 #[tokio::test]
-async fn a_greater_epoch_of_the_same_leader_ends_no_wait() {
+async fn epoch_bump_with_the_same_leader_keeps_pending_appends() {
     let world = world_of(SETUP).await;
     let partition = world.partition(TIERED);
     let old_epoch = partition.leader_epoch();
@@ -167,7 +168,7 @@ async fn a_greater_epoch_of_the_same_leader_ends_no_wait() {
 }
 
 #[tokio::test]
-async fn a_leader_whose_log_has_later_epochs_than_the_metadata_raises_them() {
+async fn leader_raises_the_metadata_epoch_above_its_log() {
     let world = world_of(SETUP).await;
     let (partition, host) = (world.partition(TIERED), world.broker().host());
     let seen = partition.leader_epoch() + 10;

@@ -1,4 +1,4 @@
-//! Clients that look for a new leader before the controller has named one.
+//! Tests of Metadata requests that arrive before the controller has replaced a failed leader.
 
 use strandline_wire::messages as m;
 
@@ -12,28 +12,28 @@ async fn metadata(world: &World) -> usize {
 
 //
 #[tokio::test]
-async fn metadata_waits_until_the_controller_has_decided_about_a_missed_leader() {
+async fn metadata_waits_briefly_for_an_unreachable_leader_to_be_fenced() {
     let world = World::coordinating("group").await;
     let broker = world.broker();
-    let miss = || {
+    let mark_unreachable = || {
         broker
             .departures
-            .miss(broker.node_id, broker.clock.instant())
+            .mark_unreachable(broker.node_id, broker.clock.instant())
     };
     assert_eq!(metadata(&world).await, 1);
-    miss();
-    let mut answer = std::pin::pin!(metadata(&world));
-    assert!(futures::poll!(answer.as_mut()).is_pending());
-    // It may only have lost a connection: clients do not wait for long.
+    mark_unreachable();
+    let mut response = std::pin::pin!(metadata(&world));
+    assert!(futures::poll!(response.as_mut()).is_pending());
+    // The leader may only have lost a connection, so the wait is short.
     world.advance(300);
-    assert_eq!(answer.await, 1);
+    assert_eq!(response.await, 1);
     assert_eq!(metadata(&world).await, 1);
-    miss();
-    let mut answer = std::pin::pin!(metadata(&world));
-    assert!(futures::poll!(answer.as_mut()).is_pending());
+    mark_unreachable();
+    let mut response = std::pin::pin!(metadata(&world));
+    assert!(futures::poll!(response.as_mut()).is_pending());
     let leaves = broker
         .metadata
         .begin_stop(broker.node_id, broker.broker_epoch);
     leaves.await.unwrap();
-    assert_eq!(answer.await, 1);
+    assert_eq!(response.await, 1);
 }

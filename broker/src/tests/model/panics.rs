@@ -1,4 +1,4 @@
-//! A task of the broker panics.
+//! Tests that a panic in a background task stops the broker.
 
 use futures::poll;
 
@@ -7,7 +7,7 @@ use crate::server::failed;
 use crate::tests::model::late_commits::world;
 
 #[tokio::test]
-async fn a_broker_whose_task_panicked_cannot_go_on() {
+async fn task_panic_stops_the_broker() {
     let world = world().await;
     let mut failed = std::pin::pin!(failed(world.broker()));
     assert!(poll!(&mut failed).is_pending());

@@ -1,34 +1,35 @@
-//! What may happen in a history, as random steps. A step says "which" and "where" with plain
-//! numbers; what they come to depends on the state in which it is taken, so that a history which
-//! lost some of its steps is still one.
+//! Generates the random steps of a history.
+//!
+//! Steps refer to producers and positions by plain numbers, which are interpreted in the current
+//! state. A history therefore stays valid when shrinking removes steps.
 
 use proptest::collection::vec;
 use proptest::prelude::*;
 
-/// The topics of a history; each has one partition, and rules of its own.
+/// The test topics. Each has one partition and different settings.
 pub(super) const TOPICS: [&str; 4] = ["compacted", "tiered", "plain", "append-time"];
-/// Cleaned by key, on the disk alone.
+/// The compacted topic, which is not tiered.
 pub(super) const COMPACTED: usize = 0;
-/// Tiered, with a small disk and limits on the whole.
+/// The tiered topic, with local and total retention limits.
 pub(super) const TIERED: usize = 1;
-/// Deleted by age and size, on the disk alone.
+/// The topic with time and size retention, which is not tiered.
 pub(super) const PLAIN: usize = 2;
-/// Tiered, with the broker's timestamps.
+/// The tiered topic with log append time.
 pub(super) const APPEND_TIME: usize = 3;
 
-/// After this long a transaction is aborted, in ms.
+/// The transaction timeout of all producers.
 pub(super) const TRANSACTION_TIMEOUT_MS: i64 = 30_000;
 /// `delete.retention.ms` of the compacted topic.
 pub(super) const DELETE_RETENTION_MS: i64 = 4_000;
 
-/// Who writes.
+/// Selects a producer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub(super) enum Who {
-    /// Nobody in particular.
+pub(super) enum Writer {
+    /// A producer without a producer id.
     Plain,
-    /// Idempotent, without transactions.
+    /// An idempotent producer without transactions.
     Idempotent(usize),
-    /// With transactions; number 0 is of the first generation of the protocol.
+    /// A transactional producer. Number 0 uses the first generation of the protocol.
     Transactional(usize),
 }
 
@@ -44,93 +45,95 @@ pub(super) struct Setup {
     pub(super) local_retention_bytes: i64,
 }
 
-/// A record that is to be written.
+/// Describes a record to write.
 #[derive(Debug, Clone)]
-pub(super) struct Spec {
+pub(super) struct RecordSpec {
     pub(super) key: u8,
     pub(super) is_tombstone: bool,
     pub(super) padding: usize,
-    /// Relative to the time of the batch, in ms.
+    /// How much older the record's timestamp is than the time of the batch.
     pub(super) age_ms: i64,
 }
 
-/// What comes after the answer to an end.
+/// What the test does after the EndTxn response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Then {
-    /// The markers are waited for.
+    /// Wait for the markers.
     Wait,
-    /// The next step, before the markers are written.
-    Hurry,
-    /// `kill -9` when all markers are written and that they are is not: a start writes them again.
+    /// Run the next step without waiting for the markers.
+    DoNotWait,
+    /// `kill -9` after the markers are written but before the completion is recorded. The broker
+    /// writes them again at startup.
     KillBeforeComplete,
 }
 
-/// One step.
+/// One step of a history.
 #[derive(Debug, Clone)]
 pub(super) enum Step {
     /// Writes a batch; a transaction begins if none is open.
     Produce {
-        who: Who,
+        writer: Writer,
         to: usize,
-        records: Vec<Spec>,
+        records: Vec<RecordSpec>,
         codec: u8,
     },
-    /// Writes several full batches, each of some age: segments of them.
+    /// Writes one large batch for each age, to fill segments.
     Burst { to: usize, ages_ms: Vec<i64> },
-    /// Sends the last batch to this partition once more (P-50).
-    Again { who: Who, to: usize },
-    /// Leaves some sequence numbers out (P-53).
-    Gap { who: Who, to: usize },
-    /// An idempotent producer goes on with a new epoch, and then tries the old one (P-51, P-52).
+    /// Resends the last batch to this partition (P-50).
+    Resend { writer: Writer, to: usize },
+    /// Skips some sequence numbers (P-53).
+    Gap { writer: Writer, to: usize },
+    /// Writes with a new idempotent producer epoch, then tries the old one (P-51, P-52).
     NewEpoch { which: usize, to: usize },
     /// Adds a partition to a transaction and writes nothing there.
     AddOnly { which: usize, to: usize },
-    /// A transactional batch that belongs to no transaction (P-70).
-    Unadded { to: usize },
-    /// A batch without a transaction from a producer that has one open there (P-57).
-    Outside { which: usize, to: usize },
+    /// Sends a transactional batch without adding its partition (P-70).
+    ProduceWithoutAdd { to: usize },
+    /// Sends a non-transactional batch while the producer has a transaction open on the partition
+    /// (P-57).
+    ProduceOutsideTransaction { which: usize, to: usize },
     /// Ends a transaction.
     End {
         which: usize,
         commit: bool,
         then: Then,
     },
-    /// Asks for the last end once more (T-33), or for an end of what is not open.
+    /// Repeats the last EndTxn (T-33), possibly with the opposite outcome.
     EndAgain { which: usize, commit: bool },
-    /// A second producer with the same transactional id (T-3).
+    /// Starts a second producer with the same transactional id (T-3).
     Fence { which: usize },
-    /// The producer that was fenced writes, and ends (T-52).
+    /// Tries to write and end a transaction as the fenced producer (T-52).
     Zombie { which: usize, to: usize },
-    /// Time passes.
+    /// Advances the clock.
     Advance { ms: u64 },
-    /// More time passes than a transaction may take (T-50).
+    /// Advances the clock past the transaction timeout (T-50).
     TimeOut,
-    /// A clean stop, and a start.
+    /// Restarts after a clean shutdown.
     Restart,
-    /// `kill -9`, and a start.
+    /// Restarts after `kill -9`.
     Kill,
-    /// The checkpoints that come every few seconds.
+    /// Writes the periodic checkpoints.
     Checkpoint,
     /// Begins a new segment.
     Roll { topic: usize },
-    /// Retention on the disk.
-    Retain,
-    /// Cleans what is dirty; with `roll` down to the last record.
+    /// Applies local retention.
+    ApplyRetention,
+    /// Compacts the log. With `roll`, rolls the active segment first to include its records.
     Clean { roll: bool },
-    /// Uploads what is sealed, and lets go what may go.
+    /// Uploads sealed segments and applies retention.
     Tier { topic: usize },
-    /// The same, cut off somewhere.
-    TierCut { topic: usize, after: usize },
-    /// DeleteRecords up to a part of the log, in 1/256.
+    /// Like `Tier`, but interrupted after `after` polls.
+    InterruptTiering { topic: usize, after: usize },
+    /// Deletes the first `part`/255 of the log with DeleteRecords.
     DeleteRecords { topic: usize, part: u8 },
-    /// A read from a part of the log.
+    /// Fetches from a relative position in the log.
     Read {
         topic: usize,
         committed: bool,
         part: u16,
         max_bytes: i32,
     },
-    /// A lookup by time.
+    /// Looks up an offset by timestamp.
     Lookup {
         topic: usize,
         committed: bool,
@@ -138,8 +141,8 @@ pub(super) enum Step {
     },
 }
 
-fn spec() -> impl Strategy<Value = Spec> {
-    (0..5_u8, 0..4_u8, 0..200_usize, 0..4_i64).prop_map(|(key, kind, padding, age)| Spec {
+fn spec() -> impl Strategy<Value = RecordSpec> {
+    (0..5_u8, 0..4_u8, 0..200_usize, 0..4_i64).prop_map(|(key, kind, padding, age)| RecordSpec {
         key,
         is_tombstone: kind == 0,
         padding,
@@ -147,11 +150,11 @@ fn spec() -> impl Strategy<Value = Spec> {
     })
 }
 
-fn who() -> impl Strategy<Value = Who> {
+fn writer() -> impl Strategy<Value = Writer> {
     prop_oneof![
-        1 => Just(Who::Plain),
-        2 => (0..IDEMPOTENT).prop_map(Who::Idempotent),
-        5 => (0..TRANSACTIONAL).prop_map(Who::Transactional),
+        1 => Just(Writer::Plain),
+        2 => (0..IDEMPOTENT).prop_map(Writer::Idempotent),
+        5 => (0..TRANSACTIONAL).prop_map(Writer::Transactional),
     ]
 }
 
@@ -167,34 +170,34 @@ fn tiered() -> impl Strategy<Value = usize> {
     prop_oneof![Just(TIERED), Just(APPEND_TIME)]
 }
 
-/// Steps that write.
+/// Generates producer steps.
 fn writing() -> impl Strategy<Value = Step> {
     let codec = prop_oneof![6 => Just(0_u8), 1 => 1..5_u8];
     let then = prop_oneof![
         6 => Just(Then::Wait),
-        7 => Just(Then::Hurry),
+        7 => Just(Then::DoNotWait),
         1 => Just(Then::KillBeforeComplete),
     ];
     let end = (which(), any::<bool>(), then);
     prop_oneof![
-        24 => (who(), topic(), vec(spec(), 1..9), codec)
-            .prop_map(|(who, to, records, codec)| Step::Produce { who, to, records, codec }),
+        24 => (writer(), topic(), vec(spec(), 1..9), codec)
+            .prop_map(|(writer, to, records, codec)| Step::Produce { writer, to, records, codec }),
         4 => (topic(), vec(0..8_000_i64, 3..10))
             .prop_map(|(to, ages_ms)| Step::Burst { to, ages_ms }),
         14 => end.prop_map(|(which, commit, then)| Step::End { which, commit, then }),
-        3 => (who(), topic()).prop_map(|(who, to)| Step::Again { who, to }),
-        1 => (who(), topic()).prop_map(|(who, to)| Step::Gap { who, to }),
+        3 => (writer(), topic()).prop_map(|(writer, to)| Step::Resend { writer, to }),
+        1 => (writer(), topic()).prop_map(|(writer, to)| Step::Gap { writer, to }),
         1 => (0..IDEMPOTENT, topic()).prop_map(|(which, to)| Step::NewEpoch { which, to }),
         1 => (which(), topic()).prop_map(|(which, to)| Step::AddOnly { which, to }),
-        1 => topic().prop_map(|to| Step::Unadded { to }),
-        1 => (which(), topic()).prop_map(|(which, to)| Step::Outside { which, to }),
+        1 => topic().prop_map(|to| Step::ProduceWithoutAdd { to }),
+        1 => (which(), topic()).prop_map(|(which, to)| Step::ProduceOutsideTransaction { which, to }),
         1 => (which(), any::<bool>()).prop_map(|(which, commit)| Step::EndAgain { which, commit }),
         2 => which().prop_map(|which| Step::Fence { which }),
         2 => (which(), topic()).prop_map(|(which, to)| Step::Zombie { which, to }),
     ]
 }
 
-/// Steps of the broker itself, and of time.
+/// Generates maintenance and clock steps.
 fn upkeep() -> impl Strategy<Value = Step> {
     prop_oneof![
         6 => (1..9_000_u64).prop_map(|ms| Step::Advance { ms }),
@@ -203,10 +206,10 @@ fn upkeep() -> impl Strategy<Value = Step> {
         2 => Just(Step::Kill),
         1 => Just(Step::Checkpoint),
         4 => topic().prop_map(|topic| Step::Roll { topic }),
-        3 => Just(Step::Retain),
+        3 => Just(Step::ApplyRetention),
         6 => prop_oneof![2 => Just(true), 1 => Just(false)].prop_map(|roll| Step::Clean { roll }),
         6 => tiered().prop_map(|topic| Step::Tier { topic }),
-        1 => (tiered(), 0..40_usize).prop_map(|(topic, after)| Step::TierCut { topic, after }),
+        1 => (tiered(), 0..40_usize).prop_map(|(topic, after)| Step::InterruptTiering { topic, after }),
         1 => (topic(), any::<u8>()).prop_map(|(topic, part)| Step::DeleteRecords { topic, part }),
     ]
 }
@@ -225,7 +228,7 @@ fn reading() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// A history.
+/// Generates the settings and steps of a history.
 pub(super) fn history() -> impl Strategy<Value = (Setup, Vec<Step>)> {
     let limits = (
         2_000..4_000_u64,

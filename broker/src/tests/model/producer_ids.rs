@@ -1,4 +1,4 @@
-//! Ids for producers: nobody can have one now, or a whole crowd asks at the same time.
+//! Tests of producer id allocation when it fails and when many producers request ids at once.
 
 use std::collections::HashSet;
 
@@ -9,9 +9,9 @@ use crate::tests::model::world::World;
 
 const PRODUCERS: usize = 100;
 
-// T-1: whatever is in the way of a producer id, clients of every age ask again.
+// T-1: every allocation failure gets a code that all client versions retry.
 #[tokio::test]
-async fn without_a_block_of_ids_a_producer_asks_again() {
+async fn failed_allocation_returns_a_retriable_error() {
     let world = World::coordinating("group").await;
     server::close(world.broker()).await;
     let request = m::InitProducerIdRequest::default()
@@ -23,7 +23,7 @@ async fn without_a_block_of_ids_a_producer_asks_again() {
 
 // T-5
 #[tokio::test]
-async fn a_crowd_that_finds_no_block_left_waits_for_one() {
+async fn concurrent_producers_share_one_new_block() {
     let world = World::coordinating("any").await;
     let broker = world.broker();
     let next_block = || broker.metadata.image().producer_ids().next_producer_id();

@@ -1,4 +1,4 @@
-//! The steps of producers: batches that must be taken, and those that must not.
+//! Model steps that produce valid and invalid batches.
 
 use bytes::Bytes;
 use strandline_records::{BatchBuilder, Compression};
@@ -7,22 +7,23 @@ use strandline_types::{Offset, TimestampType};
 use crate::tests::model::client::Code;
 use crate::tests::model::expected::{ModelBatch, ModelRecord, Transaction};
 use crate::tests::model::history::{History, Sent};
-use crate::tests::model::plan::{APPEND_TIME, Spec, Who};
+use crate::tests::model::plan::{APPEND_TIME, RecordSpec, Writer};
 
-/// The version of Produce that each generation speaks.
+/// The Produce version of each generation.
 const PRODUCE: [i16; 2] = [11, 12];
 
 impl History {
-    /// Makes a producer one that may write to a topic, and begins its transaction there.
-    pub(super) async fn begin(&mut self, who: Who, to: usize) {
-        match who {
-            Who::Plain => {}
-            Who::Idempotent(which) => {
+    /// Initializes a producer if needed. For a transactional producer, also adds the topic to its
+    /// transaction.
+    pub(super) async fn begin(&mut self, writer: Writer, to: usize) {
+        match writer {
+            Writer::Plain => {}
+            Writer::Idempotent(which) => {
                 if self.idempotent[which].pid.is_none() {
                     self.idempotent[which].pid = Some(self.world.init_idempotent().await);
                 }
             }
-            Who::Transactional(which) => {
+            Writer::Transactional(which) => {
                 self.init(which).await;
                 let pid = self.transactional[which].pid.unwrap();
                 let is_in = self.transactional[which]
@@ -43,11 +44,11 @@ impl History {
     pub(super) async fn init(&mut self, which: usize) {
         if self.transactional[which].pid.is_none() {
             let pid = self.world.init(which).await;
-            self.transactional[which].become_new(Some(pid));
+            self.transactional[which].reset(Some(pid));
         }
     }
 
-    /// The topic is a part of the producer's transaction now.
+    /// Records that the topic is part of the producer's transaction.
     fn note_added(&mut self, which: usize, to: usize) {
         let producer = &mut self.transactional[which];
         let number = *producer.open.get_or_insert_with(|| {
@@ -66,12 +67,12 @@ impl History {
         }
     }
 
-    /// A batch that nobody has sent before; `skipped` sequence numbers are left out.
+    /// Builds a batch with unique values, after skipping `skipped` sequence numbers.
     pub(super) fn batch(
         &mut self,
-        who: Who,
+        writer: Writer,
         to: usize,
-        specs: &[Spec],
+        specs: &[RecordSpec],
         codec: u8,
         skipped: i32,
     ) -> (Bytes, Vec<ModelRecord>) {
@@ -85,12 +86,12 @@ impl History {
         ];
         let codec = codecs[usize::from(codec)];
         let mut builder = BatchBuilder::new(codec, TimestampType::CreateTime, 0);
-        if let Some(producer) = self.producer(who) {
+        if let Some(producer) = self.producer(writer) {
             let (id, epoch) = producer.pid.unwrap();
             let sequence = producer.next.get(&to).copied().unwrap_or(0);
             builder = builder.with_producer(id, epoch, sequence + skipped);
         }
-        if let Who::Transactional(_) = who {
+        if let Writer::Transactional(_) = writer {
             builder = builder.transactional();
         }
         let mut records = Vec::new();
@@ -113,24 +114,35 @@ impl History {
         (builder.build().unwrap().to_bytes(), records)
     }
 
-    /// Sends a batch as the client of this producer does.
-    pub(super) async fn send(&self, who: Who, to: usize, records: Bytes) -> (Code, (Offset, i64)) {
-        let (version, which) = match who {
-            Who::Transactional(which) => (PRODUCE[usize::from(which > 0)], Some(which)),
+    /// Sends a batch with this producer's request version and transactional id.
+    pub(super) async fn send(
+        &self,
+        writer: Writer,
+        to: usize,
+        records: Bytes,
+    ) -> (Code, (Offset, i64)) {
+        let (version, which) = match writer {
+            Writer::Transactional(which) => (PRODUCE[usize::from(which > 0)], Some(which)),
             _ => (9, None),
         };
         self.world.produce(version, which, to, records).await
     }
 
-    pub(super) async fn produce(&mut self, who: Who, to: usize, specs: &[Spec], codec: u8) {
-        self.begin(who, to).await;
-        let (bytes, records) = self.batch(who, to, specs, codec, 0);
-        let (code, (base, append_ms)) = self.send(who, to, bytes.clone()).await;
+    pub(super) async fn produce(
+        &mut self,
+        writer: Writer,
+        to: usize,
+        specs: &[RecordSpec],
+        codec: u8,
+    ) {
+        self.begin(writer, to).await;
+        let (bytes, records) = self.batch(writer, to, specs, codec, 0);
+        let (code, (base, append_ms)) = self.send(writer, to, bytes.clone()).await;
         assert_eq!(code, 0, "Produce");
         let stamp = (to == APPEND_TIME).then(|| self.world.now_ms());
         assert_eq!(append_ms, stamp.unwrap_or(-1), "P-83");
-        let transaction = match who {
-            Who::Transactional(which) => self.transactional[which].open,
+        let transaction = match writer {
+            Writer::Transactional(which) => self.transactional[which].open,
             _ => None,
         };
         let records = records.into_iter().map(|r| ModelRecord {
@@ -149,80 +161,83 @@ impl History {
             records,
             cleaned_ms: None,
         });
-        if let Some(producer) = self.producer(who) {
+        if let Some(producer) = self.producer(writer) {
             *producer.next.entry(to).or_insert(0) += count as i32;
             let records = bytes;
             producer.last.insert(to, Sent { records, base });
         }
     }
 
-    /// Batches of nobody in particular.
+    /// Produces several batches without a producer id.
     pub(super) async fn burst(&mut self, to: usize, ages_ms: &[i64]) {
         for (age_ms, turn) in ages_ms.iter().zip(0_u8..) {
-            let spec = |at| Spec {
+            let spec = |at| RecordSpec {
                 key: (turn + at) % 7,
                 is_tombstone: at == turn,
                 padding: 120,
                 age_ms: *age_ms,
             };
             let specs: Vec<_> = (0..8).map(spec).collect();
-            self.produce(Who::Plain, to, &specs, 0).await;
+            self.produce(Writer::Plain, to, &specs, 0).await;
         }
     }
 
-    /// P-50
-    pub(super) async fn again(&mut self, who: Who, to: usize) {
-        let Some(sent) = self.producer(who).and_then(|p| p.last.get(&to).cloned()) else {
+    /// Checks that a resent batch gets its original offset (P-50).
+    pub(super) async fn resend(&mut self, writer: Writer, to: usize) {
+        let Some(sent) = self.producer(writer).and_then(|p| p.last.get(&to).cloned()) else {
             return;
         };
-        let (code, (base, _)) = self.send(who, to, sent.records).await;
+        let (code, (base, _)) = self.send(writer, to, sent.records).await;
         assert_eq!((code, base), (0, sent.base), "P-50");
         self.coverage.duplicates += 1;
     }
 
-    /// P-53
-    pub(super) async fn gap(&mut self, who: Who, to: usize) {
-        if self.producer(who).is_some_and(|p| p.last.contains_key(&to)) {
-            let (bytes, _) = self.batch(who, to, &[plain_spec()], 0, 3);
-            assert_eq!(self.send(who, to, bytes).await.0, 45, "P-53");
+    /// Checks that a sequence gap is rejected (P-53).
+    pub(super) async fn gap(&mut self, writer: Writer, to: usize) {
+        if self
+            .producer(writer)
+            .is_some_and(|p| p.last.contains_key(&to))
+        {
+            let (bytes, _) = self.batch(writer, to, &[plain_spec()], 0, 3);
+            assert_eq!(self.send(writer, to, bytes).await.0, 45, "P-53");
         }
     }
 
-    /// P-51, P-52
+    /// Checks that a new epoch is accepted and fences the old one (P-51, P-52).
     pub(super) async fn new_epoch(&mut self, which: usize, to: usize) {
-        let who = Who::Idempotent(which);
-        self.begin(who, to).await;
+        let writer = Writer::Idempotent(which);
+        self.begin(writer, to).await;
         let producer = &mut self.idempotent[which];
         let (id, epoch) = producer.pid.unwrap();
-        producer.become_new(Some((id, epoch + 1)));
-        self.produce(who, to, &[plain_spec()], 0).await;
+        producer.reset(Some((id, epoch + 1)));
+        self.produce(writer, to, &[plain_spec()], 0).await;
         self.idempotent[which].pid = Some((id, epoch));
-        let (bytes, _) = self.batch(who, to, &[plain_spec()], 0, 0);
-        assert_eq!(self.send(who, to, bytes).await.0, 47, "P-51");
+        let (bytes, _) = self.batch(writer, to, &[plain_spec()], 0, 0);
+        assert_eq!(self.send(writer, to, bytes).await.0, 47, "P-51");
         self.idempotent[which].pid = Some((id, epoch + 1));
     }
 
-    /// T-11: a partition without records gets its marker as well.
+    /// Adds a partition without writing to it. It must still get a marker (T-11).
     pub(super) async fn add_only(&mut self, which: usize, to: usize) {
         if which == 0 {
-            self.begin(Who::Transactional(which), to).await;
+            self.begin(Writer::Transactional(which), to).await;
         }
     }
 
-    /// P-70
-    pub(super) async fn unadded(&mut self, to: usize) {
+    /// Checks that a write to a partition outside the transaction is rejected (P-70).
+    pub(super) async fn produce_without_add(&mut self, to: usize) {
         self.init(0).await;
         let open = self.transactional[0].open;
         if open.is_some_and(|n| self.transactions[n].topics.contains(&to)) {
             return;
         }
-        let who = Who::Transactional(0);
-        let (bytes, _) = self.batch(who, to, &[plain_spec()], 0, 0);
-        assert_eq!(self.send(who, to, bytes).await.0, 120, "P-70");
+        let writer = Writer::Transactional(0);
+        let (bytes, _) = self.batch(writer, to, &[plain_spec()], 0, 0);
+        assert_eq!(self.send(writer, to, bytes).await.0, 120, "P-70");
     }
 
-    /// P-57
-    pub(super) async fn outside(&mut self, which: usize, to: usize) {
+    /// Checks that a non-transactional batch is rejected during a transaction (P-57).
+    pub(super) async fn produce_outside_transaction(&mut self, which: usize, to: usize) {
         let producer = &self.transactional[which];
         let (Some((id, epoch)), Some(number)) = (producer.pid, producer.open) else {
             return;
@@ -238,13 +253,13 @@ impl History {
             .append(now_ms, Some(key), Some(b"outside"), &[])
             .unwrap();
         let bytes = builder.build().unwrap().to_bytes();
-        assert_eq!(self.send(Who::Plain, to, bytes).await.0, 48, "P-57");
+        assert_eq!(self.send(Writer::Plain, to, bytes).await.0, 48, "P-57");
     }
 }
 
-/// A record that is of no interest.
-pub(super) fn plain_spec() -> Spec {
-    Spec {
+/// Returns a record for steps in which the content does not matter.
+pub(super) fn plain_spec() -> RecordSpec {
+    RecordSpec {
         key: 0,
         is_tombstone: false,
         padding: 5,

@@ -1,4 +1,4 @@
-//! Markers that other brokers ask for, and the ways in which they can come wrongly.
+//! Tests of delayed, stale and unauthorized WriteTxnMarkers requests.
 
 use bytes::Bytes;
 use strandline_coordinator::Producer;
@@ -53,8 +53,8 @@ fn sender(world: &World, number: i64) -> Sender {
     }
 }
 
-/// Asks for a marker with the producer's epoch.
-async fn ask(world: &World, sender: Sender, raises_epoch: bool) -> Option<ErrorCode> {
+/// Requests a commit marker with the producer's epoch.
+async fn request_marker(world: &World, sender: Sender, raises_epoch: bool) -> Option<ErrorCode> {
     let name = m::TopicName(StrBytes::from_static_str(TOPICS[PLAIN]));
     let topic = WritableTxnMarkerTopic::default()
         .with_name(name)
@@ -70,40 +70,43 @@ async fn ask(world: &World, sender: Sender, raises_epoch: bool) -> Option<ErrorC
     let request = m::WriteTxnMarkersRequest::default()
         .with_markers(vec![marker])
         .with_unknown_tagged_field(SENDER_TAG, sender.encode());
-    let answer: m::WriteTxnMarkersResponse = world.call(1, &request).await;
-    ErrorCode::from_code(answer.markers[0].topics[0].partitions[0].error_code)
+    let response: m::WriteTxnMarkersResponse = world.call(1, &request).await;
+    ErrorCode::from_code(response.markers[0].topics[0].partitions[0].error_code)
 }
 
 // T-41: in the first generation the next transaction has the same epoch
 #[tokio::test]
-async fn a_marker_that_was_delayed_and_sent_again_does_not_end_the_next_transaction() {
+async fn delayed_marker_does_not_end_the_next_transaction() {
     let world = world_of(SETUP).await;
     write(&world, 0);
-    // The first request is still on its way.
+    // The first request is still in flight.
     let (delayed, repeated) = (sender(&world, 1), sender(&world, 2));
-    assert_eq!(ask(&world, repeated, false).await, Some(ErrorCode::None));
+    assert_eq!(
+        request_marker(&world, repeated, false).await,
+        Some(ErrorCode::None)
+    );
     assert!(!is_open(&world));
     write(&world, 1);
-    let late = ask(&world, delayed, false).await;
+    let late = request_marker(&world, delayed, false).await;
     assert_eq!(late, Some(ErrorCode::NotLeaderOrFollower));
     assert!(is_open(&world));
-    let next = ask(&world, sender(&world, 3), false).await;
+    let next = request_marker(&world, sender(&world, 3), false).await;
     assert_eq!(next, Some(ErrorCode::None));
     assert!(!is_open(&world));
 }
 
 // T-42
 #[tokio::test]
-async fn the_marker_of_an_end_that_raised_the_epoch_ends_no_transaction_of_that_epoch() {
+async fn epoch_bumping_marker_does_not_end_a_transaction_of_the_new_epoch() {
     let world = world_of(SETUP).await;
     write(&world, 0);
-    let late = ask(&world, sender(&world, 1), true).await;
+    let late = request_marker(&world, sender(&world, 1), true).await;
     assert_eq!(late, Some(ErrorCode::InvalidProducerEpoch));
     assert!(is_open(&world));
 }
 
 #[tokio::test]
-async fn who_is_no_broker_of_the_cluster_gets_no_marker_written() {
+async fn marker_from_an_unknown_sender_is_rejected() {
     let world = world_of(SETUP).await;
     write(&world, 0);
     let another_cluster = Sender {
@@ -119,8 +122,8 @@ async fn who_is_no_broker_of_the_cluster_gets_no_marker_written() {
         broker_epoch: sender(&world, 1).broker_epoch - 1,
         ..sender(&world, 1)
     };
-    for stranger in [another_cluster, client, old_run] {
-        let refused = ask(&world, stranger, false).await;
+    for unknown in [another_cluster, client, old_run] {
+        let refused = request_marker(&world, unknown, false).await;
         assert_eq!(refused, Some(ErrorCode::NotLeaderOrFollower));
     }
     assert!(is_open(&world));

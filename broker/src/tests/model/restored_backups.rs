@@ -1,4 +1,4 @@
-//! A log directory or the metadata directory is put back from a backup.
+//! Tests of restoring a log directory or the metadata directory from a backup.
 
 use std::path::{Path, PathBuf};
 
@@ -19,15 +19,15 @@ struct Backup {
 impl Backup {
     async fn take(world: &mut World, name: &'static str) -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let take = |home: &Path| copy(&home.join(name), folder.path());
+        let take = |data_dir: &Path| copy(&data_dir.join(name), folder.path());
         world.restart_with(take).await;
         world.restore().await;
         Self { name, folder }
     }
 
     async fn put_back(&self, world: &mut World) {
-        let put = |home: &Path| {
-            let target = home.join(self.name);
+        let put = |data_dir: &Path| {
+            let target = data_dir.join(self.name);
             std::fs::remove_dir_all(&target).unwrap();
             copy(self.folder.path(), &target);
         };
@@ -35,7 +35,7 @@ impl Backup {
     }
 }
 
-/// A batch of one record of an idempotent producer.
+/// Builds a single-record batch of an idempotent producer.
 fn idempotent(producer_id: i64, sequence: i32) -> Bytes {
     let mut batch = BatchBuilder::new(Compression::None, TimestampType::CreateTime, 0)
         .with_producer(producer_id, 0, sequence);
@@ -43,7 +43,7 @@ fn idempotent(producer_id: i64, sequence: i32) -> Bytes {
     batch.build().unwrap().to_bytes()
 }
 
-/// The offsets that a reader of the tiered topic gets, from the first one on.
+/// Returns the base offsets of all batches that a consumer reads from the tiered topic.
 pub(super) async fn offsets(world: &World) -> Vec<Offset> {
     let (mut offsets, mut from) = (Vec::new(), 0);
     loop {
@@ -69,7 +69,7 @@ async fn records_that_are_tiered_survive_an_old_copy_of_the_log_directory() {
         write(&world, TIERED, 4).await;
         assert_eq!(tier_all(&world, TIERED).await, Some(6));
         backup.put_back(&mut world).await;
-        // Nothing is taken until the bucket was asked.
+        // The partitions accept no writes until they have been compared with the bucket.
         let id = world.broker().replicas.to_restore();
         assert_eq!(id.len(), 2, "{id:?}");
         world.restore().await;
@@ -80,7 +80,7 @@ async fn records_that_are_tiered_survive_an_old_copy_of_the_log_directory() {
 }
 
 #[tokio::test]
-async fn old_metadata_give_no_producer_id_and_no_epoch_again() {
+async fn restored_metadata_does_not_reuse_producer_ids_or_epochs() {
     let mut world = world_of(SETUP).await;
     write(&world, TIERED, 1).await;
     let backup = Backup::take(&mut world, "metadata").await;
@@ -102,8 +102,8 @@ async fn old_metadata_give_no_producer_id_and_no_epoch_again() {
     assert!(broker.broker_epoch > broker_epoch);
     assert!(world.partition(TIERED).leader_epoch() > epoch);
     let id = broker.producer_ids.next(&broker.metadata).await.unwrap();
-    assert!(!used.contains(&id), "{id} of {used:?}");
-    // A producer with an old id would be taken for one that repeats itself.
+    assert!(!used.contains(&id), "{id} is already in {used:?}");
+    // With a reused producer id, this batch would be treated as a duplicate.
     let (code, (offset, _)) = world.produce(9, None, TIERED, idempotent(id, 0)).await;
     assert_eq!((code, offset), (0, 4));
     assert_eq!(tier_all(&world, TIERED).await, Some(4));
@@ -111,7 +111,7 @@ async fn old_metadata_give_no_producer_id_and_no_epoch_again() {
 }
 
 #[tokio::test]
-async fn without_the_logs_old_metadata_continue_above_what_the_bucket_has_seen() {
+async fn restored_metadata_without_logs_does_not_reuse_ids_or_epochs_in_the_bucket() {
     let mut world = world_of(SETUP).await;
     write(&world, TIERED, 1).await;
     let backup = Backup::take(&mut world, "metadata").await;
@@ -127,16 +127,16 @@ async fn without_the_logs_old_metadata_continue_above_what_the_bucket_has_seen()
     }
     let epoch = world.partition(TIERED).leader_epoch();
     let log: PathBuf = "log".into();
-    let lose = |home: &Path| {
-        std::fs::remove_dir_all(home.join(&log)).unwrap();
-        std::fs::remove_dir_all(home.join(backup.name)).unwrap();
-        copy(backup.folder.path(), &home.join(backup.name));
+    let lose = |data_dir: &Path| {
+        std::fs::remove_dir_all(data_dir.join(&log)).unwrap();
+        std::fs::remove_dir_all(data_dir.join(backup.name)).unwrap();
+        copy(backup.folder.path(), &data_dir.join(backup.name));
     };
     world.restart_with(lose).await;
-    // A producer may be faster than the bucket.
+    // A producer may request an id before the bucket has been read.
     let broker = world.broker().clone();
     let id = broker.producer_ids.next(&broker.metadata).await.unwrap();
-    assert!(!used.contains(&id), "{id} of {used:?}");
+    assert!(!used.contains(&id), "{id} is already in {used:?}");
     world.restore().await;
     assert!(world.partition(TIERED).leader_epoch() > epoch);
     assert_eq!(write(&world, TIERED, 2).await, 7);

@@ -1,4 +1,4 @@
-//! Single situations to which random histories come by chance alone, through the same handlers.
+//! Targeted tests of situations that the random histories rarely reach.
 
 use std::path::Path;
 
@@ -12,11 +12,11 @@ use strandline_wire::ErrorCode;
 use strandline_wire::messages as m;
 
 use crate::features::TRANSACTION_VERSION;
-use crate::tests::model::client::{Patience, Pid};
+use crate::tests::model::client::{Deadline, Pid};
 use crate::tests::model::plan::{APPEND_TIME, COMPACTED, PLAIN, Setup, TIERED, TOPICS};
 use crate::tests::model::world::World;
 
-/// Of what is tiered, the disk keeps nothing.
+/// Settings that keep no local copy of tiered records.
 pub(super) const SETUP: Setup = Setup {
     segment_bytes: 1 << 20,
     retention_ms: -1,
@@ -34,14 +34,14 @@ pub(super) async fn world_of(setup: Setup) -> World {
     world
 }
 
-/// A batch of one record.
+/// Builds a single-record batch.
 pub(super) fn plain_record() -> Bytes {
     let mut builder = BatchBuilder::new(Compression::None, TimestampType::CreateTime, 0);
     builder.append(1, Some(b"k"), Some(b"v"), &[]).unwrap();
     builder.build().unwrap().to_bytes()
 }
 
-/// Writes batches of one record; where the first one is.
+/// Writes `count` single-record batches and returns the first offset.
 pub(super) async fn write(world: &World, topic: usize, count: usize) -> Offset {
     let mut first = None;
     for _ in 0..count {
@@ -52,17 +52,17 @@ pub(super) async fn write(world: &World, topic: usize, count: usize) -> Offset {
     first.unwrap()
 }
 
-/// Tiers everything that was written; the last offset in the bucket.
+/// Tiers all written records and returns the highest offset in the bucket.
 pub(super) async fn tier_all(world: &World, topic: usize) -> Option<Offset> {
     let partition = world.partition(topic);
     partition.log.roll(world.now_ms()).unwrap();
-    world.sealed(topic);
+    world.wait_until_sealed(topic);
     let (io, clock) = (&world.broker().io, world.clock());
     while partition.tier(io, clock).await.unwrap() {}
     partition.remote.highest_offset()
 }
 
-/// One record of a transaction.
+/// Builds a transactional single-record batch.
 fn batch(pid: Pid, sequence: i32) -> Bytes {
     let builder = BatchBuilder::new(Compression::None, TimestampType::CreateTime, 0);
     let mut builder = builder
@@ -72,14 +72,14 @@ fn batch(pid: Pid, sequence: i32) -> Bytes {
     builder.build().unwrap().to_bytes()
 }
 
-// P-74: the last end's marker may come late; the client of the next transaction must not pay for it
+// P-74: a late marker of the previous transaction must not fail the next transaction.
 #[tokio::test]
-async fn a_marker_between_the_guard_and_the_consent_refuses_nothing() {
+async fn marker_during_verification_does_not_fail_the_produce() {
     let world = world().await;
     let pid = world.init(1).await;
     let produced = world.produce_once(12, Some(1), PLAIN, batch(pid, 0));
     tokio::pin!(produced);
-    // The coordinator is being asked.
+    // The request is waiting for the coordinator.
     assert!(poll!(&mut produced).is_pending());
     let late = TransactionEnd {
         producer: Producer {
@@ -97,7 +97,7 @@ async fn a_marker_between_the_guard_and_the_consent_refuses_nothing() {
     assert_eq!((code, offset), (0, 1));
 }
 
-// A-5, D-60: Java believes in finalized features only when their epoch has grown
+// A-5, D-60: the Java client accepts finalized features only if their epoch has increased.
 #[tokio::test]
 async fn the_epoch_of_the_finalized_features_grows_with_each_change() {
     let mut world = world().await;
@@ -119,38 +119,41 @@ async fn the_epoch_of_the_finalized_features_grows_with_each_change() {
     }
 }
 
-// P-71, T-53: a client of both generations, whose end is under way while it writes
+// P-71, T-53: a client mixes both generations and writes while its previous transaction is
+// completing.
 #[tokio::test]
-async fn what_an_end_closes_meanwhile_is_added_to_the_next_transaction() {
+async fn partitions_closed_by_concurrent_markers_are_added_to_the_next_transaction() {
     let world = world().await;
     let mut pid = world.init(1).await;
     for _ in 0..20 {
         let first = world.produce(12, Some(1), PLAIN, batch(pid, 0)).await;
         assert_eq!(first.0, 0);
-        // Before version 5 the epoch stays. The answer comes before the markers.
+        // Before version 5 the epoch does not change. The response is sent before the markers are
+        // written.
         assert_eq!(world.end(4, 1, pid, true).await.0, 0);
         let both = [(PLAIN, batch(pid, 1)), (COMPACTED, batch(pid, 0))];
-        let answer = world.produce_to(12, Some(1), &both).await;
-        world.settled().await;
-        // Whatever was answered: what is open in a log is known to the coordinator, and ends with it.
+        let response = world.produce_to(12, Some(1), &both).await;
+        world.wait_until_settled().await;
+        // Regardless of the response, the coordinator must know and end every transaction that is
+        // open in a log.
         pid = world.init(1).await;
-        world.settled().await;
+        world.wait_until_settled().await;
         for topic in [PLAIN, COMPACTED] {
             let offsets = world.partition(topic).log.offsets();
-            assert_eq!(offsets.last_stable, offsets.log_end, "{answer:?}");
+            assert_eq!(offsets.last_stable, offsets.log_end, "{response:?}");
         }
     }
 }
 
-// What is named often is answered once, or a small request makes an answer of any size
+// Without deduplication, a small request could cause an arbitrarily large response.
 #[tokio::test]
-async fn what_is_named_often_is_told_once() {
+async fn duplicate_request_entries_get_one_response_entry() {
     let mut world = world().await;
     let topic = m::metadata_request::MetadataRequestTopic::default()
         .with_name(Some(m::TopicName(TOPICS[PLAIN].into())));
     let request = m::MetadataRequest::default().with_topics(Some(vec![topic; 100]));
-    let answer: m::MetadataResponse = world.call(9, &request).await;
-    assert_eq!(answer.topics.len(), 1);
+    let response: m::MetadataResponse = world.call(9, &request).await;
+    assert_eq!(response.topics.len(), 1);
 
     let node_id = world.broker().node_id.0.to_string();
     let resource = m::describe_configs_request::DescribeConfigsResource::default()
@@ -158,13 +161,13 @@ async fn what_is_named_often_is_told_once() {
         .with_resource_name(node_id.into())
         .with_configuration_keys(None);
     let request = m::DescribeConfigsRequest::default().with_resources(vec![resource; 100]);
-    let answer: m::DescribeConfigsResponse = world.call(4, &request).await;
-    assert_eq!(answer.results.len(), 1);
+    let response: m::DescribeConfigsResponse = world.call(4, &request).await;
+    assert_eq!(response.results.len(), 1);
 
     let group = m::GroupId("g".into());
     let request = m::DescribeGroupsRequest::default().with_groups(vec![group.clone(); 100]);
-    let answer: m::DescribeGroupsResponse = world.call(5, &request).await;
-    assert_eq!(answer.groups.len(), 1);
+    let response: m::DescribeGroupsResponse = world.call(5, &request).await;
+    assert_eq!(response.groups.len(), 1);
 
     let topic = m::offset_fetch_request::OffsetFetchRequestTopics::default()
         .with_name(m::TopicName(TOPICS[PLAIN].into()))
@@ -177,28 +180,29 @@ async fn what_is_named_often_is_told_once() {
     let some = of(Some(vec![topic; 10]));
     let groups = [vec![of(None); 100], vec![some; 10]].concat();
     let request = m::OffsetFetchRequest::default().with_groups(groups);
-    let answer: m::OffsetFetchResponse = world.call(8, &request).await;
-    // All of it once, and what was named.
-    assert_eq!(answer.groups.len(), 11);
+    let response: m::OffsetFetchResponse = world.call(8, &request).await;
+    // One entry for all offsets of the group, plus ten with explicit topics.
+    assert_eq!(response.groups.len(), 11);
     world.stop().await;
 }
 
-/// The level of `transaction.version`, and the epoch of all levels.
+/// Returns the level of `transaction.version` and the epoch of the finalized features.
 async fn finalized(world: &World) -> (i16, i64) {
     let request = m::ApiVersionsRequest::default()
         .with_client_software_name("test".into())
         .with_client_software_version("1".into());
-    let answer: m::ApiVersionsResponse = world.call(4, &request).await;
-    let mut features = answer.finalized_features.iter();
+    let response: m::ApiVersionsResponse = world.call(4, &request).await;
+    let mut features = response.finalized_features.iter();
     let level = features
         .find(|f| f.name.as_str() == TRANSACTION_VERSION)
         .map_or(0, |f| f.max_version_level);
-    (level, answer.finalized_features_epoch)
+    (level, response.finalized_features_epoch)
 }
 
-// S-1, S-5: the bucket ends where the disk does, but the segment that began there has lost its name
+// S-1, S-5: the bucket and the local log end at the same offset. A power cut loses the files of the
+// empty active segment.
 #[tokio::test]
-async fn tiering_goes_on_after_a_power_cut_at_the_border_of_two_segments() {
+async fn tiering_continues_after_a_power_cut_at_a_segment_boundary() {
     let mut world = world_of(Setup {
         local_retention_bytes: -1,
         ..SETUP
@@ -221,9 +225,9 @@ async fn tiering_goes_on_after_a_power_cut_at_the_border_of_two_segments() {
     assert_eq!(read.batches.len(), 4);
 }
 
-// X-58, S-24: a topic may go before the bucket has said what it has of it
+// X-58, S-24: a topic may be deleted before its state has been read from the bucket.
 #[tokio::test]
-async fn a_topic_deleted_while_it_waits_for_the_bucket_leaves_nothing_behind() {
+async fn topic_deleted_during_restore_is_removed_from_the_bucket() {
     let mut world = world().await;
     write(&world, TIERED, 3).await;
     tier_all(&world, TIERED).await;
@@ -235,16 +239,19 @@ async fn a_topic_deleted_while_it_waits_for_the_bucket_leaves_nothing_behind() {
     world.prepare(&SETUP).await;
     assert_eq!(write(&world, TIERED, 1).await, 0);
     assert!(world.broker().replicas.to_restore().is_empty());
-    let patience = Patience::begin();
+    let deadline = Deadline::begin();
     while !world.segment_objects(topic_id).is_empty() {
-        assert!(!patience.is_over(), "its segments stay in the bucket");
+        assert!(
+            !deadline.is_over(),
+            "the topic's segments are still in the bucket"
+        );
         tokio::task::yield_now().await;
     }
 }
 
-// D-45: a setting that is changed while a partition waits for the bucket is in force when it is back
+// D-45
 #[tokio::test]
-async fn settings_that_change_while_a_partition_waits_for_the_bucket_reach_it() {
+async fn settings_changed_during_restore_apply_to_the_partition() {
     const TOPIC: i8 = 2;
     const BROKER: i8 = 4;
     let mut world = world().await;
@@ -264,9 +271,9 @@ async fn settings_that_change_while_a_partition_waits_for_the_bucket_reach_it() 
     }
 }
 
-// F-4, F-62: what cannot be read takes nothing away from what is asked for behind it
+// F-4, F-62: an unreadable partition must not use up the byte budget of later partitions.
 #[tokio::test]
-async fn a_cold_partition_behind_one_that_fails_is_read() {
+async fn failing_cold_partition_does_not_block_later_partitions() {
     let world = world().await;
     for topic in [TIERED, APPEND_TIME] {
         write(&world, topic, 2).await;
@@ -279,10 +286,11 @@ async fn a_cold_partition_behind_one_that_fails_is_read() {
         std::fs::remove_file(object).unwrap();
     }
     let topics = [(TIERED, 0), (APPEND_TIME, 0), (PLAIN, 0)];
-    // The first one's share is all there is; the second one's first batch is larger than its share.
+    // Either the first partition's share is the whole budget, or the second partition's first batch
+    // exceeds its share.
     for limits in [(1 << 20, 1 << 20), (100, 100), (1, 1 << 20)] {
         let read = world.fetch_of(&topics, false, limits).await;
-        // Retention did not take its objects away.
+        // The objects did not expire, so their absence is a storage error.
         assert_eq!(
             read[0].code,
             ErrorCode::KafkaStorageError.code(),
@@ -296,14 +304,14 @@ async fn a_cold_partition_behind_one_that_fails_is_read() {
             if whole { 2 } else { 1 },
             "{limits:?}"
         );
-        // What is left is the next one's, and no more than that.
+        // The third partition gets only the remaining budget.
         assert_eq!(read[2].batches.len(), usize::from(whole), "{limits:?}");
     }
 }
 
-// L-30: what is confirmed as deleted does not come back, whichever request confirms it
+// L-30: records must not reappear after their deletion was confirmed, even if a retry confirmed it.
 #[tokio::test]
-async fn a_deletion_of_records_is_confirmed_only_when_it_is_written_down() {
+async fn delete_records_succeeds_only_after_the_checkpoint_is_written() {
     let world = world().await;
     write(&world, PLAIN, 2).await;
     let partition = world.partition(PLAIN);

@@ -1,4 +1,4 @@
-//! What is damaged, lost or foreign must not keep the rest of a partition from the bucket, or from producers.
+//! Tests of tiering and producing with damaged data, lost data, or another writer in the bucket.
 
 use std::fs;
 
@@ -11,7 +11,7 @@ use crate::tests::model::situations::{SETUP, tier_all, world_of, write};
 use crate::tests::model::tiering_situations::tier_once;
 use crate::tests::model::world::World;
 
-/// Longer than records wait for their upload, and than deleted objects stay in the bucket.
+/// Longer than both the upload delay and the grace period of deleted objects.
 const LONG_MS: u64 = 2 * 3_600_000;
 
 fn topic_id(world: &World) -> strandline_types::TopicId {
@@ -27,19 +27,19 @@ async fn a_lost_log_is_restored_although_an_object_is_missing() {
     for object in world.segment_objects(topic_id(&world)) {
         fs::remove_file(object).unwrap();
     }
-    let lose_logs = |home: &std::path::Path| fs::remove_dir_all(home.join("log")).unwrap();
+    let lose_logs = |data_dir: &std::path::Path| fs::remove_dir_all(data_dir.join("log")).unwrap();
     world.restart_with(lose_logs).await;
     world.restore().await;
     assert_eq!(write(&world, TIERED, 1).await, 3);
 }
 
 #[tokio::test]
-async fn a_damaged_batch_on_the_disk_keeps_no_later_one_from_the_bucket() {
+async fn damaged_local_batch_does_not_block_later_uploads() {
     let world = world_of(SETUP).await;
     write(&world, TIERED, 5).await;
     let partition = world.partition(TIERED);
     partition.log.roll(world.now_ms()).unwrap();
-    world.sealed(TIERED);
+    world.wait_until_sealed(TIERED);
     let segment = partition.log.folder().join(format!("{:020}.log", 0));
     let mut bytes = fs::read(&segment).unwrap();
     let batch = bytes.len() / 5;
@@ -51,9 +51,9 @@ async fn a_damaged_batch_on_the_disk_keeps_no_later_one_from_the_bucket() {
     assert_eq!(offsets(&world).await, [0, 1, 3, 4, 5]);
 }
 
-// A quiet partition must not get a file for each time that its newest records are uploaded.
+// A quiet partition must not roll a segment for every upload.
 #[tokio::test]
-async fn an_upload_by_age_leaves_the_segments_on_the_disk_as_they_are() {
+async fn upload_by_age_does_not_roll_the_segment() {
     let world = world_of(Setup {
         local_retention_bytes: -1,
         ..SETUP
@@ -71,7 +71,7 @@ async fn an_upload_by_age_leaves_the_segments_on_the_disk_as_they_are() {
 }
 
 #[tokio::test]
-async fn a_quiet_topic_gives_back_what_has_expired() {
+async fn idle_topic_deletes_expired_objects() {
     let world = world_of(Setup {
         retention_bytes: 1,
         ..SETUP
@@ -83,7 +83,7 @@ async fn a_quiet_topic_gives_back_what_has_expired() {
     tier_all(&world, TIERED).await;
     let topic_id = topic_id(&world);
     assert_eq!(world.segment_objects(topic_id).len(), 2);
-    // Expired now, deleted later; no record comes any more.
+    // The first round expires the segment, and the second deletes it. No new records arrive.
     for _ in 0..2 {
         world.advance(LONG_MS);
         assert!(world.partition(TIERED).needs_tiering(world.now_ms()));
@@ -92,7 +92,8 @@ async fn a_quiet_topic_gives_back_what_has_expired() {
     assert_eq!(world.segment_objects(topic_id).len(), 1);
 }
 
-// Metadata from a backup continue above the bucket; a second cluster on the same bucket ends the uploads.
+// After its metadata was restored, a leader raises its epoch above the bucket's and continues. It
+// stops uploading if a second cluster writes to the same bucket.
 #[tokio::test]
 async fn uploads_stop_only_for_a_writer_of_another_cluster() {
     let world = world_of(SETUP).await;
@@ -114,7 +115,7 @@ async fn uploads_stop_only_for_a_writer_of_another_cluster() {
     };
     let fenced_by = async || {
         partition.log.roll(world.now_ms()).unwrap();
-        world.sealed(TIERED);
+        world.wait_until_sealed(TIERED);
         let (io, clock) = (&world.broker().io, world.clock());
         match partition.tier(io, clock).await {
             Err(TieringError::Fenced { by_epoch, .. }) => by_epoch,
@@ -128,7 +129,7 @@ async fn uploads_stop_only_for_a_writer_of_another_cluster() {
     assert_eq!(partition.leader_epoch(), epoch + 6);
     assert_eq!(tier_all(&world, TIERED).await, Some(0));
 
-    // This run has written to the chain: only another cluster can have taken it.
+    // This run has written to the chain, so only another cluster can have taken it over.
     take_over(epoch + 9).await;
     write(&world, TIERED, 1).await;
     tier_scheduler::on_fenced(&world.broker().host(), &partition, fenced_by().await).await;

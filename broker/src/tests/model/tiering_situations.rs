@@ -1,4 +1,4 @@
-//! Single situations of a partition that is tiered.
+//! Targeted tests of uploads, retention and reads of a tiered partition.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use strandline_tiering::{
 };
 use strandline_types::{BrokerId, TimestampType, TopicId};
 
-use crate::tests::model::client::Patience;
+use crate::tests::model::client::Deadline;
 use crate::tests::model::plan::{APPEND_TIME, Setup, TIERED, TOPICS};
 use crate::tests::model::situations::{SETUP, tier_all, world_of, write};
 use crate::tests::model::world::World;
@@ -23,9 +23,9 @@ pub(super) async fn tier_once(world: &World) -> bool {
     world.partition(TIERED).tier(io, clock).await.unwrap()
 }
 
-// L-5: a log that keeps nothing here is cut by the interval of retention, not as often as the bucket is looked after
+// L-5: with zero local retention, the log rolls at each retention check, not at each tiering run.
 #[tokio::test]
-async fn what_keeps_nothing_on_the_disk_is_not_rolled_by_each_upload() {
+async fn zero_local_retention_does_not_roll_on_each_upload() {
     let world = world_of(SETUP).await;
     write(&world, TIERED, 2).await;
     tier_all(&world, TIERED).await;
@@ -37,15 +37,15 @@ async fn what_keeps_nothing_on_the_disk_is_not_rolled_by_each_upload() {
     assert_eq!(partition.log.active_base_offset(), 2);
     partition.apply_local_retention(world.now_ms()).unwrap();
     assert_eq!(partition.log.active_base_offset(), 3);
-    world.sealed(TIERED);
+    world.wait_until_sealed(TIERED);
     assert!(tier_once(&world).await);
     assert!(!tier_once(&world).await);
     assert_eq!(partition.log.local_log_start_offset(), 3);
 }
 
-// S-1: nobody knows how long a record has waited that came before the clock was set back
+// S-1: after the clock is set back, the age of earlier records is unknown.
 #[tokio::test]
-async fn a_clock_that_is_set_back_does_not_keep_records_from_the_bucket() {
+async fn backward_clock_jump_does_not_delay_uploads() {
     let world = world_of(SETUP).await;
     write(&world, TIERED, 2).await;
     tier_all(&world, TIERED).await;
@@ -59,9 +59,9 @@ async fn a_clock_that_is_set_back_does_not_keep_records_from_the_bucket() {
     assert!(!partition.needs_tiering(world.now_ms()));
 }
 
-// S-21: a log at its limit is above it by less than a segment most of the time
+// S-21: a log at its size limit usually exceeds it by less than one segment.
 #[tokio::test]
-async fn a_log_at_its_limit_of_bytes_is_left_alone_until_retention_is_due() {
+async fn log_at_its_size_limit_needs_no_tiering_until_retention_is_due() {
     let world = world_of(Setup {
         retention_bytes: 1,
         ..SETUP
@@ -82,9 +82,9 @@ async fn a_log_at_its_limit_of_bytes_is_left_alone_until_retention_is_due() {
     assert!(partition.needs_tiering(world.now_ms()));
 }
 
-// S-5, S-21: what cannot be known of the expired does not keep the disk full
+// S-5, S-21: a failed expiry must not stop uploads and keep the disk full.
 #[tokio::test]
-async fn a_bucket_that_cannot_expire_does_not_hold_up_uploads() {
+async fn failed_expiry_does_not_block_uploads() {
     let world = world_of(Setup {
         retention_bytes: 1,
         ..SETUP
@@ -129,9 +129,10 @@ async fn a_bucket_that_cannot_expire_does_not_hold_up_uploads() {
     assert!(remote.view().segment_count() < 3);
 }
 
-// S-21: with LogAppendTime a batch keeps the client's base timestamp, whatever its clock says
+// S-21: with LogAppendTime, a batch keeps the client's base timestamp even if the client's clock is
+// wrong.
 #[tokio::test]
-async fn a_clock_that_is_ahead_does_not_keep_what_was_appended_long_ago() {
+async fn log_append_time_segment_ignores_future_client_timestamps() {
     let world = world_of(SETUP).await;
     let ahead = world.now_ms() * 1000;
     let mut builder = BatchBuilder::new(Compression::None, TimestampType::CreateTime, 0);
@@ -146,9 +147,9 @@ async fn a_clock_that_is_ahead_does_not_keep_what_was_appended_long_ago() {
     assert_eq!(segment.min_timestamp, world.now_ms());
 }
 
-// F-60: a fetch that does not wait so long is not the end of what it began
+// F-60: opening continues after the fetch that started it has timed out.
 #[tokio::test]
-async fn a_chain_is_opened_even_if_nobody_waits_for_it() {
+async fn chain_is_opened_even_if_the_caller_is_cancelled() {
     let world = world_of(SETUP).await;
     write(&world, TIERED, 1).await;
     let id = RemotePartitionId {
@@ -162,16 +163,15 @@ async fn a_chain_is_opened_even_if_nobody_waits_for_it() {
         tokio::pin!(opening);
         assert!(poll!(&mut opening).is_pending());
     }
-    let patience = Patience::begin();
+    let deadline = Deadline::begin();
     while remote.get().is_none() {
-        assert!(!patience.is_over(), "it was given up");
+        assert!(!deadline.is_over(), "the chain was never opened");
         tokio::task::yield_now().await;
     }
 }
 
-// A topic that is gone is gone from the metrics too.
 #[tokio::test]
-async fn the_metrics_forget_a_topic_with_its_last_partition() {
+async fn topic_metrics_are_removed_with_the_last_partition() {
     let store = FaultyStore::in_memory();
     let (options, mut registry) = (BucketOptions::default(), Registry::default());
     let bucket = Bucket::over_store(store, options, &mut registry);
@@ -237,7 +237,7 @@ async fn a_follower_reads_the_manifest_again_when_an_object_is_new_or_gone() {
             .await
             .unwrap();
     }
-    // With the old manifest it would be an object that is listed and missing, which is a storage error.
+    // The old manifest still lists the missing object, so using it would cause a storage error.
     let gone = read(0).await;
     assert!(
         matches!(gone, Err(TieringError::OutOfRange { .. })),

@@ -1,4 +1,4 @@
-//! The steps that the broker takes by itself: restarts, retention, cleaning, tiering; and reads.
+//! Model steps for restarts, retention, compaction, tiering and reads.
 
 use std::collections::{HashMap, HashSet};
 
@@ -14,13 +14,14 @@ use crate::tests::model::plan::{
     APPEND_TIME, COMPACTED, DELETE_RETENTION_MS, PLAIN, Step, TIERED, TOPICS,
 };
 
-/// Lookups by time at the end of a history, for each partition; each with two times.
+/// Records sampled per partition for the final timestamp lookups. Each is looked up with two
+/// timestamps.
 const LOOKUPS: usize = 8;
-/// Bytes of the reads at the end of a history: several for each partition.
+/// Size of the final fetches, small enough that each partition needs several.
 const PIECE_BYTES: i32 = 700;
 
 impl History {
-    pub(super) async fn keep_up(&mut self, step: &Step) {
+    pub(super) async fn run_upkeep(&mut self, step: &Step) {
         match step {
             Step::Restart => self.restart(false).await,
             Step::Kill => self.restart(true).await,
@@ -29,10 +30,10 @@ impl History {
                 let log = &self.world.partition(*topic).log;
                 log.roll(self.world.now_ms()).unwrap();
             }
-            Step::Retain => self.retain(),
+            Step::ApplyRetention => self.retain(),
             Step::Clean { roll } => self.clean(*roll).await,
             Step::Tier { topic } => self.tier(*topic).await,
-            Step::TierCut { topic, after } => self.tier_cut(*topic, *after).await,
+            Step::InterruptTiering { topic, after } => self.interrupt_tiering(*topic, *after).await,
             Step::DeleteRecords { topic, part } => self.delete_records(*topic, *part).await,
             Step::Read {
                 topic,
@@ -40,7 +41,7 @@ impl History {
                 part,
                 max_bytes,
             } => {
-                // Also a little outside of the log.
+                // Include offsets just outside the log.
                 let model = &self.model[*topic];
                 let (from, span) = (model.start - 1, model.end - model.start + 3);
                 let offset = from + span * i64::from(*part) / i64::from(u16::MAX);
@@ -57,15 +58,17 @@ impl History {
                 let first = times.min().unwrap_or(self.world.now_ms());
                 let span = self.world.now_ms() - first + 2_000;
                 let timestamp = first - 500 + span * i64::from(*part) / i64::from(u16::MAX);
-                self.reader(*topic, *committed).look_up(timestamp).await;
+                self.reader(*topic, *committed)
+                    .check_timestamp_lookup(timestamp)
+                    .await;
             }
-            other => panic!("{other:?} is none of these"),
+            other => panic!("{other:?} is not an upkeep step"),
         }
     }
 
     async fn restart(&mut self, is_kill: bool) {
         for model in &mut self.model {
-            // Whether the ends were noted as complete is not known.
+            // The completion of these transactions may or may not have been recorded.
             let due = model.due.clone();
             model.may_repeat.extend(due);
         }
@@ -82,9 +85,9 @@ impl History {
         for topic in 0..TOPICS.len() {
             let partition = self.world.partition(topic);
             partition.apply_local_retention(now_ms).unwrap();
-            self.follow_start(topic);
+            self.check_retention(topic);
         }
-        // L-30: what is due is gone.
+        // L-30: no segment that exceeds a retention limit may remain.
         let bases = self.world.segments(PLAIN);
         if let [first, second, ..] = bases[..] {
             let oldest = self.model[PLAIN].records(first, second);
@@ -94,12 +97,16 @@ impl History {
                 && oldest.iter().all(|(_, r)| is_old(r.timestamp));
             let limit = self.setup.retention_bytes;
             let too_much = limit >= 0 && self.model[PLAIN].bytes_from(second) >= limit;
-            assert!(!all_old && !too_much, "L-30: {first}..{second} is due");
+            assert!(
+                !all_old && !too_much,
+                "L-30: {first}..{second} should have been deleted"
+            );
         }
     }
 
-    /// Retention may have moved the start: as far as the limits say, and no further.
-    fn follow_start(&mut self, topic: usize) {
+    /// Updates the model's log start, and checks that retention deleted no more than its limits
+    /// allow.
+    fn check_retention(&mut self, topic: usize) {
         let start = self.world.partition(topic).log.log_start_offset();
         let old = self.model[topic].start;
         assert!(start >= old, "the start moved back from {old} to {start}");
@@ -132,12 +139,12 @@ impl History {
         let model = &self.model[topic];
         let span = model.end - model.start;
         let offset = model.start + span * i64::from(part) / i64::from(u8::MAX);
-        let answer = self.world.delete_records(topic, offset).await;
+        let result = self.world.delete_records(topic, offset).await;
         if topic == COMPACTED {
-            assert_eq!(answer, (44, -1), "6.6");
+            assert_eq!(result, (44, -1), "6.6");
             return;
         }
-        assert_eq!(answer, (0, offset), "6.6");
+        assert_eq!(result, (0, offset), "6.6");
         self.model[topic].start = offset;
     }
 
@@ -150,14 +157,14 @@ impl History {
         // S-1
         assert!(after.is_none_or(|highest| highest < self.model[topic].last_stable()));
         self.coverage.tiered += usize::from(after > before);
-        self.follow_start(topic);
+        self.check_retention(topic);
         let local = partition.log.local_log_start_offset();
         let aborted = &self.model[topic].aborted;
         self.coverage.cold_aborted += aborted.iter().filter(|a| a.last < local).count();
     }
 
-    /// A run that is cut off leaves nothing that the next one cannot go on with.
-    async fn tier_cut(&mut self, topic: usize, after: usize) {
+    /// Interrupts a tiering run and checks that the next run can continue.
+    async fn interrupt_tiering(&mut self, topic: usize, after: usize) {
         let partition = self.world.partition(topic);
         let broker = self.world.broker().clone();
         let clock = self.world.clock().clone();
@@ -184,8 +191,8 @@ impl History {
         if roll {
             partition.log.roll(now_ms).unwrap();
         }
-        self.world.sealed(COMPACTED);
-        // Everything below here can be cleaned (L-40).
+        self.world.wait_until_sealed(COMPACTED);
+        // Compute `end`, below which all records can be compacted (L-40).
         let stable = self.model[COMPACTED].last_stable();
         let active = partition.log.active_base_offset();
         let bases = self.world.segments(COMPACTED).into_iter().chain([active]);
@@ -197,17 +204,17 @@ impl History {
             }
         }
         let cleaning = self.world.broker().io.run(move || {
-            // The broker's own would clean other logs, too.
+            // The broker's own cleaner would also compact other logs.
             let cleaner = LogCleaner::new(CleanerOptions::default());
             let logs = [partition.log.clone()];
             while cleaner.clean_dirtiest(&logs, now_ms).report().is_some() {}
         });
         cleaning.await.unwrap();
         let left = self.offsets_left().await;
-        self.follow_cleaning(&left, end, now_ms);
+        self.check_compaction(&left, end, now_ms);
     }
 
-    /// Offsets of all records that the compacted partition has.
+    /// Returns the offsets of all remaining records in the compacted partition.
     async fn offsets_left(&self) -> HashSet<Offset> {
         let mut left = HashSet::new();
         let mut at = self.model[COMPACTED].start;
@@ -222,8 +229,9 @@ impl History {
         }
     }
 
-    /// L-41 … L-44: what is gone may go, and what must go is gone.
-    fn follow_cleaning(&mut self, left: &HashSet<Offset>, end: Offset, now_ms: i64) {
+    /// Checks that compaction removed all obsolete records and no needed ones, and updates the
+    /// model (L-41 … L-44).
+    fn check_compaction(&mut self, left: &HashSet<Offset>, end: Offset, now_ms: i64) {
         let outcome = |number: usize| self.transactions[number].outcome;
         let model = &mut self.model[COMPACTED];
         let newest = newest(model, end, &outcome);
@@ -248,14 +256,14 @@ impl History {
                         true => is_late && !is_needed,
                         false => must_go || (record.value.is_none() && is_late),
                     };
-                let told = (is_control, is_aborted, is_replaced);
+                let flags = (is_control, is_aborted, is_replaced);
                 assert!(
                     is_here || may_go,
-                    "lost, cleaned to {end}: {told:?} {record:?}"
+                    "wrongly removed by compaction up to {end}: {flags:?} {record:?}"
                 );
                 assert!(
                     !is_here || !must_go,
-                    "left, cleaned to {end}: {told:?} {record:?}"
+                    "wrongly kept by compaction up to {end}: {flags:?} {record:?}"
                 );
                 if !is_here {
                     self.coverage.cleaned_records += 1;
@@ -267,7 +275,7 @@ impl History {
         }
     }
 
-    /// Times of records, and between them.
+    /// Returns the timestamps of sampled records, each also increased by 1 ms.
     fn times(&self, topic: usize) -> Vec<i64> {
         let records = self.model[topic].records(0, Offset::MAX);
         let some = records.iter().step_by(records.len() / LOOKUPS + 1);
@@ -275,7 +283,7 @@ impl History {
         times.chain([0]).collect()
     }
 
-    /// After everything: a kill, and reads in small pieces.
+    /// Runs the final check: kills the broker, then reads everything in small fetches.
     pub(super) async fn finish(&mut self) {
         self.settle().await;
         for topic in [TIERED, APPEND_TIME] {
@@ -288,7 +296,7 @@ impl History {
                 let reader = self.reader(topic, committed);
                 reader.read_all(PIECE_BYTES).await;
                 for timestamp in self.times(topic) {
-                    reader.look_up(timestamp).await;
+                    reader.check_timestamp_lookup(timestamp).await;
                 }
             }
         }
@@ -296,7 +304,7 @@ impl History {
     }
 }
 
-/// Offset of the newest committed record of each key below `end`.
+/// Returns the offset of each key's newest committed record below `end`.
 fn newest(
     model: &ModelPartition,
     end: Offset,

@@ -1,7 +1,7 @@
-//! A whole broker in this process, on a clock that the test moves: started, stopped, killed.
+//! An in-process broker with a manual clock, which tests can start, stop and kill.
 //!
-//! A kill is what `kill -9` leaves behind: a copy of the files as they are at this moment, with
-//! which the next broker starts. The bucket is nobody's to lose, and stays.
+//! To simulate `kill -9`, the next broker starts from a copy of the running broker's files. All
+//! runs share the same bucket.
 
 use std::collections::HashMap;
 use std::fs;
@@ -24,10 +24,10 @@ use strandline_wire::{Decodable, HeaderVersion, Request, parse_header};
 
 use crate::broker::Broker;
 use crate::server::{self, Sockets};
-use crate::tests::model::client::{Patience, transactional_id};
+use crate::tests::model::client::{Deadline, transactional_id};
 use crate::tests::model::plan::{Setup, TOPICS};
 
-/// When every history begins, in ms since the Unix epoch.
+/// Start time of every history, in ms since the Unix epoch.
 const BEGIN_MS: i64 = 1_700_000_000_000;
 
 /// A running broker with its files and its clock.
@@ -35,22 +35,22 @@ pub(super) struct World {
     setup: Setup,
     root: tempfile::TempDir,
     /// Which copy of the files the broker runs on.
-    life: u32,
+    run_number: u32,
     clock: Clock,
-    hands: ManualClock,
+    manual_clock: ManualClock,
     shutdown: Shutdown,
     broker: Option<Arc<Broker>>,
 }
 
 impl World {
     pub(super) async fn new(setup: Setup) -> Self {
-        let (clock, hands) = Clock::manual_with_real_waits(BEGIN_MS);
+        let (clock, manual_clock) = Clock::manual_with_real_waits(BEGIN_MS);
         let mut world = Self {
             setup,
             root: tempfile::tempdir().unwrap(),
-            life: 0,
+            run_number: 0,
             clock,
-            hands,
+            manual_clock,
             shutdown: Shutdown::new(),
             broker: None,
         };
@@ -58,7 +58,7 @@ impl World {
         world
     }
 
-    /// One that keeps everything and coordinates this group.
+    /// Starts a broker with unlimited retention and waits until it coordinates `group`.
     pub(super) async fn coordinating(group: &str) -> Self {
         let world = Self::new(Setup {
             segment_bytes: 1 << 20,
@@ -71,13 +71,13 @@ impl World {
         world
     }
 
-    fn home(&self) -> PathBuf {
-        self.root.path().join(format!("life-{}", self.life))
+    fn data_dir(&self) -> PathBuf {
+        self.root.path().join(format!("life-{}", self.run_number))
     }
 
     pub(super) async fn start(&mut self) {
         self.shutdown = Shutdown::new();
-        let config = config(&self.home(), &self.root.path().join("bucket"));
+        let config = config(&self.data_dir(), &self.root.path().join("bucket"));
         let (registry, clock) = (MetricsRegistry::new(), self.clock.clone());
         let sockets = Sockets {
             clients: &[],
@@ -96,7 +96,7 @@ impl World {
         self.shrink_segments();
     }
 
-    /// Segments of a few batches, which no client may ask for.
+    /// Sets the segment size directly, because clients cannot configure such small segments.
     pub(super) fn shrink_segments(&self) {
         for topic in TOPICS {
             if let Ok(partition) = self.broker().replicas.by_name(topic, 0) {
@@ -108,29 +108,29 @@ impl World {
         }
     }
 
-    /// Ends as SIGTERM does.
+    /// Shuts the broker down cleanly, as on SIGTERM.
     pub(super) async fn stop(&mut self) {
         self.shutdown.cancel();
         let broker = self.broker.take().unwrap();
         server::close(&broker).await;
-        forget(&broker);
+        unload_coordinators(&broker);
     }
 
-    /// Stops, and starts again.
+    /// Restarts the broker after a clean shutdown.
     pub(super) async fn restart(&mut self) {
         self.restart_with(|_| ()).await;
         // A copied log directory does not vouch for its records.
         self.restore().await;
     }
 
-    /// Ends as `kill -9` does, with whatever is under way, and starts again.
+    /// Simulates `kill -9` without waiting for pending work, and restarts.
     pub(super) async fn kill(&mut self) {
-        let from = self.move_home();
-        // First what the markers follow from: a copy is not made in one moment, and an end that is
-        // complete in it must have all its markers in it.
+        let from = self.switch_data_dir();
+        // The copy is not atomic, so copy the transaction state first. Any transaction that is
+        // complete in the copy then has all its markers there too.
         let states = PathBuf::from("log").join(format!("{TRANSACTION_STATE_TOPIC}-0"));
-        copy(&from.join(&states), &self.home().join(&states));
-        copy(&from, &self.home());
+        copy(&from.join(&states), &self.data_dir().join(&states));
+        copy(&from, &self.data_dir());
         self.stop().await;
         fs::remove_dir_all(from).unwrap();
         self.start().await;
@@ -138,60 +138,62 @@ impl World {
         self.restore().await;
     }
 
-    /// The same, with nothing under way, before the completion of the last end was written.
+    /// Simulates a kill just before the last transaction's completion was written, and restarts. No
+    /// work may be pending.
     pub(super) async fn kill_before_complete(&mut self) {
-        let from = self.move_home();
-        copy(&from, &self.home());
+        let from = self.switch_data_dir();
+        copy(&from, &self.data_dir());
         self.stop().await;
         fs::remove_dir_all(from).unwrap();
-        let states = self.home().join("log");
+        let states = self.data_dir().join("log");
         cut_last_batch(&states.join(format!("{TRANSACTION_STATE_TOPIC}-0")));
         self.start().await;
         // A copied log directory does not vouch for its records.
         self.restore().await;
     }
 
-    /// Ends as a machine does whose power goes, and starts again: `lose` takes from the log directory
-    /// what was not on the device. Nothing has asked the bucket yet.
+    /// Simulates a power cut and restarts. `lose` removes unsynced data from the log directory.
+    /// Does not restore partitions from the bucket.
     pub(super) async fn power_cut(&mut self, lose: impl FnOnce(&Path)) {
-        let from = self.move_home();
-        copy(&from, &self.home());
+        let from = self.switch_data_dir();
+        copy(&from, &self.data_dir());
         self.stop().await;
         fs::remove_dir_all(from).unwrap();
-        let logs = self.home().join("log");
+        let logs = self.data_dir().join("log");
         fs::write(logs.join("boot-id"), "another boot").unwrap();
         lose(&logs);
         self.start().await;
     }
 
-    /// Stops, lets `change` work on the data directory, and starts again. Nothing has asked the bucket yet.
+    /// Stops the broker, calls `change` on the data directory, and restarts. Does not restore
+    /// partitions from the bucket.
     pub(super) async fn restart_with(&mut self, change: impl FnOnce(&Path)) {
-        let from = self.move_home();
+        let from = self.switch_data_dir();
         self.stop().await;
-        // The old broker's last tasks may still hold its directories: the new one gets others.
-        copy(&from, &self.home());
+        // Use new directories, because the old broker's last tasks may still hold the old ones.
+        copy(&from, &self.data_dir());
         fs::remove_dir_all(from).unwrap();
-        change(&self.home());
+        change(&self.data_dir());
         self.start().await;
     }
 
-    /// Restores what waits for the bucket.
+    /// Restores the partitions that are waiting for the bucket.
     pub(super) async fn restore(&self) {
         let mut backoffs = HashMap::new();
-        let patience = Patience::begin();
+        let deadline = Deadline::begin();
         while restore::restore_waiting(&self.broker().host(), &mut backoffs)
             .await
             .is_some()
         {
-            assert!(!patience.is_over(), "{backoffs:?}");
+            assert!(!deadline.is_over(), "{backoffs:?}");
         }
         self.shrink_segments();
     }
 
-    /// Where the files are now; the next broker's are elsewhere.
-    fn move_home(&mut self) -> PathBuf {
-        let from = self.home();
-        self.life += 1;
+    /// Switches to a new data directory and returns the previous one.
+    fn switch_data_dir(&mut self) -> PathBuf {
+        let from = self.data_dir();
+        self.run_number += 1;
         from
     }
 
@@ -207,15 +209,15 @@ impl World {
         self.clock.now_ms()
     }
 
-    /// Moves the time on; what is due then is done.
+    /// Advances the clock and runs the coordinators' expired timers.
     pub(super) fn advance(&self, ms: u64) {
-        self.hands.advance(Duration::from_millis(ms));
+        self.manual_clock.advance(Duration::from_millis(ms));
         self.tick();
     }
 
-    /// Sets the wall clock alone, as an operator does.
+    /// Sets the wall clock without changing monotonic time.
     pub(super) fn set_wall_ms(&self, now_ms: i64) {
-        self.hands.set_wall_ms(now_ms);
+        self.manual_clock.set_wall_ms(now_ms);
         self.tick();
     }
 
@@ -224,35 +226,35 @@ impl World {
         self.broker().groups.tick();
     }
 
-    /// Waits until the coordinator has done what it was told.
-    pub(super) async fn settled(&self) {
-        let patience = Patience::begin();
+    /// Waits until the transaction coordinators have no pending work.
+    pub(super) async fn wait_until_settled(&self) {
+        let deadline = Deadline::begin();
         while !self.broker().transactions.is_settled() {
-            assert!(!patience.is_over(), "an end that does not come to its end");
+            assert!(!deadline.is_over(), "a transaction never completed");
             tokio::task::yield_now().await;
         }
     }
 
-    /// Whether a transactional id has a transaction that was not ended.
+    /// Returns whether the transactional id has an ongoing transaction.
     pub(super) fn is_ongoing(&self, which: usize) -> bool {
         let id = transactional_id(which);
         let transaction = self.broker().transactions.describe(&id).unwrap();
         transaction.state == TransactionState::Ongoing
     }
 
-    /// Partition 0 of a topic.
+    /// Returns partition 0 of a topic.
     pub(super) fn partition(&self, topic: usize) -> Arc<Partition> {
         self.broker().replicas.by_name(TOPICS[topic], 0).unwrap()
     }
 
-    /// Waits until the disk has all segments of a topic's partition that were begun.
-    pub(super) fn sealed(&self, topic: usize) {
+    /// Waits until all rolled segments of the topic's partition are sealed.
+    pub(super) fn wait_until_sealed(&self, topic: usize) {
         while !self.partition(topic).log.is_sealed_to_active() {
             std::thread::yield_now();
         }
     }
 
-    /// Where the segments of a topic's partition begin that are on the disk.
+    /// Returns the base offsets of the topic's local segments.
     pub(super) fn segments(&self, topic: usize) -> Vec<i64> {
         let files = fs::read_dir(self.partition(topic).log.folder()).unwrap();
         let names = files.map(|file| file.unwrap().file_name().into_string().unwrap());
@@ -262,13 +264,13 @@ impl World {
         bases
     }
 
-    /// Files of the bucket that hold segments of a topic.
+    /// Returns the bucket's files that hold segments of a topic.
     pub(super) fn segment_objects(&self, topic_id: TopicId) -> Vec<PathBuf> {
         let topic = topic_id.to_string();
         let mut folders = vec![self.root.path().join("bucket")];
         let mut objects = Vec::new();
         while let Some(folder) = folders.pop() {
-            // What is being deleted may be gone by now.
+            // The directory may have been deleted concurrently.
             let Ok(entries) = fs::read_dir(folder) else {
                 continue;
             };
@@ -285,7 +287,7 @@ impl World {
         objects
     }
 
-    /// One request, as it comes from a connection.
+    /// Handles one request as if it came from a connection, and decodes the response.
     pub(super) async fn call<Q: Request, A: Decodable + HeaderVersion>(
         &self,
         version: i16,
@@ -308,16 +310,16 @@ impl World {
         };
         let slot = self.broker().start(&client, header, body).await;
         let outcome = slot.unwrap().outcome().await;
-        let mut answer = bytes_of(outcome).slice(8..);
+        let mut response = bytes_of(outcome).slice(8..);
         if A::header_version(version) >= 1 {
-            assert_eq!(answer.split_to(1)[..], [0]);
+            assert_eq!(response.split_to(1)[..], [0]);
         }
-        A::decode(&mut answer, version).unwrap()
+        A::decode(&mut response, version).unwrap()
     }
 }
 
-/// The coordinators hold each other; in a process that goes on somebody must tell them to let go.
-fn forget(broker: &Broker) {
+/// Breaks the coordinators' reference cycles, because the test process outlives the broker.
+fn unload_coordinators(broker: &Broker) {
     broker.groups.on_deleted();
     broker.transactions.on_deleted();
 }
@@ -326,14 +328,14 @@ impl Drop for World {
     fn drop(&mut self) {
         self.shutdown.cancel();
         if let Some(broker) = &self.broker {
-            forget(broker);
+            unload_coordinators(broker);
         }
     }
 }
 
-fn config(home: &Path, bucket: &Path) -> BrokerConfig {
+fn config(data_dir: &Path, bucket: &Path) -> BrokerConfig {
     let flags = vec![
-        format!("strandline.data.dir={}", home.display()),
+        format!("strandline.data.dir={}", data_dir.display()),
         format!("strandline.store.url=file://{}", bucket.display()),
         "strandline.http.listener=".to_owned(),
         "listeners=PLAINTEXT://127.0.0.1:0".to_owned(),
@@ -357,7 +359,7 @@ fn config(home: &Path, bucket: &Path) -> BrokerConfig {
 
 fn bytes_of(outcome: Outcome) -> Bytes {
     let Outcome::Response(parts, _) = outcome else {
-        panic!("no answer: {outcome:?}");
+        panic!("no response: {outcome:?}");
     };
     let mut bytes = BytesMut::new();
     for part in parts {
@@ -374,8 +376,7 @@ fn bytes_of(outcome: Outcome) -> Bytes {
     bytes.freeze()
 }
 
-/// Copies what is not there yet; what goes away meanwhile is left out.
-/// Takes the last batch from the newest segment of a partition.
+/// Removes the last batch from the newest segment of a partition.
 fn cut_last_batch(partition: &Path) {
     let files = fs::read_dir(partition)
         .unwrap()
@@ -392,6 +393,7 @@ fn cut_last_batch(partition: &Path) {
     file.set_len(last as u64).unwrap();
 }
 
+/// Copies a directory tree. Skips files that already exist or are deleted during the copy.
 pub(super) fn copy(from: &Path, to: &Path) {
     fs::create_dir_all(to).unwrap();
     let Ok(entries) = fs::read_dir(from) else {

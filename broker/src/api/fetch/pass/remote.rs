@@ -1,4 +1,4 @@
-//! The turns of a fetch to the bucket: all partitions that need it at the same time, under one deadline.
+//! The remote reads of a fetch, which run concurrently with a shared deadline.
 //!
 //! Rules: F-8, F-60, F-62, F-66.
 
@@ -10,9 +10,11 @@ use strandline_net::{Part, Share};
 use strandline_tiering::RemoteRead;
 
 use crate::api::context::RequestContext;
-use crate::api::fetch::partition_read::{DiskRead, PartitionRead, RemoteShare, Rest, Wanted};
+use crate::api::fetch::partition_read::{
+    DiskRead, PartitionRead, Remaining, RemoteShare, RequestedPartition,
+};
 
-/// How long a fetch waits for the bucket, whatever it asks there (F-60).
+/// The deadline for a fetch's requests to the bucket (F-60).
 #[derive(Debug, Clone, Copy)]
 pub(super) struct RemoteWait {
     wait: Duration,
@@ -30,64 +32,66 @@ impl RemoteWait {
         clock.instant() >= self.until
     }
 
-    /// `None` when it takes longer: the fill goes on, and the next fetch finds it done.
-    pub(super) async fn bound<T>(
+    /// Awaits a bucket request, or returns `None` on timeout. The cache fill continues, so a later
+    /// fetch can use it.
+    pub(super) async fn with_timeout<T>(
         &self,
         context: &RequestContext,
         partition: &Partition,
-        asked: impl Future<Output = T>,
+        requested: impl Future<Output = T>,
     ) -> Option<T> {
-        let answer = context.broker.clock.timeout_at(self.until, asked).await;
-        if answer.is_err() {
-            context.broker.note_slow_bucket(&partition.id, self.wait);
+        let result = context.broker.clock.timeout_at(self.until, requested).await;
+        if result.is_err() {
+            context.broker.warn_slow_bucket(&partition.id, self.wait);
         }
-        answer.ok()
+        result.ok()
     }
 }
 
-/// What came of one turn to the bucket.
+/// The outcome of one round of remote reads.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Turn {
+pub(super) struct RemoteRound {
     pub(super) wait: RemoteWait,
-    pub(super) has_asked: bool,
-    /// A share was not used, as a partition answered with an error or not in time.
+    pub(super) has_reads: bool,
+    /// A share was not used because a read failed or timed out.
     pub(super) has_failed: bool,
 }
 
-/// Reads all remote partitions at the same time, each its share (F-62).
+/// Reads all remote partitions concurrently, each up to its share (F-62).
 pub(super) async fn read_remote(
     context: &RequestContext,
-    wanted: &[Wanted],
+    wanted: &[RequestedPartition],
     reads: &mut [DiskRead],
     wait: RemoteWait,
-) -> Turn {
+) -> RemoteRound {
     let mut jobs = Vec::new();
-    // Even then once: what is cached is had, and what is not is there when the next fetch comes.
+    // Try once even after the deadline. Cached data is returned, and other data starts loading for
+    // the next fetch.
     let was_over = wait.is_over(&context.broker.clock);
     for (at, read) in reads.iter().enumerate() {
-        // Without room for a byte there is nothing to ask for in this response.
-        if let Rest::Bucket(_, share) = read.rest
+        // Skip partitions that have no budget in this response.
+        if let Remaining::Bucket(_, share) = read.rest
             && (share.max_bytes > 0 || share.min_one)
         {
             jobs.push(read_bucket(context, &wanted[at], at, share, wait));
         }
     }
-    let mut turn = Turn {
+    let mut round = RemoteRound {
         wait,
-        has_asked: !jobs.is_empty(),
+        has_reads: !jobs.is_empty(),
         has_failed: false,
     };
     for (at, result) in futures::future::join_all(jobs).await {
         let DiskRead { read, rest } = &mut reads[at];
-        let asked = std::mem::replace(rest, Rest::Asked);
+        let requested = std::mem::replace(rest, Remaining::RemoteDone);
         match result {
             Ok(Some((data, _))) if data.parts.is_empty() => {
-                // F-66: the rest of the bucket's range holds nothing any more.
-                *rest = match asked {
-                    Rest::Bucket(from, share) if data.end_offset <= from => {
-                        Rest::Bucket(data.end_offset, share)
+                // F-66: no records remain in the rest of the bucket's range.
+                *rest = match requested {
+                    Remaining::Bucket(from, share) if data.end_offset <= from => {
+                        Remaining::Bucket(data.end_offset, share)
                     }
-                    _ => Rest::Room(data.end_offset),
+                    _ => Remaining::NeedsBudget(data.end_offset),
                 };
             }
             Ok(Some((data, mut memory))) => {
@@ -97,20 +101,21 @@ pub(super) async fn read_remote(
                 read.end_offset = data.end_offset;
                 read.parts = data.parts.into_iter().map(Part::Bytes).collect();
             }
-            Ok(None) => turn.has_failed |= !was_over,
+            Ok(None) => round.has_failed |= !was_over,
             Err(error) => {
-                *read = PartitionRead::refused(error);
-                turn.has_failed |= !was_over;
+                *read = PartitionRead::from_error(error);
+                round.has_failed |= !was_over;
             }
         }
     }
-    turn
+    round
 }
 
-/// One remote read, with the memory that it was given; `None` when either takes longer than the wait (F-60).
+/// Reads one partition from the bucket and returns the records with their memory reservation.
+/// Returns `None` if the reservation or the read times out (F-60).
 async fn read_bucket(
     context: &RequestContext,
-    wanted: &Wanted,
+    wanted: &RequestedPartition,
     at: usize,
     share: RemoteShare,
     wait: RemoteWait,
@@ -119,13 +124,17 @@ async fn read_bucket(
         return (at, Err(PartitionError::Unknown));
     };
     let RemoteShare { max_bytes, min_one } = share;
-    // Before anything is fetched: a thousand clients that take no more of their answers must not fill the memory.
+    // Reserve memory before the read. This bounds the memory used by clients that stop reading
+    // their responses.
     let memory = &context.broker.network.memory;
     let Some(memory) = memory.for_response(max_bytes, wait.until).await else {
         return (at, Ok(None));
     };
     let read = partition.read_remote(wanted.fetch.fetch_offset, max_bytes, min_one);
-    let result = wait.bound(context, partition, read).await.transpose();
+    let result = wait
+        .with_timeout(context, partition, read)
+        .await
+        .transpose();
     context.broker.metrics.cold.observe(&result);
     let result = result.map_err(|error| partition.after(error));
     (at, result.map(|read| read.map(|read| (read, memory))))

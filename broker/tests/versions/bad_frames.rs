@@ -1,4 +1,4 @@
-//! How a connection ends (W-1, W-5, W-7).
+//! Tests of how the broker closes a connection after a bad frame (W-1, W-5, W-7).
 
 use std::time::{Duration, Instant};
 
@@ -10,21 +10,21 @@ use strandline_wire::{Encodable, HeaderVersion};
 use crate::client::{Broker, frame, topic_name};
 use crate::{batch, create_topic, fetch, fetch_request};
 
-/// Nobody serves this API.
-const UNSERVED: i16 = 9_999;
+/// An unsupported API key.
+const UNSUPPORTED_API: i16 = 9_999;
 
-// W-5, W-7: what closes a connection does not take away the answers to what came before it.
+// W-5, W-7
 #[test]
-fn what_was_asked_before_a_bad_frame_is_answered() {
+fn requests_before_a_bad_frame_get_responses() {
     let broker = Broker::start(&[]);
     create_topic(&broker, 5, "t", 1);
-    let unserved = frame(UNSERVED, 0, 1, &[]);
+    let unsupported = frame(UNSUPPORTED_API, 0, 1, &[]);
     let truncated = frame(1, 12, 2, &[]);
     let no_length = u32::MAX.to_be_bytes();
     let ends: [(&str, &[u8]); 3] = [
-        ("an unserved API", &unserved),
-        ("a body that is cut", &truncated),
-        ("a length that no frame has", &no_length),
+        ("an unsupported API", &unsupported),
+        ("a truncated body", &truncated),
+        ("an invalid frame length", &no_length),
     ];
     for (at, (what, bad)) in ends.into_iter().enumerate() {
         let partition = m::produce_request::PartitionProduceData::default()
@@ -39,7 +39,7 @@ fn what_was_asked_before_a_bad_frame_is_answered() {
             .with_topic_data(vec![topic]);
         let mut body = BytesMut::new();
         request.encode(&mut body, 9).unwrap();
-        // One write: both are read before the first is answered.
+        // Use one write, so that the broker reads both frames before it responds to the first.
         let mut both = BytesMut::from(&frame(0, 9, 2, &body)[..]);
         both.extend_from_slice(bad);
         let mut connection = broker.connect();
@@ -59,12 +59,12 @@ fn what_was_asked_before_a_bad_frame_is_answered() {
     assert_eq!(end, 3);
 }
 
-// W-10: and whoever takes none of these answers is cut off as ever.
+// W-10: the idle timeout still applies to a client that does not read its responses.
 #[test]
-fn a_bad_frame_behind_answers_that_nobody_takes_closes_in_time() {
+fn bad_frame_after_unread_responses_closes_the_connection() {
     let broker = Broker::start(&["connections.max.idle.ms=200"]);
     create_topic(&broker, 5, "t", 1);
-    // 800 KiB of records that do not compress away, for 100 answers: more than sockets hold.
+    // 100 responses with 800 KiB of uncompressed records each exceed the socket buffers.
     let records = batch(Compression::None, 4_000, 1_000_000);
     assert!(records.len() > 800 << 10);
     assert_eq!(crate::produce(&broker, 9, "t", records).0, 0);
@@ -76,10 +76,10 @@ fn a_bad_frame_behind_answers_that_nobody_takes_closes_in_time() {
     for _ in 0..100 {
         connection.send_bytes(&frame(1, 11, 1, &body));
     }
-    connection.send_bytes(&frame(UNSERVED, 0, 1, &[]));
-    // The end is seen without reading: what is sent to a closed socket is refused.
+    connection.send_bytes(&frame(UNSUPPORTED_API, 0, 1, &[]));
+    // Detect the close without reading: writes to a closed socket fail.
     let deadline = Instant::now() + Duration::from_secs(30);
-    while connection.takes_a_byte() {
+    while connection.is_open() {
         assert!(Instant::now() < deadline, "still open");
         std::thread::yield_now();
     }

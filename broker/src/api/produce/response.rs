@@ -1,4 +1,5 @@
-//! The answer to a produce request, once its batches are acknowledged. Rules: P-80 … P-84.
+//! Waits for the batches of a produce request to be acknowledged and builds the response. Rules:
+//! P-80 … P-84.
 
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
@@ -19,12 +20,12 @@ use crate::api::leader_hints::LeaderHints;
 use crate::api::produce::job::PartitionResult;
 use crate::error_codes;
 
-/// The topics of a request, in its order.
+/// The topics of a request, in request order.
 pub(super) type Topics = Vec<(WireTopicName, Uuid)>;
-/// By place of the topic and index of the partition.
+/// Each partition's result, with the topic's position in the request and the partition index.
 pub(super) type Results = Vec<(usize, i32, PartitionResult)>;
 
-/// Answers when every appended batch is acknowledged.
+/// Returns a slot that responds once every appended batch is acknowledged.
 pub(super) fn finish(
     context: RequestContext,
     acks: RequiredAcks,
@@ -46,7 +47,7 @@ pub(super) fn finish(
         RequiredAcks::Leader => Duration::from_secs(3600),
         _ => Duration::from_millis(u64::try_from(timeout_ms).unwrap_or(0)),
     };
-    // From here on, and not from when the answers in front of this one are out (P-80).
+    // The timeout starts now, not when the earlier responses have been sent (P-80).
     let deadline = context.broker.clock.after(timeout);
     Slot::pending(async move {
         let results = acknowledge(results, acks, deadline, &context.broker.clock).await;
@@ -54,7 +55,7 @@ pub(super) fn finish(
     })
 }
 
-/// Waits until every appended batch is acknowledged; one deadline for all (P-80).
+/// Waits until every appended batch is acknowledged or the shared deadline passes (P-80).
 async fn acknowledge(
     mut results: Results,
     acks: RequiredAcks,

@@ -1,4 +1,4 @@
-//! What the APIs of groups answer to requests that nobody can carry out, in the words of each version.
+//! Tests of the error codes of the group APIs in each version.
 
 use strandline_wire::messages as m;
 
@@ -31,10 +31,9 @@ fn fetch_offsets(broker: &Broker, version: i16) -> i16 {
     }
 }
 
-// G-58: while nobody has created the coordinators' topic, nobody here is the coordinator; Java consumers
-// before 3.9 die of any other word for it.
+// G-58: Java consumers before 3.9 treat any other code as fatal here.
 #[test]
-fn without_partitions_nobody_is_the_coordinator() {
+fn missing_offsets_topic_returns_not_coordinator() {
     let broker = Broker::start(&[]);
     create_topic(&broker, 5, "t", 1);
     for version in versions("OffsetFetch") {
@@ -48,7 +47,7 @@ fn without_partitions_nobody_is_the_coordinator() {
     assert_eq!(response.error_code, 16);
 }
 
-// G-59: as every other list of names, one that names a group twice is answered once.
+// G-59: as in other requests, a duplicate name gets one result.
 #[test]
 fn a_group_named_twice_is_deleted_once() {
     let broker = Broker::start(&[]);
@@ -75,9 +74,9 @@ fn a_group_named_twice_is_deleted_once() {
     assert_eq!(results, [("g", 0), ("no", 69)]);
 }
 
-// G-30: from version 5 on a sync says what it is for, whatever else is wrong with it.
+// G-30: since version 5, SyncGroup must name its protocol. This check comes before all others.
 #[test]
-fn a_sync_without_a_protocol_is_refused() {
+fn sync_without_a_protocol_is_rejected() {
     let broker = Broker::start(&["group.initial.rebalance.delay.ms=0"]);
     broker.wait_for_coordinator("g");
     let member = only_member(&broker, 5, "g");
@@ -97,14 +96,14 @@ fn a_sync_without_a_protocol_is_refused() {
     assert_eq!(sync(5, Some("consumer"), Some("range")), 0);
     assert_eq!(sync(5, None, Some("range")), 23);
     assert_eq!(sync(5, Some("consumer"), None), 23);
-    let nobody = m::SyncGroupRequest::default().with_group_id(text("").into());
-    let response: m::SyncGroupResponse = broker.call(5, &nobody);
+    let empty_group = m::SyncGroupRequest::default().with_group_id(text("").into());
+    let response: m::SyncGroupResponse = broker.call(5, &empty_group);
     assert_eq!(response.error_code, 23);
 }
 
-// G-1: a group without a name has plain commits only.
+// G-1: an empty group id is only valid for plain offset commits.
 #[test]
-fn a_group_needs_a_name() {
+fn empty_group_id_is_rejected() {
     let broker = Broker::start(&[]);
     create_topic(&broker, 5, "t", 1);
     broker.wait_for_coordinator("");
