@@ -1,8 +1,9 @@
-//! Bytes that claim to be a batch, through validation, walk and records.
+//! Fuzzes batch validation and both record readers.
 //!
-//! The first byte chooses settings, the second how the rest becomes a batch: as it is; with length,
-//! magic and checksum mended, so that the fuzzer gets behind them; or as records that are
-//! compressed here, so that it gets behind the codecs.
+//! The first byte selects the settings. The second selects how the remaining bytes are used:
+//! - unchanged;
+//! - with a valid length, magic and checksum, so that the fuzzer gets past those checks;
+//! - as records that this target compresses, so that the fuzzer gets past the codecs.
 #![no_main]
 
 use std::ops::ControlFlow;
@@ -26,18 +27,18 @@ fuzz_target!(|data: &[u8]| {
     let options = options(*settings);
     let bytes = match mode % 4 {
         0 => Bytes::copy_from_slice(rest),
-        1 => mended(rest),
+        1 => with_valid_header(rest),
         _ => compressed(*mode, rest),
     };
     if let Ok(batch) = Batch::from_bytes(bytes.clone()) {
-        look(&batch);
+        check_readers(&batch);
     }
     if let Ok(stored) = validate_produce(bytes, &options, NOW_MS) {
         assert!(stored.size_in_bytes() <= options.max_message_bytes);
         stored
             .verify_crc()
-            .expect("a stored batch has a right checksum");
-        let all = look(&stored);
+            .expect("a stored batch has a valid checksum");
+        let all = check_readers(&stored);
         if options.check == CheckDepth::Full {
             let all = all.expect("a checked batch can be read");
             assert_eq!(all, stored.header().record_count);
@@ -69,7 +70,7 @@ fn options(settings: u8) -> ValidateOptions {
             CheckDepth::HeaderOnly
         },
         allow_control: settings & 8 != 0,
-        // Bounds would refuse nearly all of the fuzzer's timestamps.
+        // A limit would reject nearly all of the fuzzer's timestamps.
         after_max_ms: if settings & 16 == 0 { i64::MAX } else { 0 },
         compression: match settings >> 5 {
             number @ 0..=4 => TargetCompression::Codec {
@@ -83,9 +84,9 @@ fn options(settings: u8) -> ValidateOptions {
     }
 }
 
-/// The bytes with a length, magic and checksum that are right, and the flags that only a broker
-/// sets cleared.
-fn mended(bytes: &[u8]) -> Bytes {
+/// Returns the bytes with a valid length, magic and checksum. Clears the flags that only a broker
+/// sets.
+fn with_valid_header(bytes: &[u8]) -> Bytes {
     let mut head = [0; BATCH_HEAD_BYTES];
     let given = bytes.len().min(BATCH_HEAD_BYTES);
     head[..given].copy_from_slice(&bytes[..given]);
@@ -102,7 +103,8 @@ fn mended(bytes: &[u8]) -> Bytes {
     Batch::build(&header, Bytes::copy_from_slice(&bytes[given..])).to_bytes()
 }
 
-/// A batch whose records are the bytes, compressed; the first one says how many records it claims.
+/// Builds a compressed batch. The first byte is the declared record count, and the rest are the
+/// records.
 fn compressed(mode: u8, bytes: &[u8]) -> Bytes {
     let [count, records @ ..] = bytes else {
         return Bytes::new();
@@ -130,9 +132,9 @@ fn compressed(mode: u8, bytes: &[u8]) -> Bytes {
     Batch::build(&header, Bytes::from(body)).to_bytes()
 }
 
-/// Everything that reads batches; the number of records if all can be read. The two readers must
-/// agree.
-fn look(batch: &Batch) -> Option<i32> {
+/// Runs every batch reader and checks that `walk` and `records` agree. Returns the record count if
+/// all records are readable.
+fn check_readers(batch: &Batch) -> Option<i32> {
     let mut heads = 0;
     let walked = walk(batch, MAX_DECOMPRESSED_BYTES, |_| {
         heads += 1;
@@ -146,7 +148,7 @@ fn look(batch: &Batch) -> Option<i32> {
         "{walked:?} {:?}",
         read.as_ref().err()
     );
-    // Lookups from each end of the offsets that the batch claims, and from beyond them.
+    // Search from both ends of the batch's offset range, and from outside it.
     for from in [
         0,
         batch.header().base_offset,

@@ -1,7 +1,7 @@
-//! Messages that claim to come from another node of the cluster: raft, pulls of metadata, forwarded requests.
+//! Fuzzes the decoding of messages between nodes: raft, metadata pulls and forwarded requests.
 //!
-//! The first byte says which kind it is. Whatever is sent, nothing panics, no allocation is much larger than the input, and
-//! what is valid is the same when it is written and read again.
+//! The first byte selects the message kind. Decoding must not panic or allocate much more than the
+//! input size. Valid messages must survive a round trip unchanged.
 #![no_main]
 
 #[path = "../../crates/wire/tests/requests/counted.rs"]
@@ -13,13 +13,13 @@ use strandline_metadata::testing::read_message;
 #[global_allocator]
 static ALLOCATOR: counted::Counted = counted::Counted;
 
-/// Buffers that do not depend on the input.
-const FREE_BYTES: usize = 64 << 10;
+/// Allowance for buffers whose size does not depend on the input.
+const FIXED_OVERHEAD_BYTES: usize = 64 << 10;
 
 fuzz_target!(|data: &[u8]| {
     let (_, allocated) = counted::count(|| read_message(data));
     assert!(
-        allocated.largest <= FREE_BYTES + 256 * data.len(),
+        allocated.largest <= FIXED_OVERHEAD_BYTES + 256 * data.len(),
         "{allocated:?}"
     );
 });

@@ -1,9 +1,12 @@
-//! Bytes that claim to be a request, through header, check and decoder.
+//! Fuzzes request header parsing, the body check and the request decoder.
 //!
-//! The first byte chooses how the rest becomes a frame: as it is; as the body of an API and version
-//! that two bytes name; or as the values of a sound request, which is then spoilt by a few edits.
-//! Whatever comes, nothing panics, check and decoder agree, the check allocates nothing and the
-//! decoder no more than the check has said.
+//! The first byte selects how the remaining bytes are used:
+//! - as a whole frame;
+//! - as a request body, after two bytes that select the API and version;
+//! - as the field values of a valid request, which a few edits then corrupt.
+//!
+//! No input may cause a panic. The check and the decoder must agree. The check must not allocate,
+//! and the decoder must not allocate more than the check predicted.
 #![no_main]
 
 #[path = "../../crates/wire/tests/requests/bounded.rs"]
@@ -38,7 +41,7 @@ fuzz_target!(|data: &[u8]| {
     match mode % 3 {
         0 => any_frame(rest),
         1 => any_body(rest),
-        _ => spoilt(rest),
+        _ => corrupted_request(rest),
     }
 });
 
@@ -49,21 +52,21 @@ fn any_frame(bytes: &[u8]) {
     }
     let frame = Bytes::copy_from_slice(bytes);
     let (parsed, allocated) = counted::count(|| parse_header(frame.clone()));
-    // The client's name is copied.
+    // The client id is copied.
     assert!(allocated.total <= 2 * bytes.len() + 1024, "{allocated:?}");
     let Ok((header, body)) = parsed else {
         return;
     };
     assert!(body.len() <= frame.len());
     if !header.api.serves(header.version) {
-        // It is answered without a look at the body.
+        // The broker responds without reading the body.
         assert_eq!(header.api.api, Api::ApiVersions);
         return;
     }
     hold_to_bounds(&header, &body);
 }
 
-/// Takes two bytes that name an API and one of its versions.
+/// Consumes two bytes that select an API and one of its versions.
 fn take_version(bytes: &[u8]) -> Option<(&'static ServedApi, i16, &[u8])> {
     let [api, version, rest @ ..] = bytes else {
         return None;
@@ -78,12 +81,12 @@ fn any_body(bytes: &[u8]) {
         return;
     };
     let frame = each::frame(api, version, body);
-    let (header, rest) = parse_header(frame).expect("a sound header");
+    let (header, rest) = parse_header(frame).expect("a valid header");
     assert_eq!(rest, body);
     hold_to_bounds(&header, &rest);
 }
 
-fn spoilt(bytes: &[u8]) {
+fn corrupted_request(bytes: &[u8]) {
     let Some((api, version, rest)) = take_version(bytes) else {
         return;
     };
@@ -92,37 +95,37 @@ fn spoilt(bytes: &[u8]) {
     };
     let edits = (usize::from(*count) % 8 * EDIT_BYTES).min(rest.len());
     let (edits, values) = rest.split_at(edits);
-    let sound = each::filled(&mut Filler::from_bytes(api, version, values));
+    let valid = each::filled(&mut Filler::from_bytes(api, version, values));
     let header = each::header(api, version);
     if edits.len() < EDIT_BYTES {
-        let checked = check_body(api, version, &sound);
+        let checked = check_body(api, version, &valid);
         assert!(
             checked.is_ok(),
-            "{checked:?} {} {version} {sound:?}",
+            "{checked:?} {} {version} {valid:?}",
             api.name
         );
-        let again = each::decode_and_encode(&header, sound.clone());
-        assert_eq!(again.as_ref(), Ok(&sound));
+        let again = each::decode_and_encode(&header, valid.clone());
+        assert_eq!(again.as_ref(), Ok(&valid));
     }
-    let mut body = sound.to_vec();
+    let mut body = valid.to_vec();
     for edit in edits.chunks_exact(EDIT_BYTES) {
         apply(edit, &mut body);
     }
     hold_to_bounds(&header, &body.into());
 }
 
-/// What to do, where (two bytes), and a byte.
+/// Size of an edit: an operation, a two-byte position and an operand.
 const EDIT_BYTES: usize = 4;
 
 fn apply(edit: &[u8], body: &mut Vec<u8>) {
-    let [what, high, low, byte] = edit else {
+    let [operation, high, low, byte] = edit else {
         return;
     };
     if body.is_empty() {
         return;
     }
     let at = usize::from(u16::from_be_bytes([*high, *low])) % body.len();
-    match what % 5 {
+    match operation % 5 {
         0 => body[at] = *byte,
         1 => body.insert(at, *byte),
         2 => drop(body.remove(at)),

@@ -1,8 +1,10 @@
-//! Bytes that claim to come from another node, through the server's handshake and its frames.
+//! Fuzzes the peer server's handshake and framing.
 //!
-//! The first byte chooses whether a valid handshake comes first, and whether the client closes the connection after its
-//! bytes or falls silent. The second byte is the size of the pieces in which the bytes arrive. Whatever is sent, nothing
-//! panics, the connection ends, no allocation is much larger than the input, and the server's bytes are well-formed.
+//! The first byte selects whether a valid handshake comes first, and whether the client finally
+//! closes the connection or stays silent. The second byte sets how many bytes arrive at a time.
+//!
+//! The server must not panic or allocate much more than the input size. The connection must end,
+//! and the server's output must be well-formed.
 #![no_main]
 
 #[path = "../../crates/wire/tests/requests/counted.rs"]
@@ -21,10 +23,10 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 static ALLOCATOR: counted::Counted = counted::Counted;
 
 const MAGIC: &[u8] = b"SLNDPEER";
-/// What a response may have: more than a chunk.
+/// Size of a response that needs more than one chunk.
 const LARGE_BYTES: usize = 300 << 10;
-/// Buffers that do not depend on the input.
-const FREE_BYTES: usize = 2 * LARGE_BYTES;
+/// Allowance for buffers whose size does not depend on the input.
+const FIXED_OVERHEAD_BYTES: usize = 2 * LARGE_BYTES;
 
 fuzz_target!(|data: &[u8]| {
     let [mode, piece, bytes @ ..] = data else {
@@ -36,7 +38,7 @@ fuzz_target!(|data: &[u8]| {
     }
     sent.extend(bytes);
     let falls_silent = mode & 2 == 2;
-    // The clock moves when nothing else does, so that no time-out takes time.
+    // The paused clock advances when all tasks are idle, so timeouts take no real time.
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_time()
         .start_paused(true)
@@ -46,13 +48,13 @@ fuzz_target!(|data: &[u8]| {
     let exchange = exchange(&sent, piece, falls_silent);
     let (received, allocated) = counted::count(|| runtime.block_on(exchange));
     assert!(
-        allocated.largest <= FREE_BYTES + 4 * (data.len() + received.len()),
+        allocated.largest <= FIXED_OVERHEAD_BYTES + 4 * (data.len() + received.len()),
         "{allocated:?}"
     );
     check(&received);
 });
 
-/// What a client without a secret sends until it may send requests.
+/// Returns the handshake bytes of a client without a secret.
 fn handshake() -> Vec<u8> {
     let hello = [&[1, 0, 1, 0, 1, 0][..], &[7; 32]].concat();
     let introduction = [
@@ -66,7 +68,7 @@ fn handshake() -> Vec<u8> {
     [MAGIC.to_vec(), framed(hello), framed(introduction)].concat()
 }
 
-/// Sends the bytes to a server, and returns what it sent until the end of the connection.
+/// Sends the bytes to a server and returns all of the server's output.
 async fn exchange(sent: &[u8], piece: usize, falls_silent: bool) -> Vec<u8> {
     let (client, server) = tokio::io::duplex(piece);
     let (mut from_server, mut to_server) = tokio::io::split(client);
@@ -109,10 +111,11 @@ impl PeerService for Service {
         }
     }
 
-    fn disconnected(&self, _peer: &NodeIdentity, _has_namesake: bool) {}
+    fn disconnected(&self, _peer: &NodeIdentity, _has_other_connection: bool) {}
 }
 
-/// Reads the server's bytes by `docs/formats/peer-protocol.md`. The last message may be incomplete.
+/// Checks the server's output against `docs/formats/peer-protocol.md`. The last message may be
+/// incomplete.
 fn check(mut bytes: &[u8]) {
     if bytes.is_empty() {
         return;
@@ -128,7 +131,7 @@ fn check(mut bytes: &[u8]) {
         };
         bytes = rest;
         if message[0] == 3 {
-            assert!(bytes.is_empty(), "something follows a refusal");
+            assert!(bytes.is_empty(), "unexpected bytes after a rejection");
             return;
         }
         assert_eq!(message[0], expected);
