@@ -1,11 +1,11 @@
-//! Changes of settings while the broker runs: what the operations do, and what is accepted.
+//! Applies and validates changes of topic and broker settings at runtime.
 //!
 //! Rules: D-40, D-41, D-42, D-43.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::broker::known::{Standing, standing};
-use crate::broker::{BrokerConfig, broker_setting, not_served};
+use crate::broker::known::{KafkaStatus, kafka_status};
+use crate::broker::{BrokerConfig, broker_setting, unsupported};
 use crate::def::{ConfigType, Setting};
 use crate::describe::{ConfigEntry, describe_broker, describe_topic};
 use crate::error::{ConfigError, ConfigErrors, Origin, quote};
@@ -14,21 +14,21 @@ use crate::rules::{check_change, check_default_policy, conflict};
 use crate::table::{Given, parse};
 use crate::topic::{Overrides, TopicConfig, TopicKind, topic_setting, unknown_topic_name};
 
-/// What IncrementalAlterConfigs does with one setting (D-41).
+/// The operation that IncrementalAlterConfigs applies to a setting (D-41).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AlterOp {
-    /// Takes the value.
+    /// Sets the value.
     Set,
-    /// Goes back to the default.
+    /// Restores the default.
     Delete,
-    /// Adds to a list what it does not hold yet.
+    /// Adds items to a list, skipping duplicates.
     Append,
-    /// Takes from a list.
+    /// Removes items from a list.
     Subtract,
 }
 
 impl AlterOp {
-    /// Reads the wire value.
+    /// Parses the wire value.
     pub fn from_wire(value: i8) -> Option<Self> {
         Some(match value {
             0 => Self::Set,
@@ -45,14 +45,14 @@ impl AlterOp {
 pub struct AlterEntry {
     /// Name of the setting.
     pub name: String,
-    /// What to do.
+    /// The operation.
     pub op: AlterOp,
     /// The value; may be `None` for DELETE only.
     pub value: Option<String>,
 }
 
-/// The overrides of a topic after some operations; lists start from the value in effect. Whether
-/// the result is allowed is up to [`TopicConfig::resolve_change`].
+/// Applies the operations and returns the topic's new overrides. List operations start from the
+/// effective value. Use [`TopicConfig::resolve_change`] to validate the result.
 pub fn apply_to_topic(
     current: &Overrides,
     entries: &[AlterEntry],
@@ -68,8 +68,8 @@ pub fn apply_to_topic(
     )
 }
 
-/// The dynamic settings of a broker (or of all brokers) after some operations. Whether the result
-/// is allowed is up to [`validate_broker_dynamic`].
+/// Applies the operations and returns the new dynamic settings of one broker or of all brokers. Use
+/// [`validate_broker_dynamic`] to validate the result.
 pub fn apply_to_broker(
     current: &BTreeMap<String, String>,
     entries: &[AlterEntry],
@@ -134,9 +134,9 @@ fn changed_list(before: &str, op: AlterOp, value: &str) -> String {
             .filter(|item| !item.is_empty())
     }
     if op == AlterOp::Subtract {
-        let gone: BTreeSet<&str> = items(value).collect();
+        let removed: BTreeSet<&str> = items(value).collect();
         return items(before)
-            .filter(|item| !gone.contains(item))
+            .filter(|item| !removed.contains(item))
             .collect::<Vec<_>>()
             .join(",");
     }
@@ -146,8 +146,8 @@ fn changed_list(before: &str, op: AlterOp, value: &str) -> String {
     list.join(",")
 }
 
-/// Checks the overrides that a topic shall have: at creation (`previous` = `None`) or after a
-/// change. The errors are INVALID_CONFIG to the client (D-4, D-43).
+/// Validates the new overrides of a topic. `previous` is `None` when the topic is created. The
+/// client receives errors as INVALID_CONFIG (D-4, D-43).
 pub fn validate_topic_overrides(
     previous: Option<&Overrides>,
     overrides: &Overrides,
@@ -157,27 +157,29 @@ pub fn validate_topic_overrides(
     TopicConfig::resolve_change(previous, overrides, broker, kind)
 }
 
-/// Settings that no two brokers share.
-const OF_ONE_BROKER: [&str; 3] = [
+/// Settings that cannot be set cluster-wide.
+const PER_BROKER_ONLY: [&str; 3] = [
     "advertised.listeners",
     "listener.security.protocol.map",
     "listeners",
 ];
 
-/// Checks the dynamic settings that a broker (or all brokers) shall have and returns what to
-/// store. A read-only setting is refused, unless it repeats the value in effect: tools write back
-/// all that they read (D-42). The errors are INVALID_REQUEST to the client (D-43).
+/// Validates the new dynamic settings of one broker or of all brokers, and returns the values to
+/// store.
+///
+/// A read-only setting is rejected unless it repeats the effective value, because tools write back
+/// everything they read (D-42). The client receives errors as INVALID_REQUEST (D-43).
 pub fn validate_broker_dynamic(
     wanted: &BTreeMap<String, String>,
     broker: &BrokerConfig,
-    whom: DynamicFor,
+    target: DynamicFor,
 ) -> Result<BTreeMap<String, String>, ConfigErrors> {
     let mut to_store = BTreeMap::new();
     let mut errors = ConfigErrors::default();
     for (name, value) in wanted {
-        let own = OF_ONE_BROKER.into_iter().find(|own| own == name);
-        if let Some(name) = own.filter(|_| whom == DynamicFor::Cluster) {
-            let reason = "it can be set for a single broker, not for all";
+        let own = PER_BROKER_ONLY.into_iter().find(|own| own == name);
+        if let Some(name) = own.filter(|_| target == DynamicFor::Cluster) {
+            let reason = "can only be set per broker, not cluster-wide";
             errors.0.push(conflict(&[(name, value)], reason));
             continue;
         }
@@ -190,25 +192,27 @@ pub fn validate_broker_dynamic(
         }
     }
     if errors.0.is_empty() {
-        errors.0.extend(check_change(broker, &to_store, whom));
+        errors.0.extend(check_change(broker, &to_store, target));
     }
     errors.into_result(to_store)
 }
 
-/// Whether one broker setting may be changed while the broker runs, to this value.
+/// Checks that a broker setting may be changed to this value at runtime.
 pub(crate) fn check_dynamic(
     name: &str,
     value: &str,
     broker: &BrokerConfig,
 ) -> Result<(), ConfigError> {
-    let cannot_be_set = || not_served(name, value, "it cannot be set");
+    let cannot_be_set = || unsupported(name, value, "it cannot be set");
     let Some(setting) = broker_setting(name) else {
-        return Err(match standing(name) {
-            Standing::Known => cannot_be_set(),
-            Standing::Removed | Standing::Unknown => unknown_broker_name(name, Origin::Request),
+        return Err(match kafka_status(name) {
+            KafkaStatus::Known => cannot_be_set(),
+            KafkaStatus::Removed | KafkaStatus::Unknown => {
+                unknown_broker_name(name, Origin::Request)
+            }
         });
     };
-    if !setting.served {
+    if !setting.supported {
         return Err(cannot_be_set());
     }
     if !setting.dynamic {

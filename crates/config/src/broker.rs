@@ -1,5 +1,5 @@
-//! The broker's settings, resolved: typed values, listeners, directories, and all layers behind
-//! them for DescribeConfigs and topic defaults.
+//! The resolved broker configuration: typed values, listeners and directories. It also keeps the
+//! underlying layers for DescribeConfigs and topic defaults.
 //!
 //! Rules: D-33.
 
@@ -27,15 +27,15 @@ use strandline_types::VoterAddress;
 const MIB: u64 = 1 << 20;
 const GIB: u64 = 1 << 30;
 
-/// What the defaults that are a share of the machine are computed from.
+/// Properties of the machine that some defaults are computed from.
 pub struct Machine<'a> {
     /// Memory that this process may use, in bytes.
     pub memory_bytes: u64,
-    /// Free bytes of the file system that holds a path, which need not exist yet.
+    /// Returns the free bytes of the file system that holds a path. The path need not exist yet.
     pub disk_free_bytes: &'a dyn Fn(&Path) -> u64,
-    /// What an advertised listener without a host is called.
+    /// Host name for advertised listeners that have no host.
     pub host_name: String,
-    /// What relative directories are relative to.
+    /// Base directory for relative paths.
     pub current_dir: PathBuf,
 }
 
@@ -47,50 +47,51 @@ impl fmt::Debug for Machine<'_> {
     }
 }
 
-/// The broker's settings. Cheap to clone but for the typed values; never changed in place:
-/// [`BrokerConfig::with_dynamic`] makes the next one.
+/// The broker's immutable settings. [`BrokerConfig::with_dynamic`] creates an updated copy. Clones
+/// share the layers but copy the typed values.
 #[derive(Debug, Clone)]
 pub struct BrokerConfig {
-    /// Settings under Kafka's names, typed.
+    /// Typed settings that have Kafka's names.
     pub settings: BrokerSettings,
-    /// Our own settings, typed.
+    /// Typed Strandline-specific settings.
     pub strandline: StrandlineSettings,
-    /// Where to listen for clients: at least one for a broker, none for another node.
+    /// Client listeners. A broker has at least one, and a controller-only node has none.
     pub listeners: Vec<Listener>,
-    /// What clients are told: one for each of `listeners`, in the same order. Port 0 stands for the
-    /// port that was bound.
+    /// Addresses advertised to clients: one per entry of `listeners`, in the same order. Port 0
+    /// stands for the port that was bound.
     pub advertised_listeners: Vec<Listener>,
-    /// Where other nodes of the cluster connect; `None` for a node that is a cluster by itself.
+    /// Address that other nodes connect to, or `None` for a standalone node.
     pub controller_listener: Option<HostPort>,
-    /// The voters of the metadata quorum, with or without this node; none for a node that is a cluster by itself.
+    /// The voters of the metadata quorum, which need not include this node. Empty for a standalone
+    /// node.
     pub voters: Vec<VoterAddress>,
-    /// Where to serve metrics and health; `None` = not at all.
+    /// Address of the metrics and health endpoints, or `None` if they are disabled.
     pub http_listener: Option<HostPort>,
-    /// Root of the default directories, absolute like all directories here.
+    /// Parent of the default directories. All directories in this struct are absolute.
     pub data_dir: PathBuf,
-    /// Directories of the hot log, at least one.
+    /// The log directories. There is at least one.
     pub log_dirs: Vec<PathBuf>,
     /// Directory of the cluster metadata.
     pub metadata_log_dir: PathBuf,
     /// Directory of the chunk cache.
     pub cache_dir: PathBuf,
-    /// The bucket; a `file://` URL has an absolute path.
+    /// URL of the bucket. A `file://` URL has an absolute path.
     pub store_url: String,
-    /// What an advertised listener without a host is called.
+    /// Host name for advertised listeners that have no host.
     host_name: String,
     pub(crate) layers: Arc<Layers>,
 }
 
-/// A configuration and what the user should know about it.
+/// A loaded configuration and its warnings.
 #[derive(Debug, Clone)]
 pub struct Loaded {
     /// The settings.
     pub config: BrokerConfig,
-    /// To be logged once at start.
+    /// Warnings to log once at startup.
     pub warnings: Vec<ConfigWarning>,
 }
 
-/// Every broker setting that we serve, and those not served that supply topic settings.
+/// Returns all supported broker settings, plus the unsupported ones that provide topic defaults.
 pub(crate) fn broker_settings() -> impl Iterator<Item = &'static Setting> {
     KAFKA_SETTINGS
         .iter()
@@ -98,13 +99,13 @@ pub(crate) fn broker_settings() -> impl Iterator<Item = &'static Setting> {
         .chain(STRANDLINE_SETTINGS)
 }
 
-/// Looks a broker setting up by its exact name.
+/// Looks up a broker setting by its exact name.
 pub(crate) fn broker_setting(name: &str) -> Option<&'static Setting> {
     broker_settings().find(|setting| setting.name == name)
 }
 
 impl BrokerConfig {
-    /// Merges the sources and resolves everything; all that is wrong is reported at once.
+    /// Merges the sources and resolves all settings. Reports all errors together.
     pub fn load(sources: &Sources, machine: &Machine<'_>) -> Result<Loaded, ConfigErrors> {
         let merged = sources.merge();
         let (mut layers, mut warnings, mut errors) =
@@ -148,8 +149,8 @@ impl BrokerConfig {
         errors.into_result(Loaded { config, warnings })
     }
 
-    /// The same configuration under other dynamic settings. What is stored and no longer allowed
-    /// is left out and reported, so that it cannot stop a broker.
+    /// Returns a copy with different dynamic settings. Stored values that are no longer valid are
+    /// skipped and reported, so they cannot stop a broker.
     pub fn with_dynamic(&self, dynamic: &DynamicConfigs) -> (Self, ConfigErrors) {
         let mut errors = ConfigErrors::default();
         let mut layers = Layers::clone(&self.layers);
@@ -176,15 +177,15 @@ impl BrokerConfig {
         (next, errors)
     }
 
-    /// False for a node that is a cluster by itself.
+    /// Returns `false` for a standalone node.
     pub fn is_in_cluster(&self) -> bool {
         let votes = |voter: &VoterAddress| voter.node_id.0 == self.settings.node_id;
-        // One voter without a listener for others is alone.
+        // A single voter without a controller listener is standalone.
         !self.voters.is_empty()
             && (self.controller_listener.is_some() || !self.voters.iter().any(votes))
     }
 
-    /// What `default.replication.factor` means with so many brokers.
+    /// Returns the effective `default.replication.factor` for this number of brokers.
     pub fn replication_factor_for(&self, brokers: usize) -> i16 {
         let is_given = self.layers.given.contains_key("default.replication.factor");
         match brokers {
@@ -193,7 +194,8 @@ impl BrokerConfig {
         }
     }
 
-    /// Brokers that the cluster has at least once it is complete: the voters, if they are brokers.
+    /// Returns how many brokers are expected to register, as a lower bound. If this broker is a
+    /// voter, it assumes that all voters are also brokers.
     pub fn expected_brokers(&self) -> usize {
         match self.is_voter() {
             true => self.voters.len().max(1),
@@ -201,19 +203,19 @@ impl BrokerConfig {
         }
     }
 
-    /// True if this node is a voter of the metadata quorum.
+    /// Returns `true` if this node is a voter of the metadata quorum.
     pub fn is_voter(&self) -> bool {
         let votes = |voter: &VoterAddress| voter.node_id.0 == self.settings.node_id;
         self.voters.is_empty() || self.voters.iter().any(votes)
     }
 
-    /// The dynamic settings in effect.
+    /// Returns the dynamic settings in effect.
     pub fn dynamic(&self) -> &DynamicConfigs {
         &self.layers.dynamic
     }
 }
 
-/// Those stored values that can be applied.
+/// Returns the stored values that can be applied.
 fn usable(
     broker: &BrokerConfig,
     stored: &BTreeMap<String, String>,
@@ -245,10 +247,10 @@ fn derive_replication(layers: &mut Layers) {
     let voters = layers.static_text("controller.quorum.voters");
     let voters = voters.split(',').filter(|voter| !voter.trim().is_empty());
     let is_large = voters.count() > 2 || layers.dynamic.has_three_brokers;
-    let of_large = |large: &str| if is_large { large } else { "1" }.to_owned();
+    let if_large = |large: &str| if is_large { large } else { "1" }.to_owned();
     layers.derived.extend([
-        ("default.replication.factor", of_large("3")),
-        ("min.insync.replicas", of_large("2")),
+        ("default.replication.factor", if_large("3")),
+        ("min.insync.replicas", if_large("2")),
     ]);
 }
 
@@ -304,7 +306,8 @@ fn derive(layers: &mut Layers, machine: &Machine<'_>) {
     ]);
 }
 
-/// Joins and drops the `.` parts; `..` stays, since it may cross a symbolic link.
+/// Makes a path absolute and removes `.` components. Keeps `..` because it may cross a symbolic
+/// link.
 fn absolute(current_dir: &Path, path: &str) -> PathBuf {
     current_dir
         .join(path)
@@ -320,7 +323,8 @@ fn absolute_url(current_dir: &Path, url: &str) -> String {
     }
 }
 
-/// Names that stand for the same thing, the winner first (D-34).
+/// Returns a broker setting followed by the synonyms that it overrides, highest precedence first
+/// (D-34).
 pub(crate) fn broker_synonyms(name: &'static str) -> Vec<&'static str> {
     const GROUPS: [&[&str]; 6] = [
         &[
@@ -342,9 +346,9 @@ pub(crate) fn broker_synonyms(name: &'static str) -> Vec<&'static str> {
     vec![name]
 }
 
-/// A value that Kafka would take and we do not yet.
-pub(crate) fn not_served(name: &str, value: &str, allowed: &str) -> ConfigError {
-    ConfigError::NotServed {
+/// Creates the error for a value that Kafka accepts but Strandline does not support yet.
+pub(crate) fn unsupported(name: &str, value: &str, allowed: &str) -> ConfigError {
+    ConfigError::Unsupported {
         name: name.to_owned(),
         value: quote(value),
         allowed: allowed.to_owned(),

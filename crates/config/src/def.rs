@@ -1,14 +1,14 @@
-//! The definition of one setting: name, type, default, what is allowed, whether we honour it.
+//! The definition of a setting: name, type, default, allowed values and whether it is supported.
 //!
-//! From one row per setting come parsing, validation, DescribeConfigs, synonyms and the reference
-//! page. Rules: D-34, D-35, D-36.
+//! Parsing, validation, DescribeConfigs, synonyms and the reference page all use this definition.
+//! Rules: D-34, D-35, D-36.
 
 use crate::value::{Value, parse_typed};
 
 /// Type of a setting, as DescribeConfigs v3 reports it (D-35).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ConfigType {
-    /// `true` or `false`, in any case.
+    /// `true` or `false`, case-insensitive.
     Boolean,
     /// Any text, trimmed.
     String,
@@ -22,14 +22,14 @@ pub enum ConfigType {
     Double,
     /// Values separated by commas.
     List,
-    /// Name of a Java class; never served.
+    /// Name of a Java class. Settings of this type are not supported.
     Class,
     /// Text that is never shown.
     Password,
 }
 
 impl ConfigType {
-    /// The number on the wire.
+    /// Returns the wire value.
     pub fn wire(self) -> i8 {
         match self {
             Self::Boolean => 1,
@@ -44,7 +44,7 @@ impl ConfigType {
         }
     }
 
-    /// Kafka's word for the type.
+    /// Returns Kafka's name for the type.
     pub fn name(self) -> &'static str {
         match self {
             Self::Boolean => "BOOLEAN",
@@ -59,56 +59,56 @@ impl ConfigType {
         }
     }
 
-    /// True if values of the type are never shown (D-35).
+    /// Returns `true` if values of this type must be hidden (D-35).
     pub fn is_sensitive(self) -> bool {
         matches!(self, Self::Password)
     }
 }
 
-/// What a setting is when nobody sets it.
+/// The default value of a setting.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DefaultValue {
     /// No value.
     Null,
-    /// This text, parsed like any other.
+    /// A fixed text, parsed like a configured value.
     Text(&'static str),
-    /// Computed at start from the machine or from other settings; the text says how.
+    /// Computed at startup from the machine or from other settings. The text describes how.
     Derived(&'static str),
 }
 
-/// Which values a setting takes, besides being of its type.
+/// Restricts the values of a setting beyond its type.
 #[derive(Debug, Clone, Copy)]
 pub enum Allowed {
     /// Every value of the type.
     Any,
     /// Integers from `min` to `max`, both inclusive.
     Range {
-        /// Least value, inclusive.
+        /// Minimum, inclusive.
         min: i64,
-        /// Greatest value, inclusive.
+        /// Maximum, inclusive.
         max: i64,
     },
     /// Numbers from `min` to `max`, both inclusive.
     Fraction {
-        /// Least value, inclusive.
+        /// Minimum, inclusive.
         min: f64,
-        /// Greatest value, inclusive.
+        /// Maximum, inclusive.
         max: f64,
     },
     /// One of these words.
     OneOf(&'static [&'static str]),
     /// A list of these words.
     ListOf(&'static [&'static str]),
-    /// Whatever the function accepts; the text says what that is.
+    /// Values that the function accepts. The text describes them.
     Check(&'static str, fn(&str) -> bool),
 }
 
-/// A broker setting that a topic setting takes its value from, and how it is converted (D-34).
+/// A broker setting that a topic setting inherits from, with a unit conversion (D-34).
 #[derive(Debug, Clone, Copy)]
 pub struct Synonym {
     /// Name of the broker setting.
     pub name: &'static str,
-    /// The topic's value is the broker's multiplied by this (60,000 for minutes to ms).
+    /// Factor that converts the broker's value to the topic's unit (60,000 for minutes to ms).
     pub multiplier: i64,
 }
 
@@ -121,26 +121,26 @@ pub enum Scope {
     Topic,
 }
 
-/// One setting.
+/// The definition of a setting.
 #[derive(Debug, Clone, Copy)]
 pub struct Setting {
-    /// Kafka's name letter for letter, or ours, which begins with `strandline.`.
+    /// Kafka's exact name, or a name that starts with `strandline.`.
     pub name: &'static str,
     /// Type of its values.
     pub config_type: ConfigType,
-    /// Value when nobody sets it.
+    /// Default value.
     pub default: DefaultValue,
-    /// Kafka's default where ours is another one on purpose.
+    /// Kafka's default, if Strandline deliberately uses a different one.
     pub kafka_default: Option<&'static str>,
-    /// What it takes.
+    /// Allowed values.
     pub allowed: Allowed,
-    /// Broker settings only: may be changed while the broker runs.
+    /// Whether the setting can be changed at runtime. Only for broker settings.
     pub dynamic: bool,
-    /// Whether we do what it says. A setting that is not served accepts its default only.
-    pub served: bool,
-    /// Topic settings only: broker settings that supply the value, in Kafka's order (D-34).
+    /// Whether Strandline implements the setting. An unsupported setting only accepts its default.
+    pub supported: bool,
+    /// The broker settings to inherit from, in Kafka's order (D-34). Only for topic settings.
     pub synonyms: &'static [Synonym],
-    /// What it does, with units.
+    /// Description for users, including the unit.
     pub doc: &'static str,
 }
 
@@ -157,13 +157,13 @@ const fn setting(
         kafka_default: None,
         allowed,
         dynamic: false,
-        served: true,
+        supported: true,
         synonyms: &[],
         doc: "",
     }
 }
 
-/// Row of a BOOLEAN setting.
+/// Defines a BOOLEAN setting.
 pub(crate) const fn boolean(name: &'static str, default: &'static str) -> Setting {
     setting(
         name,
@@ -173,7 +173,7 @@ pub(crate) const fn boolean(name: &'static str, default: &'static str) -> Settin
     )
 }
 
-/// Row of an INT setting.
+/// Defines an INT setting.
 pub(crate) const fn int(name: &'static str, default: &'static str) -> Setting {
     setting(
         name,
@@ -183,7 +183,7 @@ pub(crate) const fn int(name: &'static str, default: &'static str) -> Setting {
     )
 }
 
-/// Row of a SHORT setting.
+/// Defines a SHORT setting.
 pub(crate) const fn short(name: &'static str, default: &'static str) -> Setting {
     setting(
         name,
@@ -193,7 +193,7 @@ pub(crate) const fn short(name: &'static str, default: &'static str) -> Setting 
     )
 }
 
-/// Row of a LONG setting.
+/// Defines a LONG setting.
 pub(crate) const fn long(name: &'static str, default: &'static str) -> Setting {
     setting(
         name,
@@ -203,7 +203,7 @@ pub(crate) const fn long(name: &'static str, default: &'static str) -> Setting {
     )
 }
 
-/// Row of a DOUBLE setting between two bounds, both inclusive.
+/// Defines a DOUBLE setting between two bounds, both inclusive.
 pub(crate) const fn fraction(
     name: &'static str,
     default: &'static str,
@@ -219,7 +219,7 @@ pub(crate) const fn fraction(
     )
 }
 
-/// Row of a STRING setting.
+/// Defines a STRING setting.
 pub(crate) const fn string(name: &'static str, default: &'static str) -> Setting {
     setting(
         name,
@@ -229,7 +229,7 @@ pub(crate) const fn string(name: &'static str, default: &'static str) -> Setting
     )
 }
 
-/// Row of a STRING setting that takes one of a few words.
+/// Defines a STRING setting that takes one of a few words.
 pub(crate) const fn one_of(
     name: &'static str,
     default: &'static str,
@@ -243,7 +243,7 @@ pub(crate) const fn one_of(
     )
 }
 
-/// Row of a LIST setting.
+/// Defines a LIST setting.
 pub(crate) const fn list(name: &'static str, default: &'static str) -> Setting {
     setting(
         name,
@@ -253,12 +253,12 @@ pub(crate) const fn list(name: &'static str, default: &'static str) -> Setting {
     )
 }
 
-/// Row of a setting without a default.
+/// Defines a setting without a default.
 pub(crate) const fn optional(name: &'static str, config_type: ConfigType) -> Setting {
     setting(name, config_type, DefaultValue::Null, Allowed::Any)
 }
 
-/// Row of a setting whose default is computed at start.
+/// Defines a setting whose default is computed at start.
 pub(crate) const fn derived(
     name: &'static str,
     config_type: ConfigType,
@@ -293,8 +293,8 @@ impl Setting {
         self
     }
 
-    pub(crate) const fn not_served(mut self) -> Self {
-        self.served = false;
+    pub(crate) const fn unsupported(mut self) -> Self {
+        self.supported = false;
         self
     }
 
@@ -313,12 +313,12 @@ impl Setting {
         self
     }
 
-    /// True for a setting that Kafka does not have.
-    pub fn is_ours(&self) -> bool {
+    /// Returns `true` if the setting does not exist in Kafka.
+    pub fn is_strandline_only(&self) -> bool {
         self.name.starts_with("strandline.")
     }
 
-    /// Reads one value; the error is what would have been allowed.
+    /// Parses a value. The error describes the allowed values.
     pub fn parse(&self, text: &str) -> Result<Value, String> {
         let value = parse_typed(self.config_type, text).ok_or_else(|| self.allowed_text())?;
         let accepted = match (&self.allowed, &value) {
@@ -339,7 +339,7 @@ impl Setting {
         }
     }
 
-    /// What the setting takes, for people: "INT, 1 or more".
+    /// Describes the allowed values for users, for example "INT, 1 or more".
     pub fn allowed_text(&self) -> String {
         let kind = self.config_type.name();
         match self.allowed {
@@ -357,7 +357,7 @@ impl Setting {
         }
     }
 
-    /// The built-in default as text, if it is not computed.
+    /// Returns the built-in default as text, unless it is computed.
     pub fn default_text(&self) -> Option<&'static str> {
         match self.default {
             DefaultValue::Text(text) => Some(text),

@@ -1,4 +1,4 @@
-//! What DescribeConfigs and CreateTopics answer about settings.
+//! Describes settings for DescribeConfigs and CreateTopics responses.
 //!
 //! Rules: D-14, D-31, D-33, D-34, D-35, D-36.
 
@@ -7,7 +7,7 @@ use crate::def::{ConfigType, Setting};
 use crate::layers::ConfigSource;
 use crate::topic::{Overrides, TOPIC_SETTINGS, TopicConfig, TopicKind, given};
 
-/// The layers of the broker, first wins.
+/// The broker's layers, highest precedence first.
 const BROKER_SOURCES: [ConfigSource; 4] = [
     ConfigSource::DynamicBroker,
     ConfigSource::DynamicDefaultBroker,
@@ -15,18 +15,18 @@ const BROKER_SOURCES: [ConfigSource; 4] = [
     ConfigSource::Default,
 ];
 
-/// One place that a value could come from (D-34).
+/// A possible source of a setting's value (D-34).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConfigSynonym {
-    /// Name in that layer.
+    /// Name of the setting in this layer.
     pub name: &'static str,
-    /// Its value there; `None` if it is a secret.
+    /// Value in this layer, or `None` if it is a secret.
     pub value: Option<String>,
     /// The layer.
     pub source: ConfigSource,
 }
 
-/// One setting as it is described.
+/// The description of a setting.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConfigEntry {
     /// Name of the setting.
@@ -35,20 +35,20 @@ pub struct ConfigEntry {
     pub value: Option<String>,
     /// Where the value comes from.
     pub source: ConfigSource,
-    /// A broker setting that cannot be changed while it runs (D-35).
+    /// Whether this is a broker setting that cannot be changed at runtime (D-35).
     pub read_only: bool,
-    /// The value is never shown.
+    /// Whether the value is hidden.
     pub is_sensitive: bool,
     /// Type of the value.
     pub config_type: ConfigType,
-    /// What it does.
+    /// Description for users.
     pub documentation: &'static str,
-    /// All places that the value could come from, the winner first.
+    /// All sources of the value, highest precedence first.
     pub synonyms: Vec<ConfigSynonym>,
 }
 
-/// Describes a topic, by name; `keys` = `None` means all (D-30). Keys that do not exist are left
-/// out, as Kafka does.
+/// Describes a topic's settings, sorted by name. If `keys` is `None`, describes all of them (D-30).
+/// Unknown keys are skipped, as in Kafka.
 pub fn describe_topic(
     overrides: &Overrides,
     broker: &BrokerConfig,
@@ -60,7 +60,7 @@ pub fn describe_topic(
         let value = given(setting, overrides, &broker.layers).map(|given| given.text);
         let mut synonyms = Vec::new();
         if overrides.contains_key(setting.name) {
-            let value = shown(setting, value.clone());
+            let value = display_value(setting, value.clone());
             synonyms.push(ConfigSynonym {
                 name: setting.name,
                 value,
@@ -75,7 +75,7 @@ pub fn describe_topic(
         synonyms.extend(broker_layers(&names, broker));
         let mut entry = ConfigEntry {
             name: setting.name,
-            value: shown(
+            value: display_value(
                 setting,
                 value.or_else(|| setting.default_text().map(Into::into)),
             ),
@@ -86,8 +86,7 @@ pub fn describe_topic(
             documentation: setting.doc,
             synonyms,
         };
-        // A topic that cannot be tiered says so, and does not claim that the broker's default
-        // holds.
+        // A topic that cannot be tiered reports `false` instead of the broker's default.
         let is_inherited = entry.source != ConfigSource::Topic;
         if setting.name == "remote.storage.enable" && is_inherited {
             let inherited = entry.value.as_deref() == Some("true");
@@ -102,15 +101,16 @@ pub fn describe_topic(
     sorted(
         TOPIC_SETTINGS
             .iter()
-            .filter(|setting| is_asked(keys, setting.name))
+            .filter(|setting| is_requested(keys, setting.name))
             .map(entry),
     )
 }
 
-/// Describes this broker, by name; `keys` = `None` means all.
+/// Describes this broker's settings, sorted by name. If `keys` is `None`, describes all of them.
 pub fn describe_broker(broker: &BrokerConfig, keys: Option<&[String]>) -> Vec<ConfigEntry> {
-    let asked = broker_settings().filter(|setting| setting.served && is_asked(keys, setting.name));
-    sorted(asked.map(|setting| {
+    let requested =
+        broker_settings().filter(|setting| setting.supported && is_requested(keys, setting.name));
+    sorted(requested.map(|setting| {
         let synonyms = broker_layers(&broker_synonyms(setting.name), broker);
         let own = BROKER_SOURCES
             .into_iter()
@@ -119,7 +119,7 @@ pub fn describe_broker(broker: &BrokerConfig, keys: Option<&[String]>) -> Vec<Co
     }))
 }
 
-/// Describes what was changed for all brokers at once, and nothing else (D-31).
+/// Describes only the cluster-wide dynamic settings (D-31).
 pub fn describe_broker_defaults(
     broker: &BrokerConfig,
     keys: Option<&[String]>,
@@ -127,12 +127,12 @@ pub fn describe_broker_defaults(
     let changed = broker.layers.dynamic.cluster.iter();
     sorted(
         changed
-            .filter(|(name, _)| is_asked(keys, name))
+            .filter(|(name, _)| is_requested(keys, name))
             .filter_map(|(name, value)| {
                 let setting = broker_setting(name)?;
                 let synonym = ConfigSynonym {
                     name: setting.name,
-                    value: shown(setting, Some(value.clone())),
+                    value: display_value(setting, Some(value.clone())),
                     source: ConfigSource::DynamicDefaultBroker,
                 };
                 Some(broker_entry(setting, Some(value.clone()), vec![synonym]))
@@ -147,7 +147,7 @@ fn broker_entry(
 ) -> ConfigEntry {
     ConfigEntry {
         name: setting.name,
-        value: shown(setting, value),
+        value: display_value(setting, value),
         source: first_source(&synonyms),
         read_only: !setting.dynamic,
         is_sensitive: setting.config_type.is_sensitive(),
@@ -157,7 +157,7 @@ fn broker_entry(
     }
 }
 
-/// Every layer of every name, layers first (D-34).
+/// Returns the values of these names in all layers, ordered by layer (D-34).
 fn broker_layers(names: &[&'static str], broker: &BrokerConfig) -> Vec<ConfigSynonym> {
     let mut found = Vec::new();
     for source in BROKER_SOURCES {
@@ -166,7 +166,7 @@ fn broker_layers(names: &[&'static str], broker: &BrokerConfig) -> Vec<ConfigSyn
                 continue;
             };
             if let Some(given) = broker.layers.layer(source, name) {
-                let value = shown(setting, Some(given.text));
+                let value = display_value(setting, Some(given.text));
                 found.push(ConfigSynonym {
                     name,
                     value,
@@ -184,15 +184,15 @@ fn first_source(synonyms: &[ConfigSynonym]) -> ConfigSource {
         .map_or(ConfigSource::Default, |synonym| synonym.source)
 }
 
-/// Kafka's way to write the value; a secret is not shown.
-fn shown(setting: &Setting, text: Option<String>) -> Option<String> {
+/// Formats a value as Kafka does. Returns `None` for a secret.
+fn display_value(setting: &Setting, text: Option<String>) -> Option<String> {
     if setting.config_type.is_sensitive() {
         return None;
     }
     text.map(|text| setting.parse(&text).map_or(text, |value| value.to_string()))
 }
 
-fn is_asked(keys: Option<&[String]>, name: &str) -> bool {
+fn is_requested(keys: Option<&[String]>, name: &str) -> bool {
     keys.is_none_or(|keys| keys.is_empty() || keys.iter().any(|key| key == name))
 }
 

@@ -1,24 +1,24 @@
-//! What can be wrong with settings; all that is wrong is reported at once.
+//! Configuration errors and warnings. Errors are collected and reported together.
 
 use std::fmt;
 
-/// Where a value was given.
+/// Where a value was set.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Origin {
-    /// A line of a properties file, counted from 1.
+    /// A line of a properties file.
     File {
         /// Name of the file as it was given.
         name: String,
-        /// Line, from 1.
+        /// Line number, starting at 1.
         line: usize,
     },
     /// An environment variable.
     Environment(String),
     /// `--set` on the command line.
     Flag,
-    /// A request of a client, or what such a request left in the metadata.
+    /// A client request, or a value that a request stored in the metadata.
     Request,
-    /// Our own table of settings.
+    /// The built-in settings table.
     Table,
 }
 
@@ -34,47 +34,48 @@ impl fmt::Display for Origin {
     }
 }
 
-/// One thing that is wrong. Values of passwords never appear.
+/// A configuration error. It never contains a password.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ConfigError {
-    /// Neither Kafka nor we have the name.
+    /// The name exists in neither Kafka nor Strandline.
     #[error("{origin}: unknown setting '{name}'{}", hint(.nearest.as_deref()))]
     UnknownName {
         /// The name as given.
         name: String,
-        /// Where it was given.
+        /// Where the value was set.
         origin: Origin,
-        /// The known name that it resembles most, or what to use instead.
+        /// The most similar known name, or the name to use instead.
         nearest: Option<String>,
     },
-    /// The value is not of the type, or out of bounds.
+    /// The value has the wrong type or is out of bounds.
     #[error("{origin}: {name} = '{value}' is not allowed: must be {allowed}")]
     InvalidValue {
         /// Name of the setting.
         name: String,
         /// The value as given; `[hidden]` for a password.
         value: String,
-        /// What is allowed.
+        /// Description of the allowed values.
         allowed: String,
-        /// Where it was given.
+        /// Where the value was set.
         origin: Origin,
     },
-    /// A `STRANDLINE_…` variable that names no setting, neither ours nor Kafka's.
-    #[error("environment variable {variable} names no setting{}", hint(.nearest.as_deref()))]
+    /// A `STRANDLINE_…` variable matches no Strandline or Kafka setting.
+    #[error("environment variable {variable} matches no setting{}", hint(.nearest.as_deref()))]
     UnknownVariable {
         /// The variable, shortened if it is very long.
         variable: String,
-        /// The variable that it resembles most.
+        /// The most similar known variable.
         nearest: Option<String>,
     },
-    /// Kafka has it, we do not do it yet, and ignoring it would change what the user relies on.
-    #[error("{name} = '{value}' is not served yet: {allowed}")]
-    NotServed {
+    /// Kafka accepts the value but Strandline does not support it yet. Ignoring it would change
+    /// behaviour that the user relies on.
+    #[error("{name} = '{value}' is not supported yet: {allowed}")]
+    Unsupported {
         /// Name of the setting.
         name: String,
         /// The value as given.
         value: String,
-        /// What is accepted now.
+        /// Description of the supported values.
         allowed: String,
     },
     /// The setting cannot be changed while the broker runs.
@@ -84,7 +85,7 @@ pub enum ConfigError {
         name: String,
     },
     /// APPEND or SUBTRACT on a setting that is not a list (D-41).
-    #[error("{name} is not a list: it takes SET and DELETE only")]
+    #[error("{name} is not a list: only SET and DELETE are allowed")]
     NotAList {
         /// Name of the setting.
         name: String,
@@ -95,30 +96,30 @@ pub enum ConfigError {
         /// Name of the setting.
         name: String,
     },
-    /// Settings that do not fit together.
+    /// Settings contradict each other.
     #[error("{0}")]
     Conflict(Conflict),
-    /// The text of a file or flag cannot be read as `name=value`.
+    /// A line of a file or a flag cannot be parsed as `name=value`.
     #[error("{origin}: {reason}")]
     Malformed {
-        /// Where it was given.
+        /// Where the value was set.
         origin: Origin,
-        /// What is wrong with it.
+        /// Why parsing failed.
         reason: &'static str,
     },
 }
 
-/// Longest piece of what somebody sent that is repeated to them, in bytes.
-const LONGEST_QUOTE: usize = 200;
-/// Errors that are put into one message.
-const MOST_IN_A_MESSAGE: usize = 20;
+/// Maximum length of user input quoted in an error, in bytes.
+const MAX_QUOTE_BYTES: usize = 200;
+/// Maximum number of errors in one message.
+const MAX_ERRORS_PER_MESSAGE: usize = 20;
 
-/// The beginning of a text that may come from anywhere and be of any length.
+/// Truncates untrusted text for use in an error message.
 pub(crate) fn quote(text: &str) -> String {
-    if text.len() <= LONGEST_QUOTE {
+    if text.len() <= MAX_QUOTE_BYTES {
         return text.to_owned();
     }
-    let end = (0..=LONGEST_QUOTE)
+    let end = (0..=MAX_QUOTE_BYTES)
         .rev()
         .find(|end| text.is_char_boundary(*end))
         .unwrap_or(0);
@@ -137,17 +138,19 @@ fn hint(nearest: Option<&str>) -> String {
 pub struct Conflict {
     /// The settings and their values.
     pub settings: Vec<(&'static str, String)>,
-    /// What the rule says.
+    /// The rule that they violate.
     pub reason: &'static str,
 }
 
-/// Everything that is wrong, never empty when returned as an error. `Display` is one message of
-/// bounded length, for a client; for a start, show them one by one.
+/// A list of errors. It is never empty when returned as `Err`.
+///
+/// `Display` writes one message of bounded length for clients. At startup, print the errors
+/// individually instead.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ConfigErrors(pub Vec<ConfigError>);
 
 impl ConfigErrors {
-    /// The errors one by one.
+    /// Returns an iterator over the errors.
     pub fn iter(&self) -> std::slice::Iter<'_, ConfigError> {
         self.0.iter()
     }
@@ -163,13 +166,13 @@ impl ConfigErrors {
 
 impl fmt::Display for ConfigErrors {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (index, error) in self.0.iter().take(MOST_IN_A_MESSAGE).enumerate() {
+        for (index, error) in self.0.iter().take(MAX_ERRORS_PER_MESSAGE).enumerate() {
             if index > 0 {
                 f.write_str("; ")?;
             }
             error.fmt(f)?;
         }
-        match self.0.len().saturating_sub(MOST_IN_A_MESSAGE) {
+        match self.0.len().saturating_sub(MAX_ERRORS_PER_MESSAGE) {
             0 => Ok(()),
             more => write!(f, "; and {more} more"),
         }
@@ -184,15 +187,15 @@ impl From<ConfigError> for ConfigErrors {
     }
 }
 
-/// Something that the user should know, and that does not stop the broker.
+/// A configuration problem that does not prevent the broker from starting.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ConfigWarning {
-    /// Kafka has the setting and we do not serve it (yet).
-    #[error("{origin}: {name} is known to Kafka and not served yet: ignored")]
-    NotServed {
+    /// The setting exists in Kafka but is not supported yet.
+    #[error("{origin}: {name} is a Kafka setting that is not supported yet: ignored")]
+    Unsupported {
         /// Name of the setting.
         name: String,
-        /// Where it was given.
+        /// Where the value was set.
         origin: Origin,
     },
     /// Earlier versions of Kafka had the setting.
@@ -200,29 +203,30 @@ pub enum ConfigWarning {
     Removed {
         /// Name of the setting.
         name: String,
-        /// Where it was given.
+        /// Where the value was set.
         origin: Origin,
     },
-    /// Neither Kafka nor we have the setting; a plug-in may.
+    /// The setting exists in neither Kafka nor Strandline. It may belong to a plugin.
     #[error("ignored: {0}")]
     Unknown(ConfigError),
-    /// A `STRANDLINE_…` variable of the form that container platforms set by themselves.
+    /// A `STRANDLINE_…` variable looks as if a container platform had set it.
     #[error(
-        "environment variable {variable} names no setting and looks like one that a container platform sets: ignored"
+        "environment variable {variable} matches no setting and was probably set by a container platform: ignored"
     )]
-    VariableOfAPlatform {
+    PlatformVariable {
         /// The variable.
         variable: String,
     },
-    /// A listener of `controller.listener.names`, of a node that is a cluster by itself.
-    #[error("listener {0} is for controllers, and controller.quorum.voters names none: ignored")]
+    /// A standalone node has a listener from `controller.listener.names`.
+    #[error("{0} is a controller listener, but controller.quorum.voters is empty: ignored")]
     ControllerListener(String),
-    /// An authorizer is configured, which we do not serve: worth more than a line among many.
+    /// An authorizer is configured but not supported. This affects security, so it has its own
+    /// warning.
     #[error(
-        "{origin}: authorizer.class.name is not served yet: every client may do everything on this broker"
+        "{origin}: authorizer.class.name is not supported yet: every client has full access to this broker"
     )]
     NoAuthorizer {
-        /// Where it was given.
+        /// Where the value was set.
         origin: Origin,
     },
 }

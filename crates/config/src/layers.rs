@@ -1,12 +1,14 @@
-//! Where settings come from: built-in default < file < environment < `--set`, and above these what
-//! clients change while the broker runs (cluster-wide < this broker).
+//! The sources of broker settings and their precedence.
+//!
+//! From lowest to highest: built-in default, file, environment, `--set`, cluster-wide dynamic
+//! settings, per-broker dynamic settings.
 //!
 //! Rules: D-33, D-34 (precedence).
 
 use std::collections::BTreeMap;
 use std::fmt;
 
-use crate::broker::known::{KNOWN_TO_KAFKA, REMOVED_FROM_KAFKA, Standing, standing};
+use crate::broker::known::{KNOWN_TO_KAFKA, KafkaStatus, REMOVED_FROM_KAFKA, kafka_status};
 use crate::broker::{broker_setting, broker_settings};
 use crate::error::{ConfigError, ConfigErrors, ConfigWarning, Origin, quote};
 use crate::nearest::nearest;
@@ -16,19 +18,19 @@ use crate::topic::topic_setting;
 
 const ENVIRONMENT_PREFIX: &str = "STRANDLINE_";
 
-/// What the user gave at start, unread.
+/// The unparsed settings that the user provided at startup.
 #[derive(Clone, Default)]
 pub struct Sources {
-    /// The properties file: its name, for messages, and its text.
+    /// Name and contents of the properties file. The name is used in messages.
     pub file: Option<(String, String)>,
-    /// All environment variables; those that do not begin with `STRANDLINE_` are passed over.
+    /// All environment variables. Only variables that start with `STRANDLINE_` are used.
     pub environment: Vec<(String, String)>,
     /// The arguments of `--set`, each `name=value`, in their order.
     pub flags: Vec<String>,
 }
 
 impl fmt::Debug for Sources {
-    /// Neither environment nor file: both may hold secrets.
+    /// Omits the environment and the file contents because they may hold secrets.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let file = self.file.as_ref().map(|(name, _)| name);
         f.debug_struct("Sources")
@@ -37,36 +39,36 @@ impl fmt::Debug for Sources {
     }
 }
 
-/// Broker settings that clients changed while the broker ran, as the metadata keeps them.
+/// Broker settings that clients changed at runtime, as stored in the metadata.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct DynamicConfigs {
-    /// For all brokers (resource name empty); source 3.
+    /// Cluster-wide settings (empty resource name, config source 3).
     pub cluster: BTreeMap<String, String>,
-    /// For this broker; source 2.
+    /// Settings of this broker (config source 2).
     pub broker: BTreeMap<String, String>,
-    /// At least three brokers are registered, which changes the defaults for replication.
+    /// Whether at least three brokers are registered. This changes the replication defaults.
     pub has_three_brokers: bool,
 }
 
-/// For whom a dynamic setting is.
+/// The brokers that a dynamic setting applies to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DynamicFor {
     /// All brokers that have no value of their own.
     Cluster,
     /// This broker.
     Broker,
-    /// Another one, which knows by itself what a change would do to it.
+    /// Another broker. Only that broker can check the change against its current settings.
     OtherBroker,
 }
 
-/// Which layer a value comes from, with Kafka's numbers (D-33).
+/// The layer that a value comes from, as reported by DescribeConfigs (D-33).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ConfigSource {
     /// Set on the topic.
     Topic,
-    /// Changed on this broker while it runs.
+    /// Set at runtime for this broker.
     DynamicBroker,
-    /// Changed for all brokers while they run.
+    /// Set at runtime for all brokers.
     DynamicDefaultBroker,
     /// File, environment or flag.
     StaticBroker,
@@ -75,7 +77,7 @@ pub enum ConfigSource {
 }
 
 impl ConfigSource {
-    /// The number on the wire.
+    /// Returns the wire value.
     pub fn wire(self) -> i8 {
         match self {
             Self::Topic => 1,
@@ -87,8 +89,8 @@ impl ConfigSource {
     }
 }
 
-/// All layers of the broker's settings. Only names of our tables that we serve are in it, and the
-/// static values are valid.
+/// All layers of the broker's settings. They contain only supported settings, and the static values
+/// are valid.
 #[derive(Clone, Default)]
 pub(crate) struct Layers {
     pub(crate) given: BTreeMap<&'static str, Given>,
@@ -97,7 +99,7 @@ pub(crate) struct Layers {
 }
 
 impl fmt::Debug for Layers {
-    /// Names only: a value may be a secret.
+    /// Prints only the names because values may be secret.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_set()
             .entries(self.given.keys())
@@ -106,7 +108,7 @@ impl fmt::Debug for Layers {
 }
 
 impl Layers {
-    /// The value of one layer.
+    /// Returns the value of a setting in one layer.
     pub(crate) fn layer(&self, source: ConfigSource, name: &str) -> Option<Given> {
         let request = |text: &String| Given {
             text: text.clone(),
@@ -128,7 +130,7 @@ impl Layers {
         }
     }
 
-    /// The value that wins, if any layer but the default has one.
+    /// Returns the value with the highest precedence, ignoring the default.
     pub(crate) fn value(&self, name: &str) -> Option<Given> {
         [
             ConfigSource::DynamicBroker,
@@ -139,7 +141,7 @@ impl Layers {
         .find_map(|source| self.layer(source, name))
     }
 
-    /// Text of a static value or of the built-in default; empty if there is neither.
+    /// Returns the static value or the built-in default, or an empty string if there is neither.
     pub(crate) fn static_text(&self, name: &str) -> String {
         let given = self.layer(ConfigSource::StaticBroker, name);
         let given = given.or_else(|| self.layer(ConfigSource::Default, name));
@@ -147,7 +149,7 @@ impl Layers {
     }
 }
 
-/// The static layers merged, with everything that was wrong on the way.
+/// The merged static layers, with the warnings and errors from merging.
 #[derive(Default)]
 pub(crate) struct Merged {
     pub(crate) layers: Layers,
@@ -156,7 +158,8 @@ pub(crate) struct Merged {
 }
 
 impl Sources {
-    /// Merges file, environment and flags; every value is checked, also one that is overridden.
+    /// Merges the file, the environment and the flags. Validates every value, even if it is
+    /// overridden.
     pub(crate) fn merge(&self) -> Merged {
         let mut merged = Merged::default();
         if let Some((name, text)) = &self.file {
@@ -192,7 +195,7 @@ impl Merged {
             }
             Err(error) => self.errors.0.push(ConfigError::Malformed {
                 origin: origin(error.line),
-                reason: "\\u must be followed by four hexadecimal digits of a character",
+                reason: "\\u must be followed by four hexadecimal digits that encode a character",
             }),
         }
     }
@@ -219,47 +222,47 @@ impl Merged {
     fn unknown_variable(&mut self, variable: &str, nearest: Option<String>) {
         let name = variable[ENVIRONMENT_PREFIX.len()..].to_ascii_lowercase();
         let origin = Origin::Environment(variable.to_owned());
-        match standing(&name.replace('_', ".")) {
-            Standing::Known => self.not_served(&name, origin),
-            Standing::Removed => self.warnings.push(ConfigWarning::Removed { name, origin }),
-            Standing::Unknown if is_of_a_platform(variable) => {
+        match kafka_status(&name.replace('_', ".")) {
+            KafkaStatus::Known => self.unsupported(&name, origin),
+            KafkaStatus::Removed => self.warnings.push(ConfigWarning::Removed { name, origin }),
+            KafkaStatus::Unknown if is_platform_variable(variable) => {
                 let variable = variable.to_owned();
                 self.warnings
-                    .push(ConfigWarning::VariableOfAPlatform { variable });
+                    .push(ConfigWarning::PlatformVariable { variable });
             }
-            Standing::Unknown => self.errors.0.push(ConfigError::UnknownVariable {
+            KafkaStatus::Unknown => self.errors.0.push(ConfigError::UnknownVariable {
                 variable: quote(variable),
                 nearest,
             }),
         }
     }
 
-    /// Takes one value into the layers, or says why not.
+    /// Adds a value to the layers, or records a warning or an error.
     fn set(&mut self, name: &str, text: String, origin: Origin) {
         let given = Given { text, origin };
         match broker_setting(name) {
-            Some(setting) if setting.served => match parse(setting, &given) {
+            Some(setting) if setting.supported => match parse(setting, &given) {
                 Ok(_) => {
                     self.layers.given.insert(setting.name, given);
                 }
                 Err(error) => self.errors.0.push(error),
             },
-            Some(_) => self.not_served(name, given.origin),
-            None => match standing(name) {
-                Standing::Known if name == "authorizer.class.name" && !given.text.is_empty() => {
+            Some(_) => self.unsupported(name, given.origin),
+            None => match kafka_status(name) {
+                KafkaStatus::Known if name == "authorizer.class.name" && !given.text.is_empty() => {
                     self.warnings.push(ConfigWarning::NoAuthorizer {
                         origin: given.origin,
                     });
                 }
-                Standing::Known => self.not_served(name, given.origin),
-                Standing::Removed => self.warnings.push(ConfigWarning::Removed {
+                KafkaStatus::Known => self.unsupported(name, given.origin),
+                KafkaStatus::Removed => self.warnings.push(ConfigWarning::Removed {
                     name: name.to_owned(),
                     origin: given.origin,
                 }),
-                Standing::Unknown => {
+                KafkaStatus::Unknown => {
                     let is_in_file = matches!(given.origin, Origin::File { .. });
                     let unknown = unknown_broker_name(name, given.origin);
-                    // The file may be Kafka's, with settings of plug-ins, which it passes over too.
+                    // A file written for Kafka may contain plugin settings. Kafka ignores them too.
                     if is_in_file && !name.starts_with("strandline.") {
                         self.warnings.push(ConfigWarning::Unknown(unknown));
                     } else {
@@ -270,18 +273,19 @@ impl Merged {
         }
     }
 
-    fn not_served(&mut self, name: &str, origin: Origin) {
-        self.warnings.push(ConfigWarning::NotServed {
+    fn unsupported(&mut self, name: &str, origin: Origin) {
+        self.warnings.push(ConfigWarning::Unsupported {
             name: name.to_owned(),
             origin,
         });
     }
 }
 
-/// A name that neither Kafka nor we have; a topic's name is answered with the broker's.
+/// Creates the error for an unknown broker setting. For a topic setting, suggests its broker
+/// equivalent.
 pub(crate) fn unknown_broker_name(name: &str, origin: Origin) -> ConfigError {
-    let of_topic = topic_setting(name).and_then(|setting| setting.synonyms.first());
-    let nearest = of_topic
+    let broker_synonym = topic_setting(name).and_then(|setting| setting.synonyms.first());
+    let nearest = broker_synonym
         .map(|synonym| synonym.name)
         .or_else(|| nearest(name, known_names()));
     ConfigError::UnknownName {
@@ -291,7 +295,7 @@ pub(crate) fn unknown_broker_name(name: &str, origin: Origin) -> ConfigError {
     }
 }
 
-/// Every name that a file may carry without being wrong, those with prefixes left out.
+/// Returns all names that a file may contain, except names that are matched by prefix.
 pub(crate) fn known_names() -> impl Iterator<Item = &'static str> {
     broker_settings()
         .map(|setting| setting.name)
@@ -299,8 +303,8 @@ pub(crate) fn known_names() -> impl Iterator<Item = &'static str> {
         .chain(REMOVED_FROM_KAFKA.iter().copied())
 }
 
-/// The environment variable of a setting: upper case, `_` for `.`, and `STRANDLINE_` in front,
-/// which names of ours have already.
+/// Returns the environment variable for a setting: the name in upper case, with `_` in place of `.`
+/// and exactly one `STRANDLINE_` prefix.
 pub fn environment_name(setting: &str) -> String {
     let bare = setting.strip_prefix("strandline.").unwrap_or(setting);
     format!(
@@ -309,15 +313,15 @@ pub fn environment_name(setting: &str) -> String {
     )
 }
 
-/// True for what Kubernetes and Docker's links put into a container for a service of our name or of
-/// one that begins with it, `STRANDLINE_SERVICE_HOST` and `STRANDLINE_HTTP_PORT_9644_TCP_ADDR`:
-/// nobody wrote them, so nobody could take them away.
-fn is_of_a_platform(variable: &str) -> bool {
+/// Returns `true` for variables that Kubernetes or Docker links inject for a service whose name
+/// starts with `strandline`. Examples are `STRANDLINE_SERVICE_HOST` and
+/// `STRANDLINE_HTTP_PORT_9644_TCP_ADDR`. The user did not set them and cannot remove them.
+fn is_platform_variable(variable: &str) -> bool {
     let words: Vec<&str> = variable.split('_').collect();
     let is_port = |word: &str| !word.is_empty() && word.bytes().all(|b| b.is_ascii_digit());
     let is_link = |at: usize| match &words[at..] {
         ["SERVICE", "HOST"] | ["PORT"] | ["SERVICE", "PORT", ..] => true,
-        // Of our name only: others end like this, too.
+        // Match only directly after the prefix, because some setting names also end in `NAME`.
         ["ENV", _, ..] | ["NAME"] => at == 1,
         ["PORT", port, "TCP" | "UDP" | "SCTP", rest @ ..] => {
             is_port(port) && matches!(rest, [] | ["PROTO" | "PORT" | "ADDR"])
@@ -354,8 +358,8 @@ mod tests {
     }
 
     #[test]
-    fn variables_of_a_platform_are_told_from_slips_of_the_pen() {
-        for of_a_platform in [
+    fn platform_variables_are_distinguished_from_typos() {
+        for variable in [
             "STRANDLINE_SERVICE_HOST",
             "STRANDLINE_SERVICE_PORT",
             "STRANDLINE_SERVICE_PORT_KAFKA",
@@ -368,7 +372,7 @@ mod tests {
             "STRANDLINE_NAME",
             "STRANDLINE_ENV_VERSION",
         ] {
-            assert!(is_of_a_platform(of_a_platform), "{of_a_platform}");
+            assert!(is_platform_variable(variable), "{variable}");
         }
         for not in [
             "STRANDLINE_",
@@ -383,7 +387,7 @@ mod tests {
             "STRANDLINE_PORT_9092_TCP_HOST",
             "STRANDLINE_NUM_PARTITION",
         ] {
-            assert!(!is_of_a_platform(not), "{not}");
+            assert!(!is_platform_variable(not), "{not}");
         }
     }
 

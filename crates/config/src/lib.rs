@@ -1,10 +1,14 @@
-//! Settings under Kafka's names, each defined once.
+//! Broker and topic settings, using Kafka's names.
 //!
-//! One row per setting ([`Setting`]) gives parsing, validation, typed values, DescribeConfigs with
-//! sources and synonyms, and `docs/reference/configs.md`. [`BrokerConfig::load`] merges defaults,
-//! file, environment and flags; [`TopicConfig::resolve`] lays a topic's overrides over them.
-//! [`LiveConfig`] is what is in force while a broker runs. No I/O and no clock: texts and the machine's figures come in
-//! as parameters.
+//! Each setting is defined once, as a [`Setting`]. The definition drives parsing, validation, typed
+//! values, DescribeConfigs and `docs/reference/configs.md`.
+//!
+//! - [`BrokerConfig::load`] merges the defaults, the file, the environment and the flags.
+//! - [`TopicConfig::resolve`] applies a topic's overrides on top.
+//! - [`LiveConfig`] holds the current settings of a running broker.
+//!
+//! This crate does no I/O and reads no clock. The caller passes in file contents and machine
+//! properties.
 
 mod alter;
 mod broker;
@@ -46,7 +50,7 @@ pub use throttled::lists_replica;
 pub use topic::{Overrides, TopicConfig, TopicKind};
 pub use value::{CleanupPolicy, CompressionType, LogLineFormat, ProduceCheck, Value};
 
-/// Every setting of a scope that has a row, served or not, in the order of the tables.
+/// Returns all settings defined for a scope in table order, including unsupported ones.
 pub fn settings_of(scope: Scope) -> Vec<&'static Setting> {
     match scope {
         Scope::Broker => broker::broker_settings().collect(),

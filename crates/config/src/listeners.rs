@@ -1,4 +1,4 @@
-//! Addresses: `listeners`, `advertised.listeners`, `listener.security.protocol.map`.
+//! Parses and validates `listeners`, `advertised.listeners` and `listener.security.protocol.map`.
 
 use std::fmt;
 use std::sync::LazyLock;
@@ -6,12 +6,12 @@ use std::sync::LazyLock;
 use crate::broker::settings::BrokerSettings;
 use crate::error::{ConfigError, ConfigErrors, ConfigWarning, Conflict};
 
-/// Host and port. IPv6 addresses carry no brackets here.
+/// A host and a port. IPv6 addresses are stored without brackets.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HostPort {
-    /// Host name or address; empty = all interfaces (to listen on).
+    /// Host name or address. Empty means listening on all interfaces.
     pub host: String,
-    /// Port; 0 = a free one.
+    /// Port number. 0 picks a free port.
     pub port: u16,
 }
 
@@ -26,7 +26,7 @@ impl fmt::Display for HostPort {
 }
 
 impl HostPort {
-    /// Reads `host:port`, `[v6]:port` or `:port`.
+    /// Parses `host:port`, `[v6]:port` or `:port`.
     pub fn parse(text: &str) -> Option<Self> {
         let (host, port) = text.trim().rsplit_once(':')?;
         let host = match host.strip_prefix('[') {
@@ -53,36 +53,36 @@ pub(crate) fn is_host_port_or_empty(text: &str) -> bool {
 /// How a listener protects its connections.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum SecurityProtocol {
-    /// TCP as it is.
+    /// Unencrypted TCP.
     Plaintext,
 }
 
-/// One address for clients.
+/// A named address that clients connect to.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Listener {
-    /// Name in upper case, `PLAINTEXT` unless chosen otherwise.
+    /// Name in upper case. The default listener is `PLAINTEXT`.
     pub name: String,
-    /// How it is protected.
+    /// The security protocol.
     pub security_protocol: SecurityProtocol,
-    /// Where it is.
+    /// The host and port.
     pub address: HostPort,
 }
 
-/// Settings that decide the listeners, as they were given.
+/// The unresolved listener settings.
 #[derive(Debug)]
 pub(crate) struct ListenerSettings<'a> {
     pub(crate) listeners: &'a [String],
     pub(crate) advertised: Option<&'a [String]>,
     pub(crate) protocol_map: &'a str,
     pub(crate) controller_names: &'a [String],
-    /// It serves clients.
+    /// Whether this node serves clients.
     pub(crate) is_broker: bool,
-    /// There are other voters, or may be.
+    /// Whether `controller.quorum.voters` is set.
     pub(crate) has_voters: bool,
     pub(crate) host_name: &'a str,
 }
 
-/// What came of them.
+/// The result of resolving the listener settings.
 #[derive(Debug, Default)]
 pub(crate) struct ResolvedListeners {
     pub(crate) listeners: Vec<Listener>,
@@ -93,7 +93,7 @@ pub(crate) struct ResolvedListeners {
     pub(crate) errors: ConfigErrors,
 }
 
-/// What `controller.listener.names` is when it is not set.
+/// Default of `controller.listener.names`.
 static CONTROLLER: LazyLock<Vec<String>> = LazyLock::new(|| vec!["CONTROLLER".to_owned()]);
 
 const NOT_AN_ADDRESS: &str = "must be NAME://host:port with a port of 0 to 65535";
@@ -112,14 +112,14 @@ impl<'a> ListenerSettings<'a> {
         }
     }
 
-    /// Resolves and checks all of them together.
+    /// Resolves the listener settings and checks them against each other.
     pub(crate) fn resolve(&self) -> ResolvedListeners {
         let mut out = ResolvedListeners::default();
         let listening = self.read("listeners", self.listeners, &mut out);
         if listening.is_empty() == self.is_broker && out.errors.0.is_empty() {
             let reason = match self.is_broker {
-                true => "no listener for clients is left",
-                false => "process.roles=controller allows no listener for clients",
+                true => "a broker needs at least one client listener",
+                false => "a node with process.roles=controller cannot have client listeners",
             };
             out.conflict("listeners", &self.listeners.join(","), reason);
         }
@@ -143,8 +143,8 @@ impl<'a> ListenerSettings<'a> {
         out
     }
 
-    /// One advertised listener for each that listens, in the same order: the one given, or its own
-    /// address.
+    /// Returns an advertised listener for each listener, in the same order. It defaults to the
+    /// listener's own address.
     fn advertise(&self, listening: &[Listener], out: &mut ResolvedListeners) -> Vec<Listener> {
         let given = self.read(
             "advertised.listeners",
@@ -178,7 +178,8 @@ impl<'a> ListenerSettings<'a> {
         advertised.collect()
     }
 
-    /// Reads one list; what is for controllers is set apart.
+    /// Parses a list of listeners and returns the client listeners. The controller listener is
+    /// stored in `out`.
     fn read(
         &self,
         setting: &'static str,
@@ -207,7 +208,7 @@ impl<'a> ListenerSettings<'a> {
                 continue;
             };
             if read.iter().any(|other| other.name == name) {
-                out.conflict(setting, item, "the name of a listener may come only once");
+                out.conflict(setting, item, "listener names must be unique");
                 continue;
             }
             match self.protocol_of(&name) {
@@ -219,13 +220,13 @@ impl<'a> ListenerSettings<'a> {
                         address,
                     });
                 }
-                Some(protocol) => out.errors.0.push(ConfigError::NotServed {
+                Some(protocol) => out.errors.0.push(ConfigError::Unsupported {
                     name: setting.to_owned(),
                     value: item.clone(),
-                    allowed: format!("{protocol} is not, only PLAINTEXT"),
+                    allowed: format!("use PLAINTEXT instead of {protocol}"),
                 }),
                 None => {
-                    let reason = "the name has no protocol in listener.security.protocol.map";
+                    let reason = "the listener has no protocol in listener.security.protocol.map";
                     out.conflict(setting, item, reason);
                 }
             }
@@ -244,18 +245,18 @@ impl<'a> ListenerSettings<'a> {
             out.warnings.push(ConfigWarning::ControllerListener(name));
             return;
         }
-        // As in Kafka, it needs no protocol in the map.
+        // As in Kafka, the controller listener needs no entry in the protocol map.
         if let Some(protocol) = self.protocol_of(&name).filter(|p| *p != "PLAINTEXT") {
-            out.errors.0.push(ConfigError::NotServed {
+            out.errors.0.push(ConfigError::Unsupported {
                 name: "listeners".to_owned(),
                 value: item.to_owned(),
-                allowed: format!("{protocol} is not, only PLAINTEXT"),
+                allowed: format!("use PLAINTEXT instead of {protocol}"),
             });
         }
         match HostPort::parse(address) {
             None => out.conflict("listeners", item, NOT_AN_ADDRESS),
             Some(_) if out.controller.is_some() => {
-                out.conflict("listeners", item, "one listener for controllers is enough");
+                out.conflict("listeners", item, "only one controller listener is allowed");
             }
             address => out.controller = address,
         }
@@ -358,14 +359,14 @@ mod tests {
     }
 
     #[test]
-    fn wrong_listeners_are_refused() {
+    fn invalid_listeners_are_rejected() {
         for bad in [
             &["localhost:9092"][..],
             &["PLAINTEXT://localhost"],
             &["PLAINTEXT://localhost:99999"],
             &["PLAINTEXT://::1:9092"],
             &["PLAINTEXT://a b:9092"],
-            &["NOBODY://localhost:9092"],
+            &["UNMAPPED://localhost:9092"],
             &["SSL://localhost:9093"],
             &["PLAINTEXT://a:1", "PLAINTEXT://b:2"],
             &["CONTROLLER://:9093"],

@@ -1,4 +1,4 @@
-//! The broker's settings as they are now: clients may change some while it runs.
+//! The current settings of a running broker, including dynamic changes.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,11 +11,11 @@ use crate::error::ConfigErrors;
 use crate::layers::DynamicConfigs;
 use crate::value::ProduceCheck;
 
-/// Settings that clients may change while the broker runs; readers take a snapshot.
+/// The broker's current settings. Clients can change some at runtime, so readers take a snapshot.
 #[derive(Debug)]
 pub struct LiveConfig {
     current: ArcSwap<BrokerConfig>,
-    /// The dynamic settings as they are stored; `current` leaves out what is not allowed.
+    /// The dynamic settings as stored, including invalid values that `current` omits.
     stored: Mutex<DynamicConfigs>,
 }
 
@@ -28,7 +28,7 @@ fn ms(n: i64) -> Duration {
 }
 
 impl LiveConfig {
-    /// Begins with these.
+    /// Creates a live configuration with these initial settings.
     pub fn new(config: BrokerConfig) -> Self {
         Self {
             stored: Mutex::new(config.dynamic().clone()),
@@ -36,13 +36,13 @@ impl LiveConfig {
         }
     }
 
-    /// The settings in force.
+    /// Returns a snapshot of the current settings.
     pub fn get(&self) -> Arc<BrokerConfig> {
         self.current.load_full()
     }
 
-    /// Puts dynamic settings in force, and returns the errors of those that are no longer allowed and were left out.
-    /// `None`: they are as they were, and nothing was done.
+    /// Applies dynamic settings and returns errors for the invalid values that were skipped.
+    /// Returns `None` if the settings are unchanged.
     pub fn set_dynamic(&self, dynamic: DynamicConfigs) -> Option<ConfigErrors> {
         let mut stored = self.stored.lock();
         if *stored == dynamic {
@@ -54,18 +54,18 @@ impl LiveConfig {
         Some(errors)
     }
 
-    /// `socket.request.max.bytes`.
+    /// Returns `socket.request.max.bytes`.
     pub fn socket_request_max_bytes(&self) -> u32 {
         u32::try_from(self.current.load().settings.socket_request_max_bytes).unwrap_or(0)
     }
 
-    /// `None`: connections may be idle for ever.
+    /// Returns `connections.max.idle.ms`, or `None` if idle connections never time out.
     pub fn connections_max_idle(&self) -> Option<Duration> {
         let idle = self.current.load().settings.connections_max_idle_ms;
         (idle >= 0).then(|| ms(idle))
     }
 
-    /// Of the broker, and of one address.
+    /// Returns `max.connections` and `max.connections.per.ip`.
     pub fn max_connections(&self) -> (usize, usize) {
         let settings = &self.current.load().settings;
         (
@@ -74,29 +74,29 @@ impl LiveConfig {
         )
     }
 
-    /// `auto.create.topics.enable`.
+    /// Returns `auto.create.topics.enable`.
     pub fn auto_create_topics_enable(&self) -> bool {
         self.current.load().settings.auto_create_topics_enable
     }
 
-    /// `delete.topic.enable`.
+    /// Returns `delete.topic.enable`.
     pub fn delete_topic_enable(&self) -> bool {
         self.current.load().settings.delete_topic_enable
     }
 
-    /// `num.partitions`.
+    /// Returns `num.partitions`.
     pub fn num_partitions(&self) -> i32 {
         self.current.load().settings.num_partitions
     }
 
-    /// `offsets.commit.timeout.ms`.
+    /// Returns `offsets.commit.timeout.ms`.
     pub fn offsets_commit_timeout(&self) -> Duration {
         ms(i64::from(
             self.current.load().settings.offsets_commit_timeout_ms,
         ))
     }
 
-    /// `max.request.partition.size.limit`.
+    /// Returns `max.request.partition.size.limit`.
     pub fn max_request_partition_size_limit(&self) -> usize {
         size(
             self.current
@@ -106,24 +106,24 @@ impl LiveConfig {
         )
     }
 
-    /// `fetch.max.bytes`.
+    /// Returns `fetch.max.bytes`.
     pub fn fetch_max_bytes(&self) -> usize {
         size(self.current.load().settings.fetch_max_bytes)
     }
 
-    /// True if `strandline.produce.check` asks for a look at every record.
+    /// Returns `true` if `strandline.produce.check` requires validating every record.
     pub fn full_produce_check(&self) -> bool {
         self.current.load().strandline.produce_check == ProduceCheck::Full
     }
 
-    /// `remote.fetch.max.wait.ms`.
+    /// Returns `remote.fetch.max.wait.ms`.
     pub fn remote_fetch_max_wait(&self) -> Duration {
         ms(i64::from(
             self.current.load().settings.remote_fetch_max_wait_ms,
         ))
     }
 
-    /// `remote.list.offsets.request.timeout.ms`.
+    /// Returns `remote.list.offsets.request.timeout.ms`.
     pub fn remote_list_offsets_timeout(&self) -> Duration {
         ms(self
             .current
@@ -132,29 +132,30 @@ impl LiveConfig {
             .remote_list_offsets_request_timeout_ms)
     }
 
-    /// Uploads at the same time.
+    /// Returns the maximum number of concurrent uploads.
     pub fn copiers(&self) -> usize {
         let settings = &self.current.load().settings;
         size(settings.remote_log_manager_copier_thread_pool_size).max(1)
     }
 
-    /// `replica.lag.time.max.ms`.
+    /// Returns `replica.lag.time.max.ms`.
     pub fn replica_lag_time_max_ms(&self) -> i64 {
         self.current.load().settings.replica_lag_time_max_ms
     }
 
-    /// True if `replica.selector.class` is set: consumers read from a replica in their own rack.
+    /// Returns `true` if `replica.selector.class` is set, so consumers read from a replica in their
+    /// own rack.
     pub fn selects_replicas(&self) -> bool {
         let class = &self.current.load().settings.replica_selector_class;
         class.as_ref().is_some_and(|class| !class.is_empty())
     }
 
-    /// `producer.id.expiration.ms`.
+    /// Returns `producer.id.expiration.ms`.
     pub fn producer_id_expiration_ms(&self) -> i64 {
         i64::from(self.current.load().settings.producer_id_expiration_ms)
     }
 
-    /// `transaction.partition.verification.enable`.
+    /// Returns `transaction.partition.verification.enable`.
     pub fn transaction_partition_verification_enable(&self) -> bool {
         self.current
             .load()
@@ -171,9 +172,9 @@ mod tests {
     use super::*;
     use crate::{Machine, Sources};
 
-    // D-42, D-43: a stored name that may no longer be set must not look like news in every image.
+    // D-42, D-43: an invalid stored setting must not count as a change in every metadata image.
     #[test]
-    fn dynamic_settings_are_put_in_force_when_they_change() {
+    fn dynamic_settings_are_applied_only_when_they_change() {
         let machine = Machine {
             memory_bytes: 1 << 30,
             disk_free_bytes: &|_| 1 << 30,
@@ -190,12 +191,12 @@ mod tests {
                 ("num.partitions".to_owned(), partitions.to_owned()),
             ]),
         };
-        let is_news = |dynamic| live.set_dynamic(dynamic).is_some();
-        assert!(!is_news(DynamicConfigs::default()));
-        assert!(is_news(stored("7")));
+        let is_change = |dynamic| live.set_dynamic(dynamic).is_some();
+        assert!(!is_change(DynamicConfigs::default()));
+        assert!(is_change(stored("7")));
         assert_eq!((live.max_connections().0, live.num_partitions()), (9, 1));
-        assert!(!is_news(stored("7")));
-        assert!(is_news(DynamicConfigs::default()));
+        assert!(!is_change(stored("7")));
+        assert!(is_change(DynamicConfigs::default()));
         assert_eq!(live.max_connections().0, usize::try_from(i32::MAX).unwrap());
     }
 }

@@ -1,16 +1,16 @@
-//! The known name that a misspelt one resembles most.
+//! Suggests a known setting name for a misspelt one.
 
 /// Longest name that is compared, in bytes.
 const LONGEST_NAME: usize = 100;
 
-/// The closest of `names`: one or two slips of the pen away, or with all its words and some more,
-/// or at least two thirds the same. `None` if nothing comes that near.
+/// Returns the most similar of `names`, if any is close enough. A candidate must be within two
+/// edits of `name`, contain all its words, or be at least two thirds identical.
 pub(crate) fn nearest<'a>(name: &str, names: impl Iterator<Item = &'a str>) -> Option<&'a str> {
-    // Nobody means a setting by something so long, and comparing it would cost.
+    // Such a long name is not a typo, and comparing it would be expensive.
     if name.len() > LONGEST_NAME {
         return None;
     }
-    // A name in upper case is most likely the same name.
+    // Compare case-insensitively.
     let name = name.to_ascii_lowercase();
     let names: Vec<&str> = names.collect();
     let closest = names
@@ -26,7 +26,7 @@ pub(crate) fn nearest<'a>(name: &str, names: impl Iterator<Item = &'a str>) -> O
     longer.min_by_key(|other| other.len()).or(near)
 }
 
-/// True if `long` has the words of `short`, at least two, in their order.
+/// Returns `true` if `short` has at least two words and `long` contains them in the same order.
 fn has_words(long: &str, short: &str) -> bool {
     let mut words = long.split('.');
     short.contains('.')
@@ -35,7 +35,8 @@ fn has_words(long: &str, short: &str) -> bool {
             .all(|word| words.any(|other| other == word))
 }
 
-/// Edits (insert, delete, replace a byte, swap two neighbours) that turn `a` into `b`.
+/// Returns the edit distance. An edit inserts, deletes or replaces a byte, or swaps two adjacent
+/// bytes.
 fn distance(a: &str, b: &str) -> usize {
     let (a, b) = (a.as_bytes(), b.as_bytes());
     let mut before_last: Vec<usize> = Vec::new();

@@ -1,7 +1,8 @@
-//! Reader of Java properties files (`server.properties`).
+//! Parser for Java properties files (`server.properties`).
 //!
-//! Comments with `#` or `!`, a name ended by `=`, `:` or white space, lines continued by a
-//! backslash, escapes including `\uXXXX`. The text is UTF-8, which holds every old file in ASCII.
+//! Comments start with `#` or `!`. A name ends at `=`, `:` or whitespace. A trailing backslash
+//! continues the line. Escapes are supported, including `\uXXXX`. The input is UTF-8, so ASCII
+//! files work too.
 
 use std::iter::Peekable;
 use std::str::Chars;
@@ -11,21 +12,21 @@ use std::str::Chars;
 pub struct Property {
     /// Name, with escapes resolved.
     pub name: String,
-    /// Value, with escapes resolved; white space at its end is part of it, as in Java.
+    /// Value, with escapes resolved. Trailing whitespace is kept, as in Java.
     pub value: String,
-    /// Line at which it begins, from 1.
+    /// The 1-based line on which the property starts.
     pub line: usize,
 }
 
 /// A `\u` that is not followed by four hexadecimal digits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("line {line}: \\u must be followed by four hexadecimal digits of a character")]
+#[error("line {line}: \\u must be followed by four hexadecimal digits that encode a character")]
 pub struct PropertiesError {
-    /// Line at which the property begins, from 1.
+    /// The 1-based line on which the property starts.
     pub line: usize,
 }
 
-/// Reads all properties in their order; a name may come more than once.
+/// Parses all properties in file order. A name may occur more than once.
 pub fn parse_properties(text: &str) -> Result<Vec<Property>, PropertiesError> {
     let mut properties = Vec::new();
     let mut lines = natural_lines(text).enumerate();
@@ -48,7 +49,7 @@ pub fn parse_properties(text: &str) -> Result<Vec<Property>, PropertiesError> {
     Ok(properties)
 }
 
-/// Lines ended by `\n`, `\r` or `\r\n`.
+/// Splits the text at `\n`, `\r` or `\r\n`.
 fn natural_lines(text: &str) -> impl Iterator<Item = &str> {
     text.split('\n')
         .flat_map(|line| line.strip_suffix('\r').unwrap_or(line).split('\r'))
@@ -58,7 +59,7 @@ fn is_blank(c: char) -> bool {
     matches!(c, ' ' | '\t' | '\x0c')
 }
 
-/// An odd number of backslashes at the end: the last one is not itself escaped.
+/// Returns `true` if the line ends with an unescaped backslash.
 fn is_continued(line: &str) -> bool {
     line.bytes().rev().take_while(|b| *b == b'\\').count() % 2 == 1
 }
@@ -78,7 +79,8 @@ fn split(line: &str, number: usize) -> Result<Property, PropertiesError> {
     })
 }
 
-/// Takes characters up to an unescaped one that `ends`, which stays.
+/// Consumes and unescapes characters. Stops before the first unescaped character that matches
+/// `ends`.
 fn unescape(
     chars: &mut Peekable<Chars<'_>>,
     ends: impl Fn(char) -> bool,
@@ -103,7 +105,7 @@ fn unescape(
     Ok(text)
 }
 
-/// The character of `XXXX`, or of `XXXX\uXXXX` where two surrogates make one.
+/// Decodes `XXXX`, or the surrogate pair `XXXX\uXXXX`.
 fn unicode(chars: &mut Peekable<Chars<'_>>) -> Option<char> {
     let first = four_digits(chars)?;
     if !(0xd800..0xdc00).contains(&first) {
@@ -141,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn separators_blanks_and_comments() {
+    fn separators_blanks_and_comments_are_parsed() {
         for text in [
             "a.b=c d",
             "a.b:c d",
@@ -177,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn escapes() {
+    fn escapes_are_decoded() {
         assert_eq!(
             one("a\\ b\\=c\\:d = e\\tf"),
             ("a b=c:d".into(), "e\tf".into())
@@ -204,12 +206,12 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_text_is_read_or_refused(text in any::<String>()) {
+        fn parsing_never_panics(text in any::<String>()) {
             let _ = parse_properties(&text);
         }
 
         #[test]
-        fn what_is_escaped_comes_back(name in "[a-z.= :]{1,20}", value in "[^\\r\\n\\\\]{0,40}") {
+        fn escaped_text_round_trips(name in "[a-z.= :]{1,20}", value in "[^\\r\\n\\\\]{0,40}") {
             let escape = |text: &str| -> String {
                 text.chars().flat_map(|c| match c {
                     '=' | ':' | ' ' | '\t' | '\x0c' | '#' | '!' => vec!['\\', c],

@@ -1,4 +1,4 @@
-//! Which nodes vote on the metadata, and what this one does: `controller.quorum.voters` and `process.roles`.
+//! Parses and validates `controller.quorum.voters` and `process.roles`.
 
 use strandline_types::VoterAddress;
 
@@ -10,27 +10,27 @@ use crate::rules::conflict;
 const VOTERS: &str = "controller.quorum.voters";
 const ROLES: &str = "process.roles";
 
-/// The voters of `controller.quorum.voters`, and what is wrong with them.
+/// Parses `controller.quorum.voters` and returns the voters and any errors.
 pub(crate) fn read_voters(settings: &BrokerSettings) -> (Vec<VoterAddress>, Vec<ConfigError>) {
     let given = &settings.controller_quorum_voters;
     let (mut voters, mut errors) = (Vec::<VoterAddress>::new(), Vec::new());
     for text in given {
         match text.trim().parse::<VoterAddress>() {
             Ok(voter) if voters.iter().any(|other| other.node_id == voter.node_id) => {
-                errors.push(conflict(&[(VOTERS, text)], "names a node twice"));
+                errors.push(conflict(&[(VOTERS, text)], "contains a node id twice"));
             }
             Ok(voter) => voters.push(voter),
             Err(_) => errors.push(conflict(&[(VOTERS, text)], "must be id@host:port")),
         }
     }
     if errors.is_empty() && !matches!(voters.len(), 0 | 1 | 3 | 5) {
-        let reason = "must name 1, 3 or 5 voters: an even number survives no more failures";
+        let reason = "must list 1, 3 or 5 voters: an even number adds no fault tolerance";
         errors.push(conflict(&[(VOTERS, &given.join(","))], reason));
     }
     (voters, errors)
 }
 
-/// Whether roles, voters and listeners fit together.
+/// Checks that roles, voters and listeners are consistent.
 pub(crate) fn check_quorum(
     settings: &BrokerSettings,
     voters: &[VoterAddress],
@@ -54,23 +54,26 @@ pub(crate) fn check_quorum(
     ];
     let mut errors = Vec::new();
     if !is_broker && !is_controller {
-        errors.push(conflict(&roles_and_voters[..1], "must name a role"));
+        errors.push(conflict(
+            &roles_and_voters[..1],
+            "must contain at least one role",
+        ));
     } else if voters.is_empty() && settings.process_roles.is_some() && !(is_broker && is_controller)
     {
-        let reason = "the nodes of a cluster need the addresses of its controllers";
+        let reason = "a node with only one role needs controller.quorum.voters";
         errors.push(conflict(&roles_and_voters[..2], reason));
     } else if !voters.is_empty() && is_controller && !votes {
         let reason = "a controller must be one of the voters";
         errors.push(conflict(&roles_and_voters, reason));
     } else if !is_controller && votes {
-        let reason = "a voter needs the role controller, too";
+        let reason = "a voter must have the controller role";
         errors.push(conflict(&roles_and_voters, reason));
     }
-    // One voter alone needs no door for others, unless it does nothing else.
+    // A single voter that is also a broker needs no controller listener.
     if votes && (voters.len() > 1 || !is_broker) && listeners.controller.is_none() {
         let given: [(_, &dyn std::fmt::Display); 2] =
             [(VOTERS, &given_voters), ("listeners", &given_listeners)];
-        let reason = "needs a CONTROLLER listener, where the other nodes connect";
+        let reason = "a voter needs a CONTROLLER listener for the other nodes to connect to";
         errors.push(conflict(&given, reason));
     }
     errors

@@ -1,4 +1,4 @@
-//! `docs/reference/configs.md`, written from the tables.
+//! Generates `docs/reference/configs.md` from the settings tables.
 
 use std::fmt::Write as _;
 
@@ -10,42 +10,54 @@ use crate::topic::TOPIC_SETTINGS;
 const HEAD: &str = "\
 # Settings
 
-Written by the program from its own tables; a test keeps it so. Do not edit.
+This page is generated from the source code, and a test checks that it is current. Do not edit it.
 
-A setting has Kafka's name wherever it appears: in the file (`--config FILE`, the format of
-`server.properties`), on the command line (`--set name=value`), in `kafka-configs` and in log lines.
-Ours begin with `strandline.`. What comes later wins: default, file, environment, `--set`, and then what
-clients change while the broker runs (all brokers, then this broker).
+Settings use Kafka's names everywhere, including `kafka-configs` and log lines. Strandline's own
+settings start with `strandline.`. Each of these sources overrides the ones before it:
 
-The environment variable of a setting is its name in upper case with `_` for `.` and `STRANDLINE_` in
-front, once: `log.segment.bytes` is `STRANDLINE_LOG_SEGMENT_BYTES`, `strandline.data.dir` is
-`STRANDLINE_DATA_DIR`.
+1. The built-in default.
+2. The file given with `--config FILE`, in the format of `server.properties`.
+3. Environment variables.
+4. `--set name=value` on the command line.
+5. Cluster-wide changes made at runtime.
+6. Per-broker changes made at runtime.
 
-A wrong value stops the start with exit code 2 and says what is allowed. So does an unknown name, except in the file:
-there it is a warning, unless it begins with `strandline.`. A broker setting that Kafka has and we do not serve yet is a warning. A topic setting that
-we do not serve yet takes its default only.
+To get a setting's environment variable, write the name in upper case and replace `.` with `_`.
+Add the prefix `STRANDLINE_` unless it is already there. For example, `log.segment.bytes` becomes
+`STRANDLINE_LOG_SEGMENT_BYTES` and `strandline.data.dir` becomes `STRANDLINE_DATA_DIR`.
 
-*Live* means that the setting may be changed while the broker runs.
+If a value is invalid, the broker prints the allowed values and exits with code 2. An unknown name
+also prevents startup. In the file, however, it only causes a warning unless it starts with
+`strandline.`. Kafka broker settings that are not supported yet cause a warning. Topic settings
+that are not supported yet only accept their default.
+
+*Live* means that the setting can be changed while the broker runs.
 ";
 
-/// The reference page of all settings.
+/// Returns the settings reference as Markdown.
 pub fn reference_markdown() -> String {
     let mut page = HEAD.to_owned();
     let mut broker: Vec<_> = broker_settings().collect();
     broker.sort_by_key(|setting| setting.name);
     let section = |page: &mut String, title: &str, rows: &mut dyn Iterator<Item = &Setting>| {
         let _ = write!(page, "\n## {title}\n\n");
-        page.push_str("| Setting | Type and bounds | Default | Live | What it does |\n");
+        page.push_str("| Setting | Type and bounds | Default | Live | Description |\n");
         page.push_str("|---|---|---|---|---|\n");
         rows.for_each(|setting| broker_row(page, setting));
     };
-    let ours = &mut broker.iter().copied().filter(|setting| setting.is_ours());
-    section(&mut page, "Ours", ours);
-    let kafka = &mut broker.iter().copied().filter(|s| !s.is_ours() && s.served);
+    let ours = &mut broker
+        .iter()
+        .copied()
+        .filter(|setting| setting.is_strandline_only());
+    section(&mut page, "Strandline settings", ours);
+    let kafka = &mut broker
+        .iter()
+        .copied()
+        .filter(|s| !s.is_strandline_only() && s.supported);
     section(&mut page, "Broker settings with Kafka's names", kafka);
     topics(&mut page);
     differences(&mut page, &broker);
-    not_served(&mut page, &broker);
+    unsupported(&mut page, &broker);
     page
 }
 
@@ -63,9 +75,9 @@ fn broker_row(page: &mut String, setting: &Setting) {
 
 fn topics(page: &mut String) {
     page.push_str("\n## Topic settings\n\n");
-    page.push_str("A topic takes what it does not set from the broker settings of the fourth ");
-    page.push_str("column, the first that is set.\n\n");
-    page.push_str("| Setting | Type and bounds | Default | From | What it does |\n");
+    page.push_str("If a topic does not override a setting, it inherits the first broker setting ");
+    page.push_str("in the *From* column that is set.\n\n");
+    page.push_str("| Setting | Type and bounds | Default | From | Description |\n");
     page.push_str("|---|---|---|---|---|\n");
     for setting in TOPIC_SETTINGS {
         let names: Vec<_> = setting
@@ -73,10 +85,10 @@ fn topics(page: &mut String) {
             .iter()
             .map(|s| format!("`{}`", s.name))
             .collect();
-        let note = if setting.served {
+        let note = if setting.supported {
             ""
         } else {
-            " *Not served yet.*"
+            " *Not supported yet.*"
         };
         let _ = writeln!(
             page,
@@ -91,7 +103,7 @@ fn topics(page: &mut String) {
 }
 
 fn differences(page: &mut String, broker: &[&Setting]) {
-    page.push_str("\n## Defaults that differ from Kafka's\n\n| Setting | Ours | Kafka's |\n");
+    page.push_str("\n## Defaults that differ from Kafka's\n\n| Setting | Strandline | Kafka |\n");
     page.push_str("|---|---|---|\n");
     let all = broker.iter().copied().chain(TOPIC_SETTINGS);
     for setting in all {
@@ -104,19 +116,17 @@ fn differences(page: &mut String, broker: &[&Setting]) {
             );
         }
     }
-    page.push_str("\nTiering is on for every topic that does not say otherwise, except compacted ");
-    page.push_str(
-        "and internal ones.\nSwitching `strandline.remote.storage.enable` off stops the ",
-    );
-    page.push_str("uploads of topics that follow it; what is in the bucket stays.\n");
+    page.push_str("\nAll topics are tiered by default, except compacted and internal topics.\n");
+    page.push_str("Disabling `strandline.remote.storage.enable` stops uploads for the topics ");
+    page.push_str("that inherit it. Their data stays in the bucket.\n");
 }
 
-fn not_served(page: &mut String, broker: &[&Setting]) {
-    page.push_str("\n## Known to Kafka, not served yet\n\n");
-    page.push_str("These are accepted in the file with a warning, and ignored:\n\n");
+fn unsupported(page: &mut String, broker: &[&Setting]) {
+    page.push_str("\n## Kafka settings that are not supported yet\n\n");
+    page.push_str("If the file contains these settings, the broker warns and ignores them:\n\n");
     let rows = broker
         .iter()
-        .filter(|setting| !setting.served)
+        .filter(|setting| !setting.supported)
         .map(|setting| setting.name);
     let mut names: Vec<_> = KNOWN_TO_KAFKA.iter().copied().chain(rows).collect();
     names.sort_unstable();
@@ -138,7 +148,7 @@ fn default_cell(setting: &Setting) -> String {
     }
 }
 
-/// A table cell may hold neither a bar nor what looks like HTML.
+/// Escapes `|` and `<` for a Markdown table cell.
 fn cell(text: &str) -> String {
     text.replace('|', "\\|").replace('<', "\\<")
 }

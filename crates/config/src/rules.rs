@@ -1,11 +1,11 @@
-//! Relations between settings, as checks that are all reported at once.
+//! Consistency checks that involve several settings. All violations are reported together.
 //!
 //! Rules: D-42, D-43, D-44.
 
 use std::collections::BTreeMap;
 
 use crate::broker::settings::BrokerSettings;
-use crate::broker::{BrokerConfig, not_served};
+use crate::broker::{BrokerConfig, unsupported};
 use crate::error::{ConfigError, Conflict};
 use crate::layers::{DynamicFor, Layers};
 use crate::listeners::ResolvedListeners;
@@ -13,7 +13,7 @@ use crate::table::Given;
 
 use crate::topic::{Overrides, TOPIC_SETTINGS, TopicConfig, TopicKind, inherited, topic_setting};
 
-/// What is wrong with the broker's static settings taken together.
+/// Checks the broker's static settings against each other.
 pub(crate) fn check_broker(layers: &Layers, settings: &BrokerSettings) -> Vec<ConfigError> {
     let mut errors = Vec::new();
     if layers.given.contains_key("node.id")
@@ -25,7 +25,7 @@ pub(crate) fn check_broker(layers: &Layers, settings: &BrokerSettings) -> Vec<Co
                 ("node.id", &settings.node_id),
                 ("broker.id", &settings.broker_id),
             ],
-            "both name the id of this broker and must be equal",
+            "both set the id of this broker and must be equal",
         ));
     }
     for (name, dirs) in [
@@ -45,7 +45,7 @@ pub(crate) fn check_broker(layers: &Layers, settings: &BrokerSettings) -> Vec<Co
         if sorted.len() < dirs.len() {
             errors.push(conflict(
                 &[(name, &dirs.join(","))],
-                "names a directory twice",
+                "contains a directory twice",
             ));
         }
     }
@@ -61,7 +61,7 @@ pub(crate) fn check_broker(layers: &Layers, settings: &BrokerSettings) -> Vec<Co
                     &settings.group_max_session_timeout_ms,
                 ),
             ],
-            "the least must not be above the greatest",
+            "the minimum must not exceed the maximum",
         ));
     }
     let queued = settings.queued_max_request_bytes;
@@ -86,7 +86,7 @@ pub(crate) fn check_broker(layers: &Layers, settings: &BrokerSettings) -> Vec<Co
     errors
 }
 
-/// Brokers reach this one through the listener of `inter.broker.listener.name`.
+/// Checks that `inter.broker.listener.name` refers to a client listener.
 pub(crate) fn check_inter_broker_listener(
     settings: &BrokerSettings,
     listeners: &ResolvedListeners,
@@ -98,11 +98,11 @@ pub(crate) fn check_inter_broker_listener(
             ("inter.broker.listener.name", name),
             ("listeners", &settings.listeners.join(",")),
         ];
-        conflict(&given, "must name one of the listeners for clients")
+        conflict(&given, "must be the name of a client listener")
     })
 }
 
-/// `log.local.retention.*` within `log.retention.*` (8.1), for what the topics inherit.
+/// Checks that the topic defaults `log.local.retention.*` do not exceed `log.retention.*` (8.1).
 fn check_local_retention_of_broker(layers: &Layers) -> Vec<ConfigError> {
     let value = |name: &str| -> Option<i64> {
         let setting = topic_setting(name)?;
@@ -135,7 +135,7 @@ fn check_local_retention_of_broker(layers: &Layers) -> Vec<ConfigError> {
     wrong.collect()
 }
 
-/// Numbers of threads that may be changed while the broker runs.
+/// Thread counts that can be changed at runtime.
 const THREADS: [&str; 4] = [
     "background.threads",
     "log.cleaner.threads",
@@ -143,15 +143,16 @@ const THREADS: [&str; 4] = [
     "remote.log.manager.copier.thread.pool.size",
 ];
 
-/// What a change while the broker runs must not do, as Kafka has it: take away more than half of some threads, or
-/// more than double them; take away a listener that clients are told of, or protect it in another way. A start
-/// with what was stored asks none of it.
+/// Checks Kafka's limits on runtime changes. A change may at most halve or double a thread count.
+/// It must not remove an advertised listener or change its security protocol.
+///
+/// These limits do not apply when stored settings are loaded at startup.
 pub(crate) fn check_change(
     broker: &BrokerConfig,
     wanted: &BTreeMap<String, String>,
-    whom: DynamicFor,
+    target: DynamicFor,
 ) -> Vec<ConfigError> {
-    if whom == DynamicFor::OtherBroker {
+    if target == DynamicFor::OtherBroker {
         return Vec::new();
     }
     let mut errors = Vec::new();
@@ -165,12 +166,12 @@ pub(crate) fn check_change(
             continue;
         };
         if next != now && (next < 1 || next < now / 2 || next > now * 2) {
-            let reason = "must be at least 1, and from half to double of what it is now";
+            let reason = "must be at least 1, and between half and double the current value";
             errors.push(conflict(&[(name, &next)], reason));
         }
     }
     let mut dynamic = broker.dynamic().clone();
-    match whom {
+    match target {
         DynamicFor::Cluster => dynamic.cluster = wanted.clone(),
         DynamicFor::Broker => dynamic.broker = wanted.clone(),
         DynamicFor::OtherBroker => {}
@@ -182,28 +183,36 @@ pub(crate) fn check_change(
 }
 
 fn check_listeners(now: &BrokerConfig, next: &BrokerConfig) -> Option<ConfigError> {
-    let told = now.settings.advertised_listeners.as_ref();
-    let is_told = |name: &str| {
+    let advertised = now.settings.advertised_listeners.as_ref();
+    let is_advertised = |name: &str| {
         let name_of = |item: &String| item.split("://").next().map(str::to_ascii_uppercase);
-        told.is_none_or(|told| told.iter().filter_map(name_of).any(|other| other == name))
+        advertised.is_none_or(|advertised| {
+            advertised
+                .iter()
+                .filter_map(name_of)
+                .any(|other| other == name)
+        })
     };
-    let is_left = |name: &str| next.listeners.iter().any(|other| other.name == name);
+    let is_kept = |name: &str| next.listeners.iter().any(|other| other.name == name);
     let names = now.listeners.iter().map(|listener| &listener.name);
-    let gone = names.clone().find(|name| is_told(name) && !is_left(name))?;
-    let reason = "clients are told of this listener: it can go at a restart only";
-    Some(conflict(&[("listeners", gone)], reason))
+    let removed = names
+        .clone()
+        .find(|name| is_advertised(name) && !is_kept(name))?;
+    let reason = "removing an advertised listener requires a restart";
+    Some(conflict(&[("listeners", removed)], reason))
 }
 
-const LOCAL_ABOVE_TOTAL: &str = "the local retention must not exceed the total one";
+const LOCAL_ABOVE_TOTAL: &str = "the local retention must not exceed the total retention";
 
-/// -2 of `local` is "as the total one", -1 of either is "no limit".
+/// Returns `true` if local retention exceeds total retention. -1 means no limit, and a `local` of
+/// -2 means the same as `total`.
 fn exceeds_total(local: i64, total: i64) -> bool {
     local != -2 && total != -1 && (local == -1 || local > total)
 }
 
-/// With a cold tier the default policy must not be to compact: topics that follow it would leave the
-/// tier all at once, and what they have there would be out of reach. A topic of its own may be
-/// compacted.
+/// Rejects `compact` as the default policy if the cold tier is enabled. All topics that inherit the
+/// policy would stop being tiered, and their tiered records would become unreadable. Individual
+/// topics can still be compacted.
 pub(crate) fn check_default_policy(policy: &str, has_cold_tier: bool) -> Option<ConfigError> {
     let is_compact = policy.split(',').any(|word| word.trim() == "compact");
     (is_compact && has_cold_tier).then(|| {
@@ -212,14 +221,13 @@ pub(crate) fn check_default_policy(policy: &str, has_cold_tier: bool) -> Option<
                 ("log.cleanup.policy", &policy),
                 ("remote.log.storage.system.enable", &true),
             ],
-            "a compacted topic cannot be tiered: set cleanup.policy on the topics that are to be \
-             compacted",
+            "a compacted topic cannot be tiered: set cleanup.policy on individual topics instead",
         )
     })
 }
 
-/// What is wrong with a topic's settings taken together. `config` holds what was set, not yet what
-/// takes effect.
+/// Checks a topic's settings against each other. `config` holds the configured values, not the
+/// effective values.
 pub(crate) fn check_topic(
     config: &TopicConfig,
     overrides: &Overrides,
@@ -228,7 +236,7 @@ pub(crate) fn check_topic(
 ) -> Vec<ConfigError> {
     let mut errors = Vec::new();
     if kind == TopicKind::User {
-        errors.extend(check_served(overrides));
+        errors.extend(check_supported(overrides));
     }
     if config.min_compaction_lag_ms > config.max_compaction_lag_ms {
         errors.push(conflict(
@@ -236,7 +244,7 @@ pub(crate) fn check_topic(
                 ("min.compaction.lag.ms", &config.min_compaction_lag_ms),
                 ("max.compaction.lag.ms", &config.max_compaction_lag_ms),
             ],
-            "the least must not be above the greatest",
+            "the minimum must not exceed the maximum",
         ));
     }
     if config.remote_storage_enable && overrides.contains_key("remote.storage.enable") {
@@ -249,19 +257,19 @@ pub(crate) fn check_topic(
     errors
 }
 
-/// Settings that we do not serve take their default only, so that nothing is swallowed and a tool
-/// that writes back what it read still works (D-42).
-fn check_served(overrides: &Overrides) -> impl Iterator<Item = ConfigError> {
+/// Checks that unsupported settings have their default value. This way no value is silently
+/// ignored, and tools can still write back the values they read (D-42).
+fn check_supported(overrides: &Overrides) -> impl Iterator<Item = ConfigError> {
     TOPIC_SETTINGS
         .iter()
-        .filter(|setting| !setting.served)
+        .filter(|setting| !setting.supported)
         .filter_map(|setting| {
             let text = overrides.get(setting.name)?;
             let default = setting.default_text().unwrap_or_default();
-            // A value that cannot be read was reported by the reader.
+            // The reader has already reported unparsable values.
             let differs = setting.parse(text).ok()? != setting.parse(default).ok()?;
-            let allowed = format!("only its default '{default}' is");
-            differs.then(|| not_served(setting.name, text, &allowed))
+            let allowed = format!("only its default '{default}' is accepted");
+            differs.then(|| unsupported(setting.name, text, &allowed))
         })
 }
 
@@ -269,7 +277,7 @@ fn may_be_tiered(config: &TopicConfig, broker: &BrokerConfig, kind: TopicKind) -
     check_may_be_tiered(config, broker, kind).is_empty()
 }
 
-/// Reasons why `remote.storage.enable=true` cannot be (8.1).
+/// Returns the reasons why the topic cannot have `remote.storage.enable=true` (8.1).
 fn check_may_be_tiered(
     config: &TopicConfig,
     broker: &BrokerConfig,
@@ -296,8 +304,9 @@ fn check_may_be_tiered(
     errors
 }
 
-/// `local.retention.*` within `retention.*` (8.1). What the topic only inherits is bounded when it
-/// takes effect instead of refused: the user who lowers `retention.ms` did not set it.
+/// Checks that `local.retention.*` does not exceed `retention.*` (8.1). An inherited value is
+/// capped later instead of rejected, so users can lower `retention.ms` without also setting
+/// `local.retention.ms`.
 fn check_local_retention(
     config: &TopicConfig,
     overrides: &Overrides,
@@ -318,14 +327,14 @@ fn check_local_retention(
             config.retention_bytes,
         ),
     ] {
-        if local == -2 || !is_own(local_name, overrides, broker) {
+        if local == -2 || !is_overridden(local_name, overrides, broker) {
             continue;
         }
         let both: [(&'static str, &dyn std::fmt::Display); 2] =
             [(local_name, &local), (total_name, &total)];
         if config.remote_log_copy_disable && local != total {
             let reason = "with remote.log.copy.disable=true the local retention must be -2 or \
-                          equal to the total one";
+                          equal to the total retention";
             errors.push(conflict(&both, reason));
         } else if exceeds_total(local, total) {
             errors.push(conflict(&both, LOCAL_ABOVE_TOTAL));
@@ -334,9 +343,9 @@ fn check_local_retention(
     errors
 }
 
-/// True if the topic sets the value itself, and not only repeats what it would inherit (a tool that
-/// writes back all that it read does that, D-42).
-fn is_own(name: &'static str, overrides: &Overrides, broker: &BrokerConfig) -> bool {
+/// Returns `true` if the topic's override differs from the inherited value. Tools that write back
+/// everything they read create overrides that do not differ (D-42).
+fn is_overridden(name: &'static str, overrides: &Overrides, broker: &BrokerConfig) -> bool {
     let Some(own) = overrides.get(name) else {
         return false;
     };
@@ -344,15 +353,15 @@ fn is_own(name: &'static str, overrides: &Overrides, broker: &BrokerConfig) -> b
     inherited.is_none_or(|Given { text, .. }| text.trim() != own.trim())
 }
 
-/// What a change of a topic must not do: leave the cold tier without saying that its data goes
-/// (KIP-950). Both are as they take effect.
+/// Rejects disabling tiering unless the user agrees to delete the tiered data (KIP-950). Both
+/// arguments hold effective values.
 pub(crate) fn check_transition(before: &TopicConfig, after: &TopicConfig) -> Option<ConfigError> {
     let leaves = before.remote_storage_enable && !after.remote_storage_enable;
     (leaves && !after.remote_log_delete_on_disable).then(|| {
         conflict(
             &[("remote.storage.enable", &false), ("remote.log.delete.on.disable", &false)],
-            "leaving the cold tier deletes what is in the bucket: set \
-             remote.log.delete.on.disable=true to agree, or remote.log.copy.disable=true to keep it",
+            "disabling tiering deletes the topic's data in the bucket: set \
+             remote.log.delete.on.disable=true to confirm, or remote.log.copy.disable=true to keep it",
         )
     })
 }

@@ -1,4 +1,4 @@
-//! Our own settings, all under `strandline.`, one row each.
+//! The table of Strandline-specific settings (`strandline.*`).
 
 use crate::def::ConfigType::{Long, Password, String as Text};
 use crate::def::{boolean, derived, long, one_of, optional, string};
@@ -6,51 +6,51 @@ use crate::table::settings;
 use crate::value::{LogLineFormat, ProduceCheck};
 
 settings! {
-    /// Typed settings that Kafka does not have; the field is the name with `_` for `.`, without
-    /// `strandline`.
+    /// Typed settings that do not exist in Kafka. Field names omit the `strandline.` prefix and use
+    /// `_` in place of `.`.
     pub struct StrandlineSettings from STRANDLINE_SETTINGS;
 
-    "Root of the directories that are not set on their own: `log`, `metadata`, `cache`, `bucket`."
-    data_dir: String = string("strandline.data.dir", "./data").check("STRING, not empty", is_filled);
-    "Address of metrics and health, `host:port`; empty = no HTTP."
+    "Parent of the `log`, `metadata`, `cache` and `bucket` directories, unless they are configured separately."
+    data_dir: String = string("strandline.data.dir", "./data").check("STRING, not empty", is_not_empty);
+    "Address of the HTTP endpoints for metrics and health, as `host:port`. An empty value disables HTTP."
     http_listener: String = string("strandline.http.listener", "127.0.0.1:9644").check("`host:port`, or empty for no HTTP", crate::listeners::is_host_port_or_empty);
-    "Id of the cluster, for a first start; unset = a new one is made and kept. A later start with another id is refused."
+    "Cluster id to use at the first start. If not set, an id is generated and stored. The node refuses to start if this value differs from the stored id."
     cluster_id: Option<String> = optional("strandline.cluster.id", Text).check("STRING, 22 characters of URL-safe base64, not all zero", is_cluster_id);
-    "Secret that the nodes of a cluster share. A node without it is not let in. Unset = nodes on loopback and private addresses are let in, and no others."
+    "Shared secret of the cluster. Nodes without the secret cannot join. If not set, only nodes with loopback or private addresses can join."
     cluster_secret: Option<String> = optional("strandline.cluster.secret", Password);
-    "The bucket: `file:///directory` or `s3://bucket/prefix`."
-    store_url: String = derived("strandline.store.url", Text, "`file://<strandline.data.dir>/bucket`").check("`file:///directory` or `s3://bucket/prefix`, the bucket's name 3 to 63 letters, digits, `.`, `_` and `-` (others are not served yet)", is_store_url);
-    "URL of an S3 server other than Amazon's."
+    "URL of the bucket: `file:///directory` or `s3://bucket/prefix`."
+    store_url: String = derived("strandline.store.url", Text, "`file://<strandline.data.dir>/bucket`").check("`file:///directory` or `s3://bucket/prefix` (other schemes are not supported yet); a bucket name has 3 to 63 letters, digits, `.`, `_` or `-`", is_store_url);
+    "URL of an S3-compatible server to use instead of Amazon S3."
     store_s3_endpoint: Option<String> = optional("strandline.store.s3.endpoint", Text).check("`http://` or `https://` URL", is_http_url);
-    "Region of the bucket; unset = from the environment or profile."
-    store_s3_region: Option<String> = optional("strandline.store.s3.region", Text).check("STRING, not empty", is_filled);
-    "The bucket is in the path of the URL and not in the host name, as most servers other than Amazon's need it."
+    "Region of the bucket. Defaults to the region from the environment or the AWS profile."
+    store_s3_region: Option<String> = optional("strandline.store.s3.region", Text).check("STRING, not empty", is_not_empty);
+    "Whether to put the bucket name in the URL path instead of the host name. Most S3-compatible servers require this."
     store_s3_path_style_access: bool = boolean("strandline.store.s3.path.style.access", "false");
-    "How S3 encrypts what it stores; `none` = as the bucket is set up, `aws:kms` with the account's default key."
+    "S3 server-side encryption. `none` uses the bucket's own configuration. `aws:kms` without a key uses the account's default key."
     store_s3_server_side_encryption: String = string("strandline.store.s3.server.side.encryption", "none").check("one of none, AES256, aws:kms, aws:kms:<key id or ARN>", is_encryption);
-    "Topics are tiered unless their `remote.storage.enable` says otherwise. Compacted and internal topics never are."
+    "Whether topics are tiered by default. A topic can override this with `remote.storage.enable`. Compacted and internal topics are never tiered."
     remote_storage_enable: bool = boolean("strandline.remote.storage.enable", "true");
-    "Longest time that a record stays un-tiered, in ms; 0 = until its segment is rolled."
+    "Maximum time before a record is uploaded to the bucket, in ms. With 0, records are uploaded only after their segment is rolled."
     tier_max_delay_ms: i64 = long("strandline.tier.max.delay.ms", "3600000").at_least(0).dynamic();
-    "Memory for chunks of the cold tier, in bytes."
+    "Memory for caching chunks read from the cold tier, in bytes."
     cache_memory_bytes: u64 = derived("strandline.cache.memory.bytes", Long, "1/32 of the memory, at least 16 MiB and at most 512 MiB").at_least(0);
-    "Disk for chunks of the cold tier that had to be fetched more than once, in bytes; 0 = none."
+    "Disk space for caching cold-tier chunks that were fetched more than once, in bytes. 0 disables the disk cache."
     cache_disk_bytes: u64 = derived("strandline.cache.disk.bytes", Long, "10 % of the free disk, at most 64 GiB; 0 for a bucket in a local directory").at_least(0);
-    "Memory for the newest batches of all partitions together, in bytes."
+    "Total memory for caching the newest batches of all partitions, in bytes."
     tail_memory_bytes: u64 = derived("strandline.tail.memory.bytes", Long, "1/128 of the memory, at least 16 MiB and at most 64 MiB").at_least(0);
-    "How far a compressed batch is checked at produce: decompressed and walked (`full`, as Kafka does), or header and checksum only (`header`, for producers that are trusted)."
+    "How the broker validates compressed batches from producers. `full` decompresses the batch and checks every record, as Kafka does. `header` checks only the header and the checksum; use it only with trusted producers."
     produce_check: ProduceCheck = one_of("strandline.produce.check", "full", &["full", "header"]);
-    "Form of the log lines."
+    "Format of the broker's log output."
     log_format: LogLineFormat = one_of("strandline.log.format", "human", &["human", "json"]);
-    "Least level of the log lines that are written, or a filter such as `info,strandline_tiering=debug`."
+    "Minimum log level, or a filter such as `info,strandline_tiering=debug`."
     log_level: String = string("strandline.log.level", "info").check("a level (off, error, warn, info, debug, trace) or a filter `level,target=level,…`", is_log_filter);
 }
 
-fn is_filled(text: &str) -> bool {
+fn is_not_empty(text: &str) -> bool {
     !text.is_empty()
 }
 
-/// As Kafka writes the 16 bytes of a random UUID.
+/// Returns `true` for a non-zero UUID in Kafka's base64 format.
 fn is_cluster_id(text: &str) -> bool {
     text.parse::<strandline_types::TopicId>()
         .is_ok_and(|id| !id.is_zero())
@@ -70,8 +70,8 @@ fn is_encryption(text: &str) -> bool {
     matches!(text, "none" | "AES256" | "aws:kms") || has_key
 }
 
-/// A `file://` URL has an absolute path, or one that begins with `.` and is taken from the working
-/// directory; anything else between the slashes would be a host, which files do not have.
+/// Validates a bucket URL. The path of a `file://` URL must be absolute, or start with `.` to be
+/// relative to the working directory. Anything else would be a host name.
 fn is_store_url(text: &str) -> bool {
     if let Some(path) = text.strip_prefix("file://") {
         return path.starts_with('/')

@@ -1,11 +1,11 @@
-//! The macro that makes one row of a setting into both its definition and its typed field, and the
-//! reader that fills the fields.
+//! The `settings!` macro, which generates definitions and typed fields, and the reader that fills
+//! the fields.
 
 use crate::def::{DefaultValue, Setting};
 use crate::error::{ConfigError, ConfigErrors, Origin, quote};
 use crate::value::{Field, Value};
 
-/// Writes a struct of typed settings and the table of their definitions from the same rows.
+/// Generates a struct of typed settings and the table of their definitions from the same rows.
 macro_rules! settings {
     (
         $(#[$meta:meta])*
@@ -21,7 +21,7 @@ macro_rules! settings {
         pub(crate) const $table: &[$crate::def::Setting] = &[ $( $row.doc($doc), )* ];
 
         impl $name {
-            /// Reads every field; what could not be read is reported in `reader`.
+            /// Reads every field and collects errors in `reader`.
             pub(crate) fn read(reader: &mut $crate::table::Reader<'_>) -> Self {
                 Self {
                     $( $field: {
@@ -35,17 +35,17 @@ macro_rules! settings {
 }
 pub(crate) use settings;
 
-/// A value as text and where it comes from.
+/// An unparsed value and its origin.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Given {
     pub(crate) text: String,
     pub(crate) origin: Origin,
 }
 
-/// Where a [`Reader`] finds the text of a setting: `None` means "not set, take the default".
+/// Looks up the value of a setting for a [`Reader`]. Returns `None` if the default applies.
 pub(crate) type Lookup<'a> = &'a dyn Fn(&Setting) -> Option<Given>;
 
-/// Reads typed fields out of layers and collects all errors on the way.
+/// Reads typed fields from the layers and collects all errors.
 pub(crate) struct Reader<'a> {
     lookup: Lookup<'a>,
     derived: &'a dyn Fn(&str) -> Option<String>,
@@ -61,8 +61,8 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Reads one setting. A wrong value is reported and replaced by the default, so that one start
-    /// reports every error and a stored wrong value cannot stop a broker.
+    /// Reads one setting. An invalid value is reported and replaced by the default. This lets
+    /// startup report all errors together, and an invalid stored value cannot stop a broker.
     pub(crate) fn field<T: Field>(&mut self, setting: &Setting) -> T {
         let given = (self.lookup)(setting);
         let value = match &given {
@@ -76,7 +76,8 @@ impl<'a> Reader<'a> {
             None => self.default_value(setting),
         };
         T::from_value(value.as_ref()).unwrap_or_else(|| {
-            // Only if a row and its field disagree: said aloud, since the tests rule it out.
+            // The definition does not match the field's type. Tests rule this out, but report it
+            // anyway.
             let text = value.map_or_else(String::new, |value| value.to_string());
             self.errors.0.push(invalid(
                 setting,
@@ -98,7 +99,7 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// Reads one value against the row of its setting.
+/// Parses and validates a value of the setting.
 pub(crate) fn parse(setting: &Setting, given: &Given) -> Result<Value, ConfigError> {
     setting
         .parse(&given.text)

@@ -1,11 +1,11 @@
-//! The lists of throttled replicas: `*` for all, or entries `partition:broker`. Rules: R-19.
+//! Parses lists of throttled replicas: `partition:broker` entries, or `*` for all. Rules: R-19.
 
 use strandline_types::BrokerId;
 
-/// What such a list may hold, for error texts and the reference.
+/// Describes the allowed values in errors and in the reference page.
 pub(crate) const ALLOWED: &str = "LIST of `partition:broker`, or `*`";
 
-/// True if the list names the replica of this partition on this broker.
+/// Returns `true` if the list includes this broker's replica of the partition.
 pub fn lists_replica(list: &[String], partition: i32, broker: BrokerId) -> bool {
     list.iter()
         .any(|entry| entry == "*" || parse(entry) == Some((partition, broker.0)))

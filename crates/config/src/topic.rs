@@ -1,5 +1,4 @@
-//! The settings of a topic, one row each with Kafka's default, and their resolution over topic,
-//! broker and built-in values.
+//! The table of topic settings, and their resolution from overrides, broker settings and defaults.
 //!
 //! Rules: D-4, D-33, D-34, D-36, D-42, D-43, D-44, L-33, L-34.
 
@@ -18,8 +17,8 @@ use crate::table::{Given, Reader, settings};
 use crate::throttled;
 use crate::value::{CleanupPolicy, CompressionType};
 
-/// Unknown names of one topic that are reported.
-const MOST_UNKNOWN: usize = 20;
+/// Maximum number of unknown names reported per topic.
+const MAX_UNKNOWN_NAMES: usize = 20;
 const MAX: &str = "9223372036854775807";
 
 const fn same(name: &'static str) -> Synonym {
@@ -44,88 +43,89 @@ const fn hours(name: &'static str) -> Synonym {
 }
 
 settings! {
-    /// Typed settings of one topic, resolved; the field is the name with `_` for `.`.
+    /// The resolved, typed settings of a topic. Field names use `_` in place of `.`.
     ///
-    /// Three are not as they were set but as they work: `remote_storage_enable` is false where the
-    /// topic cannot be tiered, `local_retention_ms` and `local_retention_bytes` are what the disk
-    /// keeps (-1 = no limit, never -2, never more than the total).
+    /// Three fields hold the effective value instead of the configured value.
+    /// `remote_storage_enable` is false if the topic cannot be tiered. `local_retention_ms` and
+    /// `local_retention_bytes` are the actual limits on disk: they are never -2 and never exceed
+    /// the total retention. -1 means no limit.
     pub struct TopicConfig from TOPIC_SETTINGS;
 
-    "How old records go: `delete` by age and size, `compact` keeps the newest of each key; an empty list keeps everything. A compacted topic is not tiered."
+    "How old records are removed. `delete` removes them by age and size. `compact` keeps the newest record for each key. An empty list keeps everything. Compacted topics are not tiered."
     cleanup_policy: CleanupPolicy = list("cleanup.policy", "delete").list_of(&["compact", "delete"]).inherits(&[same("log.cleanup.policy")]);
-    "Level of gzip where the broker compresses; -1 = the codec's default."
+    "Compression level when the broker compresses with gzip. -1 means the codec's default."
     compression_gzip_level: i32 = int("compression.gzip.level", "-1").check("INT, 1 to 9, or -1", is_gzip_level).inherits(&[same("compression.gzip.level")]);
-    "Level of lz4 where the broker compresses; accepted, and without effect: lz4 has one level here."
+    "Accepted for compatibility, but has no effect. The broker's lz4 compressor has only one level."
     compression_lz4_level: i32 = int("compression.lz4.level", "9").between(1, 17).inherits(&[same("compression.lz4.level")]);
-    "How batches are stored: as the producer compressed them, or with this codec."
+    "Compression codec for stored batches. `producer` keeps the codec that the producer used."
     compression_type: CompressionType = one_of("compression.type", "producer", CompressionType::NAMES).inherits(&[same("compression.type")]);
-    "Level of zstd where the broker compresses."
+    "Compression level when the broker compresses with zstd."
     compression_zstd_level: i32 = int("compression.zstd.level", "3").between(-131_072, 22).inherits(&[same("compression.zstd.level")]);
-    "How long a compacted topic keeps tombstones, and the markers of transactions of which nothing else is left, in ms from the first cleaning that meets them."
+    "How long a compacted topic keeps tombstones, in ms, counted from the first compaction that sees them. Also applies to the markers of transactions that have no records left."
     delete_retention_ms: i64 = long("delete.retention.ms", "86400000").at_least(0).inherits(&[same("log.cleaner.delete.retention.ms")]);
-    "Records of share groups that cannot be delivered go to the topic as a dead letter queue."
-    errors_deadletterqueue_group_enable: bool = boolean("errors.deadletterqueue.group.enable", "false").not_served();
+    "Whether share groups can use the topic as a dead letter queue for undeliverable records."
+    errors_deadletterqueue_group_enable: bool = boolean("errors.deadletterqueue.group.enable", "false").unsupported();
     "How long the file of a deleted segment stays on disk, in ms."
     file_delete_delay_ms: i64 = long("file.delete.delay.ms", "60000").at_least(0).inherits(&[same("log.segment.delete.delay.ms")]);
-    "Records after which the log is flushed to disk."
+    "Number of records after which the log is flushed to disk."
     flush_messages: i64 = long("flush.messages", MAX).at_least(1).inherits(&[same("log.flush.interval.messages")]);
     "Time after which the log is flushed to disk, in ms."
     flush_ms: i64 = long("flush.ms", MAX).at_least(0).inherits(&[same("log.flush.interval.ms"), same("log.flush.scheduler.interval.ms")]);
-    "Replicas that catch up at `follower.replication.throttled.rate`. The end of a reassignment removes the entries of its partition."
+    "Follower replicas that are limited to `follower.replication.throttled.rate` while they catch up. A partition's entries are removed when its reassignment ends."
     follower_replication_throttled_replicas: Vec<String> = list("follower.replication.throttled.replicas", "").check(throttled::ALLOWED, throttled::is_list);
-    "Bytes of a segment between two index entries."
+    "Number of log bytes between two index entries."
     index_interval_bytes: i32 = int("index.interval.bytes", "4096").at_least(0).inherits(&[same("log.index.interval.bytes")]);
-    "Replicas that, as leaders, let followers catch up at `leader.replication.throttled.rate`. The end of a reassignment removes the entries of its partition."
+    "Leader replicas that are limited to `leader.replication.throttled.rate` when they send to out-of-sync followers. A partition's entries are removed when its reassignment ends."
     leader_replication_throttled_replicas: Vec<String> = list("leader.replication.throttled.replicas", "").check(throttled::ALLOWED, throttled::is_list);
-    "Bytes of a partition that stay on disk once tiered; -2 = as `retention.bytes`, -1 = no limit."
+    "Size above which a partition's tiered segments are deleted from local disk, in bytes. -2 means the same as `retention.bytes`, and -1 means no limit."
     local_retention_bytes: i64 = long("local.retention.bytes", "-2").at_least(-2).inherits(&[same("log.local.retention.bytes")]);
-    "Time that segments stay on disk once tiered, in ms; -2 = as `retention.ms`, -1 = no limit."
+    "Age at which tiered segments are deleted from local disk, in ms. -2 means the same as `retention.ms`, and -1 means no limit."
     local_retention_ms: i64 = long("local.retention.ms", "-2").at_least(-2).inherits(&[same("log.local.retention.ms")]);
-    "Longest time that a record stays out of compaction, in ms."
+    "Maximum time before a record becomes eligible for compaction, in ms."
     max_compaction_lag_ms: i64 = long("max.compaction.lag.ms", MAX).at_least(1).inherits(&[same("log.cleaner.max.compaction.lag.ms")]);
-    "Largest batch after decompression, in bytes."
+    "Maximum size of a batch after decompression, in bytes."
     max_decompressed_message_bytes: i32 = int("max.decompressed.message.bytes", "2147483639").between(1, 2_147_483_639).inherits(&[same("max.decompressed.message.bytes")]);
-    "Largest batch as it arrives, in bytes."
+    "Maximum size of a batch as sent by the producer, in bytes."
     max_message_bytes: i32 = int("max.message.bytes", "1048588").at_least(0).inherits(&[same("message.max.bytes")]);
-    "How far in the future a record's timestamp may lie, in ms."
+    "How far in the future a record's timestamp can be, in ms."
     message_timestamp_after_max_ms: i64 = long("message.timestamp.after.max.ms", "3600000").at_least(0).inherits(&[same("log.message.timestamp.after.max.ms")]);
-    "How far in the past a record's timestamp may lie, in ms."
+    "How far in the past a record's timestamp can be, in ms."
     message_timestamp_before_max_ms: i64 = long("message.timestamp.before.max.ms", MAX).at_least(0).inherits(&[same("log.message.timestamp.before.max.ms")]);
-    "Who sets the timestamp of a record: the producer or the broker."
+    "Whether record timestamps are set by the producer (`CreateTime`) or by the broker (`LogAppendTime`)."
     message_timestamp_type: TimestampType = one_of("message.timestamp.type", "CreateTime", &["CreateTime", "LogAppendTime"]).inherits(&[same("log.message.timestamp.type")]);
-    "Share of a compacted log that must be dirty before it is cleaned."
+    "Fraction of a log that must be dirty (not yet compacted) before the cleaner compacts it."
     min_cleanable_dirty_ratio: f64 = fraction("min.cleanable.dirty.ratio", "0.5", 0.0, 1.0).inherits(&[same("log.cleaner.min.cleanable.ratio")]);
-    "Shortest time that a record stays out of compaction, in ms."
+    "Minimum time before a record can be compacted, in ms."
     min_compaction_lag_ms: i64 = long("min.compaction.lag.ms", "0").at_least(0).inherits(&[same("log.cleaner.min.compaction.lag.ms")]);
-    "In-sync replicas without which acks=all is refused. More than a topic has replicas count as those: with one broker that is one, and nothing is refused."
+    "Minimum number of in-sync replicas required for writes with acks=all. The value is capped at the topic's replication factor, so it never causes a single broker to reject writes."
     min_insync_replicas: i32 = derived("min.insync.replicas", Int, "2 with at least three brokers or voters, else 1").unlike_kafka("1").at_least(1).inherits(&[same("min.insync.replicas")]);
-    "Accepted; disk space is reserved ahead for logs that grow fast, either way."
+    "Accepted for compatibility, but has no effect. Disk space is always preallocated for fast-growing logs."
     preallocate: bool = boolean("preallocate", "false").inherits(&[same("log.preallocate")]);
-    "Bytes that a segment must be behind before it is tiered."
-    remote_copy_lag_bytes: i64 = long("remote.copy.lag.bytes", "-1").at_least(-1).inherits(&[same("log.remote.copy.lag.bytes")]).not_served();
-    "Age that a segment must have before it is tiered, in ms."
-    remote_copy_lag_ms: i64 = long("remote.copy.lag.ms", "0").at_least(-1).inherits(&[same("log.remote.copy.lag.ms")]).not_served();
-    "Nothing more is tiered; what is in the bucket stays readable."
+    "Number of bytes that must be written after a segment before it is tiered."
+    remote_copy_lag_bytes: i64 = long("remote.copy.lag.bytes", "-1").at_least(-1).inherits(&[same("log.remote.copy.lag.bytes")]).unsupported();
+    "Minimum age of a segment before it is tiered, in ms."
+    remote_copy_lag_ms: i64 = long("remote.copy.lag.ms", "0").at_least(-1).inherits(&[same("log.remote.copy.lag.ms")]).unsupported();
+    "Whether to stop uploading to the bucket. Records that are already tiered stay readable."
     remote_log_copy_disable: bool = boolean("remote.log.copy.disable", "false");
-    "Switching `remote.storage.enable` off deletes what is in the bucket; must be true to do so."
+    "Confirms that disabling `remote.storage.enable` deletes the topic's data in the bucket. Tiering can only be disabled if this is true."
     remote_log_delete_on_disable: bool = boolean("remote.log.delete.on.disable", "false");
-    "The topic is tiered. Never in effect for a compacted or internal topic."
+    "Whether the topic is tiered. Compacted and internal topics are never tiered."
     remote_storage_enable: bool = boolean("remote.storage.enable", "true").unlike_kafka("false").inherits(&[same("strandline.remote.storage.enable")]);
-    "Bytes of a partition that are kept over both tiers; -1 = no limit."
+    "Number of bytes retained per partition across both tiers. -1 means no limit."
     retention_bytes: i64 = long("retention.bytes", "-1").at_least(-1).inherits(&[same("log.retention.bytes")]);
-    "How long segments are kept over both tiers, in ms; -1 = for ever."
+    "How long segments are retained across both tiers, in ms. -1 means no limit."
     retention_ms: i64 = long("retention.ms", "604800000").at_least(-1).inherits(&[same("log.retention.ms"), minutes("log.retention.minutes"), hours("log.retention.hours")]);
     "Size at which a segment is rolled, in bytes."
     segment_bytes: i32 = int("segment.bytes", "1073741824").at_least(1_048_576).inherits(&[same("log.segment.bytes")]);
-    "Largest index of a segment, in bytes; a full one rolls the segment."
+    "Maximum size of a segment's index, in bytes. The segment is rolled when its index is full."
     segment_index_bytes: i32 = int("segment.index.bytes", "10485760").at_least(4).inherits(&[same("log.index.size.max.bytes")]);
-    "Random part taken off the age at which a segment is rolled, in ms."
+    "Maximum random jitter subtracted from the age at which a segment is rolled, in ms."
     segment_jitter_ms: i64 = long("segment.jitter.ms", "0").at_least(0).inherits(&[same("log.roll.jitter.ms"), hours("log.roll.jitter.hours")]);
     "Age at which a segment is rolled, in ms."
     segment_ms: i64 = long("segment.ms", "604800000").at_least(1).inherits(&[same("log.roll.ms"), hours("log.roll.hours")]);
-    "Longest time that a record stays un-tiered, in ms; 0 = until its segment is rolled."
+    "Maximum time before a record is uploaded to the bucket, in ms. With 0, records are uploaded only after their segment is rolled."
     strandline_tier_max_delay_ms: i64 = long("strandline.tier.max.delay.ms", "3600000").at_least(0).inherits(&[same("strandline.tier.max.delay.ms")]);
-    "A replica that lacks committed records may lead when no other is left. They are lost then."
+    "Whether an out-of-sync replica can become leader when no other replica is available. Committed records that it does not have are lost."
     unclean_leader_election_enable: bool = boolean("unclean.leader.election.enable", "false").inherits(&[same("unclean.leader.election.enable")]);
 }
 
@@ -134,22 +134,22 @@ pub(crate) fn is_gzip_level(text: &str) -> bool {
         .is_ok_and(|level| level == -1 || (1..=9).contains(&level))
 }
 
-/// Looks a topic setting up by its exact name.
+/// Looks up a topic setting by its exact name.
 pub(crate) fn topic_setting(name: &str) -> Option<&'static Setting> {
     TOPIC_SETTINGS.iter().find(|setting| setting.name == name)
 }
 
-/// Whose topic it is.
+/// Distinguishes user topics from internal topics.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum TopicKind {
-    /// A topic of a client.
+    /// A topic created for clients.
     User,
-    /// A topic of the broker, such as `__consumer_offsets`: may be compacted, is never tiered.
+    /// An internal topic such as `__consumer_offsets`. It may be compacted and is never tiered.
     Internal,
 }
 
 impl TopicKind {
-    /// The kind of the topic of this name.
+    /// Returns the kind of the topic with this name.
     pub fn of(name: &TopicName) -> Self {
         if name.is_internal() {
             Self::Internal
@@ -159,11 +159,11 @@ impl TopicKind {
     }
 }
 
-/// Overrides of a topic: exactly what was set on it, by name.
+/// The settings that were set explicitly on a topic, by name.
 pub type Overrides = BTreeMap<String, String>;
 
 impl TopicConfig {
-    /// Resolves what a client wants to set, strictly: everything that is wrong is an error.
+    /// Resolves the overrides that a client requests. Fails if any of them is invalid.
     ///
     /// Precedence (D-33): topic override, dynamic broker, dynamic default, static broker, default.
     pub fn resolve(
@@ -175,9 +175,10 @@ impl TopicConfig {
         errors.into_result(config)
     }
 
-    /// Resolves what the metadata holds. A value that is no longer allowed (the broker's file
-    /// changed, or a later version wrote it) falls back to what the topic would have without it and
-    /// is reported: it cannot keep a log from opening.
+    /// Resolves the overrides stored in the metadata.
+    ///
+    /// A stored value can be invalid if the broker's file changed or a later version wrote it. Such
+    /// a value is reported and falls back to its default, so it cannot prevent a log from opening.
     pub fn resolve_stored(
         overrides: &Overrides,
         broker: &BrokerConfig,
@@ -193,12 +194,12 @@ impl TopicConfig {
         errors
             .0
             .extend(check_topic(&config, overrides, broker, kind));
-        config.take_effect(broker, kind);
+        config.make_effective(broker, kind);
         (config, errors)
     }
 
-    /// Resolves a change of a topic's overrides: as [`TopicConfig::resolve`], and what the change
-    /// itself must not do (KIP-950). `previous` is `None` when the topic is created.
+    /// Like [`TopicConfig::resolve`], but also checks that the transition from `previous` is
+    /// allowed (KIP-950). `previous` is `None` when the topic is created.
     pub fn resolve_change(
         previous: Option<&Overrides>,
         overrides: &Overrides,
@@ -213,8 +214,8 @@ impl TopicConfig {
         errors.into_result(config)
     }
 
-    /// Turns what was set into what works.
-    fn take_effect(&mut self, broker: &BrokerConfig, kind: TopicKind) {
+    /// Replaces configured values with effective values.
+    fn make_effective(&mut self, broker: &BrokerConfig, kind: TopicKind) {
         self.remote_storage_enable &= broker.settings.remote_log_storage_system_enable
             && kind == TopicKind::User
             && !self.cleanup_policy.compact;
@@ -231,7 +232,7 @@ impl TopicConfig {
     }
 }
 
-/// What a topic setting is before the default: the override, or what the broker supplies.
+/// Returns the topic's override, or else the value inherited from the broker.
 pub(crate) fn given(setting: &Setting, overrides: &Overrides, layers: &Layers) -> Option<Given> {
     match overrides.get(setting.name) {
         Some(text) => Some(Given {
@@ -242,7 +243,7 @@ pub(crate) fn given(setting: &Setting, overrides: &Overrides, layers: &Layers) -
     }
 }
 
-/// What the broker supplies: what was set there, or a default that it computed.
+/// Returns the value inherited from the broker: a configured value or a computed default.
 pub(crate) fn inherited(setting: &Setting, layers: &Layers) -> Option<Given> {
     let set = setting.synonyms.iter().find_map(|synonym| {
         let given = layers.value(synonym.name)?;
@@ -262,7 +263,7 @@ pub(crate) fn inherited(setting: &Setting, layers: &Layers) -> Option<Given> {
     set.or_else(computed)
 }
 
-/// Converts minutes and hours; "no limit" stays -1.
+/// Converts minutes or hours to ms. Leaves -1 (no limit) unchanged.
 fn multiplied(text: &str, multiplier: i64) -> String {
     match text.trim().parse::<i64>() {
         Ok(number) if multiplier != 1 && number >= 0 => {
@@ -276,19 +277,20 @@ fn unknown_names(overrides: &Overrides) -> impl Iterator<Item = ConfigError> {
     let unknown = overrides
         .keys()
         .filter(|name| topic_setting(name).is_none());
-    // A request may hold millions of them.
+    // A request may contain millions of unknown names.
     unknown
-        .take(MOST_UNKNOWN)
+        .take(MAX_UNKNOWN_NAMES)
         .map(|name| unknown_topic_name(name))
 }
 
-/// A name that no topic has; a broker's name is answered with the topic's.
+/// Creates the error for an unknown topic setting. For a broker setting, suggests its topic
+/// equivalent.
 pub(crate) fn unknown_topic_name(name: &str) -> ConfigError {
-    let of_broker = TOPIC_SETTINGS
+    let topic_equivalent = TOPIC_SETTINGS
         .iter()
         .find(|setting| setting.synonyms.iter().any(|synonym| synonym.name == name));
     let names = TOPIC_SETTINGS.iter().map(|setting| setting.name);
-    let nearest = of_broker
+    let nearest = topic_equivalent
         .map(|setting| setting.name)
         .or_else(|| nearest(name, names));
     ConfigError::UnknownName {

@@ -1,4 +1,4 @@
-//! Typed values of settings: reading them as Kafka reads them, writing them as Kafka shows them.
+//! Typed setting values, parsed and formatted as in Kafka.
 //!
 //! Rules: D-35 (types).
 
@@ -9,7 +9,7 @@ use strandline_types::TimestampType;
 
 use crate::def::ConfigType;
 
-/// A value of a setting, of the type that its row says. `Display` is Kafka's way to show it.
+/// The typed value of a setting. `Display` uses Kafka's format.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Value {
     /// BOOLEAN.
@@ -30,15 +30,15 @@ impl fmt::Display for Value {
             Self::Boolean(value) => value.fmt(f),
             Self::Text(value) => f.write_str(value),
             Self::Integer(value) => value.fmt(f),
-            // Java writes a whole number with its ".0", as Debug does.
+            // `Debug` prints whole numbers with ".0", as Java does.
             Self::Double(value) => write!(f, "{value:?}"),
             Self::List(items) => f.write_str(&items.join(",")),
         }
     }
 }
 
-/// Reads `text` as Kafka's config parser does: trimmed, lists split at commas, booleans in any
-/// case. `None` if it is not of the type.
+/// Parses `text` as Kafka does: trims it, splits lists at commas and ignores the case of booleans.
+/// Returns `None` if it is not valid for the type.
 pub(crate) fn parse_typed(config_type: ConfigType, text: &str) -> Option<Value> {
     let text = text.trim();
     let integer = |min: i64, max: i64| {
@@ -72,8 +72,8 @@ fn split_list(text: &str) -> Vec<String> {
     text.split(',').map(|item| item.trim().to_owned()).collect()
 }
 
-/// A Rust type that a validated value turns into. `None` means that the row of the setting and
-/// the type of its field do not fit together, which the tests rule out; the reader reports it.
+/// A Rust type that a validated value converts to. `None` means that the setting's definition does
+/// not match the field's type. Tests rule this out, and the reader reports it.
 pub(crate) trait Field: Default {
     fn from_value(value: Option<&Value>) -> Option<Self>;
 }
@@ -156,7 +156,7 @@ impl Field for TimestampType {
 /// `compression.type` of a topic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
 pub enum CompressionType {
-    /// Keep what the producer chose.
+    /// Keep the producer's codec.
     #[default]
     Producer,
     /// Store without compression.
@@ -193,7 +193,7 @@ impl Field for CompressionType {
     }
 }
 
-/// `cleanup.policy` of a topic; neither of the two means that everything is kept (L-34).
+/// `cleanup.policy` of a topic. If neither flag is set, all records are kept (L-34).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
 pub struct CleanupPolicy {
     /// Old segments are deleted by time and size.
@@ -215,13 +215,13 @@ impl Field for CleanupPolicy {
     }
 }
 
-/// `strandline.produce.check`: how far a compressed batch of a client is looked into.
+/// `strandline.produce.check`: how thoroughly compressed batches from clients are validated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
 pub enum ProduceCheck {
-    /// Decompress and walk the records, as Kafka does.
+    /// Decompress the batch and check every record, as Kafka does.
     #[default]
     Full,
-    /// Header and checksum only.
+    /// Check only the header and the checksum.
     Header,
 }
 
@@ -235,10 +235,10 @@ impl Field for ProduceCheck {
     }
 }
 
-/// `strandline.log.format`: the form of log lines.
+/// `strandline.log.format`: the format of log lines.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
 pub enum LogLineFormat {
-    /// For people.
+    /// Human-readable text.
     #[default]
     Human,
     /// One JSON object per line.
@@ -261,7 +261,7 @@ mod tests {
 
     // D-35
     #[test]
-    fn values_are_read_and_shown_as_kafka_does() {
+    fn values_are_parsed_and_formatted_as_in_kafka() {
         let shown = |t, s| parse_typed(t, s).map(|v| v.to_string());
         assert_eq!(shown(ConfigType::Boolean, " TRUE "), Some("true".into()));
         assert_eq!(shown(ConfigType::Boolean, "yes"), None);

@@ -1,8 +1,10 @@
-//! Settings that Kafka has (or had) and we do not serve: a warning, so that people can bring their
-//! `server.properties`. The names are those of Kafka 4.4; `tests/config/kafka_4_4_settings.tsv` lists them
-//! with types and defaults, and a test compares.
+//! Names of current and former Kafka settings that Strandline does not support.
+//!
+//! They only cause a warning, so users can keep their `server.properties`. The names come from
+//! Kafka 4.4. A test compares them with `tests/config/kafka_4_4_settings.tsv`, which also lists
+//! types and defaults.
 
-/// Names that Kafka 4.x knows and we do not serve yet, in order.
+/// Kafka 4.x settings that are not supported yet, sorted.
 pub(crate) const KNOWN_TO_KAFKA: &[&str] = &[
     "allow.everyone.if.no.acl.found",
     "alter.config.policy.class.name",
@@ -274,7 +276,7 @@ pub(crate) const KNOWN_TO_KAFKA: &[&str] = &[
     "unstable.feature.versions.enable",
 ];
 
-/// Names that Kafka had before 4.0, in order.
+/// Settings that only existed before Kafka 4.0, sorted.
 pub(crate) const REMOVED_FROM_KAFKA: &[&str] = &[
     "advertised.host.name",
     "advertised.port",
@@ -296,7 +298,7 @@ pub(crate) const REMOVED_FROM_KAFKA: &[&str] = &[
     "reserved.broker.max.id",
 ];
 
-/// Beginnings of names that Kafka passes on to plugins or listeners.
+/// Prefixes of settings that Kafka passes to plugins or listeners.
 pub(crate) const KNOWN_PREFIXES: &[&str] = &[
     "config.providers.",
     "listener.name.",
@@ -304,29 +306,29 @@ pub(crate) const KNOWN_PREFIXES: &[&str] = &[
     "rsm.config.",
 ];
 
-/// Beginnings of names that Kafka had before 4.0.
+/// Prefixes of settings that only existed before Kafka 4.0.
 pub(crate) const REMOVED_PREFIXES: &[&str] = &["password.encoder.", "zookeeper."];
 
-/// What a name that we do not serve means to Kafka.
+/// The status of an unsupported setting in Kafka.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Standing {
-    /// Kafka 4.x has it.
+pub(crate) enum KafkaStatus {
+    /// The setting exists in Kafka 4.x.
     Known,
-    /// Kafka had it.
+    /// The setting was removed from Kafka.
     Removed,
-    /// Kafka never had it.
+    /// The setting never existed in Kafka.
     Unknown,
 }
 
-/// Looks a name up that is in none of our tables.
-pub(crate) fn standing(name: &str) -> Standing {
+/// Looks up a name that is in none of the settings tables.
+pub(crate) fn kafka_status(name: &str) -> KafkaStatus {
     let begins = |prefixes: &[&str]| prefixes.iter().any(|prefix| name.starts_with(prefix));
     if KNOWN_TO_KAFKA.binary_search(&name).is_ok() || begins(KNOWN_PREFIXES) {
-        Standing::Known
+        KafkaStatus::Known
     } else if REMOVED_FROM_KAFKA.binary_search(&name).is_ok() || begins(REMOVED_PREFIXES) {
-        Standing::Removed
+        KafkaStatus::Removed
     } else {
-        Standing::Unknown
+        KafkaStatus::Unknown
     }
 }
 
@@ -335,7 +337,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_in_order() {
+    fn names_are_sorted() {
         assert!(KNOWN_TO_KAFKA.is_sorted() && REMOVED_FROM_KAFKA.is_sorted());
     }
 }

@@ -1,4 +1,4 @@
-//! Broker settings whose only use is to supply the value of a topic setting.
+//! The table of broker settings that only provide defaults for topic settings.
 //!
 //! Rules: D-34.
 
@@ -8,23 +8,23 @@ use crate::value::CompressionType;
 
 const MAX: &str = "9223372036854775807";
 
-/// One row per setting, in the order of the names.
+/// One row per setting, sorted by name.
 pub(crate) const TOPIC_DEFAULTS: &[Setting] = &[
     int("compression.gzip.level", "-1")
         .check("INT, 1 to 9, or -1", crate::topic::is_gzip_level)
         .dynamic()
-        .doc("Level of gzip where the broker compresses; -1 = the codec's default."),
+        .doc("Compression level when the broker compresses with gzip. -1 means the codec's default."),
     int("compression.lz4.level", "9")
         .between(1, 17)
         .dynamic()
-        .doc("Level of lz4 where the broker compresses; accepted, and without effect: lz4 has one level here."),
+        .doc("Accepted for compatibility, but has no effect. The broker's lz4 compressor has only one level."),
     one_of("compression.type", "producer", CompressionType::NAMES)
         .dynamic()
-        .doc("How batches are stored: as the producer compressed them, or with this codec."),
+        .doc("Compression codec for stored batches. `producer` keeps the codec that the producer used."),
     int("compression.zstd.level", "3")
         .between(-131_072, 22)
         .dynamic()
-        .doc("Level of zstd where the broker compresses."),
+        .doc("Compression level when the broker compresses with zstd."),
     long("log.cleaner.delete.retention.ms", "86400000")
         .at_least(0)
         .dynamic()
@@ -32,22 +32,22 @@ pub(crate) const TOPIC_DEFAULTS: &[Setting] = &[
     long("log.cleaner.max.compaction.lag.ms", MAX)
         .at_least(1)
         .dynamic()
-        .doc("Longest time that a record stays out of compaction, in ms."),
+        .doc("Maximum time before a record becomes eligible for compaction, in ms."),
     fraction("log.cleaner.min.cleanable.ratio", "0.5", 0.0, 1.0)
         .dynamic()
-        .doc("Share of a compacted log that must be dirty before it is cleaned."),
+        .doc("Fraction of a log that must be dirty (not yet compacted) before the cleaner compacts it."),
     long("log.cleaner.min.compaction.lag.ms", "0")
         .at_least(0)
         .dynamic()
-        .doc("Shortest time that a record stays out of compaction, in ms."),
+        .doc("Minimum time before a record can be compacted, in ms."),
     list("log.cleanup.policy", "delete")
         .list_of(&["compact", "delete"])
         .dynamic()
-        .doc("How old records go, see `cleanup.policy`. `compact` only where `remote.log.storage.system.enable` is false: compacted topics are not tiered."),
+        .doc("Default of `cleanup.policy`. Compacted topics cannot be tiered, so `compact` is only allowed here if `remote.log.storage.system.enable` is false."),
     long("log.flush.interval.messages", MAX)
         .at_least(1)
         .dynamic()
-        .doc("Records after which a log is flushed to disk."),
+        .doc("Number of records after which a log is flushed to disk."),
     optional("log.flush.interval.ms", Long)
         .at_least(0)
         .dynamic()
@@ -55,73 +55,73 @@ pub(crate) const TOPIC_DEFAULTS: &[Setting] = &[
     int("log.index.interval.bytes", "4096")
         .at_least(0)
         .dynamic()
-        .doc("Bytes of a segment between two index entries."),
+        .doc("Number of log bytes between two index entries."),
     int("log.index.size.max.bytes", "10485760")
         .at_least(4)
         .dynamic()
-        .doc("Largest index of a segment, in bytes; a full one rolls the segment."),
+        .doc("Maximum size of a segment's index, in bytes. The segment is rolled when its index is full."),
     long("log.local.retention.bytes", "-2")
         .at_least(-2)
         .dynamic()
-        .doc("Bytes of a partition that stay on disk once tiered; -2 = as `log.retention.bytes`."),
+        .doc("Size above which a partition's tiered segments are deleted from local disk, in bytes. -2 means the same as `log.retention.bytes`."),
     long("log.local.retention.ms", "-2")
         .at_least(-2)
         .dynamic()
-        .doc("Time that segments stay on disk once tiered, in ms; -2 = as `log.retention.ms`."),
+        .doc("Age at which tiered segments are deleted from local disk, in ms. -2 means the same as `log.retention.ms`."),
     long("log.message.timestamp.after.max.ms", "3600000")
         .at_least(0)
         .dynamic()
-        .doc("How far in the future a record's timestamp may lie, in ms."),
+        .doc("How far in the future a record's timestamp can be, in ms."),
     long("log.message.timestamp.before.max.ms", MAX)
         .at_least(0)
         .dynamic()
-        .doc("How far in the past a record's timestamp may lie, in ms."),
+        .doc("How far in the past a record's timestamp can be, in ms."),
     one_of(
         "log.message.timestamp.type",
         "CreateTime",
         &["CreateTime", "LogAppendTime"],
     )
     .dynamic()
-    .doc("Who sets the timestamp of a record: the producer or the broker."),
+    .doc("Whether record timestamps are set by the producer (`CreateTime`) or by the broker (`LogAppendTime`)."),
     boolean("log.preallocate", "false")
         .dynamic()
-        .doc("Accepted; disk space is reserved ahead for logs that grow fast, either way."),
+        .doc("Accepted for compatibility, but has no effect. Disk space is always preallocated for fast-growing logs."),
     long("log.remote.copy.lag.bytes", "-1")
         .at_least(-1)
-        .not_served()
-        .doc("Bytes that a segment must be behind before it is tiered."),
+        .unsupported()
+        .doc("Number of bytes that must be written after a segment before it is tiered."),
     long("log.remote.copy.lag.ms", "0")
         .at_least(-1)
-        .not_served()
-        .doc("Age that a segment must have before it is tiered, in ms."),
+        .unsupported()
+        .doc("Minimum age of a segment before it is tiered, in ms."),
     long("log.retention.bytes", "-1")
         .at_least(-1)
         .dynamic()
-        .doc("Bytes of a partition that are kept over both tiers; -1 = no limit."),
+        .doc("Number of bytes retained per partition across both tiers. -1 means no limit."),
     int("log.retention.hours", "168")
         .at_least(-1)
-        .doc("How long segments are kept over both tiers, in hours; -1 = for ever."),
+        .doc("How long segments are retained across both tiers, in hours. -1 means no limit."),
     optional("log.retention.minutes", Int)
         .at_least(-1)
-        .doc("Same in minutes, and wins over `log.retention.hours`."),
+        .doc("How long segments are retained across both tiers, in minutes. Overrides `log.retention.hours`."),
     optional("log.retention.ms", Long)
         .at_least(-1)
         .dynamic()
-        .doc("Same in ms, and wins over `log.retention.minutes`."),
+        .doc("How long segments are retained across both tiers, in ms. Overrides `log.retention.minutes`."),
     int("log.roll.hours", "168")
         .at_least(1)
         .doc("Age at which a segment is rolled, in hours."),
     int("log.roll.jitter.hours", "0")
         .at_least(0)
-        .doc("Random part taken off the age at which a segment is rolled, in hours."),
+        .doc("Maximum random jitter subtracted from the age at which a segment is rolled, in hours."),
     optional("log.roll.jitter.ms", Long)
         .at_least(0)
         .dynamic()
-        .doc("Same in ms, and wins over `log.roll.jitter.hours`."),
+        .doc("Maximum random jitter subtracted from the age at which a segment is rolled, in ms. Overrides `log.roll.jitter.hours`."),
     optional("log.roll.ms", Long)
         .at_least(1)
         .dynamic()
-        .doc("Age at which a segment is rolled, in ms; wins over `log.roll.hours`."),
+        .doc("Age at which a segment is rolled, in ms. Overrides `log.roll.hours`."),
     int("log.segment.bytes", "1073741824")
         .at_least(1_048_576)
         .dynamic()
@@ -133,17 +133,17 @@ pub(crate) const TOPIC_DEFAULTS: &[Setting] = &[
     int("max.decompressed.message.bytes", "2147483639")
         .between(1, 2_147_483_639)
         .dynamic()
-        .doc("Largest batch after decompression, in bytes."),
+        .doc("Maximum size of a batch after decompression, in bytes."),
     int("message.max.bytes", "1048588")
         .at_least(0)
         .dynamic()
-        .doc("Largest batch as it arrives, in bytes."),
+        .doc("Maximum size of a batch as sent by the producer, in bytes."),
     derived("min.insync.replicas", Int, "2 with at least three brokers or voters, else 1")
         .unlike_kafka("1")
         .at_least(1)
         .dynamic()
-        .doc("In-sync replicas without which acks=all is refused. More than a topic has replicas count as those: with one broker that is one, and nothing is refused."),
+        .doc("Minimum number of in-sync replicas required for writes with acks=all. The value is capped at the topic's replication factor, so it never causes a single broker to reject writes."),
     boolean("unclean.leader.election.enable", "false")
         .dynamic()
-        .doc("A replica that lacks committed records may lead when no other is left. They are lost then."),
+        .doc("Whether an out-of-sync replica can become leader when no other replica is available. Committed records that it does not have are lost."),
 ];

@@ -1,4 +1,4 @@
-//! Changes by clients: operations on lists, dynamic broker settings.
+//! Tests of runtime changes: list operations and dynamic broker settings.
 
 use strandline_config::{
     AlterEntry, AlterOp, DynamicFor, TopicConfig, TopicKind, apply_to_broker, apply_to_topic,
@@ -33,7 +33,7 @@ fn operations_set_delete_append_and_subtract() {
         map(&[])
     );
     assert_eq!(after(&[], &[delete]), map(&[]));
-    // Appending starts from the default where nothing is set, and skips what is there.
+    // APPEND starts from the default if there is no override, and skips duplicates.
     let append = entry("cleanup.policy", AlterOp::Append, Some("compact, delete"));
     let both = map(&[("cleanup.policy", "delete,compact")]);
     assert_eq!(after(&[], std::slice::from_ref(&append)), both);
@@ -50,18 +50,18 @@ fn operations_set_delete_append_and_subtract() {
 
 // D-40, D-41
 #[test]
-fn operations_that_make_no_sense_are_refused() {
+fn invalid_operations_are_rejected() {
     let entries = [
         entry("retention.ms", AlterOp::Append, Some("5")),
         entry("segment.ms", AlterOp::Set, None),
         entry("no.such", AlterOp::Append, Some("5")),
     ];
     let result = apply_to_topic(&map(&[]), &entries, &broker(""), TopicKind::User);
-    let said = errors(result);
+    let messages = errors(result);
     assert_eq!(
-        said,
+        messages,
         [
-            "retention.ms is not a list: it takes SET and DELETE only",
+            "retention.ms is not a list: only SET and DELETE are allowed",
             "segment.ms has no value",
             "request: unknown setting 'no.such'",
         ]
@@ -74,7 +74,7 @@ fn operations_that_make_no_sense_are_refused() {
 }
 
 #[test]
-fn long_names_and_values_are_cut_in_messages() {
+fn long_names_and_values_are_truncated_in_messages() {
     let long = "é".repeat(1 << 20);
     let mut wanted = map(&[("retention.ms", &long), (&long, "1")]);
     wanted.extend((0..5000).map(|n| (format!("unknown.{n}"), String::new())));
@@ -89,7 +89,7 @@ fn long_names_and_values_are_cut_in_messages() {
 
 // D-43
 #[test]
-fn what_can_be_applied_live_may_be_changed() {
+fn only_valid_dynamic_settings_can_be_changed() {
     let broker = broker("");
     let good = map(&[
         ("log.cleaner.delete.retention.ms", "1"),
@@ -107,15 +107,15 @@ fn what_can_be_applied_live_may_be_changed() {
         ("log.retention.mss", "4"),
         ("log.cleanup.policy", "compact"),
     ]);
-    let said = errors(validate_broker_dynamic(&bad, &broker, DynamicFor::Broker));
+    let messages = errors(validate_broker_dynamic(&bad, &broker, DynamicFor::Broker));
     assert_eq!(
-        said,
+        messages,
         [
             "log.cleanup.policy = 'compact', remote.log.storage.system.enable = 'true': a compacted \
-             topic cannot be tiered: set cleanup.policy on the topics that are to be compacted",
+             topic cannot be tiered: set cleanup.policy on individual topics instead",
             "request: unknown setting 'log.retention.mss'; did you mean 'log.retention.ms'?",
             "request: log.segment.bytes = '5' is not allowed: must be INT, 1048576 or more",
-            "num.io.threads = '4' is not served yet: it cannot be set",
+            "num.io.threads = '4' is not supported yet: it cannot be set",
             "num.partitions cannot be changed while the broker runs: set it in the file and restart",
         ]
     );
@@ -123,7 +123,7 @@ fn what_can_be_applied_live_may_be_changed() {
 
 // D-42
 #[test]
-fn a_broker_may_be_written_back_as_it_was_read() {
+fn described_broker_settings_can_be_written_back() {
     let broker = broker("max.connections=9\nlog.retention.hours=3");
     let all: Map = describe_broker(&broker, None)
         .into_iter()

@@ -1,4 +1,4 @@
-//! Loading the broker's settings: defaults, layers, what is wrong.
+//! Tests of loading broker settings: defaults, precedence, errors and warnings.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -12,7 +12,7 @@ use strandline_config::{
 use crate::{GIB, broker, errors, load, load_from, map};
 
 #[test]
-fn nothing_set_is_one_broker_on_this_machine() {
+fn defaults_configure_a_standalone_local_broker() {
     let loaded = load_from(&Sources::default()).unwrap();
     let config = loaded.config;
     assert_eq!(loaded.warnings, []);
@@ -56,7 +56,7 @@ fn directories_follow_the_data_directory_unless_set() {
 }
 
 #[test]
-fn a_later_layer_wins() {
+fn later_layers_override_earlier_layers() {
     let sources = Sources {
         file: Some((
             "f".into(),
@@ -84,14 +84,14 @@ fn a_later_layer_wins() {
 }
 
 #[test]
-fn settings_of_others_in_the_file_are_passed_over_and_named() {
+fn unknown_settings_in_the_file_cause_warnings() {
     let file = "my.plugin.url=http://x\nlog.retetion.ms=1\nretention.ms=5";
     let sources = Sources {
         file: Some(("server.properties".into(), file.into())),
         ..Sources::default()
     };
     let warnings = load_from(&sources).unwrap().warnings;
-    let said: Vec<_> = warnings.iter().map(ToString::to_string).collect();
+    let messages: Vec<_> = warnings.iter().map(ToString::to_string).collect();
     let expected = [
         "ignored: server.properties:1: unknown setting 'my.plugin.url'",
         "ignored: server.properties:2: unknown setting 'log.retetion.ms'; \
@@ -99,11 +99,11 @@ fn settings_of_others_in_the_file_are_passed_over_and_named() {
         "ignored: server.properties:3: unknown setting 'retention.ms'; \
          did you mean 'log.retention.ms'?",
     ];
-    assert_eq!(said, expected);
+    assert_eq!(messages, expected);
 }
 
 #[test]
-fn everything_wrong_is_said_at_once() {
+fn all_errors_are_reported_together() {
     let sources = Sources {
         file: Some((
             "server.properties".into(),
@@ -120,36 +120,36 @@ fn everything_wrong_is_said_at_once() {
         ],
         flags: vec!["nonsense".into(), "listeners=SSL://:9093".into()],
     };
-    let said = errors(load_from(&sources));
+    let messages = errors(load_from(&sources));
     let expected = [
         "server.properties:1: num.partitions = 'none' is not allowed: must be INT, 1 to 2147483647",
         "server.properties:4: unknown setting 'strandline.tier.delay'; \
          did you mean 'strandline.tier.max.delay.ms'?",
         "environment variable STRANDLINE_MAX_CONNECTIONS: max.connections = '-1' is not allowed: \
          must be INT, 0 or more",
-        "environment variable STRANDLINE_NUM_PARTITION names no setting; \
+        "environment variable STRANDLINE_NUM_PARTITION matches no setting; \
          did you mean 'STRANDLINE_NUM_PARTITIONS'?",
-        "environment variable STRANDLINE_X_Y names no setting",
+        "environment variable STRANDLINE_X_Y matches no setting",
         "--set: must be name=value",
-        "node.id = '1', broker.id = '2': both name the id of this broker and must be equal",
-        "log.dirs = '/a,/b,/a': names a directory twice",
+        "node.id = '1', broker.id = '2': both set the id of this broker and must be equal",
+        "log.dirs = '/a,/b,/a': contains a directory twice",
         "group.min.session.timeout.ms = '9999999', group.max.session.timeout.ms = '1800000': \
-         the least must not be above the greatest",
+         the minimum must not exceed the maximum",
         "queued.max.request.bytes = '9', socket.request.max.bytes = '104857600': \
          the largest request must fit into the memory for requests",
         "log.cleanup.policy = 'compact', remote.log.storage.system.enable = 'true': a compacted \
-         topic cannot be tiered: set cleanup.policy on the topics that are to be compacted",
+         topic cannot be tiered: set cleanup.policy on individual topics instead",
         "log.local.retention.ms = '3600001', log.retention.ms = '3600000': \
-         the local retention must not exceed the total one",
+         the local retention must not exceed the total retention",
         "log.local.retention.bytes = '-1', log.retention.bytes = '5': \
-         the local retention must not exceed the total one",
-        "listeners = 'SSL://:9093' is not served yet: SSL is not, only PLAINTEXT",
+         the local retention must not exceed the total retention",
+        "listeners = 'SSL://:9093' is not supported yet: use PLAINTEXT instead of SSL",
     ];
-    assert_eq!(said, expected);
+    assert_eq!(messages, expected);
 }
 
 #[test]
-fn what_kafka_has_and_we_do_not_is_a_warning() {
+fn unsupported_kafka_settings_cause_warnings() {
     let sources = Sources {
         file: Some((
             "f".into(),
@@ -167,38 +167,38 @@ fn what_kafka_has_and_we_do_not_is_a_warning() {
         flags: vec![],
     };
     let loaded = load_from(&sources).unwrap();
-    let said: Vec<_> = loaded.warnings.iter().map(ToString::to_string).collect();
-    assert_eq!(said.len(), 13, "{said:#?}");
+    let messages: Vec<_> = loaded.warnings.iter().map(ToString::to_string).collect();
+    assert_eq!(messages.len(), 13, "{messages:#?}");
     assert_eq!(
-        said[0],
-        "f:1: num.network.threads is known to Kafka and not served yet: ignored"
+        messages[0],
+        "f:1: num.network.threads is a Kafka setting that is not supported yet: ignored"
     );
     assert_eq!(
-        said[1],
+        messages[1],
         "f:2: zookeeper.connect was removed from Kafka: ignored"
     );
-    assert!(said[8].contains("every client may do everything"));
-    let of_variables = [
-        "environment variable STRANDLINE_NUM_IO_THREADS: num.io.threads is known to Kafka and not \
-         served yet: ignored",
-        "environment variable STRANDLINE_RSM_CONFIG_X: rsm_config_x is known to Kafka and not \
-         served yet: ignored",
-        "environment variable STRANDLINE_SERVICE_HOST names no setting and looks like one that a \
-         container platform sets: ignored",
+    assert!(messages[8].contains("every client has full access"));
+    let variable_warnings = [
+        "environment variable STRANDLINE_NUM_IO_THREADS: num.io.threads is a Kafka setting that \
+         is not supported yet: ignored",
+        "environment variable STRANDLINE_RSM_CONFIG_X: rsm_config_x is a Kafka setting that is \
+         not supported yet: ignored",
+        "environment variable STRANDLINE_SERVICE_HOST matches no setting and was probably set by \
+         a container platform: ignored",
         "environment variable STRANDLINE_ZOOKEEPER_X: zookeeper_x was removed from Kafka: ignored",
     ];
-    assert_eq!(said[9..13], of_variables);
-    // No value of a warning, which may be a secret, is repeated.
+    assert_eq!(messages[9..13], variable_warnings);
+    // Warnings never include the value, which may be a secret.
     assert!(
-        !said
+        !messages
             .iter()
             .any(|line| line.contains('p') && line.ends_with("=p"))
     );
 }
 
-/// The file that comes with Kafka, in its own words for its own quorum.
+/// Uses the file that ships with Kafka, including its quorum settings.
 #[test]
-fn a_stock_server_properties_starts() {
+fn kafkas_default_server_properties_loads() {
     let loaded = load(
         "process.roles=broker,controller\nnode.id=1\n\
          controller.quorum.bootstrap.servers=localhost:9093\n\
@@ -220,7 +220,7 @@ fn a_stock_server_properties_starts() {
 }
 
 #[test]
-fn roles_fit_voters_and_listeners() {
+fn roles_must_match_voters_and_listeners() {
     let node = |id: i32, roles: &str, listeners: &str| {
         let voters = "1@a:9093,2@b:9093,3@c:9093";
         let text = format!(

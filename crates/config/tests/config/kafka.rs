@@ -1,4 +1,4 @@
-//! Our tables against Kafka's own definitions.
+//! Tests that compare the settings tables with Kafka's definitions.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -56,7 +56,7 @@ fn kafka_default(setting: &Setting) -> Option<&'static str> {
 
 // D-36
 #[test]
-fn every_topic_setting_of_the_list_is_there_with_its_default() {
+fn every_listed_topic_setting_exists_with_its_default() {
     let rows: BTreeMap<_, _> = settings_of(Scope::Topic)
         .into_iter()
         .map(|s| (s.name, kafka_default(s)))
@@ -72,14 +72,14 @@ fn every_topic_setting_of_the_list_is_there_with_its_default() {
 
 // D-35, D-36
 #[test]
-fn topic_settings_are_those_of_kafka_and_ours() {
+fn topic_settings_match_kafka() {
     let kafka: BTreeMap<_, _> = kafka("topic").into_iter().map(|k| (k.name, k)).collect();
     let ours: BTreeSet<_> = settings_of(Scope::Topic)
         .into_iter()
         .map(|s| s.name)
         .collect();
     for name in kafka.keys() {
-        // Kafka's own for its tests.
+        // Kafka uses `internal.segment.bytes` only in its own tests.
         assert!(
             ours.contains(name) || *name == "internal.segment.bytes",
             "{name} is missing"
@@ -96,13 +96,17 @@ fn topic_settings_are_those_of_kafka_and_ours() {
                 );
                 assert_eq!(kafka_default(setting), kafka.default, "{}", setting.name);
             }
-            None => assert!(setting.is_ours(), "{} is not Kafka's", setting.name),
+            None => assert!(
+                setting.is_strandline_only(),
+                "{} is not in Kafka",
+                setting.name
+            ),
         }
     }
 }
 
 #[test]
-fn broker_settings_are_those_of_kafka_and_ours() {
+fn broker_settings_match_kafka() {
     let kafka: BTreeMap<_, _> = kafka("broker").into_iter().map(|k| (k.name, k)).collect();
     for setting in settings_of(Scope::Broker) {
         match kafka.get(setting.name) {
@@ -115,17 +119,21 @@ fn broker_settings_are_those_of_kafka_and_ours() {
                 );
                 assert_eq!(kafka_default(setting), kafka.default, "{}", setting.name);
             }
-            // Kafka has them only as dynamic settings, and does not print them.
+            // Kafka defines these only as dynamic settings, so they are not in the file.
             None if setting.name.ends_with(".replication.throttled.rate") => {}
-            None => assert!(setting.is_ours(), "{} is not Kafka's", setting.name),
+            None => assert!(
+                setting.is_strandline_only(),
+                "{} is not in Kafka",
+                setting.name
+            ),
         }
     }
 }
 
-/// A `server.properties` with every setting of Kafka at Kafka's default starts our broker, and
-/// each setting that we do not serve is said.
+/// The broker accepts a `server.properties` with every Kafka setting at its Kafka default, and
+/// warns about each unsupported setting.
 #[test]
-fn a_file_with_everything_of_kafka_starts() {
+fn a_file_with_all_kafka_settings_loads() {
     let mut file = String::new();
     let mut set = BTreeSet::new();
     for kafka in kafka("broker") {
@@ -137,17 +145,21 @@ fn a_file_with_everything_of_kafka_starts() {
     let loaded = load(&file).unwrap();
     for setting in settings_of(Scope::Broker)
         .into_iter()
-        .filter(|setting| setting.served)
+        .filter(|setting| setting.supported)
     {
         set.remove(setting.name);
     }
     for warning in &loaded.warnings {
         match warning {
-            ConfigWarning::NotServed { name, .. } => assert!(set.remove(name), "{name}"),
+            ConfigWarning::Unsupported { name, .. } => assert!(set.remove(name), "{name}"),
             other => panic!("{other}"),
         }
     }
-    assert_eq!(set, BTreeSet::new(), "neither served nor said");
+    assert_eq!(
+        set,
+        BTreeSet::new(),
+        "unsupported settings without a warning"
+    );
 }
 
 // D-34
@@ -161,7 +173,7 @@ fn a_topic_and_the_broker_have_the_same_defaults() {
         let supplied = setting.synonyms.iter().find_map(|synonym| {
             let row = broker[synonym.name];
             assert!(
-                !row.doc.is_empty() && row.served == setting.served,
+                !row.doc.is_empty() && row.supported == setting.supported,
                 "{}",
                 row.name
             );
@@ -182,10 +194,9 @@ fn a_topic_and_the_broker_have_the_same_defaults() {
     }
 }
 
-/// What the broker takes as a default for topics, a topic takes too: no file can make every topic
-/// wrong.
+/// A valid broker file must not give topics an invalid inherited value.
 #[test]
-fn what_the_broker_supplies_is_allowed_for_the_topic() {
+fn valid_broker_defaults_are_valid_topic_values() {
     let broker: BTreeMap<_, _> = settings_of(Scope::Broker)
         .into_iter()
         .map(|s| (s.name, s))

@@ -1,6 +1,6 @@
-//! Settings from the outside: what Kafka has, what a file may hold, what clients may change.
+//! Integration tests of the settings: Kafka compatibility, file loading and runtime changes.
 
-#![allow(clippy::unwrap_used, reason = "helpers of tests")]
+#![allow(clippy::unwrap_used, reason = "test helpers")]
 
 mod alter;
 mod broker;

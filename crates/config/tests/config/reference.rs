@@ -1,10 +1,10 @@
-//! The reference page is what the tables say.
+//! Checks that the settings reference page matches the tables.
 
 use std::path::Path;
 
 use strandline_config::reference_markdown;
 
-/// `STRANDLINE_WRITE_DOCS=1 cargo test -p strandline-config` writes the page anew.
+/// Run `STRANDLINE_WRITE_DOCS=1 cargo test -p strandline-config` to regenerate the page.
 #[test]
 fn the_reference_page_is_up_to_date() {
     let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/reference/configs.md");

@@ -1,4 +1,4 @@
-//! Topic settings: resolution, rules of the cold tier, describing.
+//! Tests of topic settings: resolution, tiering rules and descriptions.
 
 use proptest::prelude::*;
 use strandline_config::{
@@ -12,7 +12,7 @@ fn resolve(file: &str, overrides: &[(&str, &str)]) -> TopicConfig {
     TopicConfig::resolve(&map(overrides), &broker(file), TopicKind::User).unwrap()
 }
 
-fn refused(file: &str, overrides: &[(&str, &str)]) -> Vec<String> {
+fn rejections(file: &str, overrides: &[(&str, &str)]) -> Vec<String> {
     errors(TopicConfig::resolve(
         &map(overrides),
         &broker(file),
@@ -49,7 +49,7 @@ fn a_topic_without_overrides_has_kafkas_defaults_and_is_tiered() {
 
 // D-33, D-34
 #[test]
-fn the_broker_supplies_what_the_topic_does_not_set() {
+fn a_topic_inherits_unset_values_from_the_broker() {
     let all = "log.retention.hours=1\nlog.retention.minutes=2\nlog.retention.ms=3";
     let some = "log.retention.hours=1\nlog.retention.minutes=2";
     assert_eq!(resolve(all, &[]).retention_ms, 3);
@@ -76,8 +76,8 @@ fn the_broker_supplies_what_the_topic_does_not_set() {
 
 // D-4
 #[test]
-fn unknown_names_and_wrong_values_are_refused_together() {
-    let said = refused(
+fn unknown_names_and_invalid_values_are_reported_together() {
+    let messages = rejections(
         "",
         &[
             ("retention.msec", "1"),
@@ -86,7 +86,7 @@ fn unknown_names_and_wrong_values_are_refused_together() {
         ],
     );
     assert_eq!(
-        said,
+        messages,
         [
             "request: segment.bytes = '100000' is not allowed: must be INT, 1048576 or more",
             "request: unknown setting 'log.segment.bytes'; did you mean 'segment.bytes'?",
@@ -106,17 +106,17 @@ fn unknown_names_and_wrong_values_are_refused_together() {
         ("max.message.bytes", "2147483648"),
         ("message.format.version", "2.8"),
     ] {
-        assert_eq!(refused("", &[(name, value)]).len(), 1, "{name}={value}");
+        assert_eq!(rejections("", &[(name, value)]).len(), 1, "{name}={value}");
     }
 }
 
-/// Nothing is swallowed: what is not served takes its default only.
+/// Any other value would be silently ignored.
 #[test]
-fn settings_that_are_not_served_take_their_default_only() {
-    assert_eq!(refused("", &[("remote.copy.lag.ms", "0")]), [""; 0]);
+fn unsupported_settings_only_accept_their_default() {
+    assert_eq!(rejections("", &[("remote.copy.lag.ms", "0")]), [""; 0]);
     assert_eq!(
-        refused("", &[("remote.copy.lag.ms", "5")]),
-        ["remote.copy.lag.ms = '5' is not served yet: only its default '0' is"]
+        rejections("", &[("remote.copy.lag.ms", "5")]),
+        ["remote.copy.lag.ms = '5' is not supported yet: only its default '0' is accepted"]
     );
 }
 
@@ -136,13 +136,13 @@ fn a_compacted_topic_works_and_is_not_tiered() {
     assert_eq!(topic.min_cleanable_dirty_ratio.to_string(), "0.1");
     let lags = (topic.min_compaction_lag_ms, topic.max_compaction_lag_ms);
     assert_eq!((lags, topic.delete_retention_ms), ((5, 6), 7));
-    // Said explicitly, both are a contradiction; so is a topic that would leave the tier silently.
+    // Setting both explicitly is a conflict. So is a change that would disable tiering implicitly.
     let both = [
         ("cleanup.policy", "compact"),
         ("remote.storage.enable", "true"),
     ];
     assert_eq!(
-        refused("", &both),
+        rejections("", &both),
         [
             "remote.storage.enable = 'true', cleanup.policy = 'compact': a compacted topic cannot be \
           tiered"
@@ -163,7 +163,7 @@ fn a_compacted_topic_works_and_is_not_tiered() {
     assert!(internal.cleanup_policy.compact && !internal.remote_storage_enable);
 }
 
-// The default policy would take all topics out of the tier at once.
+// With a cold tier, this default would disable tiering for all topics at once.
 #[test]
 fn the_default_policy_is_compact_only_without_a_cold_tier() {
     let file = "log.cleanup.policy=compact\nremote.log.storage.system.enable=false";
@@ -199,23 +199,26 @@ fn local_retention_stays_within_the_total() {
         local(&[("retention.ms", "-1"), ("retention.bytes", "7")]),
         (-1, 7)
     );
-    assert_eq!(refused("", &[("local.retention.ms", "604800001")]).len(), 1);
-    assert_eq!(refused("", &[("local.retention.ms", "-1")]).len(), 1);
     assert_eq!(
-        refused(
+        rejections("", &[("local.retention.ms", "604800001")]).len(),
+        1
+    );
+    assert_eq!(rejections("", &[("local.retention.ms", "-1")]).len(), 1);
+    assert_eq!(
+        rejections(
             "",
             &[("local.retention.bytes", "8"), ("retention.bytes", "7")]
         )
         .len(),
         1
     );
-    // Not tiered: the total counts, whatever the local values are.
+    // Without tiering, the total retention applies and the local values are ignored.
     let off = &[
         ("remote.storage.enable", "false"),
         ("local.retention.ms", "604800001"),
     ];
     assert_eq!(resolve("", off).local_retention_ms, 604_800_000);
-    // Inherited from the broker: bounded, not refused.
+    // A value inherited from the broker is capped instead of rejected.
     let file = "log.local.retention.ms=100000";
     assert_eq!(
         resolve(file, &[("retention.ms", "1000")]).local_retention_ms,
@@ -226,12 +229,12 @@ fn local_retention_stays_within_the_total() {
 
 // 8.1
 #[test]
-fn a_read_only_tier_keeps_everything_local() {
+fn local_retention_equals_total_retention_when_uploads_are_disabled() {
     let off = ("remote.log.copy.disable", "true");
     assert_eq!(resolve("", &[off]).local_retention_ms, 604_800_000);
-    assert_eq!(refused("", &[off, ("local.retention.ms", "5")]).len(), 1);
+    assert_eq!(rejections("", &[off, ("local.retention.ms", "5")]).len(), 1);
     assert_eq!(
-        refused("", &[off, ("local.retention.ms", "604800000")]),
+        rejections("", &[off, ("local.retention.ms", "604800000")]),
         [""; 0]
     );
     let file = "log.local.retention.ms=5";
@@ -240,11 +243,11 @@ fn a_read_only_tier_keeps_everything_local() {
 
 // 8.1, KIP-950
 #[test]
-fn who_may_enter_and_leave_the_cold_tier() {
+fn enabling_and_disabling_tiering_is_validated() {
     let on = ("remote.storage.enable", "true");
     let off = ("remote.storage.enable", "false");
     assert_eq!(
-        refused("remote.log.storage.system.enable=false", &[on]).len(),
+        rejections("remote.log.storage.system.enable=false", &[on]).len(),
         1
     );
     let offsets = map(&[on]);
@@ -274,7 +277,7 @@ fn who_may_enter_and_leave_the_cold_tier() {
 }
 
 #[test]
-fn a_stored_value_that_is_no_longer_allowed_falls_back_and_is_said() {
+fn an_invalid_stored_value_falls_back_and_is_reported() {
     let stored = map(&[
         ("segment.bytes", "12"),
         ("later.setting", "x"),
@@ -291,7 +294,7 @@ fn a_stored_value_that_is_no_longer_allowed_falls_back_and_is_said() {
 
 // D-33, D-34, X-24
 #[test]
-fn sources_and_synonyms_of_a_topic() {
+fn a_topic_is_described_with_sources_and_synonyms() {
     let layers = |entry: &ConfigEntry| -> Vec<(String, i8)> {
         let shown = |s: &strandline_config::ConfigSynonym| {
             (
@@ -407,9 +410,9 @@ fn some_file() -> impl Strategy<Value = String> {
 }
 
 proptest! {
-    // D-42: a tool may write back all that it read, and nothing changes.
+    // D-42: writing back all described values must not change the topic's settings.
     #[test]
-    fn what_is_described_can_be_written_back(file in some_file(), overrides in some_overrides()) {
+    fn described_topic_settings_can_be_written_back(file in some_file(), overrides in some_overrides()) {
         let broker = broker(&file);
         let Ok(before) = TopicConfig::resolve(&overrides, &broker, TopicKind::User) else {
             return Ok(());
