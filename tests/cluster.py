@@ -2,8 +2,8 @@
 
     cluster.py [--fresh]
 
-Each broker has a folder below target/cluster/ with its settings, its data, its log and its process id. The link target/cluster/controller leads
-to that of the controller.
+Each broker has a directory under target/cluster/ with its settings, its data, its log and its process id. The link target/cluster/controller points
+to the controller's directory.
 """
 
 import argparse
@@ -28,7 +28,7 @@ from seaweed import SeaweedFS  # noqa: E402
 from strandline import binary  # noqa: E402
 
 NODES = (1, 2, 3)
-# A broker that was killed starts again after this time, as a supervisor would do it.
+# A killed broker is restarted after this delay, as under a supervisor.
 RESTART_SECONDS = 10
 S3_PORTS = {"s3.port": 9090, "s3.port.grpc": 9091, "filer.port": 9081, "filer.port.grpc": 9082, "master.port": 9083, "master.port.grpc": 9084,
             "volume.port": 9085, "volume.port.grpc": 9086}
@@ -56,7 +56,7 @@ class Node:
             "controller.quorum.voters": ",".join(f"{node.number}@127.0.0.1:{node.controller}" for node in nodes),
             "strandline.http.listener": f"127.0.0.1:{self.http}",
             "strandline.data.dir": self.dir / "data",
-            # topics that a client creates are spread over the brokers, and their records are in the bucket after seconds
+            # Spread new topics over the brokers, and upload their records within seconds.
             "num.partitions": 6,
             "strandline.tier.max.delay.ms": 5000,
             **self.s3.settings("s3://strandline/cluster"),
@@ -73,7 +73,7 @@ class Node:
 
     def is_ready(self):
         if self.process.poll() is not None:
-            raise Failed(f"node {self.number} ended with exit code {self.process.returncode}. The end of {self.log}:\n{self.log_end()}")
+            raise Failed(f"node {self.number} exited with code {self.process.returncode}. Last lines of {self.log}:\n{self.log_end()}")
         with contextlib.suppress(urllib.error.URLError, OSError):
             return urllib.request.urlopen(f"http://127.0.0.1:{self.http}/readyz", timeout=5).status == 200
         return False
@@ -82,22 +82,22 @@ class Node:
         return "\n".join(self.log.read_text(errors="replace").splitlines()[-5:])
 
     def watch(self):
-        """Tells that the broker ended, and starts it again if it was killed."""
+        """Reports when the broker exits, and restarts it if it was killed."""
         if self.restart_at is not None and time.monotonic() >= self.restart_at:
             self.start()
-            say(f"node {self.number} starts again")
+            say(f"restarting node {self.number}")
         elif self.restart_at is None and self.process is not None and self.process.poll() is not None:
             code, self.process = self.process.returncode, None
             if code < 0:
-                say(f"node {self.number} was ended by {signal.Signals(-code).name}. It starts again in {RESTART_SECONDS} s")
+                say(f"node {self.number} was killed by {signal.Signals(-code).name}. It restarts in {RESTART_SECONDS} s")
                 self.restart_at = time.monotonic() + RESTART_SECONDS
             else:
-                say(f"node {self.number} ended with exit code {code}, and stays down. Stop the cluster and start it again when the cause is "
-                    f"removed. The end of {self.log}:\n{self.log_end()}")
+                say(f"node {self.number} exited with code {code} and stays down. Fix the cause, then restart the "
+                    f"cluster. Last lines of {self.log}:\n{self.log_end()}")
 
 
 class Controller:
-    """Keeps the link `controller` to the folder of the node that leads the quorum."""
+    """Keeps the `controller` symlink pointing to the directory of the quorum leader."""
 
     def __init__(self, root, nodes):
         self.link, self.nodes, self.number = root / "controller", nodes, None
@@ -109,10 +109,10 @@ class Controller:
             with contextlib.suppress(OSError, AssertionError, wire.Closed):
                 number = wire.controller(f"127.0.0.1:{node.kafka}")
                 if number is not None:
-                    self.tell(number)
+                    self.update(number)
                     return
 
-    def tell(self, number):
+    def update(self, number):
         if number != self.number:
             self.number = number
             self.link.unlink(missing_ok=True)
@@ -132,7 +132,7 @@ def check_ports(nodes):
                 probe.bind(("127.0.0.1", port))
             except OSError as error:
                 raise Failed(f"port {port}, for {what}, cannot be used: {error.strerror}. `ss -ltnp 'sport = :{port}'` shows the process that "
-                             "has it. Stop that process, then start the cluster again") from None
+                             "uses it. Stop that process, then start the cluster again") from None
 
 
 def stop(nodes, s3):
@@ -170,9 +170,9 @@ The cluster is ready.
   settings and logs   {shown}/node-*/server.properties, {shown}/node-*/broker.log
 
   kcat -b 127.0.0.1:{nodes[0].kafka} -L                         shows the brokers and the topics
-  kill -9 $(cat {shown}/controller/pid)  kills the controller, which starts again after {RESTART_SECONDS} s
+  kill -9 $(cat {shown}/controller/pid)  kills the controller, which restarts after {RESTART_SECONDS} s
 
-Ctrl-C stops everything. The data stay for the next start; `cargo xtask cluster --fresh` begins without them.
+Ctrl-C stops everything. The data is kept for the next start; `cargo xtask cluster --fresh` deletes it.
 """)
         controller = Controller(root, nodes)
         while True:
@@ -181,9 +181,9 @@ Ctrl-C stops everything. The data stay for the next start; `cargo xtask cluster 
             for node in nodes:
                 node.watch()
             if s3.process.poll() is not None:
-                raise Failed(f"the S3 server ended with exit code {s3.process.returncode}. Its log is {s3.dir}/weed.log")
+                raise Failed(f"the S3 server exited with code {s3.process.returncode}. Its log is {s3.dir}/weed.log")
     finally:
-        # a second Ctrl-C must not leave half of them running
+        # A second Ctrl-C must not interrupt the shutdown.
         signal.signal(signal.SIGINT, signal.SIG_IGN)
         stop(nodes, s3)
 
@@ -205,7 +205,7 @@ def main():
             shutil.rmtree(root, ignore_errors=True)
         run(root)
     except Stop:
-        say(f"stopped. The data are in {os.path.relpath(root)}")
+        say(f"stopped. The data is in {os.path.relpath(root)}")
     except Failed as error:
         sys.exit(f"cluster: {error}")
 

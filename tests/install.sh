@@ -1,6 +1,6 @@
 #!/bin/bash
-# Installs what the test suites need on a machine that has Rust, Java with Maven, Go, Python 3.11, Node and apt; run as root.
-# Everything but Debian's packages lands in .tools/ of the repository (or in $STRANDLINE_TOOLS). Running it again costs a fraction of a second:
+# Installs the test dependencies on a machine that has Rust, Java with Maven, Go, Python 3.11, Node and apt; run as root.
+# Everything but Debian's packages goes into .tools/ of the repository (or in $STRANDLINE_TOOLS). Running it again costs a fraction of a second:
 # each part has a stamp that holds a checksum of the files it is made from.
 #   install.sh           everything
 #   install.sh --python  only the Python environment, which has the S3 server
@@ -11,7 +11,7 @@ tools=${STRANDLINE_TOOLS:-$tests/../.tools}
 mkdir -p "$tools"
 tools=$(cd "$tools" && pwd)
 
-# step NAME FILE... : runs install_NAME unless its stamp says that it ran with exactly these files in this place
+# step NAME FILE...: runs install_NAME unless it already ran with the same files and the same tools directory.
 step() {
   local name=$1 stamp=$tools/.stamp-$1 sum
   shift
@@ -33,7 +33,7 @@ install_kafka() {
   mvn -q -B -Dstyle.color=never -f "$tests/kafka/pom.xml" dependency:copy-dependencies "-DoutputDirectory=$tools/kafka/lib"
 }
 
-# The classes of Kafka's clients and tools as the JVM keeps them in memory: each of the many short programs starts in half the time.
+# Builds a class data sharing archive for Kafka's clients and tools, which halves their startup time.
 install_kafka_classes() {
   local lib=$tools/kafka/lib jar
   {
@@ -62,7 +62,7 @@ install_java() {
 }
 
 install_node() {
-  # no install scripts: nothing here needs a compiler or a download of its own
+  # Skip install scripts: no package needs to compile or download anything.
   (cd "$tests/clients/node" && npm ci --silent --ignore-scripts --no-audit --no-fund)
 }
 

@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
-"""Runs the test suites against the built broker, each on a fresh one and with a time limit, and sums up.
+"""Runs the test suites and prints a summary. Each suite gets a fresh broker and a time limit.
 
     run.py [--only NAME]... [--quick] [--list] [--lanes N] [--broker strandline|cluster|kafka|kafka-tiered] [--replicas N] [--restless]
 
-Three suites run side by side, since most of them wait for most of their time; --lanes 1 runs one after another and prints as it goes.
+Three suites run in parallel, because suites mostly wait. --lanes 1 runs them one at a time with live output.
 STRANDLINE_BIN names the broker (target/release/strandline). --only takes a part of a name and may be repeated.
-With --broker cluster, --replicas N keeps so many copies of everything (otherwise three), and --restless loses a node at the beginning of each suite, and every quarter of a minute.
---quick leaves out what takes more than a minute or so. What cannot be run against the chosen broker is said to be skipped, and why.
+With --broker cluster, --replicas N sets the replication factor (default: 3). --restless restarts a node at the beginning of each suite and about every 15 s.
+--quick omits suites that take more than about a minute. Suites that do not support the chosen broker are reported as skipped.
 The last line is "N passed, N failed".
 """
 
@@ -26,7 +26,7 @@ CLIENTS = ("kcat", "confluent-kafka", "kafka-python", "aiokafka", "java", "franz
 
 
 class Suite:
-    """A script, its limit in seconds, whether --quick runs it, and for each broker that it cannot be run against the reason."""
+    """A test script with its timeout in seconds. `quick` includes it in --quick. `cannot` maps unsupported brokers to the reason."""
 
     def __init__(self, name, *command, limit=240, quick=True, **cannot):
         self.name, self.command, self.limit, self.quick = name, command, limit, quick
@@ -34,7 +34,7 @@ class Suite:
 
 
 NO_COLD_TIER = {"kafka": "it needs a cold tier: --broker kafka-tiered"}
-NOTHING_COLD = {"kafka_tiered": "nothing in it is cold: --broker kafka"}
+NOTHING_COLD = {"kafka_tiered": "it does not use the cold tier: --broker kafka"}
 
 
 def ours(what):
@@ -42,7 +42,7 @@ def ours(what):
 
 
 READS_ALL_LOGS = {"few_replicas": "it reads all partitions from the disk of one broker"}
-OWN_CLUSTER = {**ours("it is about this broker's replication"), "cluster": "it starts a cluster of its own"}
+OWN_CLUSTER = {**ours("it tests Strandline's replication"), "cluster": "it starts a cluster of its own"}
 
 
 SUITES = [
@@ -54,7 +54,7 @@ SUITES = [
     Suite("transactions", "stories/transactions.py"),
     Suite("transactions-tiers", "stories/transactions_tiers.py", limit=450, quick=False, **NO_COLD_TIER),
     Suite("transactions-tools", "stories/transactions_tools.py", quick=False, **READS_ALL_LOGS),
-    Suite("cluster-transactions", "stories/cluster_transactions.py", limit=400, **ours("it starts a cluster of this broker"),
+    Suite("cluster-transactions", "stories/cluster_transactions.py", limit=400, **ours("it starts a Strandline cluster"),
           cluster="it starts a cluster of its own"),
     Suite("streams", "stories/streams.py", limit=600, quick=False, **NOTHING_COLD),
     Suite("kafka-tools", "clients/kafka_tools/suite.py", limit=300, quick=False),
@@ -62,10 +62,10 @@ SUITES = [
     Suite("compaction", "stories/compaction.py", limit=400, quick=False, **NOTHING_COLD, **READS_ALL_LOGS),
     Suite("connect", "stories/connect.py", limit=500, quick=False, **NOTHING_COLD),
     Suite("flights-file", "stories/flights.py", "--store", "file", limit=400, **NO_COLD_TIER),
-    Suite("flights-s3", "stories/flights.py", "--store", "s3", limit=400, quick=False, **ours("Kafka has no tier on S3 of its own")),
-    Suite("cluster-faults", "stories/cluster_faults.py", limit=300, **ours("it is about this broker's quorum"),
+    Suite("flights-s3", "stories/flights.py", "--store", "s3", limit=400, quick=False, **ours("Kafka has no built-in S3 tier")),
+    Suite("cluster-faults", "stories/cluster_faults.py", limit=300, **ours("it tests Strandline's quorum"),
           cluster="it starts a cluster of its own"),
-    Suite("cluster-roles", "stories/cluster_roles.py", **ours("it starts a cluster of this broker"), cluster="it starts a cluster of its own"),
+    Suite("cluster-roles", "stories/cluster_roles.py", **ours("it starts a Strandline cluster"), cluster="it starts a cluster of its own"),
     Suite("failover", "stories/failover.py", limit=400, **OWN_CLUSTER),
     Suite("replicas", "stories/replicas.py", **OWN_CLUSTER),
     Suite("replica-repairs", "stories/replica_repairs.py", **OWN_CLUSTER),
@@ -77,15 +77,15 @@ SUITES = [
     Suite("everyday", "stories/everyday.py"),
     Suite("bad-input-frames", "stories/bad_input_frames.py"),
     Suite("bad-input-batches", "stories/bad_input_batches.py"),
-    Suite("bad-input-disk", "stories/bad_input_disk.py", limit=500, **ours("Kafka ends when a disk is full")),
-    Suite("bad-input-start", "stories/bad_input_start.py", **ours("it gives settings and buckets that only this broker has")),
-    Suite("tier-edges", "stories/tier_edges.py", quick=False, **ours("it watches and breaks this broker's bucket")),
-    Suite("corruption", "stories/corruption.py", quick=False, **ours("it damages this broker's own files")),
+    Suite("bad-input-disk", "stories/bad_input_disk.py", limit=500, **ours("Kafka exits when a disk is full")),
+    Suite("bad-input-start", "stories/bad_input_start.py", **ours("it uses Strandline-specific settings and buckets")),
+    Suite("tier-edges", "stories/tier_edges.py", quick=False, **ours("it watches and breaks Strandline's bucket")),
+    Suite("corruption", "stories/corruption.py", quick=False, **ours("it damages Strandline's own files")),
 ]
 
 
 def run(suite, broker, lane, say):
-    """Runs one suite in a session of its own, which ends with it; returns (passed, failed)."""
+    """Runs one suite in its own process session and returns (passed, failed)."""
     started = time.monotonic()
     process = subprocess.Popen([str(PYTHON), str(TESTS / suite.command[0]), *suite.command[1:]], stdin=subprocess.DEVNULL,
                                stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace", start_new_session=True,
@@ -95,7 +95,7 @@ def run(suite, broker, lane, say):
 
     def stop():
         late.append(True)
-        # first the stacks of its threads (see checks.py), then the end
+        # Dump the suite's thread stacks (see checks.py), then kill it.
         process.send_signal(signal.SIGUSR1)
         time.sleep(1)
         os.killpg(process.pid, signal.SIGKILL)
@@ -112,7 +112,7 @@ def run(suite, broker, lane, say):
     timer.cancel()
     took = time.monotonic() - started
     if late:
-        say(f"FAIL {suite.name}: ended after {suite.limit} s")
+        say(f"FAIL {suite.name}: timed out after {suite.limit} s")
         failed += 1
     elif code != 0 and failed == 0 or passed + failed == 0:
         say(f"FAIL {suite.name}: exit code {code} with {passed} checks")
@@ -122,7 +122,7 @@ def run(suite, broker, lane, say):
 
 
 def run_all(suites, broker, lanes):
-    """Runs the suites in so many lanes, the longest first; returns [(name, passed, failed)] in their own order."""
+    """Runs up to `lanes` suites in parallel, longest first. Returns [(name, passed, failed)] in the original order."""
     waiting = sorted(suites, key=lambda each: -each.limit) if lanes > 1 else list(suites)
     results, printing = {}, threading.Lock()
 
@@ -137,7 +137,7 @@ def run_all(suites, broker, lanes):
             if lanes == 1:
                 results[suite.name] = run(suite, broker, lane, lambda line: print(line, flush=True))
                 continue
-            # what suites say side by side is printed suite by suite
+            # Buffer the output, so that parallel suites do not interleave.
             lines = []
             results[suite.name] = run(suite, broker, lane, lines.append)
             with printing:

@@ -1,4 +1,4 @@
-"""The clients by name: how each adapter is started, and what it cannot say."""
+"""The client adapters by name, with their commands and limitations."""
 
 import json
 import os
@@ -34,7 +34,7 @@ class Client:
 
     def __init__(self, name, bootstrap, timeout=120):
         self.name, self.bootstrap, self.timeout = name, bootstrap, timeout
-        # kcat: topics only by auto-creation, one set of headers for a run, the clock's timestamps
+        # kcat can only auto-create topics, uses the same headers for all records, and cannot set timestamps.
         self.plain = name == "kcat"
 
     def run(self, verb, *arguments):
@@ -42,7 +42,7 @@ class Client:
         try:
             done = subprocess.run(command, capture_output=True, timeout=self.timeout, stdin=subprocess.DEVNULL)
         except subprocess.TimeoutExpired as error:
-            raise Failed(f"{self.name} {verb} {arguments}: no end within {self.timeout} s\n{(error.stderr or b'').decode()[-3000:]}") from None
+            raise Failed(f"{self.name} {verb} {arguments}: timed out after {self.timeout} s\n{(error.stderr or b'').decode()[-3000:]}") from None
         if done.returncode:
             raise Failed(f"{self.name} {verb} {arguments}: exit {done.returncode}\n{done.stderr.decode()[-3000:]}")
         return done.stdout.decode()

@@ -1,4 +1,4 @@
-"""Every client reads what every other client wrote, with every codec: framings and headers differ between families."""
+"""Every client reads the records of every other client, with every codec. Client libraries differ in framing and headers."""
 
 import sys
 import tempfile
@@ -12,7 +12,7 @@ import load  # noqa: E402
 from checks import Suite  # noqa: E402
 from clients import COMMANDS, Client  # noqa: E402
 
-PER_CLIENT = 200  # records of one client with one codec, in a partition of its own
+PER_CLIENT = 200  # records per client and codec; each client has its own partition
 
 
 def main():
@@ -34,10 +34,10 @@ def main():
                 sent += rows
         plain = names.index("kcat")
         for name in names:
-            with suite.check(f"{name} reads what all wrote"):
+            with suite.check(f"{name} reads the records of all clients"):
                 path = ledger.scratch(folder, "consumed.json")
                 Client(name, broker.bootstrap).consume("cross", f"cross-{name}", path, len(sent))
-                # kcat cannot set timestamps: those of its records are the clock's
+                # kcat cannot set timestamps, so ignore the timestamps of its records.
                 got = [{**row, "timestamp": None} if row["partition"] == plain else row for row in ledger.read(path)]
                 ledger.compare(got, sent, name)
         brokers.check_log(suite, broker)

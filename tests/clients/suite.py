@@ -1,9 +1,9 @@
-"""One client's whole story: create, every codec, groups, offsets by time, and replay of hot and cold data at several fetch sizes.
+"""Tests one client: topic creation, every codec, groups, offsets by time, and replay of hot and cold data at several fetch sizes.
 
     suite.py CLIENT [--bootstrap HOST:PORT [--http HOST:PORT]]
 
 Without --bootstrap a fresh broker is started (STRANDLINE_TEST_BROKER chooses which). A running broker without --http, or an Apache
-Kafka without tiered storage, has no cold data: the cold checks are then left out.
+Kafka without tiered storage, has no cold data: the cold checks are then skipped.
 """
 
 import argparse
@@ -31,14 +31,14 @@ HOT = {"segment.bytes": "1048576", "retention.ms": "-1"}
 class Story:
     def __init__(self, suite, broker, client, folder):
         self.suite, self.broker, self.client, self.folder = suite, broker, client, folder
-        # kcat says neither timestamps nor headers per record, and creates topics only by producing
+        # kcat cannot set timestamps or headers per record, and creates topics only by producing.
         self.fields = ("key", "value") if client.plain else ("timestamp", "key", "value", "headers")
 
     def file(self, name):
         return ledger.scratch(self.folder, name)
 
     def create(self, topic, partitions, configs):
-        """For clients that cannot set configs the harness does it."""
+        """Creates a topic with the client, or directly if the client cannot set configs."""
         if self.client.plain:
             code, message = wire.create_topic(self.broker.bootstrap, topic, partitions, configs)
             equal(code, 0, f"create {topic} ({message})")
@@ -69,7 +69,7 @@ class Story:
         if cold:
             with check("replay cold: produce", needed=True):
                 sent = self.fill("cold", COLD)
-            with check("replay cold: tiered and locally gone", needed=True):
+            with check("replay cold: tiered and deleted locally", needed=True):
                 ((local, end),) = self.broker.wait_cold("cold")
                 require(local > REPLAY // 2, f"only {local} of {end} records are cold")
             self.replays("cold", sent)
@@ -85,11 +85,11 @@ class Story:
         ledger.compare(self.consume(topic, f"group-{codec}", PER_CODEC), sent, codec, fields)
         stored = logfile.codecs(self.broker, topic)
         if stored is not None:
-            # a batch that a codec does not make smaller is sent plain by some clients
+            # Some clients send a batch uncompressed if compression does not make it smaller.
             require(codec in stored and stored <= {codec, "none"}, f"produced with {codec}, but the log holds {stored}")
 
     def resume(self):
-        """A second consumer goes on exactly where the first one committed."""
+        """A second consumer resumes exactly where the first one committed."""
         sent = ledger.rows(0, 1000, partitions=3)
         self.create("resume", 3, {"retention.ms": "-1"})
         self.client.produce("resume", "lz4", ledger.write(self.file("rows.json"), sent))
@@ -99,7 +99,7 @@ class Story:
         ledger.compare(first + second, sent, "both consumers", self.fields)
 
     def resume_small(self):
-        """One record after the other, each by a new instance: no gap and no repetition."""
+        """Successive consumers each read a few records, without gaps or duplicates."""
         sent = ledger.rows(0, 6, partitions=2)
         self.create("steps", 2, {"retention.ms": "-1"})
         self.client.produce("steps", "none", ledger.write(self.file("rows.json"), sent))
@@ -107,7 +107,7 @@ class Story:
         ledger.compare(got, sent, "three consumers", self.fields)
 
     def fill(self, topic, configs):
-        """REPLAY records in five stretches, one per codec, so that segments hold different batches."""
+        """Produces REPLAY records in five parts, one per codec, so that segments hold different kinds of batches."""
         self.create(topic, 1, configs)
         sent = ledger.rows(0, REPLAY)
         step = REPLAY // len(ledger.CODECS)
@@ -116,7 +116,8 @@ class Story:
         return sent
 
     def consume_once(self, topic, group, sizes):
-        """A group that loses its coordinator before it has committed may begin again (run.py --restless). Another one is tried then."""
+        """Consumes the topic. With run.py --restless, a group can lose its coordinator before it commits and read duplicates. In that case,
+        retries with a new group."""
         for attempt in range(5 if os.environ.get("STRANDLINE_TEST_RESTLESS") else 1):
             got = self.consume(topic, f"{group}-{attempt}", REPLAY, sizes)
             if len({row["offset"] for row in got}) == len(got):
@@ -133,7 +134,7 @@ class Story:
 
     def offsets(self, topic):
         if self.client.plain:
-            # the broker's clock made the timestamps: ask for those that were read
+            # The test did not choose the timestamps, so read them from the records.
             got = self.consume(topic, f"times-{topic}", REPLAY)
             probes = [0, 1, 3999, REPLAY - 1]
             asked = [got[n]["timestamp"] for n in probes]
@@ -146,7 +147,7 @@ class Story:
         probes = [0, 1, 2, 2399, 2400, 3999, 5000, REPLAY - 1]
         asked = [ledger.timestamp(n) for n in probes] + [ledger.timestamp(n) - 1 for n in probes]
         answer = self.client.offsets(topic, 0, -2, -1, *asked, 0, ledger.timestamp(REPLAY))
-        # kafkajs cannot tell "none" from the end, and says null for both
+        # kafkajs cannot distinguish "not found" from the end offset, so its adapter returns null for both.
         equal(answer, [0, REPLAY, *probes, *probes, 0, None], "offsets by time")
 
 

@@ -1,15 +1,15 @@
 #!/bin/bash
-# Apache Kafka from the jars that tests/install.sh brings.
+# Runs Apache Kafka from the jars that tests/install.sh downloads.
 #   kafka.sh CLASS ARGS...              run a Kafka tool by its simple name (TopicCommand, DumpLogSegments, ...)
 #   kafka.sh server PORT DIR [tiered]   format and run a one-node Kafka in the foreground on PORT and PORT2 (env CONTROLLER_PORT)
 # STRANDLINE_KAFKA_LIB names another folder of jars. Heap of a tool: KAFKA_TOOL_HEAP (256m), of the server: KAFKA_HEAP (512m).
-# KAFKA_JVM: options of the server's JVM in place of ours, which suit tests (a quick start, little memory) and not measurements.
+# KAFKA_JVM: overrides the server's JVM options. The defaults suit tests (a quick start, little memory) and not measurements.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 tools=${STRANDLINE_TOOLS:-$here/../../.tools}
 lib=${STRANDLINE_KAFKA_LIB:-$tools/kafka/lib}
 if [ "${1:-}" = server ] && [ "${4:-}" = tiered ]; then lib=$tools/kafka/lib-tiered; fi
-# The archive of classes, where there is one, only makes the start quicker.
+# The class archive is optional and only speeds up startup.
 small=(-XX:+UseSerialGC -XX:TieredStopAtLevel=1 -Xlog:disable "-XX:SharedArchiveFile=$lib.jsa")
 server=("${small[@]}")
 if [ -n "${KAFKA_JVM:-}" ]; then read -ra server <<<"$KAFKA_JVM"; fi

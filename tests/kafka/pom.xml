@@ -16,7 +16,7 @@
   </properties>
   <dependencyManagement>
     <dependencies>
-      <!-- Kafka asks for slf4j 1.7; 2.0 is binary compatible for it and has the log4j binding -->
+      <!-- Kafka depends on slf4j 1.7. Version 2.0 is binary compatible and has the log4j binding -->
       <dependency><groupId>org.slf4j</groupId><artifactId>slf4j-api</artifactId><version>${slf4j.version}</version></dependency>
       <dependency><groupId>org.apache.logging.log4j</groupId><artifactId>log4j-api</artifactId><version>${log4j.version}</version></dependency>
       <dependency><groupId>org.apache.logging.log4j</groupId><artifactId>log4j-core</artifactId><version>${log4j.version}</version></dependency>
@@ -41,7 +41,7 @@
   </build>
   <profiles>
     <profile>
-      <!-- A Connect worker with the file source and sink, of which 4.4.0 is not served. -->
+      <!-- A Connect worker with the file source and sink, which are not available for 4.4.0. -->
       <id>connect</id>
       <properties><kafka.version>4.3.1</kafka.version></properties>
       <dependencies>
@@ -51,7 +51,7 @@
     </profile>
     <profile>
       <!-- A Kafka with tiered storage, to check the cold parts of the suites against: LocalTieredStorage is in Kafka's
-           test jars, which are served for 4.3.1 and not for 4.4.0. -->
+           test jars, which are available for 4.3.1 but not for 4.4.0. -->
       <id>tiered</id>
       <properties><kafka.version>4.3.1</kafka.version></properties>
       <dependencies>

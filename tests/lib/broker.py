@@ -1,4 +1,4 @@
-"""What every broker under test has in common: a process, a data directory, a bootstrap address, a log that is read at the end."""
+"""The base class for brokers under test: a process with a data directory, a bootstrap address and a log file."""
 
 import contextlib
 import ctypes
@@ -21,8 +21,10 @@ TOOLS = Path(os.environ.get("STRANDLINE_TOOLS", ROOT / ".tools"))
 
 
 def free_ports(count):
-    """Ports that nobody listens on now. They lie below those that the kernel gives to outgoing connections, and suites that run side
-    by side (STRANDLINE_TEST_LANE) have their own, so that a broker finds its port free when it starts again."""
+    """Returns unused ports below the kernel's ephemeral range.
+
+    Parallel suites use separate ranges (STRANDLINE_TEST_LANE), so a broker's port is still free when it restarts.
+    """
     lane = 12_000 + 4_000 * (int(os.environ.get("STRANDLINE_TEST_LANE", "0")) % 5)
     found = []
     for port in random.sample(range(lane, lane + 4_000), 4_000):
@@ -31,16 +33,16 @@ def free_ports(count):
         with socket.socket() as probe, contextlib.suppress(OSError):
             probe.bind(("127.0.0.1", port))
             found.append(port)
-    raise Failed(f"no {count} free ports from {lane} on")
+    raise Failed(f"cannot find {count} free ports starting at {lane}")
 
 
 def die_with_parent():
-    """In a child before exec: be killed when the test that started it ends, however it ends (prctl PR_SET_PDEATHSIG)."""
+    """Makes the kernel kill this process when its parent exits (PR_SET_PDEATHSIG). Call it in the child before exec."""
     ctypes.CDLL(None).prctl(1, signal.SIGKILL)
 
 
 def inherited():
-    """The environment for a broker: settings come as STRANDLINE_..., so the harness's own names of that form stay out."""
+    """Returns the environment without the harness's STRANDLINE_ variables, which the broker would read as settings."""
     return {name: value for name, value in os.environ.items() if not name.startswith("STRANDLINE_")}
 
 
@@ -60,7 +62,7 @@ class Broker:
         self.was_killed = False
         self.port, self.second_port = free_ports(2)
 
-    # the parts that differ
+    # Implemented by subclasses
     def command(self):
         raise NotImplementedError
 
@@ -68,7 +70,7 @@ class Broker:
         raise NotImplementedError
 
     def log_dir(self):
-        """The folder that holds one folder per partition."""
+        """Returns the directory that contains the partition directories."""
         raise NotImplementedError
 
     def change_leaders(self):
@@ -85,7 +87,7 @@ class Broker:
     assignment, followers = None, ()
     http = None
     start_timeout = 20
-    # A suite holds this while no node of a restless cluster may be lost.
+    # A suite holds this lock to keep run.py --restless from stopping nodes.
     changing = contextlib.nullcontext()
 
     @property
@@ -100,12 +102,12 @@ class Broker:
                 preexec_fn=die_with_parent, env={**inherited(), **self.environment(), **self.env}, cwd=self.dir)
 
     def start(self):
-        """Starts the process and returns when it is ready; a process that ends early raises with its last log lines."""
+        """Starts the process and waits until it is ready. Raises with the last log lines if it exits early."""
         self.spawn()
 
         def ready():
             if self.process.poll() is not None:
-                raise SystemExit(f"{self.kind} ended with {self.process.returncode} at start:\n{self.log_tail()}")
+                raise SystemExit(f"{self.kind} exited with code {self.process.returncode} during startup:\n{self.log_tail()}")
             return self.ready()
 
         try:
@@ -123,7 +125,7 @@ class Broker:
         return self.process is not None and self.process.poll() is None
 
     def kill(self):
-        """kill -9 of the process and whatever it started."""
+        """Sends SIGKILL to the process group."""
         if self.process is None:
             return
         if self.running:
@@ -132,7 +134,7 @@ class Broker:
         self.process.wait(timeout=30)
 
     def terminate(self, timeout=30):
-        """SIGTERM; returns the exit code."""
+        """Sends SIGTERM and returns the exit code."""
         self.process.send_signal(signal.SIGTERM)
         try:
             return self.process.wait(timeout=timeout)
@@ -146,7 +148,7 @@ class Broker:
         return self.start()
 
     def close(self):
-        """Ends the process and removes what it left on disk."""
+        """Stops the broker and deletes its files."""
         self.kill()
         if self.owns_dir and not os.environ.get("STRANDLINE_KEEP"):
             shutil.rmtree(self.dir, ignore_errors=True)
@@ -161,7 +163,7 @@ class Broker:
         self.close()
 
     def memory(self):
-        """(resident bytes now, highest resident bytes) of the process."""
+        """Returns (resident bytes now, highest resident bytes) of the process."""
         status = Path(f"/proc/{self.process.pid}/status").read_text()
         return tuple(int(re.search(rf"{key}:\s+(\d+)", status)[1]) * 1024 for key in ("VmRSS", "VmHWM"))
 
@@ -171,12 +173,12 @@ class Broker:
     # cold data
 
     def log_files(self, topic):
-        """The live .log files of a topic, by partition folder."""
+        """Returns a topic's live .log files by partition directory."""
         return {folder.name: sorted(folder.glob("*.log")) for folder in sorted(self.log_dir().glob(f"{topic}-*"))
                 if re.fullmatch(re.escape(topic) + r"-\d+", folder.name)}
 
     def wait_cold(self, topic, partitions=1, timeout=90):
-        """Waits until all but the active segment of each partition are tiered and locally gone; returns [(local start, end)]."""
+        """Waits until all segments except the active ones are tiered and deleted locally. Returns [(local start, end)]."""
 
         def cold():
             found = []
@@ -192,14 +194,14 @@ class Broker:
                 0 < local == tiered + 1 <= end and segments == 1 for local, tiered, end, segments in found) else None
 
         try:
-            return wait_until(cold, f"{topic} to be tiered and locally gone", timeout, interval=0.2)
+            return wait_until(cold, f"{topic} to be tiered and deleted locally", timeout, interval=0.2)
         except Failed as error:
             state = getattr(self, "cold_state", None)
             raise Failed(f"{error}; (local start, latest tiered, end, local segments) = {state}") from None
 
 
 def end_quietly(process, timeout=10):
-    """Ends a helper process that may already be gone."""
+    """Stops a helper process if it is still running."""
     if process is not None and process.poll() is None:
         process.terminate()
         deadline = time.monotonic() + timeout

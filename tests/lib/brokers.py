@@ -1,5 +1,5 @@
-"""Chooses the broker under test by name: strandline (the product), cluster (three of it), kafka or kafka-tiered (what the suites are
-checked against)."""
+"""Selects the broker under test: strandline, cluster (three Strandline nodes), kafka or kafka-tiered. Runs against Kafka validate the
+suites themselves."""
 
 import os
 
@@ -25,16 +25,16 @@ def inspected(settings=None, env=None, data_dir=None):
     return (LeadingNode if chosen() == "cluster" else make)(settings, env, data_dir)
 
 
-# For suites that damage things on purpose: WARN and ERROR are right there, a panic is not.
+# For suites that inject faults: allows WARN and ERROR lines, but not panics.
 ONLY_PANICS = (r"^(?!.*panicked).*\b(WARN|ERROR)\b",)
 
 
 def check_log(suite, broker, allow=()):
-    """The last check of a suite: nothing unexpected in the broker's log."""
+    """Checks that the broker logged nothing unexpected. Call it at the end of a suite."""
     with suite.check("the broker's log holds no unexpected WARN, ERROR or panic"):
         lines = broker.complaints(allow)
         require(not lines, "\n".join(lines[:30]))
     if broker.kind == "strandline" and broker.running:
-        with suite.check("the metrics page is one that a scraper takes"):
+        with suite.check("the metrics page is valid for Prometheus"):
             problems = broker.metrics_problems()
             require(not problems, "\n".join(problems[:30]))

@@ -1,4 +1,4 @@
-"""Named checks of a suite: each prints one line, and the suite's exit code says whether all held."""
+"""Named checks for test suites. Each check prints one line, and the exit code reports whether all passed."""
 
 import contextlib
 import faulthandler
@@ -9,21 +9,21 @@ import traceback
 
 
 class Failed(AssertionError):
-    """A check that did not hold; the message is what a person reads first."""
+    """A failed check. The report shows its message instead of a traceback."""
 
 
 class Abandoned(BaseException):
-    """The rest of a story makes no sense, since a needed check failed."""
+    """Skips the rest of a story after a `needed` check has failed."""
 
 
 class Suite:
-    """Runs named checks; one that fails does not stop the next unless `needed` is set."""
+    """Runs named checks. A failed check does not stop later checks unless `needed` is set."""
 
     def __init__(self, name):
         self.name = name
         self.passed = 0
         self.failed = []
-        # A hang inside a client must show where it hangs when the runner ends the suite.
+        # The runner sends SIGUSR1 on timeout. The stack dump shows where the suite hangs.
         faulthandler.register(__import__("signal").SIGUSR1, all_threads=True)
 
     @contextlib.contextmanager
@@ -33,7 +33,7 @@ class Suite:
             yield
         except (KeyboardInterrupt, Abandoned):
             raise
-        except BaseException as error:  # a client's own error types are many, and each is a failed check
+        except BaseException as error:  # clients raise many exception types, and each one fails the check
             self.failed.append(name)
             reason = str(error) if isinstance(error, AssertionError) and error.args else traceback.format_exc()
             self._line("FAIL", name, started)
@@ -47,13 +47,13 @@ class Suite:
 
     @contextlib.contextmanager
     def story(self):
-        """Around checks that build on each other: ends where a needed one failed; an error outside any check is a failure."""
+        """Groups checks that depend on each other. Stops when a `needed` check fails. An error outside a check also counts as a failure."""
         try:
             yield
         except Abandoned as error:
-            print(f"left {self.name}: the checks after: {error}", flush=True)
+            print(f"skip {self.name}: the checks after: {error}", flush=True)
         except Exception:
-            with self.check("runs to its end"):
+            with self.check("runs to completion"):
                 raise
 
     def _line(self, word, name, started):
@@ -82,7 +82,7 @@ def _short(value):
 
 
 def wait_until(condition, what, timeout=30.0, interval=0.05):
-    """Polls `condition` until it is true; its last exception or false value is shown when time is up."""
+    """Polls `condition` and returns its first true value. On timeout, reports its last exception or false value."""
     deadline = time.monotonic() + timeout
     last = None
     while True:
@@ -90,7 +90,7 @@ def wait_until(condition, what, timeout=30.0, interval=0.05):
             last = condition()
             if last:
                 return last
-        except Exception as error:  # the thing waited for may not be up yet
+        except Exception as error:  # the service may not be up yet
             last = error
         if time.monotonic() > deadline:
             raise Failed(f"waited {timeout:.0f} s for {what}; last: {_short(last)}")

@@ -10,27 +10,27 @@ from checks import Failed, wait_until
 from strandline import Strandline
 
 
-# A node that stops or is killed is missed by the others.
+# Warnings that the other nodes log when a node stops or is killed.
 EXPECTED_IN_A_CLUSTER = (
     r"fenced a broker",
     r"the controller's process is gone",
     r"not part of the metadata quorum yet",
-    r"the metadata quorum has no controller",
+    r"no controller of the metadata quorum responded",
     r"no other voter took over",
     r"cannot fetch from a leader",
     r"partitions have no leader, because only absent brokers",
 )
 
-# What a suite also allows that freezes nodes, cuts them off, or takes their data.
+# Additional warnings allowed in suites that freeze nodes, isolate them or delete their data.
 EXPECTED_AFTER_FAULTS = (
-    r"did not take a heartbeat",
-    r"joins the quorum anew",
-    r"the voters of the metadata quorum did not change",
+    r"a heartbeat to the controller failed",
+    r"rejoins the quorum with an empty log",
+    r"cannot change the voters of the metadata quorum",
     r"the log directories hold partitions that the metadata does not know",
     r"the log directory may lack records",
-    # transactions meet brokers that are away
-    r"markers cannot be written, and are tried again",
-    r"a marker comes too late and is left out",
+    # Transactions that involve unavailable brokers.
+    r"transaction markers cannot be written",
+    r"skipping a transaction marker",
     r"could not store a transaction .*error=not enough replicas in sync",
 )
 
@@ -41,7 +41,7 @@ RACK_AWARE = {"replica.selector.class": "org.apache.kafka.common.replica.RackAwa
 
 
 class Node(Strandline):
-    """A broker of a cluster, which may have a host of its own."""
+    """A cluster node, optionally in its own network namespace."""
 
     address = "127.0.0.1"
     inside = ()
@@ -59,8 +59,11 @@ class Node(Strandline):
 
 
 class Cluster:
-    """Nodes 1 to `size` on loopback. They start together, since a new cluster forms when all of them have answered. `roles` has the
-    process.roles of each node; without it, all are brokers and controllers."""
+    """A local cluster of nodes 1 to `size`.
+
+    The nodes start together, because a new cluster forms only after all of them respond. `roles` maps each node to its process.roles. By
+    default, every node is a broker and a controller.
+    """
 
     kind = "cluster"
 
@@ -95,7 +98,7 @@ class Cluster:
         for broker in starting:
             def ready(broker=broker):
                 if not broker.running:
-                    raise SystemExit(f"node {broker.settings['node.id']} ended at its start:\n{broker.log_tail()}")
+                    raise SystemExit(f"node {broker.settings['node.id']} exited during startup:\n{broker.log_tail()}")
                 return broker.ready()
 
             try:
@@ -105,11 +108,11 @@ class Cluster:
         return self
 
     def kill(self, node):
-        """kill -9 of one node."""
+        """Sends SIGKILL to one node."""
         self.brokers[node].kill()
 
     def complaints(self, allow=()):
-        """Unexpected log lines of all nodes."""
+        """Returns the unexpected log lines of all nodes."""
         return [f"node {node}: {line}" for node, broker in self.brokers.items() for line in broker.complaints((*EXPECTED_IN_A_CLUSTER, *allow))]
 
     def __enter__(self):

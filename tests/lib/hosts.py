@@ -1,4 +1,4 @@
-"""Several hosts on one machine: network namespaces whose cables can be pulled. Needs root and iproute2."""
+"""Simulates hosts with network namespaces that can be disconnected. Needs root and iproute2."""
 
 import os
 import subprocess
@@ -13,10 +13,10 @@ def ip(*arguments, may_fail=False):
 
 
 class Hosts:
-    """Hosts 1 to `count` and this one (the last address) on one switch."""
+    """Hosts 1 to `count` on one bridge. The test process has the last address."""
 
     def __init__(self, count):
-        # other suites have hosts of their own
+        # The process id keeps parallel suites apart.
         self.name = f"sl{os.getpid() % 100000}"
         self.network = f"10.{64 + os.getpid() // 256 % 128}.{os.getpid() % 256}"
         self.numbers = range(1, count + 1)
@@ -50,14 +50,14 @@ class Hosts:
         return f"{self.network}.{number}"
 
     def inside(self, number):
-        """What a command begins with to run on this host."""
+        """Returns the command prefix that runs a program on this host."""
         return ["ip", "netns", "exec", self.host(number)]
 
     def run(self, number, *command):
         ip("netns", "exec", self.host(number), *command)
 
     def cut(self, number):
-        """Pulls the cable: nothing arrives, and nobody is told."""
+        """Disconnects the host. Packets are dropped silently."""
         ip("link", "set", self.cable(number), "down")
         self.cut_off.add(number)
 

@@ -1,4 +1,4 @@
-"""Apache Kafka under the same suites: it is what the suites are checked against."""
+"""Runs Apache Kafka as the broker under test, to validate the suites."""
 
 import wire
 from broker import ROOT, Broker
@@ -19,13 +19,14 @@ class Kafka(Broker):
         return {"CONTROLLER_PORT": str(self.second_port), "KAFKA_EXTRA": "\n".join(f"{k}={v}" for k, v in names.items())}
 
     def ready(self):
-        """It answers before it leads its partitions, and its clients would wait; what asks by hand does not."""
+        """Returns whether all partitions have a leader. Kafka accepts requests earlier, and the tests' raw requests do not retry as clients
+        do."""
         if 3 not in wire.api_versions(self.bootstrap):
             return False
         topics = AdminClient({"bootstrap.servers": self.bootstrap, "log_level": 0}).list_topics(timeout=5).topics
         for name, topic in topics.items():
             for partition in topic.partitions:
-                wire.list_offset(self.bootstrap, name, partition, wire.LATEST)  # raises while nobody leads it
+                wire.list_offset(self.bootstrap, name, partition, wire.LATEST)  # raises until it has a leader
         return True
 
     def log_dir(self):

@@ -1,4 +1,4 @@
-"""Kafka's own command-line tools, run as they are."""
+"""Runs Kafka's unmodified command-line tools."""
 
 import re
 import subprocess
@@ -10,7 +10,7 @@ SCRIPT = str(ROOT / "tests/kafka/kafka.sh")
 
 
 def tool(name, *arguments, input=None, timeout=90, may_fail=False):
-    """Runs a tool by its class name; returns its output (both streams), or raises with it."""
+    """Runs a tool by class name and returns its stdout and stderr. Raises with that output on failure."""
     done = subprocess.run([SCRIPT, name, *map(str, arguments)], input=input, capture_output=True, text=True, timeout=timeout,
                           stdin=None if input is not None else subprocess.DEVNULL)
     output = done.stdout + done.stderr
@@ -19,8 +19,8 @@ def tool(name, *arguments, input=None, timeout=90, may_fail=False):
     return output
 
 
-# What DumpLogSegments prints when something is wrong; it exits with 0 all the same. Of a segment that begins behind offset 0 it says
-# "-1 is followed by" its base offset: an artifact of the tool, which it prints for Kafka's own files too.
+# DumpLogSegments exits with 0 even if it finds problems, so match its output. For a segment with a base offset above 0 it always prints "-1
+# is followed by" that offset. It does so for Kafka's own files too.
 WRONG = re.compile(r"isvalid: false|Mismatches|is followed by|mismatch|out of order|invalid bytes|[Cc]orrupt|Exception|not equal|"
                    r"larger than|smaller than|Unexpected|Could not|Error", re.MULTILINE)
 
@@ -28,28 +28,30 @@ WRONG = re.compile(r"isvalid: false|Mismatches|is followed by|mismatch|out of or
 GAP = re.compile(r"-?\d+ is followed by \d+")
 
 
-# What it says (seen with Kafka 4.4) of the time index of segments that Kafka itself has cleaned: an entry has another timestamp than the
-# greatest of the records that are left. Of ours it must not say so.
+# The tool (as of Kafka 4.4) prints this for segments that Kafka itself has compacted, when a time index entry differs from the largest
+# remaining timestamp. It must not appear for Strandline's segments.
 CLEANED_BY_KAFKA = re.compile(r"Found timestamp mismatch in :.*\.timeindex")
 
 
 def dump(files, *options, gaps=False, kafkas=False):
-    """DumpLogSegments over files; raises when it prints anything wrong, else returns its lines. `gaps`: offsets may be missing,
-    which the tool says and which is right after compaction. `kafkas`: they are of Kafka, in whose cleaned segments it finds fault itself."""
+    """Runs DumpLogSegments and returns its output lines. Raises if it reports a problem.
+
+    `gaps` allows missing offsets, as after compaction. `kafkas` also allows CLEANED_BY_KAFKA, for files that Kafka wrote.
+    """
     if not files:
         return []
     lines = tool("DumpLogSegments", *options, "--files", ",".join(str(each) for each in files), timeout=180).splitlines()
-    # record lines carry the tests' payload, and what is wrong with a record is said in the batch line or in a line of its own
+    # Skip record lines, which contain test data. The tool reports problems on batch lines or separate lines.
     artifacts = {f"-1 is followed by {int(path.stem)}" for path in files if path.suffix == ".log"}
     wrong = [line for line in lines if not line.startswith("| offset") and WRONG.search(line) and line.strip() not in artifacts
              and not (gaps and GAP.fullmatch(line.strip())) and not (gaps and kafkas and CLEANED_BY_KAFKA.match(line.strip()))]
     if wrong:
-        raise Failed(f"DumpLogSegments {' '.join(options)} says of {len(files)} files:\n" + "\n".join(wrong[:15]))
+        raise Failed(f"DumpLogSegments {' '.join(options)} found problems in {len(files)} files:\n" + "\n".join(wrong[:15]))
     return lines
 
 
 def dump_log_dir(log_dir, live=False, gaps=False, kafkas=False):
-    """Dumps every file of every partition with every check that fits its kind; returns {partition folder: records}."""
+    """Runs all applicable checks on every partition's files. Returns {partition directory: record count}."""
     folders = [each for each in sorted(log_dir.iterdir()) if re.search(r"-\d+$", each.name) and each.name != "__cluster_metadata-0"]
     found = {}
     logs = [path for folder in folders for path in sorted(folder.glob("*.log"))]
@@ -61,8 +63,8 @@ def dump_log_dir(log_dir, live=False, gaps=False, kafkas=False):
         elif line.startswith("| offset"):
             found[current] += 1
     for kind in ("index", "timeindex"):
-        # the tool ends with an exception on the index of an empty log, and says nothing of an empty index
-        # (and while the broker runs, an active segment's index may end in preallocated zeros)
+        # The tool throws on the index of an empty log, and prints nothing for an empty index. While the broker runs, an active segment's
+        # index may end in preallocated zeros.
         active = {max(folder.glob("*.log"), default=None) for folder in folders} if live else ()
         indexes = [path.with_suffix(f".{kind}") for path in logs if path not in active and path.stat().st_size]
         indexes = [path for path in indexes if path.stat().st_size]
@@ -84,7 +86,7 @@ def dump_log_dir(log_dir, live=False, gaps=False, kafkas=False):
 
 
 def check_small_files(folder):
-    """The two text files of a partition folder, in Kafka's formats."""
+    """Checks that a partition's two text files have Kafka's formats."""
     epochs = folder / "leader-epoch-checkpoint"
     # a follower learns its first epoch from its first record
     is_unused = not epochs.exists() and not any(path.stat().st_size for path in folder.glob("*.log"))

@@ -1,7 +1,7 @@
-"""The records that every client produces and reads back: all that can differ is different from record to record.
+"""The records that every client produces and reads back. Every field varies from record to record.
 
 A row is (partition, timestamp, key, value, headers): key and value are str or None, headers a list of (str, str).
-Files of rows are JSON lines, so that a client in any language is a small program: it produces a file, or it consumes into one.
+Files of rows are JSON lines, so that adapters stay small: they only produce from a file or consume into a file.
 """
 
 import hashlib
@@ -13,7 +13,7 @@ from checks import Failed, equal
 
 FIRST_TIMESTAMP = 1_700_000_000_000  # long ago: topics with this data need retention.ms=-1
 CODECS = ("none", "gzip", "snappy", "lz4", "zstd")
-# Every client's cold and hot replay: (fetch bytes of a whole answer, of a partition); None is the client's default.
+# Fetch limits for the replay tests: (bytes per response, bytes per partition). None selects the client's default.
 FETCH_SIZES = {"4 KiB": (4096, 4096), "default": (None, None), "64 MiB": (64 << 20, 64 << 20)}
 
 
@@ -22,7 +22,7 @@ def timestamp(n):
 
 
 def value(n):
-    """Hash chain and padding, of 100 to 2,000 characters, null now and then: every codec makes it smaller."""
+    """Returns 100 to 2,000 characters that every codec can compress, or occasionally None."""
     if n % 101 == 100:
         return None
     length = 100 + n * 7919 % 1900
@@ -62,7 +62,7 @@ def by_partition(items):
 
 
 def compare(got, sent, what="replay", fields=("timestamp", "key", "value", "headers"), first_offset=0):
-    """Every record, in order, at its offset: `sent` in order of production per partition, `got` as consumed."""
+    """Asserts that `got` contains exactly the records of `sent`, in order and at the expected offsets in each partition."""
     received, expected = by_partition(got), by_partition(sent)
     equal({p: len(r) for p, r in sorted(received.items())}, {p: len(r) for p, r in sorted(expected.items())}, f"{what}: records per partition")
     for partition, wanted in expected.items():
@@ -78,7 +78,7 @@ def compare(got, sent, what="replay", fields=("timestamp", "key", "value", "head
 
 
 def duplicates(items):
-    """The (partition, offset) pairs that occur more than once."""
+    """Returns the (partition, offset) pairs that occur more than once."""
     seen = Counter((each["partition"], each["offset"]) for each in items)
     return [pair for pair, count in seen.items() if count > 1]
 

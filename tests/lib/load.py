@@ -1,4 +1,4 @@
-"""Producing and reading back in the harness itself, with confluent-kafka, for the stories that are about the broker and not about a client."""
+"""Produce and consume helpers, based on confluent-kafka, for tests of broker behaviour."""
 
 import time
 
@@ -12,14 +12,14 @@ RECONNECTS_QUICKLY = {"socket.connection.setup.timeout.ms": 2000, "reconnect.bac
 
 
 def producer(bootstrap, **settings):
-    """An idempotent producer with acks=all; dots of settings are written as underscores."""
+    """Creates an idempotent producer with acks=all. Underscores in setting names stand for dots."""
     return Producer({"bootstrap.servers": bootstrap, "enable.idempotence": True, "linger.ms": 5, "delivery.timeout.ms": 60000,
                      **RECONNECTS_QUICKLY,
                      **{name if name.endswith("_cb") else name.replace("_", "."): value for name, value in settings.items()}})
 
 
 def create(broker, topic, partitions=1, **configs):
-    """Creates a topic and waits until its partitions answer."""
+    """Creates a topic and waits until its partitions are ready. Underscores in config names stand for dots."""
     configs = {name.replace("_", "."): str(value) for name, value in configs.items()}
     code, message = wire.create_topic(broker.bootstrap, topic, partitions, configs, assignment=getattr(broker, "assignment", None))
     if code:
@@ -43,7 +43,7 @@ def send(broker, topic, rows, **settings):
                 out.poll(0.1)
     left = out.flush(90)
     if failures or left:
-        raise Failed(f"produce to {topic}: {len(failures)} failed ({failures[:2]}), {left} without an answer")
+        raise Failed(f"produce to {topic}: {len(failures)} failed ({failures[:2]}), {left} not acknowledged")
 
 
 def _text(data):
@@ -56,12 +56,12 @@ def row_of(message):
 
 
 def offset(broker, topic, partition, which):
-    """ListOffsets, repeated while the leader changes."""
+    """Returns an offset from ListOffsets, retrying during leader changes."""
     return wait_until(lambda: [wire.list_offset(broker.bootstrap, topic, partition, which)], f"an offset of {topic}-{partition}", 20)[0]
 
 
 def read_all(broker, topic, partitions=1, timeout=120, row=row_of, **settings):
-    """Every record from the beginning to the present end, without a group."""
+    """Reads every record up to the current end offset, without joining a group."""
     consumer = Consumer({"bootstrap.servers": broker.bootstrap, "group.id": "reader", "enable.auto.commit": False, "check.crcs": True,
                          "auto.offset.reset": "error", "log_level": 0, **{name.replace("_", "."): value for name, value in settings.items()}})
     starts, ends = ({p: offset(broker, topic, p, which) for p in range(partitions)} for which in (wire.EARLIEST, wire.LATEST))

@@ -1,4 +1,4 @@
-"""Reads Kafka's segment files as far as the tests need: the headers of the batches in them."""
+"""Reads the batch headers in Kafka segment files."""
 
 import struct
 
@@ -7,7 +7,7 @@ HEADER = struct.Struct(">qiibIhiqqqhii")
 
 
 def batches(path):
-    """(base offset, last offset, codec name, producer id) of each whole batch of a .log file."""
+    """Yields (base offset, last offset, codec name, producer id) of each whole batch of a .log file."""
     return batches_in(path.read_bytes())
 
 
@@ -22,7 +22,7 @@ def batches_in(data):
 
 
 def codecs(broker, topic):
-    """The codecs of all batches in the topic's local files; None when the files cannot be seen."""
+    """Returns the codecs used in the topic's local files, or None if the files are not accessible."""
     files = broker.log_files(topic)
     if files is None:
         return None

@@ -1,4 +1,4 @@
-"""A small file system of its own (tmpfs), to be filled, enlarged and made read-only; needs root."""
+"""A small tmpfs that tests can fill, resize and make read-only. Needs root."""
 
 import subprocess
 import tempfile

@@ -1,4 +1,4 @@
-"""A broker that somebody else started: known by its addresses only."""
+"""A broker that was started outside the tests and is known only by its addresses."""
 
 import urllib.request
 
@@ -32,7 +32,7 @@ class Remote:
         return sum(found) if found else None
 
     def wait_cold(self, topic, partitions=1, timeout=90, segment_bytes=1 << 20):
-        """As Broker.wait_cold, from the metrics: what is left locally fits into the active segments."""
+        """Like Broker.wait_cold, but uses metrics to check that the local data fits into the active segments."""
 
         def cold():
             local = [wire.list_offset(self.bootstrap, topic, p, wire.EARLIEST_LOCAL) for p in range(partitions)]
@@ -42,4 +42,4 @@ class Remote:
             done = small and all(0 < start == last + 1 <= end for start, last, end in zip(local, tiered, ends))
             return list(zip(local, ends)) if done else None
 
-        return wait_until(cold, f"{topic} to be tiered and locally gone", timeout, interval=0.2)
+        return wait_until(cold, f"{topic} to be tiered and deleted locally", timeout, interval=0.2)

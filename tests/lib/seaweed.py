@@ -1,4 +1,4 @@
-"""A real S3 server for the tests: SeaweedFS on free loopback ports, with one user and the buckets asked for."""
+"""Runs SeaweedFS on free loopback ports as the tests' S3 server."""
 
 import datetime
 import hashlib
@@ -29,23 +29,23 @@ class SeaweedFS:
         self.endpoint = f"http://127.0.0.1:{self.ports['s3.port']}"
 
     def start(self):
-        """Starts it, or starts it again with what it had stored."""
+        """Starts the server. Data from earlier starts is kept."""
         (self.dir / "s3.json").write_text(json.dumps({"identities": [
             {"name": "tests", "credentials": [{"accessKey": ACCESS_KEY, "secretKey": SECRET_KEY}],
              "actions": ["Admin", "Read", "Write", "List", "Tagging"]},
-            # SeaweedFS makes a missing bucket when an Admin writes to it, so the broker gets a user who may only use buckets
+            # SeaweedFS creates a missing bucket when an admin writes to it, so the broker gets a non-admin user.
             {"name": "writer", "credentials": [{"accessKey": "writer", "secretKey": "writer-secret"}], "actions": ["Read", "Write", "List"]},
             {"name": "reader", "credentials": [{"accessKey": "reader", "secretKey": "reader-secret"}], "actions": ["Read", "List"]}]}))
         log = open(self.dir / "weed.log", "ab")
         self.process = subprocess.Popen(
             [str(TOOLS / "venv/bin/weed"), "server", "-s3", f"-s3.config={self.dir / 's3.json'}", f"-dir={self.dir}", "-ip=127.0.0.1",
              "-ip.bind=127.0.0.1", "-volume.max=200", "-master.volumeSizeLimitMB=256", "-master.telemetry=false",
-             # two services on ports of their own that nobody here needs, and of which only one can be on a machine
+             # Disable two unused services, whose fixed ports would conflict between instances.
              "-s3.port.iceberg=0", "-s3.port.lance=0",
              *(f"-{name}={port}" for name, port in self.ports.items())],
             stdin=subprocess.DEVNULL, stdout=log, stderr=log, preexec_fn=die_with_parent)
         try:
-            wait_until(lambda: self.request("GET", "/")[0] == 200, "SeaweedFS to answer", timeout=90)
+            wait_until(lambda: self.request("GET", "/")[0] == 200, "SeaweedFS to be ready", timeout=90)
         except Failed as error:
             raise Failed(f"{error}\n" + "\n".join((self.dir / "weed.log").read_text(errors="replace").splitlines()[-15:])) from None
         for bucket in self.buckets:
@@ -75,7 +75,7 @@ class SeaweedFS:
         return {"AWS_ACCESS_KEY_ID": access_key, "AWS_SECRET_ACCESS_KEY": secret_key, "AWS_EC2_METADATA_DISABLED": "true"}
 
     def signed_headers(self, method, path, body=b""):
-        """The headers of one request (path with its query, if any) signed with AWS's version 4 scheme."""
+        """Returns headers signed with AWS Signature Version 4. `path` may include a query."""
         now = datetime.datetime.now(datetime.timezone.utc)
         stamp, day = now.strftime("%Y%m%dT%H%M%SZ"), now.strftime("%Y%m%d")
         path, _, query = path.partition("?")

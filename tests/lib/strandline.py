@@ -1,4 +1,4 @@
-"""Strandline under test: start, stop, kill, metrics, and a log in which nothing unexpected may stand."""
+"""Controls a Strandline process under test, reads its metrics and checks its log."""
 
 import os
 import re
@@ -11,15 +11,15 @@ from pathlib import Path
 from broker import ROOT, Broker
 from checks import Failed
 
-# Lines of level WARN or ERROR that are part of normal life in these tests, each with its reason.
+# WARN and ERROR lines that are expected in all suites.
 EXPECTED_LINES = [
-    # the same settings go to Kafka and to Strandline; the ones that Strandline does not serve yet are named in a warning
-    r"not served|not supported yet|is ignored|has no effect",
-    # a machine that is busy with the clients can be slow to read a chunk; the client asks again
-    r"the bucket is slow, or does not answer: a fetch got nothing",
+    # Kafka and Strandline get the same settings, and Strandline warns about unsupported ones.
+    r"not supported yet|(api key -?\d+|version -?\d+ of \w+) is not supported|is ignored|has no effect",
+    # A busy machine can be slow to read a chunk. The client retries.
+    r"the bucket is slow or unreachable: a fetch returned no records",
 ]
-# The kernel ends a write where a kill comes: what was not acknowledged may be there in part, at the end of a log.
-TORN_BY_A_KILL = r"the log was cut at its last valid batch .*(the batch is longer than the file|less than a batch header is left).* deleted_segments=0"
+# A kill can interrupt a write and leave a partial, unacknowledged batch at the end of a log.
+TORN_BY_A_KILL = r"truncated the log after its last valid batch .*(the batch is longer than the file|less than a batch header is left).* deleted_segments=0"
 COMPLAINT = re.compile(r"\b(WARN|ERROR)\b|panicked at|\"level\":\"(WARN|ERROR)\"")
 ANSI = re.compile(r"\x1b\[[0-9;]*m")
 
@@ -60,21 +60,21 @@ class Strandline(Broker):
         return self.get("/readyz")[0] == 200
 
     def refuses(self, timeout=20):
-        """Starts a broker that has to end by itself with an error; returns (exit code, what it said)."""
+        """Starts a broker that is expected to exit with an error. Returns (exit code, output)."""
         self.log_path.write_text("")
         self.spawn()
         try:
             code = self.process.wait(timeout)
         except subprocess.TimeoutExpired:
             self.kill()
-            raise Failed(f"it did not end within {timeout} s:\n{self.log_tail()}") from None
+            raise Failed(f"the broker did not exit within {timeout} s:\n{self.log_tail()}") from None
         said = ANSI.sub("", self.log_path.read_text(errors="replace"))
         if code == 0 or code < 0 or "panicked" in said:
             raise Failed(f"exit code {code}:\n{said[-2000:]}")
         return code, said
 
     def get(self, path):
-        """(status, text) of a page of the HTTP listener."""
+        """Returns (status, text) of a page of the HTTP listener."""
         try:
             with urllib.request.urlopen(f"http://{self.http}{path}", timeout=5) as answer:
                 return answer.status, answer.read().decode()
@@ -88,32 +88,32 @@ class Strandline(Broker):
         return self.dir / "data" / "bucket"
 
     def metrics(self):
-        """All samples as [(name, labels, value)]."""
+        """Returns all samples as [(name, labels, value)]."""
         status, text = self.get("/metrics")
         if status != 200:
-            raise Failed(f"/metrics answered {status}")
+            raise Failed(f"/metrics returned {status}")
         return parse_metrics(text)
 
     def metric(self, name, **labels):
-        """The sum of the samples of `name` that carry these labels; None when there is none."""
+        """Returns the sum of the samples of `name` with these labels, or None if there are none."""
         found = {tuple(sorted(have.items())): value for each, have, value in self.metrics()
                  if each == name and all(have.get(key) == want for key, want in labels.items())}
         return sum(found.values()) if found else None
 
     def metrics_problems(self):
-        """What a scraper would refuse: samples or TYPE lines that occur twice, and names without a TYPE."""
+        """Returns format errors of the metrics page: duplicate samples or TYPE lines, missing TYPE lines and empty labels."""
         status, text = self.get("/metrics")
         samples = [line.rsplit(" ", 1)[0] for line in text.splitlines() if line and not line.startswith("#")]
         types = [line.split()[2] for line in text.splitlines() if line.startswith("# TYPE")]
-        problems = [] if status == 200 else [f"/metrics answered {status}"]
-        problems += [f"twice: {each}" for found in (samples, types) for each, count in Counter(found).items() if count > 1]
+        problems = [] if status == 200 else [f"/metrics returned {status}"]
+        problems += [f"duplicate: {each}" for found in (samples, types) for each, count in Counter(found).items() if count > 1]
         known = re.compile(r"(_total|_bucket|_sum|_count|_created|_info)?$")
         problems += sorted({f"no TYPE: {name}" for name in (each.split("{")[0] for each in samples)
                             if name not in types and known.sub("", name, count=1) not in types})
         return problems + [f"an empty label: {each}" for each in samples if '=""' in each]
 
     def complaints(self, allow=()):
-        """Log lines of level WARN or ERROR, and panics, that no pattern allows."""
+        """Returns the WARN, ERROR and panic lines that match no allowed pattern."""
         torn = [TORN_BY_A_KILL] if self.was_killed else []
         patterns = [re.compile(each) for each in (*EXPECTED_LINES, *torn, *allow)]
         lines = (ANSI.sub("", line) for line in self.log_path.read_text(errors="replace").splitlines())

@@ -11,31 +11,31 @@ from strandline import DEFAULTS
 
 NODES = (1, 2, 3)
 
-# Before the first loss of a node, and between two, with run.py --restless. A new coordinator gives each member its whole session again, so those that
-# are gone are missed only if it lasts longer.
+# With run.py --restless: the delay before the first node failure, and between failures. A new coordinator restarts each member's session
+# timeout, so it must stay up longer than that to expire dead members.
 FIRST_CALM_S, CALM_S = 2, 14
 
 
 def replicas():
-    """Settings for the number of replicas that run.py was asked for. Otherwise the broker decides: everything has three."""
+    """Returns the settings for run.py --replicas. Without that option, the broker's default of three applies."""
     asked = os.environ.get("STRANDLINE_TEST_REPLICAS")
     names = ("default", "offsets.topic", "transaction.state.log")
     return {f"{name}.replication.factor": asked for name in names} if asked else {}
 
 
 class StrandlineCluster:
-    """The interface of broker.Broker over a cluster. What is killed, stopped and started is every node, unless a suite names one."""
+    """Implements the broker.Broker interface for a cluster. Kill, stop and start apply to all nodes."""
 
     kind = "cluster"
     http = None
 
     def __init__(self, settings=None, env=None, data_dir=None):
         if data_dir:
-            raise Failed("suites that choose a directory run against one broker")
+            raise Failed("suites that set a data directory need a single broker")
         self.cluster = Cluster(len(NODES), {**DEFAULTS, **replicas(), **(settings or {})})
         for node in self.nodes:
             node.env = dict(env or {})
-        # held by whoever stops or starts nodes
+        # Held while stopping or starting nodes.
         self.changing = threading.RLock()
         self.closed = threading.Event()
         self.expected = ()
@@ -55,7 +55,7 @@ class StrandlineCluster:
         return self
 
     def lose_leaders(self):
-        """Kills or stops one node after the other, until the suite ends. Each time, others lead its partitions."""
+        """Kills or stops each node in turn and restarts it, until the suite ends. This forces leader changes."""
         losses = 0
         while not self.closed.wait(CALM_S if losses else FIRST_CALM_S):
             with self.changing:
@@ -65,7 +65,7 @@ class StrandlineCluster:
                 self.cluster.brokers[number].terminate() if losses % 2 else self.cluster.kill(number)
                 self.cluster.start(number)
                 losses += 1
-                print(f"     node {number} was lost, and is back", flush=True)
+                print(f"     node {number} was stopped and restarted", flush=True)
 
     @property
     def running(self):
@@ -77,9 +77,9 @@ class StrandlineCluster:
                 node.kill()
 
     def terminate(self, timeout=30):
-        """SIGTERM to each node, one after the other; returns the worst exit code."""
+        """Sends SIGTERM to each node in turn and returns the worst exit code."""
         # the last node has no quorum to hand over to
-        self.expected = ("other brokers do not lead the partitions of this one yet", "did not take a heartbeat")
+        self.expected = ("could not move leadership before shutdown", "a heartbeat to the controller failed")
         with self.changing:
             return max((node.terminate(timeout) for node in self.nodes), key=abs)
 
@@ -113,11 +113,11 @@ class StrandlineCluster:
         return "\n".join(node.log_tail(lines) for node in self.nodes)
 
     def log_dir(self):
-        """With three replicas each node has every partition."""
+        """Returns the first node's log directory. With three replicas, it contains every partition."""
         return self.nodes[0].log_dir()
 
     def log_files(self, topic):
-        """Of each partition, those of the replica that has most."""
+        """Returns each partition's .log files, from the replica that has the most."""
         found = {}
         for node in self.nodes:
             for name, files in node.log_files(topic).items():

@@ -1,4 +1,4 @@
-"""A few Kafka requests by hand, for what no client can be made to send: old and new versions, and broken bytes."""
+"""Hand-encoded Kafka requests for cases that clients cannot send, such as specific versions and malformed bytes."""
 
 import collections
 import contextlib
@@ -11,7 +11,7 @@ LATEST, EARLIEST, MAX_TIMESTAMP, EARLIEST_LOCAL, LATEST_TIERED = -1, -2, -3, -4,
 
 
 class Closed(Exception):
-    """The broker closed the connection instead of answering."""
+    """The broker closed the connection instead of responding."""
 
 
 def string(text):
@@ -35,7 +35,7 @@ def compact_bytes(data):
     return uvarint(0) if data is None else uvarint(len(data) + 1) + data
 
 
-# first flexible version by API key (None: never flexible); what is missing here is flexible from 0
+# First flexible version by API key (None: never). Unlisted APIs are flexible from version 0.
 FLEXIBLE = {0: 9, 1: 12, 2: 6, 3: 9, 8: 8, 9: 6, 10: 3, 11: 6, 12: 4, 13: 4, 14: 4, 15: 5, 16: 3, 17: None, 18: 3, 19: 5, 20: 4,
             21: 2, 22: 2, 23: 4, 24: 3, 25: 3, 26: 3, 27: 1, 28: 3, 29: 2, 30: 2, 31: 2, 32: 4, 33: 2, 34: 2, 35: 2, 36: 2,
             37: 2, 38: 2, 39: 2, 40: 2, 41: 2, 42: 2, 43: 2, 44: 1, 47: None, 48: 1, 49: 1}
@@ -47,10 +47,10 @@ def flexible(key, version):
 
 
 class Connection:
-    """One socket; requests are sent and answers read separately so that tests can pipeline."""
+    """One socket; requests are sent and responses read separately so that tests can pipeline."""
 
     def __init__(self, address, timeout=10, receive_buffer=None):
-        # of several brokers the first one
+        # Use the first address of a list.
         host, port = address.split(",")[0].rsplit(":", 1)
         self.socket = socket.socket()
         if receive_buffer:
@@ -79,16 +79,16 @@ class Connection:
         return self.correlation
 
     def receive(self):
-        """The next answer without its length."""
+        """Returns the next response without its length prefix."""
         length = struct.unpack(">i", self.exactly(4))[0]
         return self.exactly(length)
 
     def ask(self, key, version, body, client_id="tests"):
-        """Sends, receives, checks the correlation id, and returns a Reader behind the response header."""
+        """Sends a request and returns a Reader for the response body."""
         return self.answer(key, version, self.send(key, version, body, client_id))
 
     def answer(self, key, version, expected):
-        """The next answer, which must be to the request of this correlation id, as a Reader behind its header."""
+        """Receives the next response, checks its correlation id and returns a Reader for its body."""
         reader = Reader(self.receive())
         got = reader.int32()
         if got != expected:
@@ -98,14 +98,14 @@ class Connection:
         return reader
 
     def closed(self):
-        """True when the broker closes the connection; raises a timeout when it neither answers nor closes."""
+        """Returns whether the broker closed the connection. Raises a timeout if it neither responds nor closes."""
         try:
             return self.socket.recv(1) == b""
         except ConnectionError:
             return True
 
     def exactly(self, count):
-        """So many bytes of what the broker sends."""
+        """Reads exactly `count` bytes."""
         data = bytearray()
         while len(data) < count:
             try:
@@ -167,7 +167,7 @@ class Reader:
 
 
 def api_versions(address):
-    """{api key: (min, max)} as advertised."""
+    """Returns the advertised versions as {api key: (min, max)}."""
     with Connection(address) as connection:
         reader = connection.ask(18, 0, b"")
         error = reader.int16()
@@ -177,7 +177,7 @@ def api_versions(address):
 
 
 class OffsetError(Exception):
-    """ListOffsets answered with this Kafka error code."""
+    """ListOffsets returned this Kafka error code."""
 
     def __init__(self, code):
         super().__init__(f"ListOffsets error {code}")
@@ -188,7 +188,7 @@ NOT_LEADER_OR_FOLLOWER, NOT_COORDINATOR = 6, 16
 
 
 def list_offset(address, topic, partition, timestamp, isolation=0, version=9, want_timestamp=False):
-    """ListOffsets (v9 unless told) for one partition; raises OffsetError with Kafka's code. Of several brokers the leader answers."""
+    """Sends ListOffsets for one partition, trying each address until it finds the leader. Raises OffsetError on an error code."""
     first, *others = address.split(",")
     try:
         return list_offset_at(first, topic, partition, timestamp, isolation, version, want_timestamp)
@@ -199,7 +199,7 @@ def list_offset(address, topic, partition, timestamp, isolation=0, version=9, wa
 
 
 def list_offset_at(address, topic, partition, timestamp, isolation, version, want_timestamp):
-    """ListOffsets at one broker."""
+    """Sends ListOffsets to one broker."""
     body = (struct.pack(">ib", -1, isolation) + uvarint(2) + compact(topic) + uvarint(2)
             + struct.pack(">iiq", partition, -1, timestamp) + b"\0\0\0")
     if version >= 10:
@@ -219,7 +219,7 @@ def list_offset_at(address, topic, partition, timestamp, isolation, version, wan
 
 
 def create_topic(address, topic, partitions=1, configs=None, version=5, replicas=-1, timeout=30, assignment=None):
-    """CreateTopics at one broker; returns (error code, message)."""
+    """Sends CreateTopics to one broker and returns (error code, message)."""
     entries = b"".join(compact(name) + compact(value) + b"\0" for name, value in (configs or {}).items())
     placement = struct.pack(">ih", partitions, replicas) + uvarint(1)
     if assignment:
@@ -236,7 +236,7 @@ def create_topic(address, topic, partitions=1, configs=None, version=5, replicas
 
 
 def delete_topic(address, topic):
-    """DeleteTopics at one broker; returns the error code."""
+    """Sends DeleteTopics to one broker and returns the error code."""
     with Connection(address, timeout=31) as connection:
         reader = connection.ask(20, 4, uvarint(2) + compact(topic) + struct.pack(">i", 30000) + b"\0")
         reader.int32()
@@ -246,7 +246,7 @@ def delete_topic(address, topic):
 
 
 def controller(address, timeout=5):
-    """The node id of the quorum's leader (DescribeQuorum v0); None while there is none."""
+    """Returns the quorum leader's node id (DescribeQuorum v0), or None if there is no leader."""
     body = uvarint(2) + compact("__cluster_metadata") + uvarint(2) + struct.pack(">i", 0) + b"\0\0\0"
     with Connection(address, timeout=timeout) as connection:
         reader = connection.ask(55, 0, body)
@@ -273,7 +273,7 @@ def record(offset_delta, key, value, timestamp_delta=0):
 
 def batch(records, codec=0, count=1, magic=2, crc=None, base_timestamp=1_700_000_000_000, attributes=None, producer=(-1, -1, -1),
           length=None, last_offset_delta=None, base_offset=0):
-    """A record batch from ready-made record bytes (already compressed when `codec` says so); every field can be bent."""
+    """Builds a batch from encoded records, which must already be compressed with `codec`. Header fields can be set to invalid values."""
     tail = struct.pack(">hiqqqhii", codec if attributes is None else attributes,
                        count - 1 if last_offset_delta is None else last_offset_delta, base_timestamp, base_timestamp,
                        *producer, count) + records
@@ -283,7 +283,7 @@ def batch(records, codec=0, count=1, magic=2, crc=None, base_timestamp=1_700_000
 
 
 def produce_body(topic, partition, records, acks=-1, timeout_ms=10000):
-    """A Produce request of version 9 or later (by name: up to 12)."""
+    """Encodes a Produce request body for versions 9 to 12, which use topic names."""
     return (compact(None) + struct.pack(">hi", acks, timeout_ms) + uvarint(2) + compact(topic) + uvarint(2)
             + struct.pack(">i", partition) + compact_bytes(records) + b"\0\0\0")
 
@@ -294,7 +294,7 @@ def produce(connection, topic, partition, records, acks=-1, version=9):
 
 
 def produce_answer(reader):
-    """(error code, base offset, error message) of an answer to one batch."""
+    """Parses the response for one batch into (error code, base offset, error message)."""
     reader.uvarint()
     reader.compact()
     reader.uvarint()
@@ -310,7 +310,7 @@ def produce_answer(reader):
 
 
 def fetch_many_body(places, max_wait=500, min_bytes=1, max_bytes=1 << 20, rack=""):
-    """A Fetch request of version 12, without a session, of (topic, partition, offset)."""
+    """Encodes a sessionless Fetch v12 request body for a list of (topic, partition, offset)."""
     topics = [compact(topic) + uvarint(2) + struct.pack(">iiqiqi", partition, -1, offset, -1, -1, max_bytes) + b"\0\0"
               for topic, partition, offset in places]
     return (struct.pack(">iiii", -1, max_wait, min_bytes, max_bytes) + struct.pack(">bii", 0, 0, -1) + uvarint(len(topics) + 1)
@@ -322,7 +322,7 @@ def fetch_body(topic, offset=0, partition=0, **options):
 
 
 def fetch_many(connection, places, **options):
-    """Fetches; returns the top error code and, in the order of the answer, (topic, error code, high watermark, record bytes)."""
+    """Sends a Fetch. Returns the top-level error code and [(topic, error code, high watermark, record bytes)] in response order."""
     reader = connection.ask(1, 12, fetch_many_body(places, **options))
     reader.int32()
     top = reader.int16()
@@ -379,7 +379,7 @@ Partition = collections.namedtuple("Partition", "leader replicas isr")
 
 
 def partitions(address, timeout=5):
-    """{(topic, index): Partition} of all topics, as one broker knows them (Metadata v1)."""
+    """Returns {(topic, index): Partition} for all topics, from one broker's Metadata v1 response."""
     with Connection(address, timeout=timeout) as connection:
         reader = connection.ask(3, 1, struct.pack(">i", -1))
     for _ in range(reader.int32()):
@@ -396,7 +396,7 @@ def partitions(address, timeout=5):
 
 
 def leader_of(address, topic, partition=0):
-    """Of several brokers, the address of the one that leads a partition."""
+    """Returns the address of the partition's leader from a comma-separated list."""
     for each in address.split(","):
         with contextlib.suppress(OffsetError):
             list_offset(each, topic, partition, EARLIEST)
@@ -405,7 +405,7 @@ def leader_of(address, topic, partition=0):
 
 
 def init_producer_id(address, transactional_id):
-    """(error code, producer id, epoch) from the first of several brokers that coordinates the id."""
+    """Sends InitProducerId to each address until it finds the coordinator. Returns (error code, producer id, epoch)."""
     for each in address.split(","):
         with Connection(each) as connection:
             answer = connection.ask(22, 1, string(transactional_id) + struct.pack(">i", 60000))

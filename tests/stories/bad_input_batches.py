@@ -1,4 +1,4 @@
-"""Bad record batches are refused with Kafka's codes, bombs cost little memory, and what is accepted can be recovered."""
+"""Invalid batches are rejected with Kafka's error codes, compression bombs use little memory, and accepted batches survive recovery."""
 
 import gzip
 import random
@@ -33,29 +33,29 @@ def compressed(codec, data):
 
 
 def cases():
-    """(what, batch bytes, codes that are right): Kafka's own code is among them, as checked against Kafka."""
+    """Yields (description, batch bytes, acceptable error codes). Runs against Kafka confirm that its code is among them."""
     bad = {CORRUPT, INVALID}
     for magic in (0, 1, 3, 127, -1):
         yield f"magic {magic}", batch(GOOD, magic=magic), {CORRUPT, MAGIC, INVALID}
     yield "a wrong CRC", batch(GOOD, crc=0xDEADBEEF), {CORRUPT}
     yield "a batch length of 0", batch(GOOD, length=0), bad
     yield "a negative batch length", batch(GOOD, length=-1), bad
-    yield "a batch length beyond the bytes", batch(GOOD, length=1000), bad
-    yield "a batch length short of the bytes", batch(GOOD, length=50), bad
-    yield "a batch of 2 GB by its length", batch(GOOD, length=0x7FFFFFFF), bad | {TOO_LARGE, RECORD_LIST}
+    yield "a batch length longer than the data", batch(GOOD, length=1000), bad
+    yield "a batch length shorter than the data", batch(GOOD, length=50), bad
+    yield "a declared length of 2 GB", batch(GOOD, length=0x7FFFFFFF), bad | {TOO_LARGE, RECORD_LIST}
     whole = batch(GOOD)
     for cut in (1, 11, 12, 16, 60, 61, len(whole) - 1):
         yield f"only {cut} bytes of a batch", whole[:cut], bad
-    yield "bytes behind the batch", whole + b"\0\0\0", bad
+    yield "bytes after the batch", whole + b"\0\0\0", bad
     yield "two batches", whole + whole, {INVALID}
-    yield "an empty blob", b"", {INVALID, CORRUPT}
-    yield "a base offset", batch(GOOD, base_offset=5), {INVALID}
+    yield "no bytes", b"", {INVALID, CORRUPT}
+    yield "a non-zero base offset", batch(GOOD, base_offset=5), {INVALID}
     yield "a record count of 0", batch(b"", count=0, last_offset_delta=0), {INVALID}
     yield "a negative record count", batch(GOOD, count=-1, last_offset_delta=0), {INVALID}
-    yield "a record count above the records", batch(GOOD, count=2), bad
-    yield "a record count below the records", batch(GOOD + record(1, None, b"x"), count=1), bad
+    yield "a record count that is too high", batch(GOOD, count=2), bad
+    yield "a record count that is too low", batch(GOOD + record(1, None, b"x"), count=1), bad
     yield "a record count of 2^31-1", batch(GOOD, count=0x7FFFFFFF), bad
-    yield "a last offset delta that does not fit", batch(GOOD, last_offset_delta=7), {INVALID}
+    yield "a wrong last offset delta", batch(GOOD, last_offset_delta=7), {INVALID}
     yield "a control batch", batch(GOOD, attributes=0x20), {INVALID}
     yield "LogAppendTime by the client", batch(GOOD, attributes=0x08), {TIMESTAMP, INVALID}
     yield "a producer id without a sequence", batch(GOOD, producer=(7, 0, -1)), bad
@@ -64,17 +64,17 @@ def cases():
         yield f"codec {codec}", batch(GOOD, codec=codec), {CORRUPT, INVALID, CODEC}
     for codec in (GZIP, SNAPPY, LZ4, ZSTD):
         data = compressed(codec, GOOD)
-        yield f"codec {codec}: noise", batch(random.Random(codec).randbytes(200), codec=codec), bad
-        yield f"codec {codec}: nothing", batch(b"", codec=codec), bad
-        yield f"codec {codec}: cut short", batch(data[:len(data) // 2], codec=codec), bad
+        yield f"codec {codec}: random bytes", batch(random.Random(codec).randbytes(200), codec=codec), bad
+        yield f"codec {codec}: empty body", batch(b"", codec=codec), bad
+        yield f"codec {codec}: truncated", batch(data[:len(data) // 2], codec=codec), bad
         yield f"codec {codec}: not compressed", batch(GOOD, codec=codec), bad
-        yield f"codec {codec}: fewer records than said", batch(data, codec=codec, count=3), bad
-        yield f"codec {codec}: more records than said", batch(compressed(codec, GOOD + record(1, None, b"x")), codec=codec), bad
+        yield f"codec {codec}: fewer records than declared", batch(data, codec=codec, count=3), bad
+        yield f"codec {codec}: more records than declared", batch(compressed(codec, GOOD + record(1, None, b"x")), codec=codec), bad
         yield f"codec {codec}: another codec's bytes", batch(compressed(codec % 4 + 1, GOOD), codec=codec), bad
         yield f"codec {codec}: a record length of 2^31-1", batch(compressed(codec, varint(0x7FFFFFFF) + GOOD[1:]), codec=codec), bad
     for what, body in (
             ("a negative record length", varint(-5) + GOOD[1:]), ("a record length of 2^31-1", varint(0x7FFFFFFF) + GOOD[1:]),
-            ("a record length that never ends", b"\xff" * 12), ("a key length of 2^31-1", varint(20) + b"\0\0\0" + varint(0x7FFFFFFF) + bytes(12)),
+            ("an unterminated record length", b"\xff" * 12), ("a key length of 2^31-1", varint(20) + b"\0\0\0" + varint(0x7FFFFFFF) + bytes(12)),
             ("a value length of 2^31-1", varint(20) + b"\0\0\0" + varint(-1) + varint(0x7FFFFFFF) + bytes(11)),
             ("a header count of 2^31-1", varint(12) + b"\0\0\0" + varint(-1) + varint(-1) + varint(0x7FFFFFFF) + bytes(2)),
             ("a negative header count", varint(6) + b"\0\0\0" + varint(-1) + varint(-1) + varint(-3)),
@@ -83,7 +83,7 @@ def cases():
 
 
 def bombs():
-    """(what, batch bytes): at most 1 MB that becomes hundreds of MB, as one valid record of zeros."""
+    """Yields (description, batch bytes) for batches of at most 1 MB that expand to a huge record of zeros, or claim to."""
     def zeros(size):
         head = b"\0\0\0" + varint(-1) + varint(size)
         yield varint(len(head) + size + 1) + head
@@ -106,8 +106,8 @@ def bombs():
     yield "lz4 with a block of 2 GiB", batch(b"\x04\x22\x4d\x18\x60\x70\x73" + struct.pack("<I", 0x7FFFFFFF) + b"x", codec=LZ4)
 
 
-# Kafka 4.4 takes these (it drops the bytes behind a batch, and does not look at the other two), and answers -1 where decompression fails.
-KAFKA_TAKES = ("bytes behind the batch", "LogAppendTime by the client", "a producer id without an epoch")
+# Kafka 4.4 accepts these: it drops trailing bytes and does not check the other two. It returns -1 if decompression fails.
+KAFKA_TAKES = ("bytes after the batch", "LogAppendTime by the client", "a producer id without an epoch")
 
 
 class Story:
@@ -127,14 +127,14 @@ class Story:
         return wire.list_offset(self.broker.bootstrap, "batches", 0, wire.LATEST)
 
     def refused(self, what, body, codes):
-        """Refused with one of these codes on a connection that stays, and nothing appended."""
+        """Asserts that the broker rejects the batch with one of these codes, keeps the connection open and appends nothing."""
         with Connection(self.broker.bootstrap) as connection:
             error, base, _ = produce(connection, "batches", 0, body)
             if self.jvm and error == 0 and what in KAFKA_TAKES:
                 self.good += 1
                 return
             require(error in codes or (self.jvm and error == -1), f"error {error}, expected one of {sorted(codes)}")
-            equal(base, -1, "base offset of a refusal")
+            equal(base, -1, "base offset of a rejected batch")
         equal(self.end(), self.good, "end of the log")
 
     def run(self):
@@ -147,7 +147,7 @@ class Story:
         for what, body, codes in cases():
             with check(f"batch with {what}"):
                 self.refused(what, body, codes)
-        with check("bad requests around a good batch"):
+        with check("invalid requests that contain a valid batch are rejected"):
             self.requests()
         with check("a null key on a compacted topic"):
             self.compacted()
@@ -156,16 +156,16 @@ class Story:
                 equal(produce(connection, "batches", 0, batch(record(0, None, bytes(2 * MIB))))[0], TOO_LARGE, "error")
         with check("random changes to good batches, with a good CRC"):
             self.mutations()
-        with check("good batches are still taken"):
+        with check("valid batches are still accepted"):
             self.produce_good()
         self.bombs()
-        with check("what was accepted is recovered after kill -9"):
+        with check("accepted batches are recovered after kill -9"):
             self.broker.kill()
             self.broker.start()
             equal(self.end(), self.good, "end of the log")
             self.produce_good()
-        with check("Kafka's DumpLogSegments reads what was accepted"):
-            # the bombs that were taken are valid records of a GB, which the tool would read into memory; and Kafka takes records cut short
+        with check("Kafka's DumpLogSegments reads the accepted batches"):
+            # Accepted bombs are valid records of about 1 GB, which the tool would load into memory. Kafka also accepts truncated records.
             gone = ["bombs", "mutated"] if self.jvm else ["bombs"]
             admin = AdminClient({"bootstrap.servers": self.broker.bootstrap, "log_level": 0})
             for future in admin.delete_topics(gone).values():
@@ -189,11 +189,11 @@ class Story:
             for topic in ("absent", "a b", ""):
                 error = produce(connection, topic, 0, good)[0]
                 require(error in (3, 17), f"error {error} for the topic {topic!r}")
-            equal(produce(connection, "__consumer_offsets", 0, good)[0] in (3, 17), True, "an internal topic is refused")
+            equal(produce(connection, "__consumer_offsets", 0, good)[0] in (3, 17), True, "an internal topic is rejected")
         equal(self.end(), self.good, "end of the log")
 
     def mutations(self):
-        """A changed byte may give another valid batch; then it is stored. Otherwise a code of Kafka's, and never anything else."""
+        """A mutated batch is either still valid and stored, or rejected with an expected Kafka error code."""
         chance = random.Random(5)
         whole = GOOD + record(1, None, b"second", 5) + record(2, b"third", None, 9)
         with Connection(self.broker.bootstrap) as connection:

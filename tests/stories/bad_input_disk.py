@@ -1,4 +1,4 @@
-"""A full disk: Kafka's code for it, a broker that continues by itself once there is space, and nothing acknowledged is lost."""
+"""On a full disk, the broker returns Kafka's error code, resumes when space is available, and loses no acknowledged record."""
 
 import contextlib
 import random
@@ -32,8 +32,8 @@ def value(n):
 
 
 def fill(broker, topic, first, most=600):
-    """Produces one record after the other until one is refused; returns (acknowledged offsets by number, error); the error is None
-    if the broker closed the connection."""
+    """Produces records until one is rejected. Returns ({record number: acknowledged offset}, error). The error is None if the broker closed
+    the connection."""
     places = {}
     with Connection(broker.bootstrap, timeout=60) as connection:
         for n in range(first, first + most):
@@ -48,7 +48,7 @@ def fill(broker, topic, first, most=600):
 
 
 def wait_for_space(broker, topic, n, partition=0):
-    """Waits until the broker takes records again, without a restart; returns where the first one is."""
+    """Waits until the broker accepts record `n`, without a restart. Returns {n: offset}."""
     taken = {}
 
     def is_taken():
@@ -59,12 +59,12 @@ def wait_for_space(broker, topic, n, partition=0):
                 taken[n] = base
             return not error
 
-    wait_until(is_taken, "the broker to take records again", 30)
+    wait_until(is_taken, "the broker to accept records again", 30)
     return taken
 
 
 def verify(broker, topic, places, refused, partition=0):
-    """Every acknowledged record at its place, nothing else but perhaps the refused one, offsets dense."""
+    """Asserts that offsets are contiguous and every acknowledged record is at its offset. Only rejected records may appear in addition."""
     rows = load.read_all(broker, topic, partitions=partition + 1, row=lambda m: (m.partition(), m.offset(), m.value()))
     found = [(offset, data) for of, offset, data in rows if of == partition]
     equal([offset for offset, _ in found], list(range(len(found))), "offsets")
@@ -74,26 +74,26 @@ def verify(broker, topic, places, refused, partition=0):
         require(n in places or n in refused, f"record {n} at {offset} was never sent, or twice")
     for n, offset in places.items():
         require(offset < len(numbers) and numbers[offset] == n, f"record {n} was acknowledged at {offset}, but it holds {numbers[offset:offset + 1]}")
-    equal(len(set(numbers)), len(numbers), "different records")
+    equal(len(set(numbers)), len(numbers), "distinct records")
 
 
 def hot(suite):
     """Only the log directory is full."""
     with SmallDisk(48) as disk, brokers.inspected(settings={"log.dirs": str(disk.path / "log")}) as broker, suite.story():
         load.create(broker, "full", retention_ms=-1, remote_storage_enable="false", segment_bytes=4 << 20)
-        with suite.check("full log directory: produce is refused with KAFKA_STORAGE_ERROR", needed=True):
+        with suite.check("full log directory: produce is rejected with KAFKA_STORAGE_ERROR", needed=True):
             places, error = fill(broker, "full", 0)
             equal(error, STORAGE_ERROR, f"error after {len(places)} records")
             require(len(places) > 100, f"only {len(places)} records of 200 KB fit into 48 MiB")
-        with suite.check("full log directory: the broker lives and says so"):
+        with suite.check("full log directory: the broker keeps running and reports the full directory"):
             require(broker.running, broker.log_tail())
             wire.api_versions(broker.bootstrap)
             equal(broker.get("/livez")[0], 200, "/livez")
             with Connection(broker.bootstrap) as connection:
-                require(produce(connection, "full", 0, batch(record(0, None, value(9999))))[1] == -1, "produce went on")
+                require(produce(connection, "full", 0, batch(record(0, None, value(9999))))[1] == -1, "produce still succeeds")
             equal(broker.metric("strandline_full_log_directories"), 1, "full directories")
             equal(broker.metric("strandline_offline_log_directories"), 0, "offline directories")
-        with suite.check("full log directory: with space it continues by itself, and nothing acknowledged is lost"):
+        with suite.check("full log directory: the broker resumes when space is available, and nothing acknowledged is lost"):
             disk.resize(200)
             places |= wait_for_space(broker, "full", 9998)
             more, error = fill(broker, "full", 10_000, most=20)
@@ -103,7 +103,7 @@ def hot(suite):
             equal(broker.metric("strandline_full_log_directories"), 0, "full directories")
             broker.restart()
             verify(broker, "full", places | more, refused)
-        with suite.check("full log directory: full again, and kill -9 while it is"):
+        with suite.check("full log directory: kill -9 while it is full loses nothing"):
             more2, error = fill(broker, "full", 20_000, most=2000)
             equal(error, STORAGE_ERROR, "error")
             broker.kill()
@@ -114,34 +114,34 @@ def hot(suite):
 
 
 def pipelined(suite):
-    """Many requests are under way when the directory fails: each gets its answer (P-81, P-84)."""
+    """Every request in flight gets a response when the directory fills up (P-81, P-84)."""
     with SmallDisk(24) as disk, brokers.inspected(settings={"log.dirs": str(disk.path / "log")}) as broker, suite.story():
         load.create(broker, "rushed", partitions=2, retention_ms=-1, remote_storage_enable="false")
         for acks in (1, -1):
-            with suite.check(f"full log directory: every one of many requests with acks={acks} is answered", needed=True):
+            with suite.check(f"full log directory: every pipelined request with acks={acks} gets a response", needed=True):
                 records = [batch(record(0, None, value(n) * 2)) for n in range(100)]
                 with Connection(broker.bootstrap, timeout=40) as connection:
                     sent = [connection.send(0, 9, wire.produce_body("rushed", n % 2, data, acks, timeout_ms=30_000)) for n, data in enumerate(records)]
                     codes = [wire.produce_answer(connection.answer(0, 9, number))[0] for number in sent]
                 require(set(codes) <= {0, STORAGE_ERROR} and STORAGE_ERROR in codes, f"codes {sorted(set(codes))}")
-                require(acks == -1 or 0 in codes, "nothing was stored before")
+                require(acks == -1 or 0 in codes, "no request succeeded before the disk was full")
         brokers.check_log(suite, broker, allow=brokers.ONLY_PANICS)
 
 
 def everything(suite):
-    """Log, metadata, cache and bucket lie on the same full disk, and uploads run."""
+    """The log, metadata, cache and bucket share one disk, which fills up during uploads."""
     with SmallDisk(64) as disk, brokers.inspected(data_dir=disk.path / "broker") as broker, suite.story():
         load.create(broker, "tiered", retention_ms=-1, local_retention_ms=1000, segment_bytes=1 << 20, remote_storage_enable="true")
-        with suite.check("full data directory, with uploads: produce is refused", needed=True):
+        with suite.check("full data directory, with uploads: produce is rejected", needed=True):
             places, error = fill(broker, "tiered", 0)
             require(error in (STORAGE_ERROR, 44), f"error {error} after {len(places)} records")
-        with suite.check("full data directory: with space it continues by itself, and nothing acknowledged is lost"):
+        with suite.check("full data directory: the broker resumes when space is available, and nothing acknowledged is lost"):
             require(broker.running, broker.log_tail())
             refused = {max(places) + 1}
             disk.resize(400)
             places |= wait_for_space(broker, "tiered", 9998)
             verify(broker, "tiered", places, refused)
-        with suite.check("full data directory: uploads go on"):
+        with suite.check("full data directory: uploads resume"):
             more, error = fill(broker, "tiered", 10_000, most=20)
             equal((len(more), error), (20, 0), "(records, error)")
             broker.wait_cold("tiered")
@@ -150,7 +150,7 @@ def everything(suite):
 
 
 def freed(suite):
-    """Everything is on one disk that is full to the last byte, as with the default settings: the broker starts, and deletions free the disk."""
+    """All data is on one disk, as by default, and the disk is completely full. The broker still starts, and deletions free space."""
     with SmallDisk(96) as disk, brokers.inspected(data_dir=disk.path / "broker") as broker, suite.story():
         admin = AdminClient({"bootstrap.servers": broker.bootstrap, "log_level": 0})
         ballast = disk.path / "of-another-program"
@@ -162,7 +162,7 @@ def freed(suite):
 
         for topic in ("large", "kept"):
             load.create(broker, topic, retention_ms=-1, segment_bytes=1 << 20, remote_storage_enable="true")
-        with suite.check("full data directory: a start succeeds when the last byte is taken", needed=True):
+        with suite.check("full data directory: the broker starts without any free space", needed=True):
             kept, _ = fill(broker, "kept", 0, most=20)
             places = fill_up("large", 1000)
             require(len(places) > 50, f"only {len(places)} records of 200 KB fit into 96 MiB")
@@ -171,7 +171,7 @@ def freed(suite):
                 while True:
                     file.write(bytes(4096))
             broker.start_degraded()
-            # local segments that were tiered before the stop are deleted at the start, which makes room for more
+            # Startup deletes local segments that were already tiered, which frees some space.
             more, error = fill(broker, "kept", 3000)
             equal(error, degraded_error(broker), f"error after {len(more)} records")
             kept |= more
@@ -196,7 +196,7 @@ def failing(suite):
     """The log directory fails under a running broker."""
     with SmallDisk(100) as disk, brokers.inspected(settings={"log.dirs": str(disk.path / "log")}) as broker, suite.story():
         load.create(broker, "frozen", retention_ms=-1, remote_storage_enable="false", segment_bytes=1 << 20)
-        with suite.check("a partition whose folder cannot be made is served once it can"):
+        with suite.check("the broker retries after it fails to create a partition directory"):
             obstacle = broker.log_dir() / "obstructed-0"
             obstacle.write_text("in the way")
             equal(wire.create_topic(broker.bootstrap, "obstructed", assignment=broker.assignment)[0], 0, "create")
@@ -204,26 +204,26 @@ def failing(suite):
                 equal(produce(connection, "obstructed", 0, batch(record(0, None, value(0))))[0], STORAGE_ERROR, "error")
             obstacle.unlink()
             wait_for_space(broker, "obstructed", 0)
-        with suite.check("failing log directory: no segment can be made", needed=True):
+        with suite.check("failing log directory: produce fails if no segment can be created", needed=True):
             places, error = fill(broker, "frozen", 0, most=20)
             equal(error, 0, "error before")
-            # new segments cannot be created any more; a read-only remount would need all files closed
+            # Rename the directory to make segment creation fail. A read-only remount would need all files closed.
             folder = broker.log_dir() / "frozen-0"
             moved = folder.with_name("moved-away")
             folder.rename(moved)
             more, error = fill(broker, "frozen", 100, most=100)
             moved.rename(folder)
             require(error in (STORAGE_ERROR, None), f"error {error} after {len(more)} more records")
-        with suite.check("failing log directory: without another one the process ends with an error"):
+        with suite.check("failing log directory: the process exits with an error if it has no other directory"):
             equal(broker.process.wait(30), 1, "exit code")
-        with suite.check("failing log directory: after a start all is there"):
+        with suite.check("failing log directory: all records survive a restart"):
             broker.start()
             verify(broker, "frozen", places | more, {100 + len(more)})
         brokers.check_log(suite, broker, allow=brokers.ONLY_PANICS)
 
 
 def restart_with_two(broker, disk):
-    """What the broker has goes to a directory with room, and a second one on the small disk joins it; both."""
+    """Restarts the broker with two log directories: a large one with the existing data, and one on the small disk. Returns both."""
     broker.terminate()
     roomy, small = broker.dir / "roomy", disk.path / "log"
     shutil.move(broker.dir / "data" / "log", roomy)
@@ -233,7 +233,7 @@ def restart_with_two(broker, disk):
 
 
 def one_of_two(suite):
-    """Two log directories, of which one is full: its partitions take nothing, the others serve on."""
+    """One of two log directories is full. Its partitions reject writes, and the other partitions keep working."""
     with SmallDisk(48) as disk, brokers.inspected() as broker, suite.story():
         roomy, small = restart_with_two(broker, disk)
         with suite.check("two log directories: partitions are spread", needed=True):
@@ -243,7 +243,7 @@ def one_of_two(suite):
             in_small = [int(folder.name[-1]) for folder in small.glob("spread-*")]
             equal((len(in_small), len(list(roomy.glob("spread-*")))), (1, 1), "partitions in each")
             lost, kept = in_small[0], 1 - in_small[0]
-        with suite.check("two log directories: one is full, the other serves on", needed=True):
+        with suite.check("two log directories: one is full, the other keeps working", needed=True):
             places = {0: {}, 1: {}}
             with Connection(broker.bootstrap, timeout=60) as connection:
                 error, n = 0, 0
@@ -253,18 +253,18 @@ def one_of_two(suite):
                         if not error:
                             places[partition][n] = base
                     n += 1
-                equal(error, STORAGE_ERROR, "error of the full one")
+                equal(error, STORAGE_ERROR, "error in the full directory")
                 require(n > 100, f"only {n} records of 200 KB fit into 48 MiB")
                 for more in range(n, n + 20):
                     error, base, _ = produce(connection, "spread", kept, batch(record(0, None, value(more))))
-                    equal(error, 0, "error of the other")
+                    equal(error, 0, "error in the healthy directory")
                     places[kept][more] = base
-                equal(produce(connection, "spread", lost, batch(record(0, None, value(1))))[0], STORAGE_ERROR, "error, still")
+                equal(produce(connection, "spread", lost, batch(record(0, None, value(1))))[0], STORAGE_ERROR, "later error in the full directory")
             equal(broker.get("/readyz")[0], 200, "/readyz")
             equal(broker.metric("strandline_full_log_directories"), 1, "full directories")
             load.create(broker, "new", partitions=3, remote_storage_enable="false")
             equal(len(list(small.glob("new-*"))), 0, "new partitions in the full directory")
-        with suite.check("two log directories: a start without one of them makes nothing anew"):
+        with suite.check("two log directories: partitions of a missing directory are not recreated"):
             broker.terminate()
             hidden = small.with_name("hidden")
             disk.resize(60)
@@ -274,9 +274,9 @@ def one_of_two(suite):
             broker.await_leadership(only=[("spread", kept)])
             equal(broker.metric("strandline_offline_log_directories"), 1, "offline directories")
             with Connection(broker.bootstrap, timeout=60) as connection:
-                equal(produce(connection, "spread", lost, batch(record(0, None, value(1))))[0], degraded_error(broker), "error of the missing one")
+                equal(produce(connection, "spread", lost, batch(record(0, None, value(1))))[0], degraded_error(broker), "error in the missing directory")
                 error, base, _ = produce(connection, "spread", kept, batch(record(0, None, value(7777))))
-                equal(error, 0, "error of the other")
+                equal(error, 0, "error in the healthy directory")
                 places[kept][7777] = base
             admin = AdminClient({"bootstrap.servers": broker.bootstrap, "log_level": 0})
             for future in admin.delete_topics(["gone"]).values():
@@ -284,50 +284,50 @@ def one_of_two(suite):
             broker.terminate()
             small.unlink()
             hidden.rename(small)
-        with suite.check("two log directories: with both and with space, nothing acknowledged is lost"):
+        with suite.check("two log directories: after both recover, nothing acknowledged is lost"):
             disk.resize(200)
             broker.start()
             for partition, refused in ((kept, set()), (lost, {n - 1})):
                 verify(broker, "spread", places[partition], refused, partition)
-        with suite.check("two log directories: a topic that was deleted while one was away is removed from it"):
+        with suite.check("two log directories: a topic that was deleted while one was offline is removed from it"):
             wait_until(lambda: not list(small.glob("gone-*")), "the partition to be removed")
             equal(broker.metric("strandline_stray_partitions"), 0, "stray partitions")
         brokers.check_log(suite, broker, allow=brokers.ONLY_PANICS)
 
 
 def late_marker(suite):
-    """A transaction ends while one of its partitions is on a full disk: the end is decided, the others have their markers, and a WARN line says
-    that one is late; it comes when there is space."""
+    """A transaction commits while one of its partitions is on a full disk. The other partitions get their markers. The broker warns about
+    the missing marker and writes it when space is available."""
     settings = {"transaction.state.log.num.partitions": "1", "offsets.topic.num.partitions": "1"}
     with SmallDisk(48) as disk, brokers.inspected(settings=settings) as broker, suite.story():
         producer = Producer({"bootstrap.servers": broker.bootstrap, "transactional.id": "split", "log_level": 0, "transaction.timeout.ms": 600_000})
-        producer.init_transactions(30)  # its state lies in the directory that stays
+        producer.init_transactions(30)  # the transaction state goes to the healthy directory
         roomy, small = restart_with_two(broker, disk)
 
         def stable(partition):
             return wire.list_offset(broker.bootstrap, "split", partition, wire.LATEST, isolation=1)
 
-        with suite.check("a full disk and a transaction: it is open in both directories", needed=True):
+        with suite.check("a full disk and a transaction: the transaction spans both directories", needed=True):
             load.create(broker, "split", partitions=2, retention_ms=-1, remote_storage_enable="false", segment_bytes=4 << 20)
             lost = [int(folder.name[-1]) for folder in small.glob("split-*")][0]
             producer.begin_transaction()
             for partition in (0, 1):
                 producer.produce("split", value(partition), partition=partition)
-            equal(producer.flush(30), 0, "records without an answer")
-        with suite.check("a full disk and a transaction: it commits where it can, and a marker is late", needed=True):
+            equal(producer.flush(30), 0, "records not acknowledged")
+        with suite.check("a full disk and a transaction: the commit succeeds, but one marker is delayed", needed=True):
             with Connection(broker.bootstrap, timeout=60) as connection:
                 sent = 0
                 while produce(connection, "split", lost, batch(record(0, None, value(7))))[0] == 0:
                     sent += 1
-            equal((stable(1 - lost), broker.metric("strandline_partitions_without_marker")), (0, 0), "before the end")
+            equal((stable(1 - lost), broker.metric("strandline_partitions_without_marker")), (0, 0), "(last stable offset, missing markers) before the commit")
             producer.commit_transaction(30)
             wait_until(lambda: stable(1 - lost) == 2, "the marker of the other partition")
             wait_until(lambda: broker.metric("strandline_partitions_without_marker") == 1, "a partition without its marker")
-            wait_until(lambda: re.search(rf"WARN .*markers cannot be written.*partition=split-{lost}\b", plain_log(broker)), "somebody to be told", 30)
-            equal(len(re.findall("markers cannot be written", plain_log(broker))), 1, "lines about it in the first minute")
-        with suite.check("a full disk and a transaction: with space the marker comes"):
+            wait_until(lambda: re.search(rf"WARN .*markers cannot be written.*partition=split-{lost}\b", plain_log(broker)), "a warning about the missing marker", 30)
+            equal(len(re.findall("markers cannot be written", plain_log(broker))), 1, "warnings in the first minute")
+        with suite.check("a full disk and a transaction: the marker is written when space is available"):
             disk.resize(200)
-            wait_until(lambda: stable(lost) >= sent + 2, "the last stable offset of the partition that was lost", 30)
+            wait_until(lambda: stable(lost) >= sent + 2, "the last stable offset of the partition on the full disk", 30)
             equal(stable(lost), wire.list_offset(broker.bootstrap, "split", lost, wire.LATEST), "the last stable offset, at the end")
             wait_until(lambda: broker.metric("strandline_partitions_without_marker") == 0, "all markers")
         brokers.check_log(suite, broker, allow=brokers.ONLY_PANICS)

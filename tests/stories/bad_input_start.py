@@ -1,4 +1,4 @@
-"""Starts that are refused, each with its cause and an exit code; and a store that goes away while the broker runs."""
+"""Tests the messages and exit codes of startup failures, and outages of the object store."""
 
 import contextlib
 import json
@@ -31,31 +31,31 @@ def unstarted(settings=None, env=None, data_dir=None):
 
 
 def refused(settings, names, code=None, env=None, data_dir=None, timeout=20):
-    """A start with these settings ends by itself, and says each of `names`."""
+    """Asserts that startup fails with these settings and that the output mentions each of `names`."""
     with unstarted(settings, env, data_dir) as broker:
         got, said = broker.refuses(timeout)
         for name in names:
-            require(name.lower() in said.lower(), f"{name!r} is not in what it said (exit {got}):\n{said[-1500:]}")
+            require(name.lower() in said.lower(), f"{name!r} is not in the output (exit {got}):\n{said[-1500:]}")
         require(code in (None, got), f"exit code {got}, expected {code}:\n{said[-1500:]}")
 
 
 def settings(suite):
-    with suite.check("a wrong value: name, value, exit code 2"):
+    with suite.check("an invalid value is reported with its setting and exit code 2"):
         refused({"num.partitions": "many"}, ["num.partitions", "many"], code=2)
         refused({"num.partitions": "0"}, ["num.partitions", "0"], code=2)
         refused({"log.cleanup.policy": "banana"}, ["log.cleanup.policy", "banana"], code=2)
         refused({"listeners": "nonsense"}, ["listeners", "nonsense"], code=2)
         refused({"strandline.http.listener": "127.0.0.1:banana"}, ["strandline.http.listener", "banana"], code=2)
         refused({"strandline.tier.max.delay.ms": "-7"}, ["strandline.tier.max.delay.ms", "-7"], code=2)
-    with suite.check("an unknown name: exit code 2"):
+    with suite.check("an unknown setting is reported with exit code 2"):
         refused({"no.such.name": "1"}, ["no.such.name"], code=2)
         refused({"strandline.no.such.name": "1"}, ["strandline.no.such.name"], code=2)
         refused({}, ["STRANDLINE_NO_SUCH_NAME"], code=2, env={"STRANDLINE_NO_SUCH_NAME": "1"})
         refused({}, ["STRANDLINE_NUM_PARTITION", "STRANDLINE_NUM_PARTITIONS"], code=2, env={"STRANDLINE_NUM_PARTITION": "1"})
-    with suite.check("a setting of Kafka's that is not served: a warning that names it"):
+    with suite.check("an unsupported Kafka setting is named in a warning"):
         with Strandline({"num.network.threads": "5"}) as broker:
             said = broker.log_path.read_text(errors="replace")
-            require("num.network.threads" in said, f"no word about it:\n{broker.log_tail()}")
+            require("num.network.threads" in said, f"the log does not mention the setting:\n{broker.log_tail()}")
     with suite.check("settings from a file and from the environment"):
         with tempfile.NamedTemporaryFile("w", suffix=".properties") as file, unstarted() as broker:
             file.write("# as people have them\nnum.partitions=7\nlog.segment.bytes = 2097152\nbroker.id=1\n")
@@ -76,7 +76,7 @@ def settings(suite):
             with contextlib.suppress(wire.OffsetError):
                 wire.list_offset(broker.bootstrap, "from-env", 3, wire.LATEST)
                 raise AssertionError("there is a partition 3")
-    with suite.check("a config file that is not there"):
+    with suite.check("startup fails if the config file is missing"):
         with unstarted() as broker:
             plain = broker.command()
             broker.command = lambda: [*plain, "--config", "/no/such/file.properties"]
@@ -84,17 +84,17 @@ def settings(suite):
 
 
 def directories(suite):
-    with suite.check("a data directory in use"):
+    with suite.check("startup fails if the data directory is in use"):
         with Strandline() as first:
             refused({}, [str(first.dir / "data")], data_dir=first.dir)
-            equal(first.running, True, "the first broker runs on")
+            equal(first.running, True, "the first broker is still running")
             wire.api_versions(first.bootstrap)
-    with suite.check("a listener in use"):
+    with suite.check("startup fails if a listener's port is in use"):
         with socket.socket() as taken, unstarted() as broker:
             taken.bind(("127.0.0.1", broker.port))
             taken.listen()
             require(str(broker.port) in broker.refuses()[1], broker.log_tail())
-    with suite.check("a data directory of another node, and of another cluster"):
+    with suite.check("startup fails if the data directory belongs to another node or cluster"):
         with Strandline({"node.id": "1"}) as broker:
             equal(broker.terminate(), 0, "exit code")
             refused({"node.id": "42"}, ["42", "1"], data_dir=broker.dir)
@@ -105,14 +105,14 @@ def directories(suite):
             refused({"node.id": "1"}, [ids["cluster.id"], "AAAAAAAAAAAAAAAAAAAAAQ"], data_dir=broker.dir)
             meta.write_text(text)
             broker.start()
-            equal(broker.terminate(), 0, "exit code after all")
-    with suite.check("a log directory with partitions that does not say whose they are"):
+            equal(broker.terminate(), 0, "exit code with the correct ids")
+    with suite.check("startup fails if a log directory has partitions but no meta.properties"):
         with unstarted() as broker:
             partition = broker.log_dir() / "from-kafka-0"
             partition.mkdir(parents=True)
             refused({}, ["from-kafka-0", "meta.properties"], data_dir=broker.dir)
             require(partition.is_dir(), "the partition was moved")
-    with suite.check("a start after kill -9 writes no line per partition"):
+    with suite.check("a start after kill -9 does not log a line per partition"):
         with Strandline() as broker:
             load.create(broker, "many", partitions=200)
             for partition in range(200):
@@ -124,10 +124,10 @@ def directories(suite):
             lines = broker.log_path.read_text().splitlines()
             require(len(lines) < 20, "\n".join(lines[:40]))
             require(any("recovered_segments" in line for line in lines), "no summary of the recovery")
-    with suite.check("a data directory that cannot be made"):
+    with suite.check("startup fails if the data directory cannot be created"):
         with tempfile.NamedTemporaryFile() as file:
             refused({"strandline.data.dir": f"{file.name}/data"}, [file.name])
-    with suite.check("SIGTERM ends a broker with waiting clients, with exit code 0"):
+    with suite.check("SIGTERM stops a broker with waiting clients, with exit code 0"):
         with Strandline() as broker:
             load.create(broker, "waited-for")
             with wire.Connection(broker.bootstrap) as connection:
@@ -135,7 +135,7 @@ def directories(suite):
                 equal(broker.terminate(timeout=15), 0, "exit code")
 
 
-    with suite.check("the cause of a refused start is a line of JSON where the log is JSON"):
+    with suite.check("startup errors use the JSON log format if it is configured"):
         with tempfile.NamedTemporaryFile() as file, unstarted({"strandline.log.format": "json", "strandline.data.dir": f"{file.name}/data"}) as broker:
             last = json.loads(broker.refuses()[1].splitlines()[-1])
             equal(last["level"], "ERROR", "level")
@@ -143,34 +143,34 @@ def directories(suite):
 
 
 def stores(suite):
-    with suite.check("store: an unknown scheme"):
+    with suite.check("store: startup fails on an unknown URL scheme"):
         refused({"strandline.store.url": "ftp://host/bucket"}, ["strandline.store.url", "ftp"])
-    with suite.check("store: a directory that cannot be"):
+    with suite.check("store: startup fails if the directory cannot be created"):
         with tempfile.NamedTemporaryFile() as file:
             refused({"strandline.store.url": f"file://{file.name}/bucket"}, [f"{file.name}/bucket"])
-    with suite.check("store: a directory that cannot be written"):
+    with suite.check("store: startup fails if the directory is read-only"):
         with SmallDisk(10) as disk:
             (disk.path / "bucket").mkdir()
             disk.read_only()
             refused({"strandline.store.url": f"file://{disk.path}/bucket"}, [f"{disk.path}/bucket"])
     with SeaweedFS() as s3:
-        with suite.check("store: the good one is taken"):
+        with suite.check("store: startup succeeds with a valid configuration"):
             with Strandline(s3.settings(), s3.environment()) as broker:
                 equal(broker.get("/readyz")[0], 200, "/readyz")
-        with suite.check("store: a bucket that does not exist"):
+        with suite.check("store: startup fails if the bucket does not exist"):
             refused(s3.settings("s3://absent-bucket/tests"), ["absent-bucket"], env=s3.environment(), timeout=60)
-        with suite.check("store: credentials that are wrong"):
-            refused(s3.settings(), ["strandline"], env=s3.environment("nobody", "nothing"), timeout=60)
+        with suite.check("store: startup fails with wrong credentials"):
+            refused(s3.settings(), ["strandline"], env=s3.environment("unknown", "nothing"), timeout=60)
             refused(s3.settings(), ["strandline"], env=s3.environment(secret_key="wrong"), timeout=60)
-        with suite.check("store: credentials that may only read"):
+        with suite.check("store: startup fails with read-only credentials"):
             refused(s3.settings(), ["strandline"], env=s3.environment("reader", "reader-secret"), timeout=60)
         starts_without(suite, s3)
         away(suite, s3)
 
 
 def silent_store(suite):
-    """A store that takes connections and says nothing."""
-    with suite.check("store: a broker starts without an answer, says so, and stops at SIGTERM"), socket.create_server(("127.0.0.1", 0)) as silent:
+    """The store accepts connections but never responds."""
+    with suite.check("store unresponsive: the broker starts, logs the problem, and stops on SIGTERM"), socket.create_server(("127.0.0.1", 0)) as silent:
         address = f"http://127.0.0.1:{silent.getsockname()[1]}"
         settings = {"strandline.store.url": "s3://strandline/tests", "strandline.store.s3.endpoint": address, "strandline.store.s3.region": "us-east-1"}
         with unstarted(settings, SeaweedFS.environment()) as broker:
@@ -181,7 +181,7 @@ def silent_store(suite):
 
 @contextlib.contextmanager
 def snapshot(folder):
-    """Rolls a folder back at the end. As with a file system's snapshot, files that did not change keep their inode and times."""
+    """Rolls a directory back after the block. As with a file system snapshot, unchanged files keep their inode and times."""
     def contents():
         return {path: path.read_bytes() for path in folder.rglob("*") if path.is_file() and "cache" not in path.relative_to(folder).parts}
 
@@ -195,14 +195,14 @@ def snapshot(folder):
 
 
 def starts_without(suite, s3):
-    """Three brokers start while the store is frozen: with a lost log, with the wrong bucket, and rolled back."""
+    """Three brokers start while the store is frozen. One has lost a log, one has the wrong bucket, and one was rolled back."""
     sent = ledger.rows(0, 200)
     three = [Strandline(s3.settings(f"s3://strandline/{name}"), s3.environment()) for name in ("late", "wrong", "rolled-back")]
     with three[0] as broker, three[1] as wrong, three[2] as rolled_back, suite.story():
         def tiered(topic, count, broker=broker):
             wait_until(lambda: wire.list_offset(broker.bootstrap, topic, 0, wire.LATEST_TIERED) == count - 1, f"{topic} to be tiered", 60)
 
-        with suite.check("store down at the start: only the log that was lost takes no records", needed=True):
+        with suite.check("store down at startup: only the partition with a lost log rejects records", needed=True):
             for each, topic in ((wrong, "kept"), (rolled_back, "kept"), (broker, "kept"), (broker, "lost")):
                 load.create(each, topic, retention_ms=-1, strandline_tier_max_delay_ms=300)
                 load.send(each, topic, sent[:100])
@@ -227,12 +227,12 @@ def starts_without(suite, s3):
                     equal(wire.produce(connection, "lost", 0, wire.batch(wire.record(0, None, b"x")))[0], wire.NOT_LEADER_OR_FOLLOWER, "error")
             finally:
                 s3.process.send_signal(signal.SIGCONT)
-        with suite.check("store back: uploads continue, and the lost log comes from the bucket"):
+        with suite.check("store back: uploads continue, and the lost log is restored from the bucket"):
             tiered("kept", 200)
             load.send(broker, "lost", sent[100:])
             ledger.compare(load.read_all(broker, "lost"), sent)
         with suite.check("store back: the wrong bucket gets no records"):
-            wait_until(lambda: "is empty here" in wrong.log_tail(), "a line about the bucket", 90)
+            wait_until(lambda: "is empty: set strandline.store.url" in wrong.log_tail(), "a line about the bucket", 90)
             equal(wrong.metric("strandline_uploaded_bytes_total") or 0, 0, "uploaded bytes")
         with suite.check("store back: a broker that was rolled back stops, and then sets its conflicting records aside"):
             equal(rolled_back.process.wait(60), 1, "exit code")
@@ -242,12 +242,12 @@ def starts_without(suite, s3):
 
 
 def away(suite, s3):
-    """The store goes away under a running broker, and comes back."""
+    """The store goes down and recovers while the broker runs."""
     sent = ledger.rows(0, 6000)
     with inspected(s3.settings("s3://strandline/away"), s3.environment()) as broker, suite.story():
-        with suite.check("store gone: produce and hot consume go on, nothing is deleted locally", needed=True):
-            load.create(broker, "patient", segment_bytes=1048576, retention_ms=-1, local_retention_ms=1000, remote_storage_enable="true")
-            load.send(broker, "patient", sent[:3000])
+        with suite.check("store down: produce and hot reads continue, and nothing is deleted locally", needed=True):
+            load.create(broker, "backlog", segment_bytes=1048576, retention_ms=-1, local_retention_ms=1000, remote_storage_enable="true")
+            load.send(broker, "backlog", sent[:3000])
             load.create(broker, "far", segment_bytes=1048576, retention_ms=-1, local_retention_ms=1000, remote_storage_enable="true")
             load.send(broker, "far", sent)
             broker.wait_cold("far")
@@ -255,27 +255,27 @@ def away(suite, s3):
             load.send(broker, "near", sent)
             s3.stop()
             broker.change_leaders()
-            load.send(broker, "patient", sent[3000:])
-            equal(wire.list_offset(broker.bootstrap, "patient", 0, wire.LATEST), 6000, "end")
-            local = wire.list_offset(broker.bootstrap, "patient", 0, wire.EARLIEST_LOCAL)
+            load.send(broker, "backlog", sent[3000:])
+            equal(wire.list_offset(broker.bootstrap, "backlog", 0, wire.LATEST), 6000, "end")
+            local = wire.list_offset(broker.bootstrap, "backlog", 0, wire.EARLIEST_LOCAL)
             require(local <= 3000, f"records that are not tiered left the disk: it starts at {local}")
             with wire.Connection(broker.bootstrap) as connection:
-                require(wire.fetch(connection, "patient", 3000)[2], "a fetch of hot records returned nothing")
+                require(wire.fetch(connection, "backlog", 3000)[2], "a fetch of hot records returned nothing")
             equal(broker.get("/livez")[0], 200, "/livez")
-        with suite.check("store gone: a cold partition takes nothing from the hot one behind it (F-62)"):
+        with suite.check("store down: a cold partition does not block a later hot partition in the same fetch (F-62)"):
             with wire.Connection(broker.bootstrap, timeout=60) as connection:
                 places = [("far", 0, 0), ("near", 0, 0)]
                 for _ in range(3):
                     _, found = wire.fetch_many(connection, places, max_wait=5000)
                     sizes = {topic: len(records) for topic, error, _, records in found}
-                    require(sizes.get("near", 0) > 0, f"bytes of each: {sizes}")
+                    require(sizes.get("near", 0) > 0, f"bytes per topic: {sizes}")
                     equal(sizes.get("far", 0), 0, "bytes from the bucket")
-        with suite.check("store gone: the lag shows in the metrics", needed=True):
-            wait_until(lambda: (broker.metric("strandline_tier_lag_bytes", topic="patient") or 0) > 1 << 20, "a lag", 20)
+        with suite.check("store down: the metrics show the tier lag", needed=True):
+            wait_until(lambda: (broker.metric("strandline_tier_lag_bytes", topic="backlog") or 0) > 1 << 20, "the tier lag to grow", 20)
         with suite.check("store back: everything is tiered and replayed"):
             s3.start()
-            broker.wait_cold("patient", timeout=120)
-            ledger.compare(load.read_all(broker, "patient"), sent)
+            broker.wait_cold("backlog", timeout=120)
+            ledger.compare(load.read_all(broker, "backlog"), sent)
         check_log(suite, broker, allow=ONLY_PANICS)
 
 

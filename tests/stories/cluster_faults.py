@@ -1,7 +1,8 @@
-"""Three voters on hosts of their own are killed, paused, cut off, emptied and rolled back while topics are created: every creation that
-was acknowledged is known to all nodes afterwards, and a client hardly notices that the controller is lost.
+"""Kills, pauses, isolates, wipes and rolls back three voters while a client creates topics.
 
-    cluster_faults.py [--kills 5]
+Afterwards, all nodes must know every acknowledged topic. A controller failure may delay the client only briefly.
+
+Usage: cluster_faults.py [--kills 5]
 """
 
 import argparse
@@ -32,8 +33,10 @@ def admin(broker, timeout_ms=4000):
 
 
 class Creator(threading.Thread):
-    """Creates topics through each node in turn, and notes which creations were acknowledged. By hand: librdkafka sends them to the node that was
-    named last as the controller, for seconds after that one is gone."""
+    """Creates topics through each node in turn, and records the acknowledged ones.
+
+    It sends raw requests, because librdkafka keeps using a failed controller for several seconds.
+    """
 
     def __init__(self, nodes):
         super().__init__(daemon=True)
@@ -58,7 +61,7 @@ class Creator(threading.Thread):
                 if code != 0:  # not acknowledged: it may exist or not
                     continue
                 self.acknowledged.append((time.monotonic(), name))
-                # as fast as a person with a script
+                # Roughly the pace of an admin script.
                 self.done.wait(0.02)
 
     def successes(self, since):
@@ -69,7 +72,7 @@ class Creator(threading.Thread):
         wait_until(lambda: self.successes(now), "a topic to be created again", 30)
 
     def longest_pause(self, since):
-        """Longest time without a success from `since` to the last one."""
+        """Returns the longest gap between successful requests after `since`."""
         moments = [since, *self.successes(since)]
         return max(later - earlier for earlier, later in zip(moments, moments[1:]))
 
@@ -82,7 +85,7 @@ class Story:
         self.creator.start()
 
     def controller(self, besides=None):
-        """The node that leads the quorum; `besides` is not asked, since it may be frozen."""
+        """Returns the quorum leader. Skips the node `besides`, which may be frozen."""
         for number, node in self.nodes.items():
             if number != besides and node.running and number not in self.hosts.cut_off and node.metric("strandline_active_controller") == 1:
                 return number
@@ -92,7 +95,7 @@ class Story:
         return wait_until(self.controller, "a controller", 20)
 
     def lose_controller(self, lose, restore, limit):
-        """Loses the controller in some way, and brings it back; returns how long nothing could be created."""
+        """Fails the controller with `lose`, then restores it. Returns how long topic creation was unavailable."""
         victim = self.find_controller()
         self.creator.avoid = {victim}
         self.creator.await_success()
@@ -111,7 +114,7 @@ class Story:
         """Waits until every node knows every acknowledged topic, and all brokers."""
         known = {name for _, name in list(self.creator.acknowledged)}
 
-        def lacking():
+        def all_know_all_topics():
             for number, node in self.nodes.items():
                 found = admin(node).list_topics(timeout=5)
                 missing = known - set(found.topics)
@@ -121,17 +124,17 @@ class Story:
             return True
 
         try:
-            wait_until(lacking, "all nodes to know all topics", 30)
+            wait_until(all_know_all_topics, "all nodes to know all topics", 30)
         except AssertionError as error:
             raise AssertionError(f"{error}: {self.last}") from None
 
     def keeps_controller(self):
-        """Cuts another voter off for longer than any of them waits before it asks for votes."""
+        """Isolates a follower for longer than the election timeout. Returns whether the controller stayed the same."""
         controller = self.find_controller()
         voter = next(number for number in NODES if number != controller)
         moment = time.monotonic()
         self.hosts.cut(voter)
-        wait_until(lambda: time.monotonic() - moment > 4, "the voter to miss the controller", 10)
+        wait_until(lambda: time.monotonic() - moment > 4, "the voter's election timeout", 10)
         self.hosts.join(voter)
         self.agree()
         return self.find_controller() == controller
@@ -141,7 +144,7 @@ class Story:
         shutil.rmtree(self.nodes[number].dir / "data")
 
 
-def tell(pause):
+def print_pause(pause):
     print(f"     nothing could be created for {pause * 1000:.0f} ms", flush=True)
 
 
@@ -152,26 +155,26 @@ def faults(suite, story, kills):
         median, most = pauses[kills // 2], pauses[(99 * kills - 1) // 100]
         print(f"     nothing could be created for {median * 1000:.0f} ms (median), {most * 1000:.0f} ms (p99), "
               f"{pauses[-1] * 1000:.0f} ms (longest)", flush=True)
-        # One of a few may need a second election.
-        require(median <= 1, f"half of the times, nothing was created for {median:.2f} s")
-    with suite.check("the controller is stopped, and hands over"):
-        tell(story.lose_controller(lambda number: nodes[number].terminate(), cluster.start, 3))
+        # Check the median, because an occasional failover needs a second election.
+        require(median <= 1, f"the median pause in topic creation was {median:.2f} s")
+    with suite.check("the controller is stopped and hands over"):
+        print_pause(story.lose_controller(lambda number: nodes[number].terminate(), cluster.start, 3))
     freeze = lambda number: nodes[number].process.send_signal(signal.SIGSTOP)  # noqa: E731
     thaw = lambda number: nodes[number].process.send_signal(signal.SIGCONT)  # noqa: E731
-    with suite.check("the controller freezes, and comes back believing that it leads"):
-        tell(story.lose_controller(freeze, thaw, 15))
+    with suite.check("the controller freezes and resumes as a stale leader"):
+        print_pause(story.lose_controller(freeze, thaw, 15))
     with suite.check("the controller is cut off"):
-        tell(story.lose_controller(hosts.cut, hosts.join, 15))
+        print_pause(story.lose_controller(hosts.cut, hosts.join, 15))
     with suite.check("a voter that was cut off does not depose the controller"):
-        # A machine that stands still for a second has another controller, too.
-        require(any(story.keeps_controller() for _ in range(3)), "each time another node was the controller afterwards")
+        # Try three times, because a one-second stall of the machine also changes the controller.
+        require(any(story.keeps_controller() for _ in range(3)), "the controller changed in every attempt")
     for what, lose, restore in (("killed", cluster.kill, cluster.start), ("frozen", freeze, thaw), ("cut off", hosts.cut, hosts.join)):
         with suite.check(f"two of three nodes are {what}: nothing is acknowledged, and nothing is lost"):
             lost = [number for number in NODES if number != story.find_controller()]
             for number in lost:
                 lose(number)
             moment = time.monotonic()
-            # the controller's lease ends, and the clients' requests run into their limits
+            # Wait until the controller's lease expires and the client's requests time out.
             wait_until(lambda: time.monotonic() - moment > SESSION_S + 2, "the requests to time out", 30)
             equal(story.creator.successes(moment + SESSION_S), [], "times of topics created without a majority")
             for number in lost:
@@ -183,7 +186,7 @@ def faults(suite, story, kills):
         story.replace_disk(victim)
         cluster.start(victim)
         story.agree()
-    with suite.check("a voter that is restored from an old backup joins anew"):
+    with suite.check("a voter restored from an old backup rejoins the quorum"):
         victim = next(number for number in NODES if number != story.find_controller())
         nodes[victim].terminate()
         metadata = nodes[victim].dir / "data" / "metadata"

@@ -1,4 +1,4 @@
-"""Three controllers that are no brokers, and two brokers that do not vote, as large Kafka clusters are laid out."""
+"""Tests node roles and quorum changes, mainly with three dedicated controllers and two brokers, as in large Kafka clusters."""
 
 import contextlib
 import re
@@ -37,7 +37,7 @@ def move_records(bootstrap, topic):
     producer = Producer({"bootstrap.servers": bootstrap})
     for number in range(RECORDS):
         producer.produce(topic, str(number))
-    equal(producer.flush(30), 0, "records without an answer")
+    equal(producer.flush(30), 0, "records not acknowledged")
     consumer = Consumer({"bootstrap.servers": bootstrap, "group.id": topic, "auto.offset.reset": "earliest"})
     consumer.subscribe([topic])
     found = set()
@@ -56,7 +56,7 @@ def leader(cluster, besides=None):
 
 
 def is_refused(cluster, broker, *reasons):
-    """Starts a broker that the controllers refuse; both sides must say why."""
+    """Starts a broker that the controllers must reject. Both sides must log the reason."""
     broker.spawn()
     for reason in reasons:
         wait_until(lambda: reason in broker.log_tail(200), f"the broker to log '{reason}'", 20)
@@ -66,20 +66,20 @@ def is_refused(cluster, broker, *reasons):
 
 
 def replication(bootstrap):
-    """What kafka-metadata-quorum reports of each voter."""
+    """Returns the kafka-metadata-quorum report for each voter."""
     lines = tool("MetadataQuorumCommand", "--bootstrap-server", bootstrap, "describe", "--replication").splitlines()
     names = lines[0].split()
     rows = [dict(zip(names, line.split())) for line in lines[1:]]
     return {int(row["NodeId"]): row for row in rows}
 
 
-def knock(controller, greeting):
-    """Sends bytes to a controller listener; returns what it answers before it hangs up."""
+def send_raw(controller, greeting):
+    """Sends bytes to a controller listener and returns everything received until the connection closes."""
     host, port = controller.settings["listeners"].removeprefix("CONTROLLER://").split(":")
     with socket.create_connection((host, int(port)), timeout=10) as connection:
         connection.sendall(greeting)
         answer = b""
-        # it hangs up without reading the rest
+        # The controller closes the connection without reading the remaining bytes.
         with contextlib.suppress(ConnectionResetError):
             while part := connection.recv(4096):
                 answer += part
@@ -87,7 +87,7 @@ def knock(controller, greeting):
 
 
 def grows(suite):
-    """A single node becomes one of three while topics are created and records arrive: all that was acknowledged is there afterwards."""
+    """A single node grows into a three-node cluster under load. All acknowledged topics and records survive."""
     with suite.check("a single node under load grows to three"), contextlib.closing(Hosts(3)) as hosts:
         cluster = Cluster(3, hosts=hosts)
         first = cluster.brokers[1]
@@ -126,11 +126,11 @@ def grows(suite):
 
 
 def recovers(suite):
-    """Three voters become five, and survive the loss of two. When the majority is lost, one of the others begins a new quorum."""
+    """Three voters grow to five and survive the loss of two. After the majority is lost, one node recovers the quorum."""
     cluster = Cluster(5)
     nodes = cluster.brokers
     all_voters = nodes[1].settings["controller.quorum.voters"]
-    with suite.check("three voters grow to five, of which two are lost, and then the majority"), contextlib.closing(cluster):
+    with suite.check("three voters grow to five, survive losing two, and recover from losing the majority"), contextlib.closing(cluster):
         for node in (1, 2, 3):
             nodes[node].settings["controller.quorum.voters"] = ",".join(all_voters.split(",")[:3])
         cluster.start(1, 2, 3)
@@ -159,7 +159,7 @@ def recovers(suite):
 
 
 def one_voter_three_brokers(suite):
-    """Each broker has a rack, a listener for clients under another name, and one for brokers."""
+    """Each broker has a rack, a client listener with an advertised host name, and an inter-broker listener."""
     protocols = ",".join(f"{name}:PLAINTEXT" for name in ("PLAINTEXT", "CONTROLLER", "INSIDE", "LATER"))
     settings = {"listener.security.protocol.map": protocols, "inter.broker.listener.name": "INSIDE", "broker.heartbeat.interval.ms": "300"}
     cluster = Cluster(3, settings, roles={1: "broker,controller", 2: "broker", 3: "broker"})
@@ -169,7 +169,7 @@ def one_voter_three_brokers(suite):
         node.settings["listeners"] += f",INSIDE://127.0.0.1:{inside[number]}"
         node.settings |= {"broker.rack": f"rack-{number}", "advertised.listeners": f"PLAINTEXT://localhost:{node.port}"}
 
-    def told(port):
+    def reported(port):
         client = AdminClient({"bootstrap.servers": f"127.0.0.1:{port}", "log_level": 0})
         return {node.id: (node.host, node.port, node.rack) for node in client.describe_cluster(request_timeout=10).result().nodes}
 
@@ -178,11 +178,11 @@ def one_voter_three_brokers(suite):
 
     with cluster:
         admin = AdminClient({"bootstrap.servers": cluster.bootstrap, "log_level": 0})
-        with suite.check("clients hear the racks, and the addresses of the listener that they use"):
+        with suite.check("clients receive the racks and the addresses of the listener that they use"):
             outside = expected("localhost", {number: node.port for number, node in nodes.items()})
             for node in nodes.values():
-                wait_until(lambda: told(node.port) == outside, "the advertised addresses", 20)
-            equal(told(inside[2]), expected("127.0.0.1", inside), "the addresses for brokers")
+                wait_until(lambda: reported(node.port) == outside, "the advertised addresses", 20)
+            equal(reported(inside[2]), expected("127.0.0.1", inside), "the addresses for brokers")
         with suite.check("three brokers with one voter keep three replicas, and need two in sync"):
             resource = ConfigResource(ConfigResource.Type.BROKER, "1")
             wait_until(lambda: admin.describe_configs([resource])[resource].result(30)["min.insync.replicas"].value == "2", "the default", 20)
@@ -195,8 +195,8 @@ def one_voter_three_brokers(suite):
                 change = ConfigEntry("listeners", listeners, incremental_operation=AlterConfigOpType.SET)
                 resource = ConfigResource(ConfigResource.Type.BROKER, str(number), incremental_configs=[change])
                 admin.incremental_alter_configs([resource])[resource].result(30)
-            wait_until(lambda: told(later[3]) == expected("127.0.0.1", later), "the new addresses", 20)
-        with suite.check("a client cannot commit a transaction by a marker, and the log says why"):
+            wait_until(lambda: reported(later[3]) == expected("127.0.0.1", later), "the new addresses", 20)
+        with suite.check("a client cannot write a commit marker, and the broker logs the reason"):
             topics = wire.uvarint(2) + wire.compact("default") + wire.uvarint(2) + struct.pack(">i", 0) + b"\0"
             marker = wire.uvarint(2) + struct.pack(">qh?", 77, 0, True) + topics + struct.pack(">i", 0) + b"\0\0"
             for node in nodes.values():
@@ -216,12 +216,12 @@ def main():
     with suite.story(), Cluster(len(ROLES), {"offsets.topic.replication.factor": "2"}, roles=ROLES) as cluster:
         bootstrap = ",".join(cluster.brokers[node].bootstrap for node in BROKERS)
         admin = AdminClient({"bootstrap.servers": bootstrap})
-        with suite.check("only brokers are named to clients, and partitions are on them"):
+        with suite.check("clients see only brokers, and only brokers host partitions"):
             create(admin, "first")
             found = admin.list_topics(timeout=20)
             equal(set(found.brokers), set(BROKERS), "brokers")
             equal({partition.leader for partition in found.topics["first"].partitions.values()}, set(BROKERS), "leaders")
-            require(found.controller_id in BROKERS, "clients send the requests of administrators to a broker")
+            require(found.controller_id in BROKERS, "the advertised controller id is not a broker")
             move_records(bootstrap, "first")
         with suite.check("Kafka's tools report controllers and leaders"):
             status = tool("MetadataQuorumCommand", "--bootstrap-server", bootstrap, "describe", "--status")
@@ -232,8 +232,8 @@ def main():
             require(re.search(r"Cluster ID: \S{22}", tool("ClusterTool", "cluster-id", "--bootstrap-server", bootstrap)), "no cluster id")
             topics = tool("TopicCommand", "--bootstrap-server", bootstrap, "--describe", "--topic", "first")
             equal(set(map(int, re.findall(r"Leader: (\d+)", topics))), set(BROKERS), f"leaders in {topics}")
-        with suite.check("the settings of each broker change while it runs"):
-            # the controller, which decides, runs with others
+        with suite.check("each broker's settings can be changed at runtime"):
+            # The controller validates the change, but has different settings itself.
             for node in BROKERS:
                 for threads in ("2", "4"):
                     change = ConfigEntry("log.cleaner.threads", threads, incremental_operation=AlterConfigOpType.SET)
@@ -241,20 +241,20 @@ def main():
                     admin.incremental_alter_configs([resource])[resource].result(30)
                 resource = ConfigResource(ConfigResource.Type.BROKER, str(node))
                 wait_until(lambda: admin.describe_configs([resource])[resource].result(30)["log.cleaner.threads"].value == "4", "the new value", 20)
-        with suite.check("of two brokers with one id the later is refused, and both sides say why"):
+        with suite.check("a second broker with the same id is rejected, and both sides log the reason"):
             other = {**cluster.brokers[5].settings, "listeners": f"PLAINTEXT://127.0.0.1:{free_ports(1)[0]}"}
             is_refused(cluster, Node(other), "node.id=5 belongs to the running node at")
-            require(cluster.brokers[5].running, "the earlier one ended")
+            require(cluster.brokers[5].running, "the first broker exited")
         with suite.check("a broker that was replaced while it was frozen stops when it wakes"):
             old, new = cluster.brokers[5], Node({**other, "listeners": f"PLAINTEXT://127.0.0.1:{free_ports(1)[0]}"})
             old.process.send_signal(signal.SIGSTOP)
             with new:
                 old.process.send_signal(signal.SIGCONT)
                 equal(old.process.wait(20), 1, "exit code")
-                require("another process has registered with node.id=5" in old.log_tail(), f"it does not say why:\n{old.log_tail()}")
+                require("another process has registered with node.id=5" in old.log_tail(), f"the log does not give the reason:\n{old.log_tail()}")
                 equal(set(admin.list_topics(timeout=20).brokers), set(BROKERS), "brokers")
             cluster.start(5)
-        with suite.check("a broker with a secret, or of another cluster, is refused, and both sides say why"):
+        with suite.check("a broker with the wrong secret or cluster id is rejected, and both sides log the reason"):
             settings = {**cluster.brokers[5].settings, "node.id": "6", "listeners": f"PLAINTEXT://127.0.0.1:{free_ports(1)[0]}"}
             is_refused(cluster, Node({**settings, "strandline.cluster.secret": "other"}), "strandline.cluster.secret")
             stranger = Node({"node.id": "6"})
@@ -262,15 +262,15 @@ def main():
             stranger.terminate()
             stranger.settings = settings
             is_refused(cluster, stranger, "belongs to cluster")
-        with suite.check("what is no node of this version is refused at the door of a controller"):
-            # a node of the versions 7 to 9 says hello
+        with suite.check("a controller rejects other protocols and unsupported peer protocol versions"):
+            # The hello message of a node that supports versions 7 to 9.
             later = b"SLNDPEER" + struct.pack(">HBHHB32s", 38, 1, 7, 9, 0, bytes(32))
-            told = "the connecting node speaks versions 7 to 9 of the peer protocol"
-            require(told.encode() in knock(cluster.brokers[1], later), "a later version is not told why")
-            for greeting, reason in ((later, told), (b"GET / HTTP/1.1\r\n\r\n", "HTTP")):
+            reported = "the connecting node speaks versions 7 to 9 of the peer protocol"
+            require(reported.encode() in send_raw(cluster.brokers[1], later), "the rejection does not explain the version mismatch")
+            for greeting, reason in ((later, reported), (b"GET / HTTP/1.1\r\n\r\n", "HTTP")):
                 def is_logged(greeting=greeting, reason=reason):
-                    # not each refusal has a line of its own
-                    knock(cluster.brokers[1], greeting)
+                    # Retry, because the controller does not log every rejection.
+                    send_raw(cluster.brokers[1], greeting)
                     return reason in cluster.brokers[1].log_tail(200)
 
                 wait_until(is_logged, f"the controller to log '{reason}'", 20, interval=0.5)
@@ -282,12 +282,12 @@ def main():
             move_records(bootstrap, "second")
             require(int(replication(bootstrap)[lost]["Lag"]) > 0, "the lost voter has no lag")
             cluster.start(lost)
-        with suite.check("a stopped controller ends without an error"):
+        with suite.check("a stopped controller exits without an error"):
             node = leader(cluster)
             equal(cluster.brokers[node].terminate(), 0, "exit code")
             create(admin, "third")
             cluster.start(node)
-        with suite.check("a broker and a voter that are gone for good are removed with Kafka's tools"):
+        with suite.check("Kafka's tools remove a permanently failed broker and voter"):
             gone = next(node for node in CONTROLLERS if node != leader(cluster))
             directory = replication(bootstrap)[gone]["DirectoryId"]
             for node in (5, gone):
@@ -296,13 +296,13 @@ def main():
             tool("ClusterTool", "unregister", "--bootstrap-server", there, "--id", "5")
             tool("MetadataQuorumCommand", "--bootstrap-server", there, "remove-controller", "--controller-id", str(gone),
                  "--controller-directory-id", directory)
-            wait_until(lambda: set(replication(there)) == {*CONTROLLERS} - {gone}, "the others to be left", 30)
+            wait_until(lambda: set(replication(there)) == {*CONTROLLERS} - {gone}, "the voter to be removed", 30)
             create(AdminClient({"bootstrap.servers": there, "log_level": 0}), "fourth")
-        # another broker had the id of one of them, and some were refused
-        brokers.check_log(suite, cluster, ["the log directory may lack records", "refused the connection of a node", "refused a broker",
-                                            "did not take a heartbeat",
-                                            # the controller and the operator change the voters at the same time, and one of them waits
-                                            "the voters of the metadata quorum did not change", "undergoing a configuration change"])
+        # Expected because of the duplicate node id and the rejected brokers.
+        brokers.check_log(suite, cluster, ["the log directory may lack records", "rejected a connection from a node", "rejected a broker",
+                                            "a heartbeat to the controller failed",
+                                            # The controller and the operator can change the voters concurrently, so one of them must wait.
+                                            "cannot change the voters of the metadata quorum", "undergoing a configuration change"])
     suite.finish()
 
 

@@ -1,5 +1,7 @@
-"""Transactions whose partitions, groups and coordinators are on different brokers of one cluster: commits, aborts, fencing, offsets, and
-brokers that are killed or stand still between the end of a transaction and its markers."""
+"""Tests transactions whose partitions, groups and coordinators are on different brokers.
+
+Covers commits, aborts, fencing, offsets, and brokers that are killed or frozen before the markers are written.
+"""
 
 import os
 import signal
@@ -24,28 +26,28 @@ SETTINGS = {
     "transaction.state.log.num.partitions": "6",
     "offsets.topic.num.partitions": "6",
 }
-# Killed nodes are part of this story.
+# Warnings that are expected when nodes are killed.
 ALLOWED = (
-    r"markers cannot be written, and are tried again",
-    r"the controller's process is gone: electing another one",
-    # two of three are away
+    r"transaction markers cannot be written",
+    r"the controller's process is gone: electing a new controller",
+    # Two of the three nodes are down.
     r"could not store a transaction .*error=not enough replicas in sync",
 )
 
 
 def leaders(cluster, topic):
-    """Node by partition."""
+    """Returns {partition: leader's node id}."""
     admin = AdminClient({"bootstrap.servers": cluster.bootstrap, "log_level": 0})
 
     def led():
         found = {number: each.leader for number, each in admin.list_topics(topic, TIMEOUT).topics[topic].partitions.items()}
         return found if found and all(leader > 0 for leader in found.values()) else None
 
-    return wait_until(led, f"{topic} to be led", TIMEOUT)
+    return wait_until(led, f"all partitions of {topic} to have a leader", TIMEOUT)
 
 
-def lead_as_at_first(cluster, topic):
-    """Gives each partition back to its first replica: after kills, one node may lead all of them."""
+def elect_preferred_leaders(cluster, topic):
+    """Elects the preferred leaders. After kills, one node may lead all partitions."""
     admin = AdminClient({"bootstrap.servers": cluster.bootstrap, "log_level": 0})
 
     def balanced():
@@ -55,11 +57,11 @@ def lead_as_at_first(cluster, topic):
             admin.elect_leaders(ElectionType.PREFERRED, moved).result(TIMEOUT)
         return not moved
 
-    wait_until(balanced, f"the first replicas to lead {topic}", TIMEOUT)
+    wait_until(balanced, f"the preferred replicas to lead {topic}", TIMEOUT)
 
 
 def coordinated_by(cluster, topic, node, prefix):
-    """A transactional id or group whose coordinator is on this node."""
+    """Returns a transactional id or group whose coordinator is on this node."""
     led = leaders(cluster, topic)
     for number in range(1000):
         key, value = f"{prefix}-{number}", 0
@@ -71,27 +73,27 @@ def coordinated_by(cluster, topic, node, prefix):
 
 
 def on_node(cluster, topic, node):
-    """A partition of the topic that this node leads."""
+    """Returns a partition of the topic that this node leads."""
     return next(number for number, leader in leaders(cluster, topic).items() if leader == node)
 
 
 def write(target, topic, label):
-    """One record to each partition."""
+    """Writes one record to each partition."""
     for partition in range(PARTITIONS):
         send(target, topic, [f"{label}/{partition}"], partition)
 
 
-def expect(cluster, topic, labels, partitions=range(PARTITIONS), patience=30.0):
-    """Committed readers see one record of each label in each partition, in this order, and nothing else."""
+def expect(cluster, topic, labels, partitions=range(PARTITIONS), timeout=30.0):
+    """Asserts that read_committed returns exactly one record per label from each partition, in this order."""
     for partition in partitions:
         expected = [f"{label}/{partition}" for label in labels]
-        equal(read(cluster, topic, len(expected), partition=partition, patience=patience), expected, f"partition {partition}")
+        equal(read(cluster, topic, len(expected), partition=partition, timeout=timeout), expected, f"partition {partition}")
         equal(read(cluster, topic, None, partition=partition), expected, f"partition {partition}, to its end")
 
 
 def spread(suite, cluster):
     make(cluster, "spread", PARTITIONS)
-    with suite.check("every node leads something", needed=True):
+    with suite.check("every node leads at least one partition", needed=True):
         producer(cluster, "first")
         for topic in ("spread", "__transaction_state"):
             equal(set(leaders(cluster, topic).values()), set(cluster.brokers), f"the leaders of {topic}")
@@ -165,7 +167,7 @@ def other_clients(suite, cluster):
 
 
 def interleaved(suite, cluster):
-    """Every producer writes to every partition. The order between producers is open, the order of each is not."""
+    """Every producer writes to every partition. Only the order within each producer is checked."""
     make(cluster, "interleaved", PARTITIONS)
     with suite.check("ten producers at once: readers see exactly the committed records"):
         failures = []
@@ -182,7 +184,7 @@ def interleaved(suite, cluster):
                         mine.abort_transaction(TIMEOUT)
                     else:
                         mine.commit_transaction(TIMEOUT)
-            except Exception as error:  # told below
+            except Exception as error:  # reported below
                 failures.append(error)
 
         names = [f"many-{each}" for each in range(10)]
@@ -192,14 +194,14 @@ def interleaved(suite, cluster):
         require(not failures, f"{failures[:3]}")
         committed = [number for number in range(20) if number % 3 != 2]
         for partition in range(PARTITIONS):
-            values = read(cluster, "interleaved", 10 * len(committed), partition=partition, patience=30)
+            values = read(cluster, "interleaved", 10 * len(committed), partition=partition, timeout=30)
             for name in names:
                 mine = [int(value.split("/")[1]) for value in values if value.startswith(f"{name}/")]
                 equal(mine, committed, f"{name} in partition {partition}")
 
 
 def finish(target, ends):
-    """Ends a transaction however often that takes; returns whether it was committed."""
+    """Commits or aborts a transaction, with retries. Returns whether it was committed."""
     deadline = time.monotonic() + 2 * TIMEOUT
     while True:
         try:
@@ -213,7 +215,7 @@ def finish(target, ends):
 
 
 def kills(suite, cluster):
-    """One node after the other is killed and started again while producers write to all of them."""
+    """Kills and restarts each node in turn while producers write to all nodes."""
     make(cluster, "kills", PARTITIONS)
     with suite.check("kill -9 of each node under load: readers see exactly the committed records"):
         names = [coordinated_by(cluster, "__transaction_state", node, f"killed{copy}") for node in cluster.brokers for copy in range(2)]
@@ -229,37 +231,37 @@ def kills(suite, cluster):
                     if finish(mine, "abort" if number % 4 == 3 else "commit"):
                         committed[name].append(number)
                     number += 1
-            except Exception as error:  # told below
+            except Exception as error:  # reported below
                 failures.append((name, error))
 
         threads = [threading.Thread(target=work, args=(name,)) for name in names]
         [each.start() for each in threads]
         for node in cluster.brokers:
             before = sum(map(len, committed.values()))
-            wait_until(lambda before=before: failures or sum(map(len, committed.values())) > before + 50, "the producers to go on", 60)
+            wait_until(lambda before=before: failures or sum(map(len, committed.values())) > before + 50, "the producers to make progress", 60)
             cluster.kill(node)
             cluster.start(node)
-        wait_until(lambda before=before: failures or sum(map(len, committed.values())) > before + 100, "the producers to go on", 60)
+        wait_until(lambda before=before: failures or sum(map(len, committed.values())) > before + 100, "the producers to make progress", 60)
         over.set()
         [each.join() for each in threads]
         require(not failures, f"{failures[:3]}")
         for partition in range(PARTITIONS):
-            values = read(cluster, "kills", sum(map(len, committed.values())), partition=partition, patience=30)
+            values = read(cluster, "kills", sum(map(len, committed.values())), partition=partition, timeout=30)
             for name in names:
                 mine = [int(value.split("/")[1]) for value in values if value.startswith(f"{name}/")]
                 equal(mine, committed[name], f"{name} in partition {partition}")
-            equal(len(read(cluster, "kills", None, partition=partition, patience=30)), len(values), f"records in partition {partition}")
+            equal(len(read(cluster, "kills", None, partition=partition, timeout=30)), len(values), f"records in partition {partition}")
 
 
 def lost_coordinator(suite, cluster):
-    """The leader of a partition is away, so its marker waits while the coordinator dies."""
+    """Kills the coordinator while a marker is pending because its partition leader is down."""
     make(cluster, "lost", PARTITIONS)
     elsewhere = on_node(cluster, "lost", 3)
     expected = []
     for away in ("killed", "frozen"):
         for ends in ("commit", "abort"):
             with suite.check(f"the coordinator is killed after the {ends} and before a marker, whose broker is {away}"):
-                lead_as_at_first(cluster, "__transaction_state")
+                elect_preferred_leaders(cluster, "__transaction_state")
                 mine = producer(cluster, coordinated_by(cluster, "__transaction_state", 1, f"lost-{away}-{ends}"))
                 mine.begin_transaction()
                 write(mine, "lost", f"{away} {ends}")
@@ -269,7 +271,7 @@ def lost_coordinator(suite, cluster):
                     os.kill(cluster.brokers[2].process.pid, signal.SIGSTOP)
                 getattr(mine, f"{ends}_transaction")(TIMEOUT)
                 expected += [f"{away} {ends}"] if ends == "commit" else []
-                # The markers for the other nodes do not wait for the one that is away.
+                # The unavailable node does not delay the markers for other nodes.
                 expect(cluster, "lost", expected, [elsewhere])
                 cluster.kill(1)
                 if away == "killed":
@@ -278,7 +280,7 @@ def lost_coordinator(suite, cluster):
                     os.kill(cluster.brokers[2].process.pid, signal.SIGCONT)
                     cluster.start(1)
                 expect(cluster, "lost", expected)
-                # The same producer goes on.
+                # The same producer can continue.
                 mine.begin_transaction()
                 write(mine, "lost", f"{away} after {ends}")
                 mine.commit_transaction(TIMEOUT)

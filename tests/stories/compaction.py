@@ -1,5 +1,8 @@
-"""Compacted topics as clients see them: the newest value of every key stays, tombstones go in time, nothing else changes, whatever is
-killed meanwhile; `__consumer_offsets` and `__transaction_state` stay small; Kafka's own tools create, fill, read and dump such a topic."""
+"""Tests compacted topics from a client's point of view.
+
+The newest value of every key survives compaction and kills, and tombstones expire. `__consumer_offsets` and `__transaction_state` stay
+small. Kafka's tools can create, fill, read and dump a compacted topic.
+"""
 
 import random
 import re
@@ -28,13 +31,13 @@ def text(data):
 
 
 class Table:
-    """What a topic must say: the last acknowledged value of each key."""
+    """The expected contents of a topic: the last acknowledged value of each key."""
 
     def __init__(self, broker, topic):
         self.broker, self.topic, self.rows, self.version = broker, topic, {}, 0
 
-    def update(self, keys, codec="none", value=None, patient=False):
-        """Writes each key once; what is not acknowledged may or may not be there."""
+    def update(self, keys, codec="none", value=None, allow_failures=False):
+        """Writes each key once. An unacknowledged record may or may not be in the log."""
         self.version += 1
         out = load.producer(self.broker.bootstrap, compression_type=codec, batch_size=65536)
         version = self.version
@@ -43,7 +46,7 @@ class Table:
             def done(error, _message):
                 if error is None:
                     self.rows[key] = (version, new)
-                elif not patient:
+                elif not allow_failures:
                     failures.append(error)
             return done
 
@@ -57,17 +60,17 @@ class Table:
                 except BufferError:
                     out.poll(0.05)
         left = out.flush(60)
-        require(not failures and (patient or not left), f"produce: {failures[:2]}, {left} without an answer")
+        require(not failures and (allow_failures or not left), f"produce: {failures[:2]}, {left} not acknowledged")
 
     def read(self):
-        """Every record from the beginning: [(offset, key, value)]."""
+        """Returns all records as [(offset, key, value)]."""
         found = load.read_all(self.broker, self.topic, row=lambda m: (m.offset(), text(m.key()), text(m.value())))
         offsets = [offset for offset, _, _ in found]
         require(offsets == sorted(set(offsets)), "offsets are out of order")
         return found
 
     def check(self):
-        """A reader's table is ours; returns the records that it read."""
+        """Asserts that the topic has the expected values. Returns the records that it read."""
         found = self.read()
         table = {}
         for _, key, value in found:
@@ -88,7 +91,7 @@ def keys():
 
 
 def cleaned(table, most):
-    """Waits until so few records are left."""
+    """Waits until no more than `most` records remain."""
     return wait_until(lambda: len(table.check()) <= most, f"at most {most} records of {table.topic}", 60, interval=0.3)
 
 
@@ -96,27 +99,27 @@ def tools(broker):
     """Kafka's command-line tools create, fill and read a compacted topic."""
     options = [part for name, value in TABLE.items() for part in ("--config", f"{name}={value}")]
     tool("TopicCommand", "--bootstrap-server", broker.bootstrap, "--create", "--topic", "by-tools", "--partitions", 1, *options)
-    said = tool("ConfigCommand", "--bootstrap-server", broker.bootstrap, "--describe", "--entity-type", "topics", "--entity-name", "by-tools")
-    require("cleanup.policy=compact" in said, said)
+    output = tool("ConfigCommand", "--bootstrap-server", broker.bootstrap, "--describe", "--entity-type", "topics", "--entity-name", "by-tools")
+    require("cleanup.policy=compact" in output, output)
     lines = [f"k{number % 7}\t{number}" for number in range(200)]
     tool("ConsoleProducer", "--bootstrap-server", broker.bootstrap, "--topic", "by-tools", "--reader-property", "parse.key=true",
          input="\n".join(lines) + "\n")
-    # Whatever is read before or after its cleaning, the last of each key is there.
-    said = tool("ConsoleConsumer", "--bootstrap-server", broker.bootstrap, "--topic", "by-tools", "--from-beginning", "--timeout-ms", 4000,
+    # The last value of each key is present, whether or not compaction has run.
+    output = tool("ConsoleConsumer", "--bootstrap-server", broker.bootstrap, "--topic", "by-tools", "--from-beginning", "--timeout-ms", 4000,
                 "--formatter-property", "print.key=true", may_fail=True)
-    last = dict(line.split("\t") for line in said.splitlines() if line.startswith("k"))
+    last = dict(line.split("\t") for line in output.splitlines() if line.startswith("k"))
     equal(last, dict(line.split("\t") for line in lines), "the table that the console consumer saw")
 
 
 def refusals(broker):
     for configs, what in [({"cleanup.policy": "compact", "remote.storage.enable": "true"}, "compacted and tiered"),
-                          ({"cleanup.policy": "compact", "min.compaction.lag.ms": "5", "max.compaction.lag.ms": "4"}, "lags that cross")]:
+                          ({"cleanup.policy": "compact", "min.compaction.lag.ms": "5", "max.compaction.lag.ms": "4"}, "a minimum lag above the maximum lag")]:
         code, message = wire.create_topic(broker.bootstrap, "refused", 1, configs)
         equal(code, 40, f"error code for {what} ({message})")
 
 
 def traffic(broker, table):
-    """Producers and readers go on while the log is cleaned."""
+    """Runs producers and consumers during compaction."""
     ended, wrong = threading.Event(), []
 
     def read():
@@ -149,38 +152,38 @@ def end_offset(broker, topic):
 
 
 def is_cleaning(broker, topic):
-    """A cleaned segment is being written, or put in its place."""
+    """Returns whether the cleaner is writing or swapping in a segment."""
     return any(path.suffix in (".cleaned", ".swap") for path in (broker.log_dir() / f"{topic}-0").iterdir())
 
 
 def kills(broker, table):
-    """kill -9 while it appends and cleans: in turn when so many records more are there, and when a cleaning is under way."""
+    """Kills the broker repeatedly, alternately during appends and during compaction."""
     for number in range(6):
         killed = threading.Event()
 
         def write():
             while not killed.is_set():
-                table.update(keys(), patient=True)
+                table.update(keys(), allow_failures=True)
 
         before = end_offset(broker, table.topic)
         writer = threading.Thread(target=write)
         writer.start()
         if number % 2:
-            wait_until(lambda: is_cleaning(broker, table.topic), "a cleaning", 60, interval=0.001)
+            wait_until(lambda: is_cleaning(broker, table.topic), "compaction to start", 60, interval=0.001)
         else:
             more = 1 + number * KEYS // 4
-            wait_until(lambda: end_offset(broker, table.topic) >= before + more, f"{more} records more", 60, interval=0.001)
+            wait_until(lambda: end_offset(broker, table.topic) >= before + more, f"{more} more records", 60, interval=0.001)
         broker.kill()
         killed.set()
         broker.start()
         writer.join()
-        # What was sent and not acknowledged may have arrived: one more round settles every key.
+        # Unacknowledged records may have been stored. Write every key again to get a known state.
         table.update(keys())
         table.check()
 
 
 def committed_offsets(broker):
-    """One group commits until its records fill segments; they are cleaned, and what was committed last is what is found."""
+    """A group commits enough offsets to fill several segments. Its last commit must survive compaction."""
     load.create(broker, "read-by-groups", remote_storage_enable="false")
     consumer = Consumer({"bootstrap.servers": broker.bootstrap, "group.id": "committer", "enable.auto.commit": False, "log_level": 0})
     pad = "m" * 3000
@@ -203,7 +206,7 @@ def committed_offsets(broker):
 
 
 def by_transactions(broker):
-    """Every second transaction is aborted; returns what a committed reader must find."""
+    """Writes transactions and aborts every second one. Returns the expected committed values by key."""
     load.create(broker, "by-transactions", **{name.replace(".", "_"): value for name, value in TABLE.items()})
     producer = Producer({"bootstrap.servers": broker.bootstrap, "transactional.id": "table", "log_level": 0})
     producer.init_transactions(30)
@@ -222,7 +225,7 @@ def by_transactions(broker):
 
 
 def committed_table(broker):
-    """How many records a committed reader gets, and the table that they make."""
+    """Reads with read_committed and returns (record count, last value by key)."""
     consumer = Consumer({"bootstrap.servers": broker.bootstrap, "group.id": "reader", "isolation.level": "read_committed", "log_level": 0,
                          "enable.partition.eof": True, "enable.auto.commit": False})
     consumer.assign([TopicPartition("by-transactions", 0, 0)])
@@ -239,7 +242,7 @@ def committed_table(broker):
 
 
 def transactions(broker):
-    """Aborted records go and committed ones stay; the state of the transactions is cleaned, too, and who has which epoch is not forgotten."""
+    """Compaction removes aborted records and keeps committed values. Compacting the transaction state preserves producer ids and epochs."""
     expected = by_transactions(broker)
 
     def is_cleaned():
@@ -266,7 +269,7 @@ def transactions(broker):
 
 
 def transaction_log(broker):
-    """Kafka's decoder reads what cleaning left of the transactions' state."""
+    """Checks that Kafka's decoder can read the compacted transaction state."""
     lines = dump([each for each in sorted((broker.log_dir() / "__transaction_state-0").glob("*.log")) if each.stat().st_size],
                  "--transaction-log-decoder", gaps=True)
     found = {match[1]: match[2] for match in (re.search(r'"transactionalId":"(\w+)".*"transactionStatus":"(\w+)"', line) for line in lines) if match}
@@ -280,21 +283,21 @@ def main():
         table = Table(broker, "table")
         with suite.check("create", needed=True):
             load.create(broker, "table", **{name.replace(".", "_"): value for name, value in TABLE.items()})
-        with suite.check("contradicting settings are refused with INVALID_CONFIG"), broker.changing:
+        with suite.check("conflicting settings are rejected with INVALID_CONFIG"), broker.changing:
             refusals(broker)
         with suite.check("Kafka's tools create, fill and read a compacted topic"):
             tools(broker)
-        with suite.check("every key has its newest value while producers and readers go on", needed=True):
+        with suite.check("every key stays readable while producers and the cleaner run", needed=True):
             traffic(broker, table)
-        with suite.check("what was replaced is gone", needed=True):
+        with suite.check("compaction removes overwritten values", needed=True):
             before = table.version * KEYS
             cleaned(table, before // 3)
             require(size(broker, "table") < 6_000_000, f"{size(broker, 'table')} bytes are left")
         if broker.kind == "strandline":
-            with suite.check("the metrics tell of it"):
+            with suite.check("the metrics report cleaner runs"):
                 require(broker.metric("strandline_log_cleaner_runs_total") > 0, "no round was counted")
                 equal(broker.metric("strandline_log_cleaner_uncleanable_partitions"), 0, "uncleanable partitions")
-        with suite.check("a deleted key's tombstone is seen, and then gone", needed=True):
+        with suite.check("a deleted key's tombstone is visible and later removed", needed=True):
             gone = keys()[::2]
             table.update(gone, value=lambda key, version: None)
             require(any(value is None for _, _, value in table.check()), "the tombstones were not there")
@@ -303,19 +306,19 @@ def main():
                 table.update([f"other-{number}" for number in range(1100)])  # fills a segment, so that the one before is cleaned
                 return all(value is not None for _, _, value in table.check())
 
-            wait_until(no_tombstone, "the tombstones to go", 60, interval=0.5)
-        with suite.check("kill -9 while it appends and cleans loses nothing", needed=True):
+            wait_until(no_tombstone, "the tombstones to be deleted", 60, interval=0.5)
+        with suite.check("kill -9 during appends and compaction loses nothing", needed=True):
             kills(broker, table)
-        with suite.check("__consumer_offsets is compacted and forgets nothing"):
+        with suite.check("__consumer_offsets is compacted and loses nothing"):
             committed_offsets(broker)
-        with suite.check("transactions in a compacted topic; __transaction_state is compacted and forgets nothing"), broker.changing:
+        with suite.check("transactions in a compacted topic; __transaction_state is compacted and loses nothing"), broker.changing:
             transactions(broker)
-        with suite.check("DumpLogSegments reads every file, the decoders of offsets and of transactions included"):
-            broker.terminate()  # a file that is cleaned away while the tool looks for it would be its end
+        with suite.check("DumpLogSegments reads every file and decodes offsets and transaction state"):
+            broker.terminate()  # the tool would fail if the cleaner deleted a file during the dump
             found = dump_log_dir(broker.log_dir(), gaps=True, kafkas=broker.kind.startswith("kafka"))
             require(0 < found["table-0"] < table.version * KEYS, f"{found['table-0']} records dumped")
             transaction_log(broker)
-        with suite.check("everything is there after a clean stop"):
+        with suite.check("all values survive a clean restart"):
             broker.start()
             table.check()
         brokers.check_log(suite, broker)

@@ -1,5 +1,8 @@
-"""A Kafka Connect worker (distributed, as it is served) on the broker: a file goes in, the same file comes out, over clean stops and kills
-of both; the worker's whole memory is three compacted topics, which are cleaned meanwhile."""
+"""Runs an unmodified distributed Kafka Connect worker that copies a file through a topic.
+
+The copy must survive clean stops and kills of the worker and the broker. The worker keeps all its state in three topics, which are
+compacted during the test.
+"""
 
 import json
 import subprocess
@@ -18,7 +21,7 @@ from kafka_tools import tool  # noqa: E402
 
 LIB = TOOLS / "kafka/lib-connect"
 INTERNAL = ("connect-configs", "connect-offsets", "connect-status")
-# Settings of the worker's topics, so that they are cleaned within a test and not within weeks.
+# Makes the worker's topics eligible for compaction within seconds instead of weeks.
 QUICK = {"segment.ms": 400, "min.cleanable.dirty.ratio": 0.01, "delete.retention.ms": 1000}
 SETTINGS = {"log.cleaner.backoff.ms": "200", "log.initial.task.delay.ms": "500"}
 
@@ -37,7 +40,7 @@ class Worker:
             "offset.storage.topic": "connect-offsets", "offset.storage.partitions": 2,
             "config.storage.topic": "connect-configs", "status.storage.topic": "connect-status", "status.storage.partitions": 2,
             "offset.flush.interval.ms": 300, "plugin.discovery": "service_load", "plugin.path": str(LIB), "session.timeout.ms": 10000, "consumer.session.timeout.ms": 10000,
-            # otherwise the tasks of a worker that was killed may be kept for it, which comes back as another one, for five minutes
+            # By default, Connect reserves a killed worker's tasks for five minutes, and the restarted worker counts as a new one.
             "scheduled.rebalance.max.delay.ms": 0,
         }
         for kind in ("offset", "config", "status"):
@@ -52,7 +55,7 @@ class Worker:
                 ["java", "-Xmx300m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", f"-Dlog4j2.configurationFile={ROOT / 'tests/kafka/log4j2.properties'}",
                  "-cp", f"{LIB}/*", "org.apache.kafka.connect.cli.ConnectDistributed", str(self.path)],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log, preexec_fn=die_with_parent)
-        wait_until(lambda: self.ask("GET", "/connectors") is not None, "the worker", 90, interval=0.3)
+        wait_until(lambda: self.call_api("GET", "/connectors") is not None, "the worker", 90, interval=0.3)
 
     def stop(self):
         self.process.terminate()
@@ -62,10 +65,10 @@ class Worker:
         self.process.kill()
         self.process.wait()
 
-    def ask(self, method, path, body=None):
-        """The answer as JSON; an error of the worker raises. While it starts or moves tasks it answers 409 or nothing: asked again by who waits."""
+    def call_api(self, method, path, body=None):
+        """Returns the JSON response, or None if the caller should retry, for example during startup or a rebalance. Raises on other errors."""
         if self.process.poll() is not None:
-            raise SystemExit(f"the worker ended with {self.process.returncode}:\n{self.log.read_text()[-3000:]}")
+            raise SystemExit(f"the worker exited with code {self.process.returncode}:\n{self.log.read_text()[-3000:]}")
         request = urllib.request.Request(f"http://127.0.0.1:{self.port}{path}", method=method, headers={"Content-Type": "application/json"},
                                          data=None if body is None else json.dumps(body).encode())
         try:
@@ -80,22 +83,22 @@ class Worker:
             return None
 
     def put(self, name, config):
-        wait_until(lambda: self.ask("PUT", f"/connectors/{name}/config", config) is not None, f"connector {name}", 60, interval=0.5)
+        wait_until(lambda: self.call_api("PUT", f"/connectors/{name}/config", config) is not None, f"connector {name}", 60, interval=0.5)
 
     def wait_connectors(self, *names):
-        """A worker that has just started answers before it has read its topics."""
-        wait_until(lambda: sorted(self.ask("GET", "/connectors") or []) == sorted(names), f"the connectors {names}", 60, interval=0.3)
+        """Waits for these connectors. A new worker responds before it has read its topics."""
+        wait_until(lambda: sorted(self.call_api("GET", "/connectors") or []) == sorted(names), f"the connectors {names}", 60, interval=0.3)
 
     def wait_running(self, name):
         def running():
-            status = self.ask("GET", f"/connectors/{name}/status") or {}
+            status = self.call_api("GET", f"/connectors/{name}/status") or {}
             return status.get("tasks") and all(task["state"] == "RUNNING" for task in status["tasks"])
 
         wait_until(running, f"the task of {name}", 60, interval=0.3)
 
 
 class Files:
-    """What goes in, and what comes out."""
+    """The source file and the sink file."""
 
     def __init__(self, folder):
         self.source, self.sink, self.lines = folder / "in.txt", folder / "out.txt", []
@@ -111,12 +114,14 @@ class Files:
         return self.sink.read_text().splitlines() if self.sink.exists() else []
 
     def wait(self):
-        wait_until(lambda: self.arrived()[-1:] == self.lines[-1:], f"line {len(self.lines)} to come out", 90, interval=0.2)
-        equal(self.arrived(), self.lines, "what came out")
+        wait_until(lambda: self.arrived()[-1:] == self.lines[-1:], f"line {len(self.lines)} to reach the sink", 90, interval=0.2)
+        equal(self.arrived(), self.lines, "lines in the sink")
 
     def wait_after_kill(self):
-        """Every line comes out, a part perhaps twice, from where the last commit was. The source keeps what it has read behind a full batch until
-        the file grows, so it grows meanwhile."""
+        """Waits until every line reaches the sink. Lines after the last commit may appear twice.
+
+        The source connector holds back lines after a full batch until the file grows, so this keeps appending lines.
+        """
         count = len(self.lines)
 
         def is_out():
@@ -125,9 +130,9 @@ class Files:
             self.add(1)
             return False
 
-        wait_until(is_out, f"line {count} to come out", 90, interval=1)
+        wait_until(is_out, f"line {count} to reach the sink", 90, interval=1)
         firsts = list(dict.fromkeys(self.arrived()))
-        equal(firsts, self.lines[:max(count, len(firsts))], "what came out, repetitions aside")
+        equal(firsts, self.lines[:max(count, len(firsts))], "lines in the sink, without duplicates")
 
 
 def records(broker, topic, partitions):
@@ -139,15 +144,15 @@ def main():
     broker = brokers.make(SETTINGS)
     with suite.story(), broker:
         worker, files = Worker(broker), Files(broker.dir)
-        load.create(broker, "lines")  # of one partition: only there the last line that goes in is the last that comes out
+        load.create(broker, "lines")  # a single partition keeps the lines in order
         try:
-            with suite.check("a worker starts and makes its three compacted topics", needed=True):
+            with suite.check("a worker starts and creates its three compacted topics", needed=True):
                 worker.start()
                 for topic in INTERNAL:
-                    said = tool("ConfigCommand", "--bootstrap-server", broker.bootstrap, "--describe", "--all", "--entity-type", "topics", "--entity-name", topic)
-                    require("cleanup.policy=compact " in said, f"{topic}: {said}")
+                    output = tool("ConfigCommand", "--bootstrap-server", broker.bootstrap, "--describe", "--all", "--entity-type", "topics", "--entity-name", topic)
+                    require("cleanup.policy=compact " in output, f"{topic}: {output}")
                     if broker.kind == "strandline":
-                        require("remote.storage.enable=false " in said, f"{topic}: {said}")
+                        require("remote.storage.enable=false " in output, f"{topic}: {output}")
             with suite.check("a file goes through the topic line by line", needed=True):
                 worker.put("source", {"connector.class": "FileStreamSource", "tasks.max": "1", "file": str(files.source), "topic": "lines", "batch.size": "50"})
                 worker.put("sink", {"connector.class": "FileStreamSink", "tasks.max": "1", "file": str(files.sink), "topics": "lines"})
@@ -156,7 +161,7 @@ def main():
                 for _ in range(20):
                     files.add(100)
                     files.wait()
-            with suite.check("the worker's topics are cleaned meanwhile", needed=True):
+            with suite.check("the worker's topics are compacted while it runs", needed=True):
                 def cleaned():
                     files.add(1)  # an offset is committed, and the segment before it is rolled
                     files.wait()
@@ -164,7 +169,7 @@ def main():
                     return records(broker, "connect-offsets", 2) < end - 10
 
                 wait_until(cleaned, "connect-offsets to be cleaned", 60, interval=0.5)
-            with suite.check("after a clean stop of the worker nothing comes twice"):
+            with suite.check("a clean restart of the worker causes no duplicates"):
                 worker.stop()
                 worker.start()
                 files.add(100)
@@ -181,7 +186,7 @@ def main():
                 broker.start()
                 files.add(100)
                 files.wait_after_kill()
-            with suite.check("kill -9 of both: the worker finds all that it knew in its topics"):
+            with suite.check("kill -9 of both: the worker restores its state from its topics"):
                 worker.kill()
                 broker.kill()
                 broker.start()
@@ -190,7 +195,7 @@ def main():
                 files.add(100)
                 files.wait_after_kill()
             with suite.check("a deleted connector stays deleted"):
-                wait_until(lambda: worker.ask("DELETE", "/connectors/sink") is not None, "the deletion", 30, interval=0.5)
+                wait_until(lambda: worker.call_api("DELETE", "/connectors/sink") is not None, "the deletion", 30, interval=0.5)
                 worker.stop()
                 worker.start()
                 worker.wait_connectors("source")

@@ -1,4 +1,5 @@
-"""Damaged files: segment objects, manifests, cache, indexes, snapshots, logs. A clear error or a repair, and never wrong data."""
+"""Damages segment objects, manifests, the cache, indexes, snapshots and logs. The broker must report an error or repair the damage, and
+never return wrong data."""
 
 import random
 import shutil
@@ -36,10 +37,10 @@ class Story:
     def start(self):
         self.broker.start()
         for topic in ("hot", "cold"):
-            wait_until(lambda: wire.list_offset(self.broker.bootstrap, topic, 0, wire.LATEST) >= 0, f"{topic} to answer", 20)
+            wait_until(lambda: wire.list_offset(self.broker.bootstrap, topic, 0, wire.LATEST) >= 0, f"{topic} to be ready", 20)
 
     def never_wrong(self, topic, start=0, seconds=6):
-        """Reads what it can for a while, without the client's own checksum check; each record must be right. Returns the number of records."""
+        """Reads as many records as possible with client CRC checks off, and asserts that each is correct. Returns their count."""
         consumer = Consumer({"bootstrap.servers": self.broker.bootstrap, "group.id": "judge", "enable.auto.commit": False, "check.crcs": False,
                              "auto.offset.reset": "error", "log_level": 0})
         consumer.assign([TopicPartition(topic, 0, start)])
@@ -56,7 +57,7 @@ class Story:
                             f"offset {message.offset()}: wrong {field}: {str(row[field])[:100]}")
                 found += 1
         consumer.close()
-        require(self.broker.running, f"the broker is gone\n{self.broker.log_tail()}")
+        require(self.broker.running, f"the broker exited\n{self.broker.log_tail()}")
         return found
 
     def all_right(self, topic):
@@ -65,7 +66,7 @@ class Story:
             equal(wire.list_offset(self.broker.bootstrap, topic, 0, ledger.timestamp(n)), n, f"offset by the time of {n}")
 
     def forget_cache(self):
-        """Stops, removes the chunk cache, starts: the next reads go to the bucket."""
+        """Restarts the broker without its chunk cache, so that reads go to the bucket."""
         self.broker.terminate()
         shutil.rmtree(self.broker.dir / "data" / "cache", ignore_errors=True)
         self.start()
@@ -90,7 +91,7 @@ class Story:
                 body()
 
     def with_broken(self, files, breaking):
-        """Breaks objects, reads, restores them, reads again: in between an error, afterwards everything."""
+        """Damages objects and checks that reads stop early. Then restores them and checks that all records are readable."""
         kept = [(path, path.read_bytes()) for path in files]
         require(kept, "nothing found to break")
         for path in files:
@@ -99,7 +100,7 @@ class Story:
             self.forget_cache()
             read = self.never_wrong("cold")
             require(read < COUNT, "all records were read, although objects are broken")
-            require(self.never_wrong("hot") == COUNT, "the hot topic suffers")
+            require(self.never_wrong("hot") == COUNT, "the hot topic is also affected")
         finally:
             for path, data in kept:
                 path.write_bytes(data)
@@ -110,19 +111,19 @@ class Story:
         return [path for path in self.objects() if path.stat().st_size > 500_000]
 
     def segment_objects(self):
-        """segment objects with changed bits"""
+        """flipped bits in segment objects never yield wrong data"""
         self.with_broken(self.large()[2:4], lambda path: damage(path, self.chance))
 
     def missing_objects(self):
-        """a segment object that is gone"""
+        """a missing segment object never yields wrong data"""
         self.with_broken(self.large()[2:3], lambda path: path.unlink())
 
     def short_objects(self):
-        """a segment object cut short"""
+        """a truncated segment object never yields wrong data"""
         self.with_broken(self.large()[3:4], lambda path: path.write_bytes(path.read_bytes()[:path.stat().st_size // 2]))
 
     def cache_files(self):
-        """cache files with changed bits: healed"""
+        """the broker recovers from damaged cache files"""
         self.all_right("cold")
         self.broker.terminate()
         files = [path for path in (self.broker.dir / "data" / "cache").rglob("*") if path.is_file() and path.stat().st_size]
@@ -137,7 +138,7 @@ class Story:
         self.all_right("cold")
 
     def manifests(self):
-        """a manifest with changed bits: an error, not a shorter or an empty history"""
+        """a damaged manifest causes an error instead of a shorter or empty log"""
         newest = self.objects(manifest=True)[-1]
         kept = newest.read_bytes()
         damage(newest, self.chance, places=5)
@@ -145,7 +146,7 @@ class Story:
         shutil.rmtree(self.broker.dir / "data" / "cache", ignore_errors=True)
         try:
             self.broker.start()
-        except Failed as error:  # a refused start with a clear cause is right as well
+        except Failed as error:  # a startup failure that names the cause is also acceptable
             require("manifest" in str(error), str(error))
         except SystemExit as error:
             require("manifest" in str(error), str(error))
@@ -182,15 +183,15 @@ class Story:
             self.all_right("cold")
 
     def indexes(self):
-        """indexes that are garbage, gone, cut, changed, empty, after a clean stop"""
+        """the broker recovers from garbled, missing, truncated and empty indexes after a clean stop"""
         self.each_index(kill=False)
 
     def index_garbage_after_kill(self):
-        """the same after kill -9"""
+        """the broker recovers from damaged indexes after kill -9"""
         self.each_index(kill=True)
 
     def snapshots(self):
-        """producer snapshots that are garbage"""
+        """the broker recovers from garbled producer snapshots"""
         self.stopped(kill=False)
         for path in (self.broker.log_dir() / "hot-0").glob("*.snapshot"):
             path.write_bytes(self.chance.randbytes(max(path.stat().st_size, 50)))
@@ -198,7 +199,7 @@ class Story:
         self.all_right("hot")
 
     def lost_log_start(self):
-        """a lost log-start-offset-checkpoint neither hides nor deletes what is tiered"""
+        """a lost log-start-offset-checkpoint neither hides nor deletes tiered records"""
         def tiered_bytes():
             return wait_until(lambda: self.broker.metric("strandline_tiered_bytes", topic="cold"), "the leader to read the manifest")
 
@@ -214,7 +215,7 @@ class Story:
             self.all_right("cold")
 
     def checkpoints(self):
-        """checkpoint files that are garbage"""
+        """the broker recovers from garbled checkpoint files"""
         self.stopped(kill=True)
         for path in self.broker.log_dir().glob("*-checkpoint"):
             path.write_bytes(b"\xff\xfenonsense\n")
@@ -227,7 +228,7 @@ class Story:
         return max((self.broker.log_dir() / f"{topic}-0").glob("*.log"))
 
     def torn_tail(self):
-        """a torn tail after kill -9 is cut at the last whole batch, and writing goes on"""
+        """a torn write is truncated to the last complete batch after kill -9, and appends continue"""
         for tail in (b"\0" * 5000, self.chance.randbytes(3000), wire.batch(wire.record(0, None, b"x" * 500))[:300],
                      wire.batch(wire.record(0, None, b"y"), crc=1)):
             self.broker.kill()
@@ -243,7 +244,7 @@ class Story:
         self.start()
 
     def damaged_log(self):
-        """a sealed segment of the hot log with changed bits: never wrong data"""
+        """flipped bits in a sealed local segment never yield wrong data"""
         self.broker.terminate()
         victim = sorted((self.broker.log_dir() / "hot-0").glob("*.log"))[1]
         damage(victim, self.chance, places=5)
@@ -259,8 +260,8 @@ class Story:
                 require(load.row_of(message)["value"] == self.sent[message.offset()]["value"], f"wrong value at {message.offset()}")
                 read += 1
         consumer.close()
-        require(read >= int(victim.stem), f"only {read} records, the damage begins behind {int(victim.stem)}")
-        require(self.broker.running, "the broker is gone")
+        require(read >= int(victim.stem), f"only {read} records, the damage begins after {int(victim.stem)}")
+        require(self.broker.running, "the broker exited")
 
 
 def main():

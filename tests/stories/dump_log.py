@@ -16,7 +16,7 @@ COUNT = 3000
 
 
 def fill(broker, rounds):
-    """Two topics (one with small segments, one with two partitions) and a group, a bit more with each round."""
+    """Adds one round of data: records in two topics (small segments, two partitions) and a group's committed offset."""
     for number, codec in enumerate(ledger.CODECS):
         first = (rounds * len(ledger.CODECS) + number) * COUNT
         load.send(broker, "small-segments", ledger.rows(first, first + COUNT), compression_type=codec, batch_size=32768)

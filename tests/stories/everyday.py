@@ -1,4 +1,4 @@
-"""What a user meets in the first afternoon: retention that happens, empty partitions, quiet logs, few requests, no open doors."""
+"""Tests everyday behaviour: retention, empty partitions, log volume, object store request counts and listening ports."""
 
 import os
 import re
@@ -22,7 +22,7 @@ MIB = 1 << 20
 
 
 def now_rows(count, age_ms=0):
-    """Rows with timestamps of today, `age_ms` ago."""
+    """Returns rows with timestamps that start `age_ms` before now."""
     base = int(time.time() * 1000) - age_ms
     return [{**row, "timestamp": base + n} for n, row in enumerate(ledger.rows(0, count))]
 
@@ -44,7 +44,7 @@ class Story:
             names += ["tiered_retention_by_size", "tiered_retention_by_time", "tiered_delete_records"]
         names += ["empty_partitions", "fetch_progress"]
         if self.strandline:
-            names += ["requests", "deleted_while_tiered", "group_failover" if self.broker.followers else "ready", "quiet_log", "idle", "doors"]
+            names += ["requests", "deleted_while_tiered", "group_failover" if self.broker.followers else "ready", "quiet_log", "idle", "listening_ports"]
         for name in names:
             body = getattr(self, name)
             with self.suite.story(), self.suite.check(body.__doc__):
@@ -72,7 +72,7 @@ class Story:
         ledger.compare(load.read_all(self.broker, "by-size"), ledger.rows(0, 8000)[start:], first_offset=start)
 
     def roll_by_time(self):
-        """segment.ms rolls a segment whose records span more time"""
+        """segment.ms rolls a segment whose records span a longer time"""
         load.create(self.broker, "rolled", segment_ms=60_000, retention_ms=-1, remote_storage_enable="false")
         for n in range(3):
             load.send(self.broker, "rolled", [{**row, "timestamp": ledger.FIRST_TIMESTAMP + n * 120_000} for row in ledger.rows(0, 10)])
@@ -97,9 +97,9 @@ class Story:
         self.alter("cold-by-size", "local.retention.bytes", "100000")
         self.alter("cold-by-size", "retention.bytes", str(4 * MIB))
         start = wait_until(lambda: self.start_of("cold-by-size"), "the log start to move", 40)
-        wait_until(lambda: self.start_of("cold-by-size") > 2000, "the log start to reach its place", 40)
+        wait_until(lambda: self.start_of("cold-by-size") > 2000, "the log start to reach the retention limit", 40)
         start = self.start_of("cold-by-size")
-        require(start < 6500, f"too much is gone: the log starts at {start}")
+        require(start < 6500, f"retention deleted too much: the log starts at {start}")
         ledger.compare(load.read_all(self.broker, "cold-by-size"), ledger.rows(0, 8000)[start:], first_offset=start)
         if self.strandline:
             self.broker.kill()
@@ -108,17 +108,17 @@ class Story:
             ledger.compare(load.read_all(self.broker, "cold-by-size"), ledger.rows(0, 8000)[start:], first_offset=start)
 
     def tiered_retention_by_time(self):
-        """retention.ms of a tiered topic empties the cold tier, and writing goes on"""
+        """retention.ms of a tiered topic empties the cold tier, and appends continue"""
         self.cold("cold-by-time")
         self.alter("cold-by-time", "local.retention.ms", "1000")
         self.alter("cold-by-time", "retention.ms", "60000")
-        wait_until(lambda: self.start_of("cold-by-time") > 6000, "the old records to go", 40)
+        wait_until(lambda: self.start_of("cold-by-time") > 6000, "the old records to be deleted", 40)
         load.send(self.broker, "cold-by-time", now_rows(10))
         found = load.read_all(self.broker, "cold-by-time")
         equal(found[-1]["offset"], 8009, "last offset")
 
     def tiered_delete_records(self):
-        """DeleteRecords into the cold tier, kept over kill -9"""
+        """DeleteRecords in the cold tier survives kill -9"""
         self.cold("cut")
         body = wire.uvarint(2) + wire.compact("cut") + wire.uvarint(2) + struct.pack(">iq", 0, 3333) + b"\0\0" + struct.pack(">i", 10000) + b"\0"
         with wire.Connection(self.broker.bootstrap) as connection:
@@ -131,12 +131,12 @@ class Story:
             self.broker.kill()
             self.broker.start()
             start = self.start_of("cut")
-            # whatever it is, everything from there on is readable
+            # All records from the reported log start must be readable.
             ledger.compare(load.read_all(self.broker, "cut"), ledger.rows(0, 8000)[start:], first_offset=start)
             equal(start, 3333, "log start after kill -9")
 
     def empty_partitions(self):
-        """empty partitions beside a full one: librdkafka reads it all and sees the end of each"""
+        """librdkafka reaches the end of every partition when all but one are empty"""
         load.create(self.broker, "mostly-empty", partitions=12, retention_ms=-1)
         load.send(self.broker, "mostly-empty", [{**row, "partition": 7} for row in ledger.rows(0, 500)])
         consumer = Consumer({"bootstrap.servers": self.broker.bootstrap, "group.id": "ends", "enable.partition.eof": True,
@@ -156,7 +156,7 @@ class Story:
         equal((len(ends), count), (12, 500), "(partitions with an end, records)")
 
     def fetch_progress(self):
-        """every single fetch, at every size and from every border, makes progress with whole batches"""
+        """fetches of any size return complete batches, also at segment boundaries"""
         topics = ["progress"] if self.broker.kind == "kafka" else ["progress", "cold-progress"]
         load.create(self.broker, "progress", segment_bytes=MIB, retention_ms=-1, remote_storage_enable="false")
         load.send(self.broker, "progress", ledger.rows(0, 8000), batch_size=32768)
@@ -168,7 +168,7 @@ class Story:
             for size in (1, 1000, 40_000, MIB - 1, MIB, MIB + 1, 3 * MIB, 64 * MIB):
                 with wire.Connection(self.broker.bootstrap) as connection:
                     for offset in {0, 1, 4444, 7999, *borders, *(each - 1 for each in borders if each), *(each + 1 for each in borders)}:
-                        for _ in range(10):  # a cold read that takes longer than the broker waits is answered empty
+                        for _ in range(10):  # a slow cold read returns an empty response, so retry
                             error, high, data = wire.fetch(connection, topic, offset, max_bytes=size, max_wait=1000)
                             if data or error:
                                 break
@@ -181,7 +181,7 @@ class Story:
 
     @staticmethod
     def follow(data, offset, where):
-        """Batches lie back to back; the first holds the offset, and a partial one may only be the last."""
+        """Asserts that the batches are contiguous and the first contains `offset`. Only the last batch may be partial."""
         at, following = 0, None
         while at + 61 <= len(data):
             base, length = struct.unpack_from(">qi", data, at)
@@ -196,7 +196,7 @@ class Story:
         require(following is not None, f"{where}: no whole batch")
 
     def requests(self):
-        """few requests per segment; small batches are not read again and again"""
+        """tiering needs few requests per segment, and does not download small batches repeatedly"""
         load.create(self.broker, "small-batches", segment_bytes=MIB, retention_ms=-1, local_retention_ms=1000, remote_storage_enable="true")
         puts = self.broker.metric("strandline_store_requests_total", op="put") or 0
         load.send(self.broker, "small-batches", ledger.rows(0, 8000), batch_size=1, batch_num_messages=1)
@@ -223,7 +223,7 @@ class Story:
             admin.delete_topics([f"short-lived-{n}"])[f"short-lived-{n}"].result(30)
 
     def ready(self):
-        """groups answer as soon as /readyz says yes"""
+        """the group coordinator is available as soon as /readyz succeeds"""
         load.create(self.broker, "grouped")
         consumer = Consumer({"bootstrap.servers": self.broker.bootstrap, "group.id": "ready", "log_level": 0})
         consumer.commit(offsets=[TopicPartition("grouped", 0, 1)], asynchronous=False)
@@ -231,12 +231,12 @@ class Story:
         for _ in range(3):
             self.broker.kill()
             self.broker.start()
-            # OffsetFetch 2; it has an error for the group behind those of the partitions
+            # OffsetFetch v2 has a group-level error code after the partitions.
             with wire.Connection(self.broker.bootstrap) as connection:
                 body = wire.string("ready") + struct.pack(">i", 1) + wire.string("grouped") + struct.pack(">ii", 1, 0)
                 reader = connection.ask(9, 2, body)
                 reader.int32(), reader.string(), reader.int32(), reader.int32()
-                equal((reader.int64(), reader.string(), reader.int16(), reader.int16()), (1, "", 0, 0), "the answer about the group")
+                equal((reader.int64(), reader.string(), reader.int16(), reader.int16()), (1, "", 0, 0), "the OffsetFetch response")
 
     def group_failover(self):
         """a group keeps its offsets when leaders change"""
@@ -260,7 +260,7 @@ class Story:
         require(len(lines) < 10, f"{len(lines)} lines, among them {lines[:3]}")
 
     def idle(self):
-        """an idle broker costs next to no processor time, and little memory"""
+        """an idle broker uses almost no CPU"""
         def ticks():
             fields = Path(f"/proc/{self.broker.process.pid}/stat").read_text().rpartition(")")[2].split()
             return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
@@ -273,8 +273,8 @@ class Story:
         print(f"     idle: {used:.3f} of a core, {self.broker.memory()[0] / MIB:.0f} MiB resident", flush=True)
         require(used < 0.1, f"{used:.2f} of a core when idle")
 
-    def doors(self):
-        """the process listens on what it was told, and on nothing else"""
+    def listening_ports(self):
+        """the process listens only on the configured addresses"""
         inodes = {os.readlink(fd)[8:-1] for fd in Path(f"/proc/{self.broker.process.pid}/fd").iterdir() if os.readlink(fd).startswith("socket:")}
         listening = set()
         for table in ("tcp", "tcp6"):

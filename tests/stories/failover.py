@@ -1,9 +1,11 @@
-"""Three brokers with three replicas of everything. Leaders are killed, frozen, cut off, stopped and emptied under an idempotent producer, a
-consumer group and transactional movers, of librdkafka and of Java: no acknowledged record is lost or there twice, and producers notice little.
+"""Tests leader failover with three brokers and three replicas of every partition.
 
-    failover.py [--kills 5] [--stops 2] [--silences 1] [--seed N] [--acks 1]
+Leaders are killed, frozen, isolated, stopped and wiped. Idempotent producers, consumer groups and transactional pipelines run throughout,
+with librdkafka and Java. No acknowledged record may be lost or duplicated, and producers may pause only briefly.
 
-With --acks 1 it must fail: a leader that is killed takes records with it that only it had.
+Usage: failover.py [--kills 5] [--stops 2] [--silences 1] [--seed N] [--acks 1]
+
+With --acks 1 the test must fail, because a killed leader loses its unreplicated records.
 """
 
 import argparse
@@ -50,10 +52,10 @@ SETTINGS = {
 
 
 class Writer(kill_loop.Writer):
-    """Also notes when each partition got its acknowledgements."""
+    """A writer that also records the time of each acknowledgement, by partition."""
 
     def __init__(self, broker, **settings):
-        # a client learns that a silent machine is gone from its own limit
+        # The client detects an unresponsive broker only through its request timeout.
         super().__init__(broker, request_timeout_ms=500, **settings)
         self.moments = {partition: [0.0] for partition in range(PARTITIONS)}
 
@@ -67,13 +69,13 @@ class Writer(kill_loop.Writer):
         return noted
 
     def pause(self, partition, since):
-        """Longest time without an acknowledgement from shortly before `since` on."""
+        """Returns the longest gap between acknowledgements, starting shortly before `since`."""
         moments = self.moments[partition][bisect.bisect(self.moments[partition], since) - 1:]
         return max((later - earlier for earlier, later in zip(moments, moments[1:])), default=0)
 
     def await_progress(self, partition):
         now = time.monotonic()
-        wait_until(lambda: self.moments[partition][-1] > now, f"partition {partition} to take records", 60)
+        wait_until(lambda: self.moments[partition][-1] > now, f"partition {partition} to accept records", 60)
 
 
 class Source(threading.Thread):
@@ -93,16 +95,16 @@ class Source(threading.Thread):
             self.producer.poll(0)
 
     def finish(self):
-        """How many there are, all of them acknowledged."""
+        """Stops writing, waits for all acknowledgements and returns the record count."""
         self.done.set()
         self.join()
-        equal(self.producer.flush(60), 0, "records without an answer")
+        equal(self.producer.flush(60), 0, "records not acknowledged")
         equal(self.failures, [], f"failed produces to {self.topic}")
         return self.count
 
 
 class Committed(threading.Thread):
-    """Looks at the committed offset of a group all the time: it must never go back."""
+    """Polls a group's committed offset to check that it never decreases."""
 
     def __init__(self, cluster, group, topic, pause=0.05):
         super().__init__(daemon=True)
@@ -127,20 +129,20 @@ class Committed(threading.Thread):
     def verify(self):
         self.done.set()
         self.join()
-        equal(self.fell, [], "committed offsets that went back")
-        require(self.looks > 5 and self.highest > 0, f"{self.looks} looks saw {self.highest}")
+        equal(self.fell, [], "committed offsets that decreased")
+        require(self.looks > 5 and self.highest > 0, f"{self.looks} polls, highest offset {self.highest}")
 
 
 class Mover(threading.Thread):
     """Moves numbers from one topic to another in transactions, with the offsets of its group."""
 
-    # librdkafka's limits are shorter: a call that lasts longer never returns (seen once in some fifty losses of a coordinator)
+    # librdkafka's timeouts are shorter, so a call that takes this long is stuck. This happened once in about 50 coordinator failures.
     STUCK_SECONDS = 30
 
     def __init__(self, cluster):
         super().__init__(daemon=True)
         self.cluster, self.trouble, self.state = cluster, Counter(), "never idle"
-        # how many there are, once that is known
+        # Total number of input records, set when the source stops.
         self.count = None
         self.progress, self.done = time.monotonic(), threading.Event()
 
@@ -152,9 +154,9 @@ class Mover(threading.Thread):
             while client.is_alive() and time.monotonic() < self.progress + self.STUCK_SECONDS:
                 client.join(0.5)
             if client.is_alive():
-                # the next one fences it, as after a restart of the application
+                # The next producer fences the stuck one, as after an application restart.
                 stuck = traceback.extract_stack(sys._current_frames().get(client.ident))[-1].line
-                self.trouble[f"no return from {stuck}"] += 1
+                self.trouble[f"stuck in {stuck}"] += 1
 
     def verify(self, count):
         """Checks that the input has `count` records, and that the transactions moved each of them once."""
@@ -192,7 +194,7 @@ class Mover(threading.Thread):
                         return True
                     continue
                 if int(records[0].value()) % 3 == 0:
-                    # no committed reader may ever see this one
+                    # A read_committed consumer must never see this record.
                     producer.begin_transaction()
                     producer.produce("output", "-1", partition=0)
                     producer.flush(20)
@@ -207,7 +209,7 @@ class Mover(threading.Thread):
 
 
 def read_committed(cluster, topic):
-    """The numbers in partition 0, up to its end."""
+    """Returns all committed numbers in partition 0."""
     consumer = Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": "reader", "isolation.level": "read_committed", "log_level": 0})
     end = load.offset(cluster, topic, 0, wire.LATEST)
     consumer.assign([TopicPartition(topic, 0, 0)])
@@ -223,7 +225,7 @@ def read_committed(cluster, topic):
 
 
 class JavaPipeline:
-    """Kafka's own clients: an idempotent producer, and a mover like the one above."""
+    """Runs an idempotent producer and the equivalent of `Mover` with Kafka's Java clients."""
 
     def __init__(self, cluster):
         self.cluster, self.log = cluster, tempfile.TemporaryFile("w+")
@@ -251,7 +253,7 @@ class Story:
         return admin.list_topics(name, timeout=5).topics[name].partitions
 
     def in_sync(self):
-        """Waits until every partition has all its replicas."""
+        """Waits until all replicas are in sync."""
         def full():
             try:
                 return all(len(each.isrs) == len(NODES) for name in (TOPIC, "input", "output") for each in self.topic(name).values())
@@ -260,7 +262,7 @@ class Story:
         wait_until(full, "all replicas to be in sync", 60)
 
     def lose_leader(self, lose, restore, limit):
-        """Loses the leader of a random partition for a while; returns how long producers waited."""
+        """Fails and restores the leader of a random partition. Returns how long producers waited."""
         partition = self.chance.randrange(PARTITIONS)
         victim = self.topic()[partition].leader
         self.writer.await_progress(partition)
@@ -278,7 +280,7 @@ class Story:
         return pause
 
     def vanish(self, number):
-        """The machine is gone with its disk, and nobody is told. Another one takes its address at once."""
+        """Removes a machine and its disk without closing its connections. An empty replacement takes its address immediately."""
         self.hosts.cut(number)
         self.empty(number)
         node = self.nodes[number]
@@ -294,7 +296,7 @@ class Story:
         shutil.rmtree(self.nodes[number].dir / "data")
 
 
-# Seconds after which a leader that was killed or stopped was not replaced. How fast it is, `--kills 100` tells on a quiet machine.
+# A failover that takes longer counts as stuck. To measure failover time, run `--kills 100` on an idle machine.
 STUCK_S = 15
 
 
@@ -305,10 +307,10 @@ def faults(suite, story, kills, stops, silences):
         pauses = sorted(story.lose_leader(cluster.kill, cluster.start, STUCK_S) for _ in range(kills))
         median, most = pauses[kills // 2], pauses[(99 * kills - 1) // 100]
         print(f"     median {median * 1000:.0f} ms, p99 {most * 1000:.0f} ms, longest {pauses[-1] * 1000:.0f} ms", flush=True)
-    with suite.check("leaders are stopped, and hand over"):
+    with suite.check("leaders are stopped and hand over"):
         for _ in range(stops):
             story.lose_leader(lambda number: equal(nodes[number].terminate(), 0, "exit code"), cluster.start, STUCK_S)
-    with suite.check("a leader freezes, and comes back believing that it leads"):
+    with suite.check("a leader freezes and resumes as a stale leader"):
         for _ in range(silences):
             story.lose_leader(send(signal.SIGSTOP), send(signal.SIGCONT), SESSION_S + STUCK_S)
     with suite.check("a leader is cut off"):
@@ -316,10 +318,10 @@ def faults(suite, story, kills, stops, silences):
             story.lose_leader(hosts.cut, hosts.join, SESSION_S + STUCK_S)
     with suite.check("a leader loses its disk"):
         story.lose_leader(story.empty, cluster.start, STUCK_S)
-    with suite.check("a leader's machine is replaced by an empty one before it is missed"):
+    with suite.check("a leader's machine is replaced by an empty one before its session expires"):
         for _ in range(silences):
             story.lose_leader(story.vanish, story.replace, SESSION_S + STUCK_S)
-    with suite.check("all are killed at once"):
+    with suite.check("all brokers are killed at once"):
         for number in NODES:
             cluster.kill(number)
         cluster.start()
@@ -346,7 +348,7 @@ def main():
             story = Story(cluster, hosts, random.Random(chosen.seed), **acks)
             admin = AdminClient({"bootstrap.servers": cluster.bootstrap, "log_level": 0})
             new = [NewTopic(TOPIC, PARTITIONS), *(NewTopic(name, 1) for name in ("input", "output", "java-input", "java-output"))]
-            with suite.check("topics have three replicas by themselves", needed=True):
+            with suite.check("topics have three replicas by default", needed=True):
                 for future in admin.create_topics(new, operation_timeout=20).values():
                     future.result(30)
                 for each in story.topic().values():
@@ -357,17 +359,17 @@ def main():
             java = JavaPipeline(cluster)
             story.writer.start()
             faults(suite, story, chosen.kills, chosen.stops, chosen.silences)
-            with suite.check("everything sent is acknowledged in the end", needed=True):
+            with suite.check("every record is eventually acknowledged", needed=True):
                 story.writer.finish()
                 print(f"     {story.writer.sent} records", flush=True)
-            with suite.check("no acknowledged record lost, none twice, offsets dense, in order"):
+            with suite.check("every acknowledged record appears once, in order, at contiguous offsets"):
                 kill_loop.verify(cluster, story.writer)
-            with suite.check("each record is moved once, whatever the transactions met"):
+            with suite.check("transactions move each record exactly once despite the faults"):
                 mover.verify(source.finish())
-                print(f"     {mover.count} records; transactions began anew for {dict(mover.trouble)}", flush=True)
-            with suite.check("no committed offset went back"):
+                print(f"     {mover.count} records; transaction restarts by cause: {dict(mover.trouble)}", flush=True)
+            with suite.check("no committed offset decreased"):
                 committed.verify()
-            with suite.check("the same with Java clients"):
+            with suite.check("Java clients also move each record exactly once"):
                 java.verify()
             brokers.check_log(suite, cluster, EXPECTED_AFTER_FAULTS)
     finally:

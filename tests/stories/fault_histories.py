@@ -1,9 +1,9 @@
-"""Four brokers go through faults that a seed draws, alone and together. They lose nothing, and recover without an operator.
+"""Injects seeded, overlapping faults into four brokers. They must lose nothing and recover without an operator.
 
     fault_histories.py [--seed 0] [--count 3] [--lanes 3] [--keep FOLDER] [--no-shrink]
     fault_histories.py --history '[[0.5, 4.0, "freeze", 2, 0]]'
 
-A failure prints its seed and its history. Then it runs again with one fault less at a time, and prints the shortest history that failed.
+A failure prints its seed and its history. The test then removes one fault at a time and prints the shortest history that failed.
 """
 
 import argparse
@@ -30,7 +30,7 @@ LIMIT_S = 400
 
 
 def play(seed, history, store, keep):
-    """Runs one history in this process, and prints its figures as the last line."""
+    """Runs one history in this process, and prints its statistics as the last line."""
     history = [Fault(*each) for each in history]
     # As with Kafka, only flushed records survive when all replicas lose their power.
     all_lose_power = any(each.kind == "power_cut_of_all" for each in history)
@@ -49,7 +49,7 @@ def play(seed, history, store, keep):
 
 
 def attempt(*job):
-    """Runs `play` in a process with mounts of its own. Returns its figures, or None, and its output."""
+    """Runs `play` in a process with its own mount namespace. Returns (statistics or None on failure, output)."""
     command = ["timeout", "--signal=INT", "--kill-after=20", str(LIMIT_S), "unshare", "--mount", sys.executable, __file__, "--play", json.dumps(job)]
     done = subprocess.run(command, capture_output=True, text=True)
     return None if done.returncode else json.loads(done.stdout.splitlines()[-1]), done.stdout + done.stderr
@@ -88,15 +88,15 @@ if __name__ == "__main__":
     options = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     options.add_argument("--seed", type=int, default=0, help="the first seed")
     options.add_argument("--count", type=int, default=3)
-    options.add_argument("--lanes", type=int, default=3, help="histories that run side by side")
-    options.add_argument("--history", type=json.loads, help="these faults instead of those of the seeds")
-    options.add_argument("--keep", metavar="FOLDER", help="gets the brokers' logs of the histories that fail")
+    options.add_argument("--lanes", type=int, default=3, help="number of histories to run in parallel")
+    options.add_argument("--history", type=json.loads, help="run these faults instead of generating them from the seeds")
+    options.add_argument("--keep", metavar="FOLDER", help="save the broker logs of failed histories here")
     options.add_argument("--no-shrink", action="store_true")
     options.add_argument("--play", type=json.loads, help=argparse.SUPPRESS)
     arguments = options.parse_args()
     if not arguments.play:
         main(arguments)
-    # the clients' threads would hold up a normal exit
+    # Use os._exit, because client threads would block a normal exit.
     try:
         play(*arguments.play)
     except BaseException:

@@ -1,8 +1,8 @@
-"""kill -9 during produce, again and again: no acknowledged record is lost, none is there twice, offsets stay dense.
+"""Kills the broker repeatedly during produce. No acknowledged record may be lost or duplicated, and offsets must stay contiguous.
 
     kill_loop.py [--kills 100] [--seed N]
 
-One idempotent producer lives through all the kills, so what it sends again after each restart has to be recognised by the producer state
+One idempotent producer runs throughout, so its retries after each restart must be deduplicated by the producer state
 that the broker recovered. Segments are small and tiered at once: every other kill is aimed at the moment after a segment rolled, when
 uploads and local deletions run.
 """
@@ -32,7 +32,7 @@ def value(n):
 
 
 class Writer(threading.Thread):
-    """Produces numbered records until told to stop; remembers where each was acknowledged."""
+    """Produces numbered records until stopped, and records the partition and offset of each acknowledgement."""
 
     def __init__(self, broker, request_timeout_ms=5000, **settings):
         super().__init__(daemon=True)
@@ -71,7 +71,7 @@ class Writer(threading.Thread):
     def finish(self):
         self.stopping.set()
         self.join(30)
-        equal(self.producer.flush(120), 0, "records without an answer")
+        equal(self.producer.flush(120), 0, "records not acknowledged")
 
 
 def rolled(broker):
@@ -79,7 +79,7 @@ def rolled(broker):
 
 
 def kill_once(broker, writer, chance, aimed):
-    """Lets at least one more record be acknowledged, then kills at a random moment, or just after a segment rolled."""
+    """Waits for another acknowledgement, then kills the broker at a random time, or just after a segment roll if `aimed` is set."""
     before, deadline = len(writer.acknowledged), time.monotonic() + 30
     while len(writer.acknowledged) == before:
         require(time.monotonic() < deadline, f"nothing acknowledged for 30 s; {writer.failures[:2]}\n{broker.log_tail()}")
@@ -113,7 +113,7 @@ def verify(broker, writer):
         if offset is None:
             writer.acknowledged[number] = (partition, places[number][1])
     moved = [number for number, place in writer.acknowledged.items() if places[number] != place]
-    require(not moved, f"{len(moved)} records lie elsewhere than acknowledged: {[(n, writer.acknowledged[n], places[n]) for n in moved[:3]]}")
+    require(not moved, f"{len(moved)} records are not at their acknowledged offsets: {[(n, writer.acknowledged[n], places[n]) for n in moved[:3]]}")
     for partition in range(PARTITIONS):
         order = [number for number, (where, _) in sorted(places.items(), key=lambda item: item[1]) if where == partition]
         require(order == sorted(order), f"partition {partition} is out of order")
@@ -143,17 +143,17 @@ def main():
                 for partition in range(PARTITIONS):
                     start = wait_until(lambda: [wire.list_offset(broker.bootstrap, TOPIC, partition, wire.EARLIEST)], "the partition", 20)
                     equal(start, [0], f"log start in round {round_}")
-        with suite.check("everything sent is acknowledged in the end", needed=True):
+        with suite.check("every record is eventually acknowledged", needed=True):
             writer.finish()
             print(f"     {writer.sent} records, longest restart {longest:.1f} s", flush=True)
-        with suite.check("no acknowledged record lost, none twice, offsets dense, in order"):
+        with suite.check("every acknowledged record appears once, in order, at contiguous offsets"):
             verify(broker, writer)
         if broker.kind != "kafka":
-            with suite.check("the same when all is tiered and locally gone"):
+            with suite.check("the records are unchanged when read from the bucket"):
                 broker.wait_cold(TOPIC, PARTITIONS, timeout=120)
                 verify(broker, writer)
-        # a kill can fall between the removal of a log and that of its index
-        brokers.check_log(suite, broker, allow=["an index without its log is removed"])
+        # A kill can happen after a segment is deleted but before its index is.
+        brokers.check_log(suite, broker, allow=["removing an orphaned index"])
     suite.finish()
 
 

@@ -1,4 +1,4 @@
-"""Measures a large partition: how long a broker that was away takes to catch up, and what a move copies. Run by hand.
+"""Measures a large partition: how long a broker that was down takes to catch up, and how much a reassignment copies. Run manually.
 
     large_partition.py [--gb 10] [--not-tiered]
 
@@ -36,7 +36,7 @@ def main():
             print(f"     {time.monotonic() - started:.1f} s, {copied / 1e9:.2f} GB copied between brokers", flush=True)
             return copied
 
-        with suite.check(f"{chosen.gb} GB are written while a broker is away", needed=True):
+        with suite.check(f"{chosen.gb} GB are written while a broker is down", needed=True):
             # batch and record headers add about one percent
             create(cluster, TOPIC, [1, 2, 3], segment_bytes=str(int(size * 0.1012)), remote_storage_enable=str(is_tiered).lower())
             await_replicas(cluster, TOPIC, [1, 2, 3])
@@ -44,11 +44,11 @@ def main():
             count = clients.produce(cluster.brokers[1], TOPIC, size)["messages"]
             if is_tiered:
                 wait_until(lambda: wire.list_offset(cluster.bootstrap, TOPIC, 0, wire.LATEST_TIERED) > 0.85 * count, "nine segments", LIMIT_S)
-        with suite.check("it returns, and all replicas are in sync"):
+        with suite.check("the broker restarts and catches up"):
             measure(lambda: await_replicas(cluster.start(3), TOPIC, [1, 2, 3], timeout=LIMIT_S))
         if is_tiered:
             with suite.check("a replica moves, and copies only the tail"):
-                require(measure(lambda: move(cluster, TOPIC, [4, 2, 3], timeout=LIMIT_S)) <= 0.11 * size, "it copied too much")
+                require(measure(lambda: move(cluster, TOPIC, [4, 2, 3], timeout=LIMIT_S)) <= 0.11 * size, "the reassignment copied too many bytes")
     suite.finish()
 
 

@@ -22,7 +22,7 @@ COLD = {"segment_bytes": "1048576", "local_retention_bytes": "1"}
 
 
 def servers(cluster, topic, read):
-    """The nodes that send records of a topic to consumers while `read` runs."""
+    """Returns the nodes that send records of a topic to consumers while `read` runs."""
     def sent():
         return {number: node.metric("strandline_topic_bytes_out_total", topic=topic) for number, node in cluster.brokers.items() if node.running}
 
@@ -41,7 +41,7 @@ def fetch(cluster, node, topic, offset, **options):
 
 
 def await_cold(cluster, node, topic):
-    wait_until(lambda: len(cluster.brokers[node].log_files(topic)[f"{topic}-0"]) == 1, "the follower to drop what is tiered", 60)
+    wait_until(lambda: len(cluster.brokers[node].log_files(topic)[f"{topic}-0"]) == 1, "the follower to delete its tiered segments", 60)
 
 
 def hot(cluster):
@@ -54,12 +54,12 @@ def hot(cluster):
     equal(servers(cluster, "hot", lambda: tool(*java)), [2], "nodes that served Java's consumer")
 
 
-def at_once(cluster):
+def serves_without_delay(cluster):
     with wire.Connection(cluster.brokers[2].bootstrap, timeout=30) as connection:
-        asked = connection.send(1, 12, wire.fetch_body("hot", 30, rack="rack-2", max_wait=20_000))
+        correlation_id = connection.send(1, 12, wire.fetch_body("hot", 30, rack="rack-2", max_wait=20_000))
         produce(cluster, "hot", 1, lambda _: [(None, "30")])
         started = time.monotonic()
-        connection.answer(1, 12, asked)
+        connection.answer(1, 12, correlation_id)
         require(time.monotonic() - started < 5, "the reader waited for the end of a long poll")
 
 
@@ -97,7 +97,7 @@ def main():
         node.settings["broker.rack"] = f"rack-{number}"
     with suite.story(), cluster:
         for what, check in (("librdkafka and Java read from their own rack", hot),
-                            ("a follower serves a record as soon as it is committed", at_once),
+                            ("a follower serves a record as soon as it is committed", serves_without_delay),
                             ("a follower sends readers to the leader instead of resetting their offsets", never_out_of_range),
                             ("a follower serves committed records from the bucket, also after later uploads", cold),
                             ("the leader serves a rack whose replica is lost", replica_is_lost)):

@@ -1,4 +1,4 @@
-"""Replicas move between four brokers under load, with kafka-reassign-partitions and by hand (R-18, R-19, S-33)."""
+"""Tests reassignment between four brokers under load, with kafka-reassign-partitions and with raw requests (R-18, R-19, S-33)."""
 
 import json
 import sys
@@ -128,7 +128,7 @@ def more_replicas_for_offsets(cluster):
     consumer.close()
 
 
-def away_from_a_dead_broker(cluster):
+def move_off_dead_broker(cluster):
     create(cluster, "left", [4, 1, 2], remote_storage_enable="false")
     produce(cluster, "left", 2, large)
     cluster.kill(4)
@@ -142,12 +142,12 @@ def away_from_a_dead_broker(cluster):
 def main():
     suite = Suite("reassignment")
     with suite.story(), Cluster(4, SETTINGS, roles=FOUR_BROKERS) as cluster:
-        for what, check in (("partitions move, grow and shrink under a producer that loses nothing", under_load),
+        for what, check in (("replica sets move, grow and shrink under load without losing records", under_load),
                             ("a new replica copies only the records that are not tiered", only_the_tail),
-                            ("each side keeps its rate, and the throttle ends with the reassignment", throttled),
+                            ("leader and follower throttles apply, and are removed after the reassignment", throttled),
                             ("kafka-reassign-partitions executes, lists, cancels and verifies", with_kafkas_tool),
                             ("__consumer_offsets goes from one replica to three others", more_replicas_for_offsets),
-                            ("a broker that was away deletes the replica that moved", away_from_a_dead_broker)):
+                            ("a broker that was down deletes the replica that moved", move_off_dead_broker)):
             with suite.check(what):
                 check(cluster)
         brokers.check_log(suite, cluster, EXPECTED_AFTER_FAULTS)

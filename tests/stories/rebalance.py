@@ -1,4 +1,4 @@
-"""Two processes share a topic; one is killed, the other takes over; after restarts of the broker the group goes on at its commits."""
+"""Tests that a group member takes over from a killed member, and that the group resumes at its commits after broker restarts."""
 
 import argparse
 import json
@@ -22,17 +22,17 @@ PARTITIONS = 4
 
 
 def member(bootstrap, topic, group, strategy, path):
-    """What each process runs: consume, write down, commit; SIGTERM leaves the group."""
+    """Runs a group member that logs and commits each record. It leaves the group on SIGTERM."""
     leaving = []
     signal.signal(signal.SIGTERM, lambda *_: leaving.append(True))
     with open(path, "w", buffering=1) as out:
-        def told(what):
+        def log_event(what):
             return lambda _, partitions: out.write(json.dumps({what: [each.partition for each in partitions]}) + "\n")
 
         consumer = Consumer({"bootstrap.servers": bootstrap, "group.id": group, "auto.offset.reset": "earliest", "enable.auto.commit": False,
                              "session.timeout.ms": 6000, "heartbeat.interval.ms": 500, "partition.assignment.strategy": strategy,
                              "reconnect.backoff.max.ms": 200, "log_level": 0})
-        consumer.subscribe([topic], on_assign=told("assigned"), on_revoke=told("revoked"), on_lost=told("lost"))
+        consumer.subscribe([topic], on_assign=log_event("assigned"), on_revoke=log_event("revoked"), on_lost=log_event("lost"))
         while not leaving:
             message = consumer.poll(0.1)
             if message is None or message.error():
@@ -59,7 +59,7 @@ class Member:
         return [(each["partition"], each["offset"], each["value"]) for each in self.lines() if "offset" in each]
 
     def owned(self):
-        """The partitions held now: an eager revocation takes all, a cooperative one what it names."""
+        """Returns the currently assigned partitions, for both eager and cooperative rebalancing."""
         owned = set()
         for each in self.lines():
             owned |= set(each.get("assigned", ()))
@@ -88,32 +88,32 @@ def story(suite, broker, strategy, folder):
     topic = f"shared-{strategy}"
     start = lambda: Member(broker, topic, "pair", strategy, folder)  # noqa: E731
     load.create(broker, topic, PARTITIONS, retention_ms=-1)
-    with suite.check(f"{strategy}: two members share", needed=True):
+    with suite.check(f"{strategy}: two members share the partitions", needed=True):
         first, second = start(), start()
         wait_until(lambda: len(first.owned()) == len(second.owned()) == 2 and not first.owned() & second.owned(), "two partitions each", 40)
         produce(broker, topic, 0, 800)
         wait_until(lambda: len(values(first, second)) >= 800, "800 records", 30)
         equal(sorted(values(first, second)), list(range(800)), "records, each once")
         require(values(first) and values(second), "one member got nothing")
-    with suite.check(f"{strategy}: one is killed while it reads, the other takes over", needed=True):
+    with suite.check(f"{strategy}: a member takes over after the other is killed", needed=True):
         produce(broker, topic, 800, 800)
         first.kill()
-        wait_until(lambda: len(second.owned()) == PARTITIONS, "the second to own everything", 40)
+        wait_until(lambda: len(second.owned()) == PARTITIONS, "the second member to own all partitions", 40)
         wait_until(lambda: set(values(first, second)) == set(range(1600)), "all 1,600 records", 30)
-        # written down but not yet committed when it was killed: at most one
+        # The killed member can have logged at most one uncommitted record.
         twice = len(values(first, second)) - 1600
         require(twice <= 1, f"{twice} records were read twice")
-    with suite.check(f"{strategy}: the group lives through a kill -9 of the broker", needed=True):
+    with suite.check(f"{strategy}: the group survives a kill -9 of the broker", needed=True):
         broker.kill()
         broker.start()
         produce(broker, topic, 1600, 400)
         wait_until(lambda: set(values(first, second)) >= set(range(2000)), "2,000 records", 60)
         again = len(values(first, second)) - 2000
-        # a commit that was on its way when the broker died may be repeated: the one record before it, and a rejoin starts at the commits
+        # A commit in flight can be lost with the broker. The member then rejoins at its committed offsets and reads that record again.
         require(again <= 2 * PARTITIONS, f"{again} records were read twice")
         second.leave()
     for how in ("clean restart", "kill -9"):
-        with suite.check(f"{strategy}: a new member goes on exactly at the commits after a {how}"):
+        with suite.check(f"{strategy}: a new member resumes exactly at the commits after a {how}"):
             if how == "clean restart":
                 broker.restart()
             else:

@@ -1,6 +1,4 @@
-"""Three replicas of a partition, one of which has a damaged disk, or needs records that were deleted meanwhile: the others have everything, and it
-comes back.
-"""
+"""Tests that a replica recovers from the other replicas after disk damage, or after records that it missed were deleted."""
 
 import shutil
 import signal
@@ -20,21 +18,21 @@ from replicas import NODES, OFFSETS, SETTINGS, create, in_sync, partition, produ
 
 DAMAGE = b"DAMAGED!"
 EXPECTED = (
-    "the new leader lacks committed records",  # an operator chose it
-    "damaged",  # what is done to the files
+    "the new leader lacks committed records",  # after an unclean election
+    "damaged",  # the tests damage files
     "load a coordinator",
     "the log cannot be opened",
     "partition cannot be loaded",
-    "cannot begin to follow yet",
-    "cannot write what the leader sent",
-    "the log was cut at its last valid batch",
+    "cannot restart the follower's log yet",
+    "cannot apply the leader's fetch response",
+    "truncated the log after its last valid batch",
     "the bucket is ahead of the disk",
-    "the longest log continues",  # the damaged disk may have held the last replica in sync of another topic
+    "electing the replica with the longest log",  # the damaged disk may have held the last replica in sync of another topic
 )
 
 
 def follower(cluster, topic):
-    """Not the first node: requests by hand go there."""
+    """Returns a follower other than node 1, which receives the tests' raw requests."""
     return next(node for node in reversed(NODES) if node != partition(cluster, topic).leader)
 
 
@@ -64,7 +62,7 @@ def cut_by_recovery(cluster):
     create(cluster, "cut", remote_storage_enable="false")
     produce(cluster, "cut", 10, large)
     leader = partition(cluster, "cut").leader
-    # the leader goes last, so it still leads when all return
+    # Kill the leader last, so that it is still the leader after the restart.
     for node in sorted(NODES, key=lambda node: node == leader):
         cluster.kill(node)
     damage(cluster, leader, "cut")
@@ -94,11 +92,11 @@ def copied_around_damage(cluster):
 def elect_preferred(cluster, topic):
     client = admin(cluster)
     elected = client.elect_leaders(ElectionType.PREFERRED, [TopicPartition(topic, 0)]).result(60)
-    equal([error.str() for error in elected.values() if error], [], "refused elections")
+    equal([error.str() for error in elected.values() if error], [], "failed elections")
 
 
 def elected_when_it_returns(cluster):
-    """R-12: the same history for two topics, of which one allows an unclean election."""
+    """R-12: two topics go through the same failures, but only one allows unclean elections."""
     configs = {"strandline.tier.max.delay.ms": "300", "min.insync.replicas": "1"}
     client = admin(cluster)
     topics = [NewTopic(name, 1, replica_assignment=[[3, 2]], config={**configs, "unclean.leader.election.enable": allowed})
@@ -108,7 +106,7 @@ def elected_when_it_returns(cluster):
     produce(cluster, "may-lose", 1, large)
     cluster.brokers[2].terminate()
     produce(cluster, "may-lose", 5, large)
-    wait_until(lambda: wire.list_offset(cluster.bootstrap, "may-lose", 0, wire.LATEST_TIERED) == 59, "all to be tiered", 60)
+    wait_until(lambda: wire.list_offset(cluster.bootstrap, "may-lose", 0, wire.LATEST_TIERED) == 59, "all records to be tiered", 60)
     cluster.brokers[3].terminate()
     cluster.start(2)
     produce(cluster, "may-lose", 1, large)
@@ -129,30 +127,30 @@ def damage_is_no_gap(cluster):
     equal(load.read_all(cluster, "damaged", row=lambda m: int(m.value())), list(range(200)), "records")
 
 
-def deleted_meanwhile(cluster):
+def deleted_while_down(cluster):
     create(cluster, "shorter", strandline_tier_max_delay_ms="500", segment_bytes="1048576")
     produce(cluster, "shorter", 10, large)
-    wait_until(lambda: wire.list_offset(cluster.bootstrap, "shorter", 0, wire.LATEST_TIERED) == 99, "all to be tiered", 60)
+    wait_until(lambda: wire.list_offset(cluster.bootstrap, "shorter", 0, wire.LATEST_TIERED) == 99, "all records to be tiered", 60)
     away = follower(cluster, "shorter")
     cluster.kill(away)
     configure(cluster, "shorter", remote_log_copy_disable="true")
-    # beyond what is tiered, and once more, so that the bucket does not know where the log begins
+    # Delete past the tiered end twice, so that the bucket does not record the log start.
     for end in (200, 350):
         produce(cluster, "shorter", 15, large)
         client = admin(cluster)
         for future in client.delete_records([TopicPartition("shorter", 0, end)]).values():
             equal(future.result(30).low_watermark, end, "first offset")
-        wait_until(lambda end=end: wire.list_offset(cluster.bootstrap, "shorter", 0, wire.EARLIEST_LOCAL) > end - 60, "the disk to forget", 30)
+        wait_until(lambda end=end: wire.list_offset(cluster.bootstrap, "shorter", 0, wire.EARLIEST_LOCAL) > end - 60, "local segments to be deleted", 30)
     cluster.start(away)
     in_sync(cluster, "shorter")
 
 
-def elected_although_behind(cluster):
+def lagging_replica_elected(cluster):
     configs = {"strandline.tier.max.delay.ms": "300", "min.insync.replicas": "1"}
     equal(wire.create_topic(cluster.bootstrap, "unclean", 1, configs, replicas=2)[0], 0, "create unclean")
     leader, other = partition(cluster, "unclean").replicas
     cluster.kill(other)
-    # only one replica has them, and it freezes while it still uploads
+    # Only the leader has these records, and it freezes while uploading them.
     produce(cluster, "unclean", 10, large)
     cluster.brokers[leader].process.send_signal(signal.SIGSTOP)
     cluster.start(other)
@@ -162,7 +160,7 @@ def elected_although_behind(cluster):
         elected = client.elect_leaders(ElectionType.UNCLEAN, [TopicPartition("unclean", 0)]).result(60)
         return not any(elected.values())
 
-    wait_until(is_elected, "the frozen broker to be missed", 60, interval=0.5)
+    wait_until(is_elected, "the unclean election to succeed", 60, interval=0.5)
     cluster.brokers[leader].process.send_signal(signal.SIGCONT)
     wait_until(lambda: len(partition(cluster, "unclean").isrs) == 2, "the old leader to follow", 30)
     end = wire.list_offset(cluster.bootstrap, "unclean", 0, wire.LATEST)
@@ -190,14 +188,14 @@ def damaged_coordinator(cluster):
     broker.terminate()
     log = broker.log_files(OFFSETS)[f"{OFFSETS}-0"][0]
     with log.open("r+b") as file:
-        # at the end of a record: the checksum does not cover the first bytes of a batch
+        # Damage the end of a record, because the checksum does not cover the first bytes of a batch.
         file.seek(log.stat().st_size - len(DAMAGE))
         file.write(DAMAGE)
     cluster.start(preferred)
     in_sync(cluster, OFFSETS)
     elect_preferred(cluster, OFFSETS)
     wait_until(lambda: committed() == 99, "the committed offset", 30)
-    wait_until(lambda: log.exists() and DAMAGE not in log.read_bytes(), "the damaged log to be copied anew", 30)
+    wait_until(lambda: log.exists() and DAMAGE not in log.read_bytes(), "the damaged log to be copied again", 30)
     in_sync(cluster, OFFSETS)
 
 
@@ -209,7 +207,7 @@ def unopened(cluster):
     folder = cluster.brokers[broken].log_files("twice")["twice-0"][0].parent
     (folder / "partition.metadata").write_text("damaged")
     cluster.start(broken)
-    wait_until(lambda: broken not in partition(cluster, "twice").isrs, "the others to go on without it", 30)
+    wait_until(lambda: broken not in partition(cluster, "twice").isrs, "the damaged replica to leave the ISR", 30)
     client = admin(cluster)
     client.delete_topics(["twice"])["twice"].result(30)
     create(cluster, "twice", remote_storage_enable="false")
@@ -220,13 +218,13 @@ def main():
     suite = Suite("replica-repairs")
     with suite.story(), Cluster(len(NODES), {**SETTINGS, "leader.imbalance.check.interval.seconds": "300"}) as cluster:
         for what, check in (("a damaged batch on the leader's disk is tiered by another replica", damage_is_no_gap),
-                            ("a replica returns after all that it missed was deleted", deleted_meanwhile),
-                            ("a coordinator loads from another replica where the disk is damaged", damaged_coordinator),
-                            ("an operator elects a replica that was behind, and the old leader wakes up", elected_although_behind),
-                            ("a leader whose recovery cuts at a damaged batch gets the records back", cut_by_recovery),
+                            ("a replica catches up after the records that it missed were deleted", deleted_while_down),
+                            ("a coordinator loads from another replica if its disk is damaged", damaged_coordinator),
+                            ("the old leader resumes as a follower after an operator elects a lagging replica", lagging_replica_elected),
+                            ("a leader that truncates a damaged log during recovery gets the records back", cut_by_recovery),
                             ("a new follower gets a batch that is damaged on the leader from another replica", copied_around_damage),
-                            ("a returning replica is elected only where configured, and continues after the bucket", elected_when_it_returns),
-                            ("a topic is made anew where the log of the old one could not be opened", unopened)):
+                            ("a stale replica is elected only if unclean elections are enabled, and continues at the tiered end", elected_when_it_returns),
+                            ("a topic can be recreated although its old log could not be opened", unopened)):
             with suite.check(what):
                 check(cluster)
         brokers.check_log(suite, cluster, (*EXPECTED_AFTER_FAULTS, *EXPECTED))

@@ -1,6 +1,4 @@
-"""Three replicas of a partition: each is compacted; one that was away begins anew in the middle of a batch; and when all lose their disks, what
-is in the bucket comes back.
-"""
+"""Tests replicated partitions: compaction, DeleteRecords, leader changes, and restoring from the bucket after all disks are lost."""
 
 import shutil
 import signal
@@ -46,7 +44,7 @@ def produce(cluster, topic, batches, records_of, **settings):
     for batch in range(batches):
         for key, value in records_of(batch):
             producer.produce(topic, key=key, value=value, partition=0)
-        equal(producer.flush(30), 0, "records without an answer")
+        equal(producer.flush(30), 0, "records not acknowledged")
 
 
 def compacted(cluster):
@@ -111,7 +109,7 @@ def inherits_no_offsets(cluster):
     frozen = partition(cluster, OFFSETS).leader
     others = ",".join(node.bootstrap for number, node in cluster.brokers.items() if number != frozen)
     cluster.brokers[frozen].process.send_signal(signal.SIGSTOP)
-    wait_until(lambda: wire.controller(others) not in (None, frozen), "a controller that runs")
+    wait_until(lambda: wire.controller(others) not in (None, frozen), "a running node to be the controller")
     equal(wire.delete_topic(others, "again"), 0, "delete the topic")
     equal(wire.create_topic(others, "again")[0], 0, "create it again")
     cluster.kill(frozen)
@@ -122,7 +120,7 @@ def inherits_no_offsets(cluster):
     equal([each.offset for each in found], [OFFSET_INVALID, 8], "committed offsets")
 
 
-def told_who_leads(cluster):
+def follower_returns_leader_address(cluster):
     create(cluster, "led", remote_storage_enable="false")
     leader = partition(cluster, "led").leader
     port = struct.pack(">i", cluster.brokers[leader].port)
@@ -138,13 +136,13 @@ def leads_again(cluster):
     first = partition(cluster, "balanced").replicas[0]
     cluster.brokers[first].terminate()
     cluster.start(first)
-    wait_until(lambda: partition(cluster, "balanced").leader == first, "the first replica to lead again", 30)
+    wait_until(lambda: partition(cluster, "balanced").leader == first, "the preferred replica to lead again", 30)
 
 
 def comes_back_from_the_bucket(cluster):
     create(cluster, "kept", strandline_tier_max_delay_ms="500")
     produce(cluster, "kept", 30, lambda batch: [(None, f"{batch * 100 + n}") for n in range(100)])
-    wait_until(lambda: wire.list_offset(cluster.bootstrap, "kept", 0, wire.LATEST_TIERED) == 2999, "all to be tiered", 60)
+    wait_until(lambda: wire.list_offset(cluster.bootstrap, "kept", 0, wire.LATEST_TIERED) == 2999, "all records to be tiered", 60)
     for number, node in cluster.brokers.items():
         cluster.kill(number)
         shutil.rmtree(node.log_dir())
@@ -159,16 +157,16 @@ def main():
     suite = Suite("replicas")
     with suite.story(), Cluster(len(NODES), SETTINGS) as cluster:
         for what, check in (("every replica is compacted", compacted),
-                            ("a replica that was away begins in the middle of a batch", begins_within_a_batch),
-                            ("who asks another replica is told where the leader is", told_who_leads),
-                            ("the first replica leads again after a restart", leads_again),
+                            ("a replica catches up from a log start in the middle of a batch", begins_within_a_batch),
+                            ("a follower's Produce response contains the leader's address", follower_returns_leader_address),
+                            ("the preferred replica leads again after a restart", leads_again),
                             ("deleted records stay deleted at the next leader", deletion_waits_for_followers),
                             ("followers apply changed defaults, and kafka-log-dirs lists them", followers_get_new_defaults),
                             ("a topic that is created again while the coordinator is frozen has no offsets", inherits_no_offsets),
-                            ("all lose their logs, and what is in the bucket comes back", comes_back_from_the_bucket)):
+                            ("tiered records are restored after all replicas lose their logs", comes_back_from_the_bucket)):
             with suite.check(what):
                 check(cluster)
-        brokers.check_log(suite, cluster, (*EXPECTED_AFTER_FAULTS, "the longest log continues", "the bucket is ahead of the disk"))
+        brokers.check_log(suite, cluster, (*EXPECTED_AFTER_FAULTS, "electing the replica with the longest log", "the bucket is ahead of the disk"))
     suite.finish()
 
 

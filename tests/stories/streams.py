@@ -1,4 +1,4 @@
-"""A Kafka Streams word count with exactly_once_v2 is killed and restarted in a loop, and so is the broker; its output is exact."""
+"""Repeatedly kills a Kafka Streams word count (exactly_once_v2) and the broker, and checks that the counts are exact."""
 
 import argparse
 import json
@@ -28,7 +28,7 @@ SETTINGS = {
     "transaction.abort.timed.out.transaction.cleanup.interval.ms": "500",
     "transaction.state.log.num.partitions": "4",
     "group.min.session.timeout.ms": "1000",
-    # compaction of the changelog while the application runs
+    # Compact the changelog while the application runs.
     "log.cleaner.backoff.ms": "500",
 }
 
@@ -57,13 +57,13 @@ class Application:
 
 
 def read(broker, topic, partitions, decode):
-    """Every committed (key, value), partition by partition, up to the last stable offset."""
+    """Returns every committed (key, value), partition by partition, up to the last stable offset."""
     consumer = Consumer({"bootstrap.servers": broker.bootstrap, "group.id": "judge", "isolation.level": "read_committed", "log_level": 0,
                          "enable.partition.eof": True, "enable.auto.commit": False})
     consumer.assign([TopicPartition(topic, p, 0) for p in range(partitions)])
     found, waiting, deadline = {p: [] for p in range(partitions)}, set(range(partitions)), time.monotonic() + 60
     while waiting:
-        require(time.monotonic() < deadline, f"{topic}: partitions {waiting} have no end")
+        require(time.monotonic() < deadline, f"{topic}: partitions {waiting} did not reach their end")
         message = consumer.poll(1.0)
         if message is None:
             continue
@@ -81,8 +81,8 @@ def counts(broker):
     return read(broker, "output", PARTITIONS, lambda value: int.from_bytes(value, "big"))
 
 
-def judge(found, expected):
-    """Of each word every count from 1 to its end, once and in order."""
+def check_counts(found, expected):
+    """Asserts that each word has every count from 1 to its total, exactly once and in order."""
     seen = {}
     for rows in found.values():
         for word, count in rows:
@@ -95,15 +95,15 @@ def judge(found, expected):
     equal(sorted(seen), sorted(expected), "words")
 
 
-def run(suite, broker, folder, kills, choose):
+def run(suite, broker, folder, kills, rng):
     expected = Counter()
     producer = Producer({"bootstrap.servers": broker.bootstrap, "enable.idempotence": True, "log_level": 0, "delivery.timeout.ms": 120000})
 
     def feed(lines):
         for _ in range(lines):
-            words = [choose.choice(WORDS) for _ in range(choose.randrange(1, 6))]
+            words = [rng.choice(WORDS) for _ in range(rng.randrange(1, 6))]
             expected.update(words)
-            producer.produce("input", value=" ".join(words), partition=choose.randrange(PARTITIONS))
+            producer.produce("input", value=" ".join(words), partition=rng.randrange(PARTITIONS))
         require(producer.flush(60) == 0, "lines were not sent")
 
     def caught_up():
@@ -118,13 +118,13 @@ def run(suite, broker, folder, kills, choose):
         first, second = Application(broker, folder, 1), Application(broker, folder, 2)
         first.start()
         wait_until(caught_up, "the counts", 90, interval=0.5)
-        judge(counts(broker), expected)
+        check_counts(counts(broker), expected)
     second.start()
     for number in range(kills):
         how = ("an application is killed", "the broker is killed", "both are killed", "an application is stopped")[number % 4]
-        with suite.check(f"{number + 1}: {how} in the middle, and the output is exact"):
+        with suite.check(f"{number + 1}: {how} during processing, and the output is exact"):
             feed(200)
-            time.sleep(choose.random() * 1.5)  # somewhere in its work
+            time.sleep(rng.random() * 1.5)  # interrupt it at a random point
             victim = first if number % 2 else second
             if number % 4 == 3:
                 victim.stop()
@@ -138,11 +138,11 @@ def run(suite, broker, folder, kills, choose):
                 victim.start()
             feed(100)
             wait_until(caught_up, "the counts", 90, interval=0.5)
-            judge(counts(broker), expected)
+            check_counts(counts(broker), expected)
     with suite.check("the applications stop"):
         first.stop()
         second.stop()
-    with suite.check("nothing is left open"):
+    with suite.check("no transaction remains open"):
         text = json.dumps([each for each in broker.metrics() if each[0] == "strandline_open_transactions"]) if broker.kind == "strandline" else "[]"
         equal(text, "[]", "open transactions")
 

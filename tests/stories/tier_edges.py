@@ -1,4 +1,4 @@
-"""Where the two tiers, retention, deletion and restarts meet: each of these lost data, offsets or progress once."""
+"""Regression tests for interactions of tiering, retention, deletion and restarts. Each case once lost data or offsets, or stalled."""
 
 import contextlib
 import shutil
@@ -27,7 +27,7 @@ COLD = {"segment_bytes": 1048576, "retention_ms": -1, "local_retention_ms": 1000
 class Story:
     def __init__(self, suite, broker):
         self.suite, self.broker = suite, broker
-        # one for all: it takes its requests with it when it goes
+        # Keep one client alive, because dropping a client cancels its requests.
         self.admin = AdminClient({"bootstrap.servers": broker.bootstrap, "log_level": 0})
 
     def alter(self, topic, **values):
@@ -41,10 +41,10 @@ class Story:
     def restart_after_kill(self, topic):
         self.broker.kill()
         self.broker.start()
-        wait_until(lambda: self.marks(topic)[1] >= 0, f"{topic} to answer", 20)
+        wait_until(lambda: self.marks(topic)[1] >= 0, f"{topic} to be ready", 20)
 
     def expire_all(self, topic, sent):
-        """Everything is tiered, and then expires in both tiers; returns the offset where the log is empty."""
+        """Produces and tiers the records, then waits until they have expired in both tiers."""
         load.create(self.broker, topic, **COLD, **{"strandline.tier.max.delay.ms": 500})
         load.send(self.broker, topic, sent)
         self.broker.wait_cold(topic)
@@ -59,7 +59,7 @@ class Story:
                 body()
 
     def start_follows_bucket(self):
-        """after an expiry and kill -9 the log start does not fall back"""
+        """the log start does not move backwards after expiry and kill -9"""
         self.expire_all("expired", ledger.rows(0, COUNT))
         self.restart_after_kill("expired")
         wait_until(lambda: self.marks("expired") == (COUNT, COUNT), "the start to follow the bucket", 20)
@@ -69,10 +69,10 @@ class Story:
         ledger.compare(load.read_all(self.broker, "expired"), more, "expired", first_offset=COUNT)
 
     def lost_after_expiry(self):
-        """a lost local copy of an expired log does not begin at 0 again"""
+        """offsets do not restart at 0 when the local copy of an expired log is lost"""
         self.broker.terminate()
         shutil.rmtree(self.broker.log_dir() / "expired-0")
-        # the records that were only here are lost with the disk; what was given away before must not be given away again
+        # Un-tiered records are lost with the disk, but offsets that were tiered must not be reused.
         self.broker.start()
         wait_until(lambda: self.marks("expired")[1] >= 0, "the partition", 20)
         require(self.marks("expired")[1] >= COUNT, f"offsets begin at {self.marks('expired')} again")
@@ -82,7 +82,7 @@ class Story:
         equal(self.marks("expired")[1], before + COUNT, "end")
 
     def rolled_back(self):
-        """a file system that is rolled back in place loses nothing that the bucket has"""
+        """a file system that is rolled back in place loses no tiered records"""
         for topic, while_running in (("rolled", False), ("rolled-hot", True)):
             self.roll_back(topic, while_running)
 
@@ -93,17 +93,17 @@ class Story:
         snapshot = data.parent / "snapshot"
         if not while_running:
             self.broker.terminate()
-        # files that go in the meantime are no part of it
+        # Skip files that are deleted during the copy.
         with contextlib.suppress(shutil.Error):
             shutil.copytree(data, snapshot, ignore=shutil.ignore_patterns("cache", "bucket"))
         if not while_running:
             self.broker.start()
         load.send(self.broker, topic, ledger.rows(COUNT, 3 * COUNT))
-        # what the bucket does not have is lost with the disk
+        # The rollback would lose un-tiered records.
         tiered = lambda: wire.list_offset(self.broker.bootstrap, topic, 0, wire.LATEST_TIERED)
         wait_until(lambda: tiered() == 3 * COUNT - 1, "everything to be tiered", 60)
         self.broker.terminate()
-        # as the file system does it: the directory and its marker stay the same files
+        # As in a real rollback, the directory and its marker file keep their inodes.
         for folder in ("log", "metadata"):
             for path in (data / folder).iterdir():
                 if path.name != marker:
@@ -117,7 +117,7 @@ class Story:
         ledger.compare(load.read_all(self.broker, topic), ledger.rows(0, 4 * COUNT), topic)
 
     def records_deleted_ahead(self):
-        """DeleteRecords beyond what is tiered: tiering goes on behind the hole"""
+        """tiering continues after DeleteRecords moves the log start past the tiered end"""
         load.create(self.broker, "trimmed", **COLD)
         load.send(self.broker, "trimmed", ledger.rows(0, COUNT))
         self.broker.wait_cold("trimmed")
@@ -126,14 +126,14 @@ class Story:
         trim = 2 * COUNT + 900
         for future in self.admin.delete_records([TopicPartition("trimmed", 0, trim)]).values():
             future.result(20)
-        wait_until(lambda: len(self.broker.log_files("trimmed")["trimmed-0"]) < 7, "local segments below the start to go", 30)
+        wait_until(lambda: len(self.broker.log_files("trimmed")["trimmed-0"]) < 7, "local segments below the start to be deleted", 30)
         self.alter("trimmed", remote_log_copy_disable="false", local_retention_ms=1000)
         load.send(self.broker, "trimmed", ledger.rows(3 * COUNT, 4 * COUNT))
         self.broker.wait_cold("trimmed")
         ledger.compare(load.read_all(self.broker, "trimmed"), ledger.rows(trim, 4 * COUNT), "trimmed", first_offset=trim)
 
     def off_and_on(self):
-        """tiering switched off with its data, and on again"""
+        """tiering can be re-enabled after it was disabled and its data deleted"""
         load.create(self.broker, "switched", **COLD)
         load.send(self.broker, "switched", ledger.rows(0, COUNT))
         self.broker.wait_cold("switched")
@@ -164,22 +164,22 @@ class Story:
         require(counts["mixed-cold"] >= 2000 and counts["mixed-hot"] < 10 * COUNT, f"the hot partition went first: {counts}")
 
     def catching_up(self):
-        """who catches up does not wait for more than there is room for (F-6)"""
-        load.create(self.broker, "behind", remote_storage_enable="false", retention_ms=-1, segment_bytes=1 << 20)
-        load.send(self.broker, "behind", ledger.rows(0, 10 * COUNT))
+        """a catch-up fetch does not wait for more bytes than its response can hold (F-6)"""
+        load.create(self.broker, "catch-up", remote_storage_enable="false", retention_ms=-1, segment_bytes=1 << 20)
+        load.send(self.broker, "catch-up", ledger.rows(0, 10 * COUNT))
         with wire.Connection(self.broker.bootstrap, timeout=60) as connection:
             started = time.monotonic()
-            error, _, records = wire.fetch(connection, "behind", max_bytes=200_000, min_bytes=150_000_000, max_wait=30_000)
+            error, _, records = wire.fetch(connection, "catch-up", max_bytes=200_000, min_bytes=150_000_000, max_wait=30_000)
             took = time.monotonic() - started
             require(not error and len(records) > 50_000, f"error {error}, {len(records)} bytes")
             require(took < 10, f"a fetch from a sealed segment took {took:.1f} s")
-            # at the end of the log it does wait
+            # A fetch at the log end does wait.
             started = time.monotonic()
-            equal(wire.fetch(connection, "behind", offset=10 * COUNT, min_bytes=1, max_wait=1000)[2], b"", "records behind the end")
+            equal(wire.fetch(connection, "catch-up", offset=10 * COUNT, min_bytes=1, max_wait=1000)[2], b"", "records at the log end offset")
             require(time.monotonic() - started > 0.9, "a fetch at the end did not wait")
 
     def offsets_topic(self):
-        """groups go on after __consumer_offsets was deleted"""
+        """groups still work after __consumer_offsets was deleted"""
         for attempt in range(2):
             consumer = Consumer({"bootstrap.servers": self.broker.bootstrap, "group.id": f"after-{attempt}", "auto.offset.reset": "earliest",
                                  "session.timeout.ms": 6000})
@@ -193,7 +193,7 @@ class Story:
 
 
 def copy_bucket(source, target, settings=None, env=None):
-    """Runs `strandline copy-bucket`; returns (exit code, what it said)."""
+    """Runs `strandline copy-bucket`; returns (exit code, output)."""
     options = [part for name, value in (settings or {}).items() for part in ("--set", f"{name}={value}")]
     done = subprocess.run([binary(), "copy-bucket", source, target, *options], env={**inherited(), **(env or {})}, text=True,
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=120)
@@ -245,9 +245,9 @@ def main():
     with suite.story(), broker:
         with suite.story():
             Story(suite, broker).run()
-        # a lost folder and an old file system are told to the operator
+        # The broker warns about a lost directory and a rolled-back file system.
         brokers.check_log(suite, broker, allow=(
-            r"the local copy is gone", r"the log directory may lack records", r"the metadata are older than the bucket", r"the bucket is ahead of the disk"))
+            r"the local copy is gone", r"the log directory may lack records", r"the metadata is older than the bucket", r"the bucket is ahead of the disk"))
     suite.finish()
 
 

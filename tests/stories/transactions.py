@@ -1,5 +1,5 @@
-"""Transactions of librdkafka, which speaks the first generation of the protocol (commits, aborts, fencing, timeouts, offsets, restarts), and
-of franz-go and kafkajs."""
+"""Tests transactions with librdkafka (first protocol generation): commits, aborts, fencing, timeouts, offsets and restarts. Also tests
+franz-go and kafkajs."""
 
 import sys
 import time
@@ -16,10 +16,10 @@ from confluent_kafka.admin import AdminClient, NewTopic  # noqa: E402
 
 TIMEOUT = 30
 SETTINGS = {
-    # the clock of a transaction is looked at often enough for a test
+    # Detect transaction timeouts quickly.
     "transaction.abort.timed.out.transaction.cleanup.interval.ms": "200",
     "transaction.state.log.num.partitions": "4",
-    # many small segments, so that aborted transactions lie in several of them and in the bucket
+    # Use small segments, so that aborted transactions span several segments and reach the bucket.
     "log.segment.bytes": str(1 << 20),
 }
 
@@ -33,24 +33,24 @@ def producer(broker, transactional_id, **settings):
 def send(target, topic, values, partition=0):
     failed = []
 
-    def told(error, _):
+    def on_delivery(error, _):
         if error:
             failed.append(error)
 
     for value in values:
-        target.produce(topic, value=str(value), partition=partition, on_delivery=told)
+        target.produce(topic, value=str(value), partition=partition, on_delivery=on_delivery)
     left = target.flush(TIMEOUT)
     require(left == 0, f"{left} records were not sent")
     if failed:
         raise KafkaException(failed[0])
 
 
-def read(broker, topic, count, isolation="read_committed", partition=0, start=0, patience=10.0):
-    """Values from an offset on, until there are `count`; with None: until the end of what may be read."""
+def read(broker, topic, count, isolation="read_committed", partition=0, start=0, timeout=10.0):
+    """Reads up to `count` values from offset `start`. If `count` is None, reads all visible values."""
     consumer = Consumer({"bootstrap.servers": broker.bootstrap, "group.id": "reader", "isolation.level": isolation, "enable.auto.commit": False,
                          "enable.partition.eof": True, "log_level": 0})
     consumer.assign([TopicPartition(topic, partition, start)])
-    values, deadline = [], time.monotonic() + patience
+    values, deadline = [], time.monotonic() + timeout
     while time.monotonic() < deadline and (count is None or len(values) < count):
         message = consumer.poll(0.2)
         if message is None:
@@ -107,7 +107,7 @@ def basics(suite, broker):
         equal(offsets(broker, "basics", "read_committed"), (0, 8), "the last stable offset")
     with suite.check("a reader that begins in the middle of an aborted transaction gets none of it"):
         equal(read(broker, "basics", 1, start=4), ["c1"], "from offset 4")
-    with suite.check("interleaved transactions: each is decided by itself"):
+    with suite.check("interleaved transactions commit and abort independently"):
         make(broker, "interleaved")
         second, third = producer(broker, "basics-2"), producer(broker, "basics-3")
         first.begin_transaction(), second.begin_transaction(), third.begin_transaction()
@@ -116,11 +116,11 @@ def basics(suite, broker):
         send(third, "interleaved", ["c"])
         send(first, "interleaved", ["a"])
         second.commit_transaction(TIMEOUT)
-        equal(read(broker, "interleaved", None), [], "behind the oldest open transaction nothing is stable")
+        equal(read(broker, "interleaved", None), [], "visible records while the oldest transaction is open")
         first.abort_transaction(TIMEOUT)
-        equal(read(broker, "interleaved", 1), ["b"], "up to the next open one")
+        equal(read(broker, "interleaved", 1), ["b"], "visible records before the next open transaction")
         third.commit_transaction(TIMEOUT)
-        equal(read(broker, "interleaved", 2), ["b", "c"], "all of them")
+        equal(read(broker, "interleaved", 2), ["b", "c"], "visible records after all transactions ended")
 
 
 def fencing(suite, broker):
@@ -136,7 +136,7 @@ def fencing(suite, broker):
             raise Failed("the zombie could commit")
         except KafkaException as error:
             require(code(error) in ("_FENCED", "PRODUCER_FENCED", "INVALID_PRODUCER_EPOCH"), f"the zombie got {code(error)}")
-            require(error.args[0].fatal(), "a fenced producer must not go on")
+            require(error.args[0].fatal(), "the fencing error is not fatal")
         new.begin_transaction()
         send(new, "fencing", ["new"])
         new.commit_transaction(TIMEOUT)
@@ -151,7 +151,7 @@ def fencing(suite, broker):
             slow.commit_transaction(TIMEOUT)
             raise Failed("a transaction that was aborted could be committed")
         except KafkaException as error:
-            require(error.args[0].fatal() or error.args[0].txn_requires_abort(), f"it got {code(error)}")
+            require(error.args[0].fatal() or error.args[0].txn_requires_abort(), f"unexpected error {code(error)}")
         equal(read(broker, "slow", None), [], "read_committed")
 
 
@@ -197,9 +197,9 @@ def send_offsets(suite, broker):
         mover.begin_transaction()
         try:
             mover.send_offsets_to_transaction([TopicPartition("input", 0, 20)], metadata, TIMEOUT)
-            raise Failed("it could")
+            raise Failed("the stale member's offsets were accepted")
         except KafkaException as error:
-            require(error.args[0].txn_requires_abort(), f"it got {code(error)}")
+            require(error.args[0].txn_requires_abort(), f"unexpected error {code(error)}")
         mover.abort_transaction(TIMEOUT)
 
 
@@ -222,7 +222,7 @@ def other_clients(suite, broker):
 def restarts(suite, broker):
     make(broker, "restarts")
     for how in ("clean restart", "kill -9"):
-        with suite.check(f"a transaction goes on after a {how}"):
+        with suite.check(f"a transaction continues after a {how}"):
             going = producer(broker, f"restart {how}", **{"transaction.timeout.ms": 60000})
             going.begin_transaction()
             send(going, "restarts", [f"{how} 1"])
@@ -237,7 +237,7 @@ def restarts(suite, broker):
             going.commit_transaction(TIMEOUT)
             expected = [f"{each} {i}" for each in ("clean restart", "kill -9")[:1 if how == "clean restart" else 2] for i in (1, 2)]
             equal(read(broker, "restarts", len(expected)), expected, "read_committed")
-    with suite.check("aborted transactions are still left out after kill -9"):
+    with suite.check("aborted transactions are still hidden after kill -9"):
         going.begin_transaction()
         send(going, "restarts", ["aborted"])
         going.abort_transaction(TIMEOUT)

@@ -1,5 +1,7 @@
-"""Committed reads over both tiers: many interleaved transactions, read from every place in the history while it lies on the disk, in the
-bucket, and across the border between them, and after restarts. What must come back is computed from what the producers did."""
+"""Tests read_committed on many interleaved transactions: on disk, in the bucket, across both tiers, and after restarts.
+
+Reads start at random offsets. The expected records are computed from the producers' actions.
+"""
 
 import argparse
 import random
@@ -21,7 +23,7 @@ PRODUCERS = 4
 
 
 class History:
-    """What was written to one partition: (offset, value, producer's transaction), and how each transaction ended."""
+    """The records written to one partition as (offset, value, transaction), and the outcome of each transaction."""
 
     def __init__(self, broker, seed, places):
         self.broker, self.random, self.places = broker, random.Random(seed), places
@@ -38,7 +40,7 @@ class History:
         return self.producers[number]
 
     def write(self, number, count, size):
-        """Records of the producer's transaction, which begins here if none is open."""
+        """Writes records in the producer's transaction. Begins one if none is open."""
         producer = self.producer(number)
         if number not in self.open:
             producer.begin_transaction()
@@ -46,14 +48,14 @@ class History:
             self.next_transaction += 1
         transaction = self.open[number]
 
-        def told(error, message):
+        def on_delivery(error, message):
             if error:
                 raise KafkaException(error)
             self.records.append((message.offset(), message.value(), transaction))
 
         for _ in range(count):
             value = f"{transaction}:{len(self.records)}:{self.random.random()}".encode()
-            producer.produce(TOPIC, value=value + b"." * self.random.randrange(size), partition=0, on_delivery=told)
+            producer.produce(TOPIC, value=value + b"." * self.random.randrange(size), partition=0, on_delivery=on_delivery)
         require(producer.flush(TIMEOUT) == 0, "records were not sent")
 
     def end(self, number, committed):
@@ -62,8 +64,8 @@ class History:
             producer = self.producer(number)
             (producer.commit_transaction if committed else producer.abort_transaction)(TIMEOUT)
 
-    def go_on(self, steps, size=3000):
-        """Random steps; producer 0 keeps its transactions open for long."""
+    def write_random(self, steps, size=3000):
+        """Writes random transactions. Producer 0 keeps its transaction open until the end."""
         for step in range(steps):
             number = 0 if step % 7 == 0 else self.random.randrange(1, PRODUCERS)
             self.write(number, self.random.randrange(1, 12), size)
@@ -78,7 +80,7 @@ class History:
                 if self.outcomes.get(transaction) and start <= offset < stable and (end is None or offset < end)]
 
     def stable(self):
-        """First offset of an open transaction."""
+        """Returns the first offset of the oldest open transaction, or a huge offset if none is open."""
         return min((offset for offset, _, transaction in self.records if transaction in self.open.values()), default=1 << 62)
 
     def everything(self, start=0):
@@ -94,7 +96,7 @@ class Reader:
                                   "enable.partition.eof": True, "enable.auto.commit": False, "fetch.wait.max.ms": 100, **settings})
 
     def read(self, start):
-        """Everything from an offset on to the end that this reader may see."""
+        """Returns all visible values from offset `start`."""
         self.consumer.assign([TopicPartition(TOPIC, 0, start)])
         values = []
         for _ in range(100000):
@@ -107,12 +109,12 @@ class Reader:
                 return values
             else:
                 raise KafkaException(message.error())
-        raise Failed("it does not end")
+        raise Failed("the consumer did not reach the end of the partition")
 
 
 def compare(history, broker, places=None, **settings):
-    """Reads from the beginning and from many other places, at both levels."""
-    # a reader that begins behind the last stable offset has no end to reach before it moves
+    """Checks reads from offset 0 and from random offsets, at both isolation levels."""
+    # A consumer that starts after the last stable offset would wait until that offset advances.
     last_stable = history.stable()
     stable = [offset for offset in history.offsets() if offset < last_stable]
     starts = [0, *history.random.sample(stable, places or history.places)]
@@ -123,7 +125,7 @@ def compare(history, broker, places=None, **settings):
             if found != wanted:
                 at = next((i for i, (a, b) in enumerate(zip(found, wanted)) if a != b), min(len(found), len(wanted)))
                 raise Failed(f"{isolation} from offset {start}: {len(found)} records, expected {len(wanted)}; they differ at {at}: "
-                             f"{found[at:at + 2]} for {wanted[at:at + 2]}")
+                             f"{found[at:at + 2]} instead of {wanted[at:at + 2]}")
         reader.consumer.close()
 
 
@@ -144,16 +146,16 @@ def run(suite, broker, seed, places):
     check = suite.check
     with check("write a history", needed=True):
         load.create(broker, TOPIC, segment_bytes=MIB, retention_ms=-1, local_retention_ms=-1, remote_storage_enable="true")
-        history.go_on(900)
+        history.write_random(900)
         require(len(broker.log_files(TOPIC)[f"{TOPIC}-0"]) > 4, "too few segments for a test")
-    with check("on the disk"):
+    with check("reads from disk are correct"):
         compare(history, broker)
-    with check("on the disk, in small pieces"):
+    with check("reads from disk are correct with small fetches"):
         compare(history, broker, places=4, **{"max.partition.fetch.bytes": 5000, "fetch.message.max.bytes": 5000})
-    with check("on the disk after a clean restart"):
+    with check("reads from disk are correct after a clean restart"):
         broker.restart()
         compare(history, broker)
-    with check("on the disk after kill -9"):
+    with check("reads from disk are correct after kill -9"):
         broker.kill()
         broker.start()
         compare(history, broker)
@@ -164,11 +166,11 @@ def run(suite, broker, seed, places):
             history.write(1, 10, 6000)
             history.end(1, history.random.random() < 0.5)
         alter(broker, "local.retention.ms", "1000")
-        wait_until(lambda: local_start(broker) > 0, "local segments to leave", 60)
+        wait_until(lambda: local_start(broker) > 0, "local segments to be deleted", 60)
         compare(history, broker)
-        require(local_start(broker) <= first, f"the disk begins at {local_start(broker)}, behind the open transaction at {first}")
-    with check("across the border between the tiers"):
-        # half of it is still here: the open transaction holds it
+        require(local_start(broker) <= first, f"the local log starts at {local_start(broker)}, after the open transaction at {first}")
+    with check("reads across both tiers are correct"):
+        # The open transaction keeps part of the log on disk.
         compare(history, broker)
         compare(history, broker, places=4, **{"max.partition.fetch.bytes": 5000, "fetch.message.max.bytes": 5000})
     for committed in (False, True):
@@ -178,25 +180,25 @@ def run(suite, broker, seed, places):
             history.end(1, True)
             history.end(0, committed)
             history.write(2, 3, 10)
-            wait_until(lambda: local_start(broker) > history.offsets()[0], "the border", 60)
+            wait_until(lambda: local_start(broker) > history.offsets()[0], "the local log start to advance", 60)
             compare(history, broker)
             history.end(2, not committed)
-    with check("in the bucket"):
+    with check("reads from the bucket are correct"):
         broker.wait_cold(TOPIC, timeout=60)
         compare(history, broker)
-    with check("in the bucket after kill -9"):
+    with check("reads from the bucket are correct after kill -9"):
         broker.kill()
         broker.start()
         compare(history, broker)
-    with check("the transactional producers go on after it all"):
-        history.go_on(60)
+    with check("the transactional producers still work afterwards"):
+        history.write_random(60)
         compare(history, broker)
 
 
 def main():
     options = argparse.ArgumentParser(description=__doc__)
     options.add_argument("--seed", type=int, default=random.randrange(1 << 30))
-    options.add_argument("--places", type=int, default=8, help="offsets from which each check reads")
+    options.add_argument("--places", type=int, default=8, help="number of random start offsets per check")
     chosen = options.parse_args()
     suite = Suite("transactions-tiers")
     print(f"seed {chosen.seed}", flush=True)

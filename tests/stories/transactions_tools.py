@@ -1,4 +1,4 @@
-"""Kafka's own tools for transactions: kafka-transactions lists, describes, finds what hangs and aborts it; DumpLogSegments decodes the state."""
+"""Tests kafka-transactions (list, describe, find-hanging, abort) and the transaction state decoder of DumpLogSegments."""
 
 import re
 import sys
@@ -17,7 +17,7 @@ TIMEOUT = 30
 SETTINGS = {
     "transaction.state.log.num.partitions": "2",
     "offsets.topic.num.partitions": "2",
-    # so that a transaction can be made to hang at all
+    # Verification would prevent the hanging transaction that this test needs.
     "transaction.partition.verification.enable": "false",
 }
 OLD = 1_700_000_000_000
@@ -37,7 +37,7 @@ def send(made, topic, *values):
 
 
 def hang(broker, topic):
-    """A transactional record that no transaction knows, as a client without AddPartitionsToTxn sends it; returns its producer id."""
+    """Creates a hanging transaction by producing without AddPartitionsToTxn. Returns the producer id."""
     error, pid, epoch = wire.init_producer_id(broker.bootstrap, "ghost")
     equal(error, 0, "InitProducerId")
     with wire.Connection(wire.leader_of(broker.bootstrap, topic)) as connection:
@@ -50,9 +50,9 @@ def hang(broker, topic):
         return pid
 
 
-def rows(said):
-    """The table that the tool prints, as dictionaries."""
-    lines = [line.split() for line in said.splitlines() if line.strip() and "WARN" not in line]
+def rows(output):
+    """Parses the tool's table into dictionaries."""
+    lines = [line.split() for line in output.splitlines() if line.strip() and "WARN" not in line]
     return [dict(zip(lines[0], line)) for line in lines[1:]] if lines else []
 
 
@@ -81,9 +81,9 @@ def run(suite, broker):
         equal(rows(transactions("list", "--duration-filter", 3_600_000)), [], "transactions older than an hour")
     with check("kafka-transactions describe"):
         row = rows(transactions("describe", "--transactional-id", "ongoing"))[0]
-        equal((row["TransactionState"], row["TransactionTimeoutMs"], row["TopicPartitions"]), ("Ongoing", "60000", "first-0"), "the ongoing one")
-        said = transactions("describe", "--transactional-id", "never", may_fail=True)
-        require("TransactionalIdNotFound" in said or "could not be found" in said, said)
+        equal((row["TransactionState"], row["TransactionTimeoutMs"], row["TopicPartitions"]), ("Ongoing", "60000", "first-0"), "the ongoing transaction")
+        output = transactions("describe", "--transactional-id", "never", may_fail=True)
+        require("TransactionalIdNotFound" in output or "could not be found" in output, output)
     with check("kafka-transactions describe-producers"):
         found = {row["ProducerId"]: row for row in rows(transactions("describe-producers", "--topic", "first", "--partition", 0))}
         equal(len(found), 3, "producers")
@@ -96,10 +96,10 @@ def run(suite, broker):
         if broker.kind == "strandline":
             equal(broker.metric("strandline_partitions_with_late_transactions"), 1.0, "partitions with late transactions")
         row = rows(transactions("find-hanging", "--topic", "second", "--partition", 0))[0]
-        equal((row["Topic"], row["Partition"], row["ProducerId"], row["StartOffset"]), ("second", "0", str(pid), "0"), "what hangs")
+        equal((row["Topic"], row["Partition"], row["ProducerId"], row["StartOffset"]), ("second", "0", str(pid), "0"), "hanging transactions")
         transactions("abort", "--topic", "second", "--partition", 0, "--start-offset", 0)
         equal(wire.list_offset(broker.bootstrap, "second", 0, wire.LATEST, isolation=1), 2, "the last stable offset")
-        equal(rows(transactions("find-hanging", "--topic", "second", "--partition", 0)), [], "what hangs after the abort")
+        equal(rows(transactions("find-hanging", "--topic", "second", "--partition", 0)), [], "hanging transactions after the abort")
         if broker.kind == "strandline":
             equal(broker.metric("strandline_partitions_with_late_transactions"), 0.0, "partitions with late transactions")
     with check("DumpLogSegments reads the state of the transactions, and everything else"):
@@ -115,7 +115,7 @@ def run(suite, broker):
                 last[found[1]] = found[2]
         require(last, "no line of a transaction in:\n" + "\n".join(lines[:10]))
         equal(last, {**states, "ghost": "Empty"}, "the last state of each id")
-    with check("the ongoing transaction goes on after the stop"):
+    with check("the ongoing transaction continues after the stop"):
         broker.start()
         ongoing.commit_transaction(TIMEOUT)
         wait_until(lambda: wire.list_offset(broker.bootstrap, "first", 0, wire.LATEST, isolation=1) == 7, "the last stable offset", 20)

@@ -1,4 +1,4 @@
-"""What a process costs: CPU seconds, memory and disk writes, as the kernel accounts them."""
+"""Reads the CPU time, memory use and disk I/O of a process from the kernel."""
 
 import contextlib
 import os
@@ -11,46 +11,46 @@ TICK = os.sysconf("SC_CLK_TCK")
 
 
 def cpu_seconds(pid):
-    """User and system seconds of all threads of a process, ended ones included.
+    """Returns the user and system CPU seconds of a process, including threads that have exited.
 
-    The process's CPU clock has nanoseconds, where /proc/<pid>/stat has ticks of 10 ms; both count the same.
+    Uses the process's CPU clock, which has nanosecond resolution. /proc/<pid>/stat reports the same time in 10 ms ticks.
     """
     return time.clock_gettime(~pid << 3 | 2)
 
 
 def system_seconds(pid):
-    """The part of it that was spent in the kernel, in ticks."""
+    """Returns the CPU seconds spent in the kernel, at tick resolution."""
     return int(Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()[12]) / TICK
 
 
 def memory_bytes(pid, key):
-    """VmRSS (resident now) or VmHWM (highest since the start or `forget_peak`)."""
+    """Returns VmRSS (current resident size) or VmHWM (peak since the start or the last `reset_peak`)."""
     return int(re.search(rf"^{key}:\s+(\d+) kB", Path(f"/proc/{pid}/status").read_text(), re.M)[1]) * 1024
 
 
-def forget_peak(pid):
-    """Sets VmHWM to what is resident now."""
+def reset_peak(pid):
+    """Resets VmHWM to the current resident size."""
     Path(f"/proc/{pid}/clear_refs").write_text("5")
 
 
 def written_bytes(pid):
-    """Bytes that the process caused to be written to a disk, counted when a page gets dirty."""
+    """Returns the bytes that the process has written to disk. A page counts when it becomes dirty."""
     return int(re.search(r"^write_bytes: (\d+)", Path(f"/proc/{pid}/io").read_text(), re.M)[1])
 
 
 def read_bytes(pid):
-    """Bytes that the process caused to be fetched from a disk."""
+    """Returns the bytes that the process has read from disk."""
     return int(re.search(r"^read_bytes: (\d+)", Path(f"/proc/{pid}/io").read_text(), re.M)[1])
 
 
 def machine_busy_seconds():
-    """CPU seconds that all processes of the machine have used."""
+    """Returns the CPU seconds used by all processes on the machine."""
     user, nice, system, _, _, irq, softirq, steal = map(int, Path("/proc/stat").read_text().split("\n", 1)[0].split()[1:9])
     return (user + nice + system + irq + softirq + steal) / TICK
 
 
 class Span:
-    """What a broker used between the begin and the end of a measurement."""
+    """A broker's resource use during a measurement."""
 
     def __init__(self, pid, helpers=()):
         self.pid, self.helpers = pid, tuple(helpers)
@@ -63,7 +63,7 @@ class Span:
                 "written_bytes": written_bytes(self.pid), "read_bytes": read_bytes(self.pid)}
 
     def begin(self):
-        forget_peak(self.pid)
+        reset_peak(self.pid)
         self.before = self._now()
         return self
 
@@ -75,23 +75,23 @@ class Span:
         return self
 
     def foreign_share(self, client_cpu_s=0.0):
-        """Share of the machine's CPU that went to processes that have nothing to do with the measurement."""
+        """Returns the share of the machine's CPU time that unrelated processes used."""
         foreign = self.machine_s - self.cpu_s - self.helpers_cpu_s - client_cpu_s
         return max(0.0, foreign / (self.seconds * os.cpu_count())) if self.seconds else 0.0
 
 
 @contextlib.contextmanager
 def measured(pid, helpers=()):
-    """Around a measurement; the Span has its figures afterwards."""
+    """Measures a `with` block. The yielded Span holds the results after the block ends."""
     span = Span(pid, helpers).begin()
     yield span
     span.end()
 
 
 def limit_run(seconds):
-    """Ends the whole harness, and by that all that it started, when it takes longer than this."""
+    """Exits the harness after this timeout, which also kills its child processes."""
     def late():
-        os.write(2, f"bench: ended after {seconds} s\n".encode())
+        os.write(2, f"bench: timed out after {seconds} s\n".encode())
         os._exit(3)
 
     timer = threading.Timer(seconds, late)

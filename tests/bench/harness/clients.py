@@ -1,4 +1,4 @@
-"""The load: processes of tests/bench/load, each bounded in time, and the few requests that control topics."""
+"""Runs the load generators with timeouts, and manages the benchmark topics."""
 
 import json
 import struct
@@ -10,7 +10,7 @@ from broker import ROOT, TOOLS, die_with_parent
 from checks import Failed, wait_until
 from strandline import binary
 
-# A broker slower than this is broken, not slow.
+# Timeouts assume that a working broker is at least this fast.
 SLOWEST_BYTES_PER_S = 4_000_000
 
 
@@ -19,14 +19,14 @@ def limit_for(payload_bytes):
 
 
 def program(role):
-    """Our C programs, or a driver of crates/bench, which is built with the broker."""
+    """Returns the command for a load generator: a C program, or a driver from crates/bench."""
     if role not in ("latency", "transactions"):
         return [str(TOOLS / "bin/bench-load"), role]
     name = f"bench-{role}"
     places = (Path(binary()).parent, ROOT / "target/release")
     found = [place / name for place in places if (place / name).exists()]
     if not found:
-        raise Failed(f"{name} is not there: cargo build --release --package strandline-bench")
+        raise Failed(f"{name} is missing: run cargo build --release --package strandline-bench")
     return [str(found[0])]
 
 
@@ -45,26 +45,26 @@ class Load:
         self.words = words[1:]
 
     def wait_ready(self):
-        """Until the consumers know where they begin."""
+        """Waits until the consumers know their start offsets."""
         line = self.process.stdout.readline()
         if line != "ready\n":
             self.process.kill()
             raise Failed(f"load {' '.join(self.words)}: {line}{self.process.stderr.read()}")
 
     def result(self):
-        """Waits for the end; the figures that the program printed."""
+        """Waits for the program to exit and returns its measurements."""
         try:
             out, err = self.process.communicate(timeout=self.limit + 10)
         except subprocess.TimeoutExpired:
             self.process.kill()
-            raise Failed(f"load {' '.join(self.words)}: not ended after {self.limit} s") from None
+            raise Failed(f"load {' '.join(self.words)}: timed out after {self.limit} s") from None
         if self.process.returncode:
             raise Failed(f"load {' '.join(self.words)}: exit {self.process.returncode}: {err.strip()[-500:]}")
         return json.loads(out.strip().splitlines()[-1])
 
 
 class Floor:
-    """The loop that answers the open-loop driver as a broker would, and does no more than write what came (crates/bench, floor.rs)."""
+    """A minimal server that only writes requests to a file and acknowledges them (crates/bench, floor.rs)."""
 
     def __init__(self, file, connections):
         self.file = file
@@ -78,7 +78,7 @@ class Floor:
         return self
 
     def __exit__(self, *_):
-        """It ends by itself when the driver has closed its connections."""
+        """Waits for the server, which exits when the driver has closed its connections."""
         try:
             self.process.communicate(timeout=10)
         except subprocess.TimeoutExpired:
@@ -93,7 +93,7 @@ def produce_at_fixed_times(broker, topic, seconds, warm_seconds, **options):
 
 
 def produce(broker, topic, payload_bytes, size=1024, **options):
-    """Produces so many bytes of values and checks that the log grew by as many records."""
+    """Produces `payload_bytes` of values and checks that the log grew by the acknowledged record count."""
     messages = max(1, payload_bytes // size)
     partitions = options.get("partitions", 1)
     before = end_offsets(broker, topic, partitions)
@@ -102,7 +102,7 @@ def produce(broker, topic, payload_bytes, size=1024, **options):
 
 
 def checked(broker, topic, partitions, before, load):
-    """What a load that produces has found; the log must have grown by as many records as were acknowledged."""
+    """Returns a producer's measurements after checking that the log grew by the acknowledged record count."""
     found = load.result()
     messages, grown = found["messages"], sum(end_offsets(broker, topic, partitions)) - sum(before)
     if grown != messages:
@@ -120,21 +120,21 @@ def end_offsets(broker, topic, partitions):
 
 
 def create(broker, topic, partitions, **configs):
-    """A topic whose partitions answer; dots of config names are written as underscores."""
+    """Creates a topic and waits until its partitions are ready. Underscores in config names stand for dots."""
     code, message = wire.create_topic(broker.bootstrap, topic, partitions, {name.replace("_", "."): str(value) for name, value in configs.items()})
     if code:
         raise Failed(f"create {topic}: error {code} {message}")
-    wait_answers(broker, topic, partitions)
+    wait_partitions_ready(broker, topic, partitions)
 
 
-def wait_answers(broker, topic, partitions, timeout=60):
-    """Until every partition answers; each is asked until it does."""
+def wait_partitions_ready(broker, topic, partitions, timeout=60):
+    """Waits until ListOffsets succeeds for every partition."""
     for partition in range(partitions):
-        wait_until(lambda: wire.list_offset(broker.bootstrap, topic, partition, wire.LATEST) >= 0, f"{topic}-{partition} to answer", timeout)
+        wait_until(lambda: wire.list_offset(broker.bootstrap, topic, partition, wire.LATEST) >= 0, f"{topic}-{partition} to be ready", timeout)
 
 
 def alter(broker, topic, **configs):
-    """Sets configs of a topic; dots of their names are written as underscores."""
+    """Sets topic configs. Underscores in their names stand for dots."""
     topic_resource, set_it = b"\x02", b"\0"
     entries = b"".join(wire.compact(name.replace("_", ".")) + set_it + wire.compact(str(value)) + b"\0" for name, value in configs.items())
     body = wire.uvarint(2) + topic_resource + wire.compact(topic) + wire.uvarint(len(configs) + 1) + entries + b"\0" + b"\0" + b"\0"
@@ -148,12 +148,12 @@ def alter(broker, topic, **configs):
 
 
 def create_hot(broker, topic, partitions):
-    """A topic for the hot path: not tiered, on either broker, so that both do the same work."""
+    """Creates a topic without tiering, so that Strandline and Kafka do the same work."""
     create(broker, topic, partitions, remote_storage_enable="false", file_delete_delay_ms=100)
 
 
 def delete(broker, topic, timeout=20):
-    """Deletes a topic and waits until its files are gone, so that its pages do not burden the next measurement."""
+    """Deletes a topic and waits until its files are gone, so that its pages do not affect the next measurement."""
     body = wire.uvarint(2) + wire.compact(topic) + struct.pack(">i", 20000) + b"\0"
     with wire.Connection(broker.bootstrap, timeout=30) as connection:
         reader = connection.ask(20, 4, body)
@@ -163,4 +163,4 @@ def delete(broker, topic, timeout=20):
         code = reader.int16()
     if code:
         raise Failed(f"delete {topic}: error {code}")
-    wait_until(lambda: not any(broker.log_dir().glob(f"{topic}-*")), f"the folders of {topic} to go", timeout)
+    wait_until(lambda: not any(broker.log_dir().glob(f"{topic}-*")), f"the directories of {topic} to be deleted", timeout)

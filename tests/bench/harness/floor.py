@@ -1,4 +1,4 @@
-"""The floor: what the same bytes cost without any broker (tests/bench/load/floor.c)."""
+"""Measures the floor: the cost of moving the same bytes without a broker (tests/bench/load/floor.c)."""
 
 import json
 import subprocess
@@ -6,7 +6,7 @@ import subprocess
 from broker import TOOLS, die_with_parent
 from checks import Failed
 
-# name → arguments; the ones that write get a file on the brokers' device
+# Arguments by mode name. Modes that need a file get one on the brokers' device.
 MODES = {
     "receive": ("receive", "--prealloc", "1"),
     "receive-growing": ("receive",),
@@ -16,7 +16,7 @@ MODES = {
 
 
 def run(folder, total):
-    """{mode: metrics} for all modes, with pieces of 128 KiB."""
+    """Runs every mode with 128 KiB buffers and returns {mode: metrics}."""
     found = {}
     for name, (mode, *more) in MODES.items():
         file = [] if mode == "memory" else ["--file", str(folder / "floor")]

@@ -1,4 +1,4 @@
-"""What is to be reached, as the project's issues state it. A goal that is missed stays here."""
+"""The performance goals from the project's issues. Do not remove a goal because it is missed."""
 
 from dataclasses import dataclass
 
@@ -9,7 +9,7 @@ class Goal:
     metric: str
     sign: str               # "≤" or "≥"
     limit: float
-    against: str = "value"  # value; kafka: ratio to Kafka in the same run; floor:MODE: to that floor; scenario:NAME: to ours
+    against: str = "value"  # "value" is absolute; "kafka", "floor:MODE" and "scenario:NAME" are ratios within the same run
 
     def text(self):
         of = {"value": "", "kafka": " × Kafka"}.get(self.against, f" × {self.against.replace(':', ' ')}")
@@ -37,7 +37,7 @@ GOALS = (
     *_hot("produce-100b", 0.35),
     *_hot("produce-lz4", 0.40),
     *_hot("produce-zstd", 0.40),
-    # "Nothing gets slower by more than 5 % from 6 to 1,000 partitions, beyond what smaller batches explain": batches of the same size.
+    # Goal: at most 5 % slower with 1,000 partitions than with 6. Equal batch sizes exclude the effect of smaller batches.
     Goal("produce-100p", "cpu_s_per_gb", "≤", 1.05, "scenario:produce-6p-64k"),
     Goal("produce-1000p", "cpu_s_per_gb", "≤", 1.05, "scenario:produce-6p-64k"),
     Goal("produce-1000p-paced", "cpu_s_per_gb", "≤", 1.05, "scenario:produce-6p-paced"),
@@ -51,7 +51,7 @@ GOALS = (
     Goal("latency-10mb", "p999_ms", "≤", 5),
     Goal("latency-10mb", "p999_ms", "≤", 1 / 3, "kafka"),
     *(Goal(f"partitions-{count}", "kib_per_partition", "≤", 4) for count in (1000, 10000, 20000)),
-    # "About zero": a thousandth of a core is what a timer each second costs.
+    # Goal: almost no idle CPU. A timer that fires every second costs about 0.1 % of a core.
     Goal("partitions-10000", "partitions_cpu_share", "≤", 0.005),
     Goal("transactions-100x1k", "overhead", "≤", 0.05),
     Goal("transactions-100x1k", "overhead", "≤", 0.03),

@@ -1,4 +1,4 @@
-"""The record in docs/benchmarks/: for each recorded run its table and its data, and one line in HISTORY.md."""
+"""Records a run in docs/benchmarks/: its table, its raw data and one line in HISTORY.md."""
 
 import json
 
@@ -9,8 +9,8 @@ from .metrics import form
 FOLDER = ROOT / "docs/benchmarks"
 HEAD = """# History
 
-One line for each recorded run (`cargo xtask bench … --record`); figures are medians of Strandline, in brackets the ratio to Kafka in
-the same run. CPU is broker CPU seconds per GB.
+Each row is one recorded run (`cargo xtask bench … --record`). The figures are Strandline's medians. Parentheses show
+the ratio to Kafka in the same run. CPU means broker CPU seconds per GB.
 
 | run | produce-6p MB/s | CPU | produce-1p MB/s | CPU | catch-up-x1 CPU | tail-consume-x1 CPU | cold-replay-file ÷ loop | first record, s | idle MiB |
 |---|---|---|---|---|---|---|---|---|---|
@@ -39,7 +39,7 @@ def page(document, text):
 
 
 def record(document, text):
-    """Writes the run down; returns the file of its table."""
+    """Saves the run and returns the path of its table."""
     (FOLDER / "runs").mkdir(parents=True, exist_ok=True)
     name = f"{document['when'].replace(':', '').replace('-', '')}-{document['commit'].rstrip('+')}"
     (FOLDER / "runs" / f"{name}.json").write_text(json.dumps(document, indent=1, ensure_ascii=False) + "\n")

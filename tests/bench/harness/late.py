@@ -1,8 +1,8 @@
-"""Why single records are late: the kernel's trace of its scheduler, read around each of them.
+"""Explains latency outliers from the kernel's scheduler trace.
 
-The open-loop driver marks every answer that took too long in the trace. For each mark the trace tells what the threads of the broker and the
-driver did while the record was under way; the longest of these stretches is named as the cause. Where it is less than half of the time, the
-next ones are named too, since then none of them alone is the cause.
+The open-loop driver marks every slow response in the trace. The trace shows what the broker's and the driver's threads did while the record
+was in flight. The longest interval is reported as the cause. If it covers less than half of the delay, the next longest intervals are
+reported too.
 """
 
 import bisect
@@ -20,7 +20,7 @@ LINE = re.compile(r"^\s*(.+?)-(\d+)\s+\[(\d+)\]\s+\S+\s+(\d+\.\d+): (\w+): (.*)$
 SWITCH = re.compile(r"prev_comm=(.*?) prev_pid=(\d+) .*prev_state=(\S+) ==> next_comm=(.*?) next_pid=(\d+)")
 WAKING = re.compile(r"pid=(\d+) ")
 MARK = re.compile(r"late us=(\d+)")
-# A busy processor has a tick every 4 ms at 250 Hz; one that is silent for longer, and not idle, was not running at all.
+# At 250 Hz a busy processor ticks every 4 ms. A longer gap on a busy processor means that the host was not running it.
 SILENT_S = 0.0055
 SHORT_S = 0.0003
 NAMED = 4
@@ -28,14 +28,14 @@ IDLE = "swapper"
 
 
 class Trace:
-    """Traces the scheduler while it is entered; afterwards the causes of what the driver marked."""
+    """Traces the scheduler during a `with` block. Call `causes` afterwards to explain the marked responses."""
 
     def __init__(self, broker_pid):
         self.names = {int(task.name): (task / "comm").read_text().strip() for task in Path(f"/proc/{broker_pid}/task").iterdir()}
 
     def __enter__(self):
         if not (TRACING / "trace_marker").exists():
-            raise Failed("there is no /sys/kernel/tracing: mount -t tracefs nodev /sys/kernel/tracing")
+            raise Failed("/sys/kernel/tracing is not mounted: run mount -t tracefs nodev /sys/kernel/tracing")
         put("tracing_on", 0)
         put("buffer_size_kb", BUFFER_KIB)
         put("trace_clock", "mono")
@@ -58,9 +58,9 @@ class Trace:
             put("buffer_size_kb", 1408)
 
     def causes(self, report):
-        """One line for each stall (marks whose times overlap are one), then how many records each cause has."""
+        """Reports one line per stall, then the number of records per cause. Overlapping markers count as one stall."""
         marks = [(at - us / 1e6, at) for at, _, _, name, us in self.events if name == "mark"]
-        # Only the driver marks.
+        # Only the driver writes markers.
         self.names.update({pid: "the driver" for _, _, pid, name, _ in self.events if name == "mark"})
         stalls = []
         for begin, end in sorted(marks):
@@ -72,7 +72,7 @@ class Trace:
         times = [event[0] for event in self.events]
         by_cause = collections.Counter()
         for begin, end, records in stalls:
-            found = sorted(stretches(self.events, times, begin, end, self.names), key=weight, reverse=True) or [(0.0, "nothing longer than 0.3 ms")]
+            found = sorted(delays(self.events, times, begin, end, self.names), key=weight, reverse=True) or [(0.0, "nothing longer than 0.3 ms")]
             by_cause[re.sub(r"\(.*\)", "", found[0][1]).strip()] += records
             named = found[:1] if found[0][0] >= (end - begin) / 2 else found[:NAMED]
             named = ", ".join(f"{stretch * 1e3:.2f} ms {cause}" for stretch, cause in named)
@@ -87,7 +87,7 @@ def put(name, value):
 
 
 def read(lines):
-    """(time, processor, running pid, kind, details) of each event, in order."""
+    """Returns (time, processor, running pid, kind, details) of each event, in order."""
     events = []
     for line in lines:
         parts = LINE.match(line)
@@ -106,8 +106,8 @@ def read(lines):
     return sorted(events, key=lambda event: event[0])
 
 
-def stretches(events, times, begin, end, names):
-    """What kept the threads in `names` from going on between two moments: (seconds, cause)."""
+def delays(events, times, begin, end, names):
+    """Yields (seconds, cause) for each delay of the threads in `names` between `begin` and `end`."""
     first, last = bisect.bisect_left(times, begin - 0.05), bisect.bisect_right(times, end + 0.05)
     runnable, asleep_in_kernel, running_since, on_processor, heard = {}, {}, {}, {}, {}
     all_idle_since = None
@@ -140,21 +140,22 @@ def stretches(events, times, begin, end, names):
                     if prev_pid == 0:
                         yield took, f"the host woke an idle processor late (for {names[next_pid]})"
                     else:
-                        yield took, f"{names[next_pid]} waited for a processor (behind {prev_comm})"
+                        yield took, f"{names[next_pid]} waited for a processor (used by {prev_comm})"
             running_since[next_pid] = at
             on_processor[cpu] = next_comm
             are_idle = all(on_processor.get(each, "").startswith(IDLE) for each in processors)
             if are_idle and all_idle_since is None:
                 all_idle_since = at
             elif not are_idle and all_idle_since is not None:
-                # The driver has something to send each 0.1 ms, so its timer is what did not come, unless all its connections wait.
+                # The driver sends every 0.1 ms. Unless all its connections were blocked, its timer must have fired late.
                 if (took := overlap(all_idle_since, at, begin, end)) > SHORT_S:
-                    yield took, "no processor had anything to do: a timer or the bytes came late"
+                    yield took, "all processors were idle: a timer or a packet was late"
                 all_idle_since = None
 
 
 def weight(stretch):
-    """A thread that waits behind another while the host keeps both from running waits for the host: that stretch is a little shorter."""
+    """Returns the sort key of a delay. Host stalls weigh more, because the waits that they cause are slightly longer than the stalls
+    themselves."""
     took, cause = stretch
     return took * (1.5 if cause.startswith("the host") else 1)
 

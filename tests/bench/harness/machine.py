@@ -1,4 +1,4 @@
-"""On what it was measured. No path and no name of a host: the record is published."""
+"""Describes the benchmark machine. The description is published, so it contains no paths or host names."""
 
 import os
 import re
@@ -18,7 +18,7 @@ def describe(folder):
 
 
 def file_system(folder):
-    """Kind of the file system that holds the data."""
+    """Returns the type of the file system that holds the data."""
     place = Path(folder).resolve()
     mounts = [line.split() for line in Path("/proc/mounts").read_text().splitlines()]
     holds = [(len(each[1]), each[2]) for each in mounts if place.is_relative_to(each[1])]
@@ -26,12 +26,12 @@ def file_system(folder):
 
 
 def gives_memory_back():
-    """Whether this is a virtual machine whose free memory goes back to its host, block by block."""
+    """Returns whether this is a virtual machine that returns free memory to its host."""
     return Path("/sys/module/page_reporting").exists() and any(Path("/sys/bus/virtio/drivers/virtio_balloon").glob("virtio*"))
 
 
 def commit():
-    """The commit that is measured, with a + when the tree has changes."""
+    """Returns the current commit, with a + if there are uncommitted changes."""
     def git(*words):
         done = subprocess.run(["git", *words], cwd=ROOT, capture_output=True, text=True)
         return done.stdout.strip() if done.returncode == 0 else ""

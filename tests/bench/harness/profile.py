@@ -1,4 +1,4 @@
-"""A profile of the broker during the measured part of a scenario, by sampling with perf."""
+"""Profiles the broker with perf during the measured part of a scenario."""
 
 import contextlib
 import os
@@ -10,11 +10,11 @@ from pathlib import Path
 
 from checks import Failed
 
-ANSWER_S = 30
+RESPONSE_TIMEOUT_S = 30
 
 
 class Sampling:
-    """perf record on one process; afterwards FOLDER/NAME.perf and, as text, FOLDER/NAME.txt."""
+    """Runs perf record on one process. Writes FOLDER/NAME.perf and the text report FOLDER/NAME.txt."""
 
     def __init__(self, folder, name, pid):
         folder.mkdir(parents=True, exist_ok=True)
@@ -28,29 +28,29 @@ class Sampling:
 
     def _begin(self, pid):
         place = Path(self.stack.enter_context(tempfile.TemporaryDirectory(prefix="bench-perf-")))
-        orders, answers = place / "orders", place / "answers"
+        commands, responses = place / "orders", place / "answers"
         handles = []
-        for fifo in (orders, answers):
+        for fifo in (commands, responses):
             os.mkfifo(fifo)
-            # Open for both directions: neither we nor perf wait for the other to open it.
+            # Opening read-write means that neither side blocks until the other opens the FIFO.
             handles.append(os.open(fifo, os.O_RDWR | os.O_CLOEXEC))
             self.stack.callback(os.close, handles[-1])
-        self.orders, self.answers = handles
-        # The software clock works where a virtual machine has no counters. Nothing is sampled until perf is told to.
+        self.commands, self.responses = handles
+        # The software clock also works in VMs without hardware counters. Sampling starts with the "enable" command.
         self.process = subprocess.Popen(["perf", "record", "-q", "-e", "cpu-clock", "-F", "997", "-g", "-p", str(pid), "-o", str(self.data),
-                                         "--delay=-1", f"--control=fifo:{orders},{answers}"],
+                                         "--delay=-1", f"--control=fifo:{commands},{responses}"],
                                         stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         self.stack.callback(self._end_perf)
-        self._order("enable")
+        self._send_command("enable")
 
-    def _order(self, word):
-        """Tells perf, and waits until it has done so."""
-        os.write(self.orders, f"{word}\n".encode())
-        if not select.select([self.answers], [], [], ANSWER_S)[0]:
-            raise Failed(f"perf does not answer to {word}; it ended with {self.process.poll()}")
-        said = os.read(self.answers, 64)
-        if not said.startswith(b"ack"):
-            raise Failed(f"perf answers {said!r} to {word}")
+    def _send_command(self, word):
+        """Sends a command to perf and waits for its acknowledgement."""
+        os.write(self.commands, f"{word}\n".encode())
+        if not select.select([self.responses], [], [], RESPONSE_TIMEOUT_S)[0]:
+            raise Failed(f"perf did not respond to {word}; exit code: {self.process.poll()}")
+        response = os.read(self.responses, 64)
+        if not response.startswith(b"ack"):
+            raise Failed(f"unexpected perf response {response!r} to {word}")
 
     def _end_perf(self):
         if self.process.poll() is None:
@@ -63,7 +63,7 @@ class Sampling:
     def __exit__(self, failure, *_):
         with self.stack:
             if failure is None:
-                self._order("disable")
+                self._send_command("disable")
         if failure is None:
             self._report()
 

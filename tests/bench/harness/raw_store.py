@@ -1,4 +1,4 @@
-"""The plain loop that a cold replay is held against: parallel ranged GETs over everything that is in the store, and nothing done with it."""
+"""The baseline for cold replay: a plain loop that reads all segments with parallel ranged GETs and discards the data."""
 
 import http.client
 import os
@@ -13,7 +13,7 @@ from checks import Failed
 
 RANGE = 4 << 20
 PARALLEL = 8
-# Smaller objects are manifests and the like.
+# Smaller objects are metadata, such as manifests.
 SEGMENT = 256 << 10
 
 
@@ -47,7 +47,7 @@ class FileStore:
 
 
 class S3Store:
-    """A bucket of an S3 server; a GET is a signed request on a kept connection."""
+    """A bucket of an S3 server; a GET is a signed request on a persistent connection."""
 
     def __init__(self, server, bucket):
         self.server, self.bucket = server, bucket
@@ -108,7 +108,7 @@ def plain_loop(store):
                 read(name, offset, space[:length])
         except Empty:
             pass
-        except Exception as error:  # shown below, whatever it is
+        except Exception as error:  # reported below
             failures.append(error)
         finally:
             close()
@@ -121,12 +121,12 @@ def plain_loop(store):
         worker.join(300)
     seconds = time.monotonic() - started
     if failures or any(worker.is_alive() for worker in workers):
-        raise Failed(f"plain loop of GETs: {failures[:1] or 'not ended in time'}")
+        raise Failed(f"plain loop of GETs: {failures[:1] or 'did not finish in time'}")
     return {"bytes": total, "seconds": seconds, "client_cpu_s": time.process_time() - cpu}
 
 
-def forget_pages(folder):
-    """Takes a directory's files out of the page cache."""
+def evict_pages(folder):
+    """Evicts a directory's files from the page cache."""
     for path in Path(folder).rglob("*"):
         if path.is_file():
             try:

@@ -1,4 +1,4 @@
-"""The table that people read."""
+"""Formats benchmark results as tables."""
 
 from . import summary
 from .metrics import form, label
@@ -21,7 +21,7 @@ def verdict(goal):
 
 
 def row_cells(row):
-    """A row, and a row more for each further goal."""
+    """Yields the cells of a row, plus one row for each additional goal."""
     goals = row["goals"] or [None]
     first = (label(row["metric"]), span(row["metric"], row["strandline"]), span(row["metric"], row["kafka"]),
              "–" if row["ratio"] is None else f"{row['ratio']:.2f}")
@@ -31,7 +31,7 @@ def row_cells(row):
 
 
 def table(rows):
-    """Markdown that is also readable in a terminal."""
+    """Formats a Markdown table that is also readable in a terminal."""
     lines = [COLUMNS, *rows]
     widths = [max(len(line[column]) for line in lines) for column in range(len(COLUMNS))]
 
@@ -41,7 +41,7 @@ def table(rows):
     return [line_of(COLUMNS), "|" + "|".join("-" * (width + 2) for width in widths) + "|", *map(line_of, rows)]
 
 
-def how(bench):
+def method_notes(bench):
     lines = [f"Medians of {bench.rounds} round(s) (lowest–highest). Brokers take turns, each warmed with {bench.sizes.warm / 1e6:.0f} MB in and out."]
     if bench.prime_mib:
         lines.append(f"This machine gives free memory back to a host; {bench.prime_mib} MiB were touched before each measurement.")
@@ -49,8 +49,8 @@ def how(bench):
 
 
 def render(bench):
-    """All of it: floor, one table per scenario, noise, failures."""
-    results, lines = bench.results, how(bench)
+    """Returns the full report: the floor, one table per scenario, a noise warning and the failures."""
+    results, lines = bench.results, method_notes(bench)
     floors = summary.floor_rows(results)
     if floors:
         lines += ["", "Floor (loopback, pieces of 128 KiB, no broker): " + " · ".join(
@@ -61,7 +61,7 @@ def render(bench):
         lines += table([cells for row in rows if row["scenario"] == scenario for cells in row_cells(row)])
     share = summary.noise(results)
     if share > summary.NOISY_SHARE:
-        lines += ["", f"NOISY: other processes used up to {share:.0%} of the machine while it was measured; speeds and times are too low, "
+        lines += ["", f"NOISY: other processes used up to {share:.0%} of the machine during a measurement; speed is understated, "
                       "CPU per GB is somewhat too high."]
     for each in bench.failures:
         lines += ["", f"FAILED: round {each['round'] + 1}, {each['subject']} {each['scenario']}: {each['error'].splitlines()[0][:300]}"]

@@ -1,4 +1,4 @@
-"""Runs the rounds: floor, then each broker in turn (A B A B), warmed, through all chosen scenarios."""
+"""Runs the benchmark rounds. Each round measures the floor, then warms up each broker in turn and runs the selected scenarios."""
 
 import contextlib
 import shutil
@@ -12,7 +12,7 @@ from . import accounting, clients, floor, profile, subjects
 
 
 class Bench:
-    """What the scenarios share: sizes, a folder on the device under test, and the results."""
+    """State shared by the scenarios: sizes, a directory on the device under test, and the results."""
 
     def __init__(self, folder, sizes, rounds, kinds, keep_pages=False, profiles=None, prime_mib=0, late_ms=0):
         self.folder, self.sizes, self.rounds, self.kinds = folder, sizes, rounds, kinds
@@ -21,7 +21,7 @@ class Bench:
         self.results, self.failures = [], []
         self.topics = 0
 
-    # for the scenarios
+    # Helpers for scenarios
 
     def fresh_topic(self, name):
         self.topics += 1
@@ -29,7 +29,7 @@ class Bench:
 
     @contextlib.contextmanager
     def measured(self, broker, name=None, helpers=()):
-        """Accounts for a broker, and takes its profile when one is asked for and the part has a name."""
+        """Measures a broker's resource use. Also profiles it if --perf is set and `name` is given."""
         if self.prime_mib:
             prime(self.prime_mib)
         wanted = self.profiles and name and broker.kind == "strandline"
@@ -38,13 +38,13 @@ class Bench:
                 yield span
 
     def warm(self, broker):
-        """Moves data in and out over the paths that are measured: cold, a JVM needs three to four times as much CPU."""
+        """Warms up the produce and fetch paths. A cold JVM needs three to four times as much CPU."""
         clients.create_hot(broker, "warm", 6)
         clients.produce(broker, "warm", self.sizes.warm, partitions=6)
         clients.consume(broker, "warm", self.sizes.warm, partitions=6)
         clients.delete(broker, "warm")
 
-    # the rounds
+    # Running the rounds
 
     def run(self, scenarios):
         for number in range(self.rounds):
@@ -63,7 +63,7 @@ class Bench:
             self.results.append({"round": number, "subject": "floor", "scenario": mode, "metrics": metrics})
 
     def _shared(self, number, kind, scenarios):
-        """The hot scenarios on one broker; it is replaced when one of them fails."""
+        """Runs the hot scenarios on one broker, and replaces the broker if a scenario fails."""
         broker = None
         try:
             for each in scenarios:
@@ -95,8 +95,8 @@ class Bench:
         started = time.monotonic()
         try:
             metrics = scenario.run(self, target)
-            complain_about_panics(target)
-        except (Exception, SystemExit) as error:  # a failed scenario is a result; the others still run
+            check_no_panic(target)
+        except (Exception, SystemExit) as error:  # record the failure and continue with the other scenarios
             self._failed(number, kind, scenario.name, error, target)
             return False
         self.results.append({"round": number, "subject": kind, "scenario": scenario.name, "metrics": metrics})
@@ -118,9 +118,9 @@ def prime(mib):
         raise Failed(f"prime: {done.stderr.strip()}")
 
 
-def complain_about_panics(target):
+def check_no_panic(target):
     if hasattr(target, "log_tail") and "panicked at" in target.log_path.read_text(errors="replace"):
-        raise Failed(f"the broker's log tells of a panic:\n{target.log_tail()}")
+        raise Failed(f"the broker's log contains a panic:\n{target.log_tail()}")
 
 
 def short(metrics):
@@ -135,7 +135,7 @@ def say(text):
 
 @contextlib.contextmanager
 def working_folder(parent):
-    """An empty folder on the device under test, removed at the end."""
+    """Creates an empty directory on the device under test, and removes it afterwards."""
     parent.mkdir(parents=True, exist_ok=True)
     place = parent / "bench-data"
     shutil.rmtree(place, ignore_errors=True)

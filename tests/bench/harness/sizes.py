@@ -1,27 +1,27 @@
-"""How much is moved: enough that the start of each run does not matter, or just enough to see that everything works."""
+"""Data volumes for the benchmarks. FULL makes startup effects negligible, and SMOKE only checks that everything works."""
 
 from dataclasses import dataclass
 
 
 @dataclass(frozen=True)
 class Sizes:
-    """Bytes are those of the record values."""
+    """Byte counts refer to record values."""
 
-    warm: int = 1_000_000_000      # through a fresh broker, in and out, before anything is measured: a cold JVM costs three times as much
+    warm: int = 1_000_000_000      # produced and read before measuring: a cold JVM needs three times the CPU
     hot: int = 1_000_000_000       # produced or read in one measurement
-    small: int = 400_000_000       # the same in records of 100 bytes
+    small: int = 400_000_000       # like `hot`, for 100-byte records
     tail: int = 500_000_000        # produced while consumers follow
     tail_rate: int = 100_000_000   # per second
     cold: int = 1_200_000_000      # tiered, then replayed
     cold_segment: int = 16 << 20
-    restart: int = 10_000_000_000  # in the logs of a broker that is started again
+    restart: int = 10_000_000_000  # total log size in the restart scenario
     floor: int = 1_000_000_000
     starts: int = 5
     idle_s: float = 3.0
-    latency_s: int = 15            # of produces at fixed times, after a third of that at the same rate
+    latency_s: int = 15            # measured time; the warm-up adds a third
     latency_rate: int = 10_000_000
-    mixed_rate: int = 200_000_000  # per second, produced and read beside: about half of what two cores take from Kafka with both
-    partitions_scale: int = 1      # the numbers of idle partitions and connections are divided by it
+    mixed_rate: int = 200_000_000  # background bytes per second, about half of Kafka's limit on two cores
+    partitions_scale: int = 1      # divides the numbers of idle partitions and connections
 
 
 FULL = Sizes()

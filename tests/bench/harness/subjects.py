@@ -1,4 +1,4 @@
-"""The brokers that are measured, each as its own people would run it: Strandline as it ships, Apache Kafka with Kafka's own JVM options."""
+"""The brokers under measurement, each in its standard setup: Strandline with its defaults, and Kafka with its usual JVM options."""
 
 import os
 import shutil
@@ -8,30 +8,30 @@ from cluster import Cluster
 from kafka_peer import Kafka
 from strandline import Strandline, binary
 
-# What Kafka's own start script gives the JVM, with the 1 GiB heap that it gives a broker.
+# The JVM options of Kafka's start script, including its 1 GiB heap.
 KAFKA_JVM = ("-server -Xms1g -XX:+UseG1GC -XX:MaxGCPauseMillis=20 -XX:InitiatingHeapOccupancyPercent=35 "
              "-XX:+ExplicitGCInvokesConcurrent -XX:MaxInlineLevel=15 -Djava.awt.headless=true")
-# What Kafka's own server.properties sets beside the defaults; the last one only lets the files of a deleted topic go at once.
-# Its thread that deletes the folders of dropped topics first runs after 30 s by default: their pages would burden what comes next.
+# The settings of Kafka's sample server.properties, plus two that remove a deleted topic's files quickly. By default the deletion task first
+# runs after 30 s, so the files' pages would affect the next scenario.
 KAFKA_SETTINGS = {"num.network.threads": "3", "num.io.threads": "8", "socket.send.buffer.bytes": "102400",
                   "socket.receive.buffer.bytes": "102400", "log.segment.delete.delay.ms": "200",
                   "log.initial.task.delay.ms": "500"}
 
 
-# What people set when they have three brokers; without it, Kafka keeps one copy.
+# The usual settings for three brokers. By default Kafka keeps one replica.
 KAFKA_IN_A_CLUSTER = {"default.replication.factor": "3", "min.insync.replicas": "2", "offsets.topic.replication.factor": "3",
                       "transaction.state.log.replication.factor": "3", "transaction.state.log.min.isr": "2"}
 NODES = (1, 2, 3)
 
 
 class StrandlineSubject(Strandline):
-    """Strandline with its defaults: none of the short intervals that the suites ask for; and what `--set` asks for."""
+    """Strandline with its default settings plus the `--set` overrides. It does not use the test suites' short intervals."""
 
-    asked: dict = {}
+    overrides: dict = {}
 
     def command(self):
         settings = {"listeners": f"PLAINTEXT://127.0.0.1:{self.port}", "strandline.http.listener": self.http,
-                    "strandline.data.dir": str(self.dir / "data"), **self.settings, **self.asked}
+                    "strandline.data.dir": str(self.dir / "data"), **self.settings, **self.overrides}
         return [binary(), "server", *(part for name, value in settings.items() for part in ("--set", f"{name}={value}"))]
 
 
@@ -43,7 +43,7 @@ class KafkaSubject(Kafka):
         super().__init__({**KAFKA_SETTINGS, **(settings or {})}, env, data_dir)
 
 
-class Three(Cluster):
+class ThreeBrokers(Cluster):
     """Three brokers of one kind with the defaults of a cluster: they share a quorum, and keep each topic on all of them."""
 
     def __init__(self, kind, folder):
@@ -72,14 +72,14 @@ SUBJECTS = {"strandline": StrandlineSubject, "kafka": KafkaSubject}
 
 
 def make(kind, folder, settings=None, env=None):
-    """A broker with an empty data directory below `folder`; not started."""
+    """Creates a broker with an empty data directory under `folder`, without starting it."""
     place = folder / kind
     shutil.rmtree(place, ignore_errors=True)
     return SUBJECTS[kind](settings=settings, env=env, data_dir=place)
 
 
 def discard(broker):
-    """Ends a broker and removes what it left."""
+    """Stops the broker and deletes its files."""
     if broker.running:
         end_quietly(broker.process, timeout=20)
     broker.close()
@@ -88,7 +88,7 @@ def discard(broker):
 
 
 def versions():
-    """What is measured and with what."""
+    """Returns the versions of the brokers and tools."""
     jar = next((TOOLS / "kafka/lib").glob("kafka_2.13-*.jar"), None)
     return {"strandline": os.popen(f"{binary()} --version").read().strip(),
             "kafka": jar.stem.removeprefix("kafka_2.13-") if jar else None,

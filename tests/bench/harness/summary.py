@@ -1,23 +1,23 @@
-"""From single runs to medians, ratios and verdicts."""
+"""Aggregates individual runs into medians, ratios and verdicts."""
 
 import statistics
 
 from .goals import GOALS
 from .metrics import METRICS
 
-ABSURD_CPU_S_PER_GB = 20
+MAX_PLAUSIBLE_CPU_S_PER_GB = 20
 NOISY_SHARE = 0.10
 
 
 def spread(results, subject, scenario, metric):
-    """{median, min, max} over the rounds, or None."""
+    """Returns {median, min, max} over the rounds, or None."""
     values = [each["metrics"][metric] for each in results
               if (each["subject"], each["scenario"]) == (subject, scenario) and metric in each["metrics"]]
     return {"median": statistics.median(values), "min": min(values), "max": max(values)} if values else None
 
 
 def judge(goal, results, ours):
-    """(value that the goal is about, verdict)."""
+    """Returns (measured value or ratio, verdict) for a goal."""
     if goal.against == "value":
         value = ours["median"]
     else:
@@ -32,7 +32,7 @@ def judge(goal, results, ours):
 
 
 def summarize(results):
-    """One row per scenario and figure, in the order of the runs and of METRICS."""
+    """Returns one row per scenario and metric, in run order and METRICS order."""
     rows = []
     scenarios = dict.fromkeys(each["scenario"] for each in results if each["subject"] != "floor")
     for scenario in scenarios:
@@ -56,12 +56,13 @@ def floor_rows(results):
     return [(mode, spread(results, "floor", mode, "cpu_s_per_gb"), spread(results, "floor", mode, "mb_per_s")) for mode in modes]
 
 
-def absurd(results):
-    """Runs of ours whose CPU per GB is no measurement but a fault. A cold Kafka needs as much for the tiny sizes of a smoke."""
+def implausible(results):
+    """Returns Strandline runs whose CPU per GB is high enough to indicate a bug. Kafka is exempt: a cold JVM reaches the limit in a smoke
+    run."""
     return [f"{each['subject']} {each['scenario']}: {value:.1f} CPU s/GB" for each in results
-            if each["subject"] == "strandline" and (value := each["metrics"].get("cpu_s_per_gb", 0)) > ABSURD_CPU_S_PER_GB]
+            if each["subject"] == "strandline" and (value := each["metrics"].get("cpu_s_per_gb", 0)) > MAX_PLAUSIBLE_CPU_S_PER_GB]
 
 
 def noise(results):
-    """Highest share of the machine that went to other processes during a measurement."""
+    """Returns the highest CPU share of unrelated processes during any measurement."""
     return max((each["metrics"].get("foreign_share", 0.0) for each in results), default=0.0)

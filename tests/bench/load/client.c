@@ -1,5 +1,6 @@
-/* load produce|consume --brokers HOST:PORT --topic NAME --partitions N …: the load generator of the benchmarks, a thin layer over
- * librdkafka that spends as little CPU as a client can, so that on a small machine the broker is what is measured. */
+/* load produce|consume --brokers HOST:PORT --topic NAME --partitions N …
+ * The benchmarks' load generator. This thin librdkafka wrapper uses little CPU, so that the broker is the bottleneck even on a small
+ * machine. */
 #include "client.h"
 
 #include "common.h"

@@ -72,7 +72,7 @@ void sleep_until(double monotonic_s) {
 
 static void too_late(int signal_number) {
   (void)signal_number;
-  static const char text[] = "the time limit is over\n";
+  static const char text[] = "time limit exceeded\n";
   if (write(2, text, sizeof text - 1) < 0) _exit(3);
   _exit(3);
 }

@@ -1,4 +1,4 @@
-/* What the load programs share: options of the form `--name value`, clocks, CPU time, and dying loudly. */
+/* Shared code of the load programs: `--name value` options, clocks, CPU time and fatal errors. */
 #ifndef STRANDLINE_BENCH_COMMON_H
 #define STRANDLINE_BENCH_COMMON_H
 
@@ -17,7 +17,7 @@ double now_s(void);      /* monotonic seconds */
 double cpu_s(void);      /* user and system seconds of this process, all threads */
 void sleep_until(double monotonic_s);
 
-/* A time limit for the whole program: it ends with an error when it is over. */
+/* Makes the program exit with an error after this timeout. */
 void limit_seconds(int64_t seconds);
 
 #endif

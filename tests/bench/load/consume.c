@@ -1,4 +1,4 @@
-/* load consume: reads a topic without a group, from the beginning to the end that it has now, or `--messages` new records from the end on.
+/* load consume: reads a topic without a group, from the beginning to its current end, or `--messages` new records at the tail.
  *   --partitions N --from beginning|end --messages N --consumers N (each its own client, each reads everything) --size BYTES (to check) */
 #include "client.h"
 
@@ -41,11 +41,11 @@ static void connect_consumer(struct run *run) {
   run->client = client_new(RD_KAFKA_CONSUMER, conf);
 }
 
-/* Asks for the bounds of every partition, which says where to begin and how much there is. */
+/* Queries each partition's offsets to find the start position and the record count. */
 static void plan(struct run *run, const char *topic) {
   int from_end = strcmp(option("from", "beginning"), "end") == 0;
   run->next = calloc((size_t)run->partitions, sizeof *run->next);
-  if (!run->next) die("no memory");
+  if (!run->next) die("out of memory");
   for (int32_t partition = 0; partition < run->partitions; partition++) {
     int64_t low, high;
     rd_kafka_resp_err_t error = rd_kafka_query_watermark_offsets(run->client, topic, partition, &low, &high, 30000);
@@ -83,14 +83,14 @@ void consume(void) {
   struct run *runs = calloc((size_t)consumers, sizeof *runs);
   pthread_t *threads = calloc((size_t)consumers, sizeof *threads);
   pthread_barrier_t assigned;
-  if (!runs || !threads || pthread_barrier_init(&assigned, NULL, (unsigned)consumers + 1)) die("no memory");
+  if (!runs || !threads || pthread_barrier_init(&assigned, NULL, (unsigned)consumers + 1)) die("out of memory");
   for (int i = 0; i < consumers; i++) {
     runs[i] = (struct run){.partitions = (int32_t)option_number("partitions", 1), .size = option_number("size", 0), .assigned = &assigned};
-    if (pthread_create(&threads[i], NULL, consume_one, &runs[i])) die("no thread");
+    if (pthread_create(&threads[i], NULL, consume_one, &runs[i])) die("cannot create a thread");
   }
   pthread_barrier_wait(&assigned);
   double cpu = cpu_s();
-  /* Whoever starts a producer beside us waits for this line. */
+  /* The harness waits for this line before it starts a producer. */
   printf("ready\n");
   fflush(stdout);
   double first = 0, last = 0, started = 0;

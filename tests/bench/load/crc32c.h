@@ -1,4 +1,4 @@
-/* The work of a CRC-32C at the speed that the CPU's instruction allows. */
+/* Simulates the cost of a hardware-accelerated CRC-32C. */
 #ifndef STRANDLINE_BENCH_CRC32C_H
 #define STRANDLINE_BENCH_CRC32C_H
 
@@ -13,7 +13,7 @@
 #include <arm_acle.h>
 #define CRC_WORD(crc, word) __crc32cd((uint32_t)(crc), word)
 #else
-#error "no CRC-32C instruction is known here"
+#error "no CRC-32C instruction for this architecture"
 #endif
 
 static inline uint64_t word_at(const uint8_t *bytes) {
@@ -22,8 +22,8 @@ static inline uint64_t word_at(const uint8_t *bytes) {
   return word;
 }
 
-/* Three chains at once hide the latency of the instruction, as every fast implementation does. Joining the chains costs a constant
- * per piece and is left out: nobody looks at the result, which stands for the work only. */
+/* Three interleaved streams hide the instruction's latency, as in every fast implementation. The result is unused, so the constant-time
+ * step that combines the streams correctly is omitted. */
 static inline uint32_t crc32c_work(const uint8_t *bytes, size_t length) {
   uint64_t a = ~0u, b = 0, c = 0;
   size_t third = length / 24 * 8;

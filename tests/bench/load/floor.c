@@ -1,4 +1,4 @@
-/* floor MODE …: the least that any broker must do with the same bytes, over loopback on this machine; prints CPU seconds per GB of
+/* floor MODE …: does the minimum work that any broker must do to move bytes over loopback. Prints CPU seconds per GB of
  * the process that plays the broker, and its speed. The other end is a child process, whose CPU time is not counted.
  *   receive  read pieces from a socket, CRC-32C, write them to a file  (--file PATH; --prealloc 1: blocks reserved by fallocate)
  *   memory   send the same pieces from memory to a socket
@@ -38,7 +38,7 @@ static void peer(uint16_t port, int sends) {
   check(connect(s, (struct sockaddr *)&address, sizeof address), "connect");
   size_t size = 1 << 20;
   uint8_t *bytes = malloc(size);
-  if (!bytes) die("no memory");
+  if (!bytes) die("out of memory");
   memset(bytes, 0x5A, size);
   for (int64_t left = total; left > 0;) {
     size_t next = left < (int64_t)size ? (size_t)left : size;
@@ -64,12 +64,12 @@ static int connected_to_peer(int peer_sends) {
   int s = accept(listener, NULL, NULL);
   check(s, "accept");
   close(listener);
-  /* As the broker does for connections within the machine: the least includes not to pace them. */
+  /* Disable pacing, as the broker does for local connections. */
   check(setsockopt(s, IPPROTO_TCP, TCP_CONGESTION, "reno", 4), "TCP_CONGESTION");
   return s;
 }
 
-/* Whole pieces only: what a read brings is added up first, as a broker does that waits for the end of a frame. */
+/* Reads a complete piece before processing it, like a broker that waits for a complete frame. */
 static void receive(int s, int file) {
   static volatile uint32_t sum;
   for (int64_t left = total; left > 0;) {
@@ -104,7 +104,7 @@ static void serve_file(int s, int file, off_t size) {
   }
 }
 
-/* A file in the page cache for serve_file. */
+/* Writes the file for serve_file, which leaves it in the page cache. */
 static off_t fill(int file) {
   off_t size = total < (256 << 20) ? (off_t)total : (256 << 20);
   for (off_t at = 0; at < size; at += (off_t)piece) check(write(file, buffer, piece), "write");

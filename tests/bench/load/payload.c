@@ -48,7 +48,7 @@ static void fill_json(void) {
 }
 
 void payload_init(const char *kind, size_t record_size) {
-  if (record_size == 0 || record_size > POOL / 2) die("--size %zu: allowed are 1 to %d", record_size, POOL / 2);
+  if (record_size == 0 || record_size > POOL / 2) die("--size %zu: expected 1 to %d", record_size, POOL / 2);
   pool = malloc(POOL);
   if (!pool) die("no memory for the payload");
   size = record_size;
@@ -58,7 +58,7 @@ void payload_init(const char *kind, size_t record_size) {
   else if (strcmp(kind, "json") == 0)
     fill_json();
   else
-    die("--payload %s: allowed are random and json", kind);
+    die("--payload %s: expected random or json", kind);
 }
 
 void *payload_of(uint64_t number) { return pool + number % windows * size; }

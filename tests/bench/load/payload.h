@@ -1,4 +1,4 @@
-/* What the records carry: a pool of bytes, of which each record is a window. */
+/* Record values, which are slices of one shared pool of bytes. */
 #ifndef STRANDLINE_BENCH_PAYLOAD_H
 #define STRANDLINE_BENCH_PAYLOAD_H
 

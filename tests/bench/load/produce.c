@@ -1,6 +1,6 @@
 /* load produce: sends `--messages` records (or as many as fit in `--seconds`) and waits for every acknowledgement.
  *   --partitions N --size BYTES --payload random|json --codec none|lz4|… --acks -1|0|1 --linger MS --rate BYTES_PER_S --producers N
- *   --keys N: so many different keys (none without) */
+ *   --keys N: number of distinct keys (default: no keys) */
 #include "client.h"
 
 #include "common.h"
@@ -11,10 +11,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Records handed over in one call, all to one partition: as a sticky partitioner does, with less locking in the client. */
+/* Records per produce call. They all go to one partition, as with a sticky partitioner but with less locking. */
 enum { CHUNK = 64 };
 
-/* Nobody sends before everybody is connected: the clock shows sending, by all of them. */
+/* Producers start together after all have connected, so that only sending is timed. */
 static pthread_barrier_t all_connected;
 
 struct run {
@@ -42,15 +42,14 @@ static rd_kafka_t *connect_producer(struct run *run) {
   client_set(conf, "queue.buffering.max.messages", "1000000");
   client_set(conf, "queue.buffering.max.kbytes", "262144");
   client_set(conf, "delivery.timeout.ms", "60000");
-  /* A report for each success would cost the client more than sending; what was not reported as failed when the queue is
-   * empty has been acknowledged. */
+  /* Success reports would cost more CPU than sending. Once the queue is empty, every record without an error report has been acknowledged. */
   client_set(conf, "delivery.report.only.error", "true");
   rd_kafka_conf_set_dr_msg_cb(conf, on_delivery);
   rd_kafka_conf_set_opaque(conf, run);
   return client_new(RD_KAFKA_PRODUCER, conf);
 }
 
-/* One call; the client blocks while its queue is full. */
+/* Sends records in one call. Blocks while the client's queue is full. */
 static void send_chunk(rd_kafka_topic_t *topic, struct run *run, int32_t partition, int count) {
   rd_kafka_message_t chunk[CHUNK];
   char keys[CHUNK][24];
@@ -59,7 +58,7 @@ static void send_chunk(rd_kafka_topic_t *topic, struct run *run, int32_t partiti
     chunk[i].payload = payload_of((uint64_t)(run->sent + i));
     chunk[i].len = run->size;
     if (run->keys > 0) {
-      /* Each key once in a cycle, in an order that is not theirs. */
+      /* Use each key once per cycle, in scrambled order. */
       uint64_t key = (uint64_t)(run->sent + i) % (uint64_t)run->keys * 0x9E3779B97F4A7C15u;
       chunk[i].key = keys[i];
       chunk[i].key_len = (size_t)snprintf(keys[i], sizeof keys[i], "%016lx", (unsigned long)key);
@@ -90,7 +89,7 @@ static void *produce_one(void *argument) {
     if (run->bytes_per_s > 0) sleep_until(run->started + (double)run->sent * (double)run->size / run->bytes_per_s);
   }
   error = rd_kafka_flush(client, 60000);
-  if (error) die("flush: %s, %d without an answer", rd_kafka_err2str(error), rd_kafka_outq_len(client));
+  if (error) die("flush: %s, %d not acknowledged", rd_kafka_err2str(error), rd_kafka_outq_len(client));
   if (run->failed) die("produce: %ld of %ld failed: %s", (long)run->failed, (long)run->sent, run->failure);
   run->ended = now_s();
   rd_kafka_topic_destroy(topic);
@@ -106,15 +105,15 @@ void produce(void) {
   payload_init(option("payload", "random"), size);
   struct run *runs = calloc((size_t)producers, sizeof *runs);
   pthread_t *threads = calloc((size_t)producers, sizeof *threads);
-  if (!runs || !threads) die("no memory");
-  if (pthread_barrier_init(&all_connected, NULL, (unsigned)producers)) die("no barrier");
+  if (!runs || !threads) die("out of memory");
+  if (pthread_barrier_init(&all_connected, NULL, (unsigned)producers)) die("cannot create a barrier");
   double cpu = cpu_s();
   for (int i = 0; i < producers; i++) {
     runs[i] = (struct run){.messages = messages / producers + (i < messages % producers),
                            .seconds = seconds, .size = size,
                            .partitions = (int32_t)option_number("partitions", 1), .first_partition = i,
                            .keys = option_number("keys", 0), .bytes_per_s = (double)option_number("rate", 0) / (double)producers};
-    if (pthread_create(&threads[i], NULL, produce_one, &runs[i])) die("no thread");
+    if (pthread_create(&threads[i], NULL, produce_one, &runs[i])) die("cannot create a thread");
   }
   int64_t sent = 0;
   double started = 0, ended = 0;

@@ -1,4 +1,4 @@
-// franz-go as an adapter: the verbs are described in ../python/adapter.py.
+// The franz-go adapter. Its commands are described in ../python/adapter.py.
 package main
 
 import (
@@ -76,7 +76,7 @@ func main() {
 	case "move":
 		move(ctx, bootstrap, rest[0], rest[1], rest[2], int(number(rest[3])))
 	default:
-		must(fmt.Errorf("no verb %s", verb))
+		must(fmt.Errorf("unknown command %s", verb))
 	}
 }
 
@@ -138,7 +138,7 @@ func consume(ctx context.Context, bootstrap, topic, group, path string, count in
 		cancel()
 		for _, each := range fetches.Errors() {
 			if errors.Is(each.Err, context.DeadlineExceeded) {
-				must(fmt.Errorf("nothing more after %d of %d records", seen, count))
+				must(fmt.Errorf("timed out after %d of %d records", seen, count))
 			}
 			must(each.Err)
 		}
@@ -179,7 +179,7 @@ func offsets(ctx context.Context, bootstrap, topic string, partition int32, time
 		must(err)
 		offset, ok := listed.Lookup(topic, partition)
 		if !ok {
-			must(fmt.Errorf("no answer for %s-%d", topic, partition))
+			must(fmt.Errorf("no response for %s-%d", topic, partition))
 		}
 		must(offset.Err)
 		if offset.Offset < 0 {

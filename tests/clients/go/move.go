@@ -27,7 +27,7 @@ func move(ctx context.Context, bootstrap, from, to, group string, count int) {
 		}
 		must(session.Begin())
 		records := fetches.Records()
-		// an abort overtakes records that are still on their way
+		// An abort can overtake records that are still in flight.
 		sent := kgo.AbortingFirstErrPromise(session.Client())
 		for _, record := range records {
 			session.Produce(ctx, &kgo.Record{Partition: record.Partition, Value: record.Value}, sent.Promise())

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// afterMilli asks for one timestamp by a plain ListOffsets: kadm would turn "none" into the end of the partition.
+// afterMilli looks up a timestamp with a raw ListOffsets request, because kadm reports "not found" as the end offset.
 func afterMilli(ctx context.Context, cl *kgo.Client, topic string, partition int32, millis int64) (kadm.ListedOffsets, error) {
 	request := kmsg.NewPtrListOffsetsRequest()
 	request.ReplicaID = -1

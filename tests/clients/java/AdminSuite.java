@@ -35,7 +35,7 @@ import org.apache.kafka.common.errors.UnknownTopicIdException;
 import org.apache.kafka.common.errors.UnknownTopicOrPartitionException;
 import org.apache.kafka.common.serialization.StringSerializer;
 
-/** The AdminClient of Kafka 4.4 on topics, configs, offsets, records and log directories. Usage: AdminSuite BOOTSTRAP. */
+/** Tests Kafka 4.4's AdminClient: topics, configs, offsets, records and log directories. Usage: AdminSuite BOOTSTRAP. */
 public final class AdminSuite {
     private static final Checks CHECKS = new Checks("java-admin");
     private static String bootstrap;
@@ -46,7 +46,7 @@ public final class AdminSuite {
         admin = Admin.create(Map.of("bootstrap.servers", bootstrap, "default.api.timeout.ms", 30000));
         CHECKS.check("describe cluster", AdminSuite::cluster);
         CHECKS.check("create topics: settings, defaults, validate only", AdminSuite::create);
-        CHECKS.check("create topics: what is refused", AdminSuite::refusedTopics);
+        CHECKS.check("create topics: invalid requests are rejected", AdminSuite::refusedTopics);
         CHECKS.check("describe and list topics, by name and by id", AdminSuite::describe);
         CHECKS.check("describe many partitions in pages", AdminSuite::describePages);
         CHECKS.check("topic configs: sources, synonyms, documentation", AdminSuite::topicConfigs);
@@ -67,7 +67,7 @@ public final class AdminSuite {
         for (int partition = 0; partition < partitions; partition++) {
             ends.put(new TopicPartition(topic, partition), OffsetSpec.latest());
         }
-        Checks.eventually(topic + " to answer", 10, () -> Checks.get(admin.listOffsets(ends).all()).size() == partitions);
+        Checks.eventually(topic + " to be ready", 10, () -> Checks.get(admin.listOffsets(ends).all()).size() == partitions);
     }
 
     private static void fill(String topic, int partition, int count) throws Exception {
@@ -92,7 +92,7 @@ public final class AdminSuite {
         Checks.require(nodes.contains(Checks.get(found.controller())), "controller " + Checks.get(found.controller()));
         String id = Checks.get(found.clusterId());
         Checks.require(id != null && id.length() == 22 && !Uuid.fromString(id).equals(Uuid.ZERO_UUID), "cluster id " + id);
-        Checks.equal(id, Checks.get(admin.describeCluster().clusterId()), "cluster id asked again");
+        Checks.equal(id, Checks.get(admin.describeCluster().clusterId()), "cluster id in a second request");
     }
 
     private static void create() throws Exception {
@@ -125,8 +125,8 @@ public final class AdminSuite {
         refused(InvalidConfigurationException.class, new NewTopic("foo", 1, (short) 1).configs(Map.of("retention.ms", "-5")));
         refused(InvalidConfigurationException.class, new NewTopic("foo", 1, (short) 1).configs(Map.of("segment.bytes", "many")));
         Set<String> names = Checks.get(admin.listTopics().names());
-        Checks.require(!names.contains("foo") && !names.contains("nine") && !names.contains("none"), "a refused topic exists: " + names);
-        // a request with a good and a bad topic: the good one is made
+        Checks.require(!names.contains("foo") && !names.contains("nine") && !names.contains("none"), "a rejected topic exists: " + names);
+        // An invalid topic does not prevent the creation of a valid topic in the same request.
         var mixed = admin.createTopics(List.of(new NewTopic("good", 1, (short) 1), new NewTopic("b@d", 1, (short) 1)));
         Checks.get(mixed.values().get("good"));
         Checks.fails(InvalidTopicException.class, () -> Checks.get(mixed.values().get("b@d")));
@@ -167,10 +167,10 @@ public final class AdminSuite {
         Config config = config(topic("configured"));
         ConfigEntry retention = config.get("retention.ms");
         Checks.equal("1234567", retention.value(), "retention.ms");
-        Checks.equal(ConfigEntry.ConfigSource.DYNAMIC_TOPIC_CONFIG, retention.source(), "its source");
-        Checks.equal("retention.ms", retention.synonyms().get(0).name(), "its first synonym");
-        Checks.equal(ConfigEntry.ConfigType.LONG, retention.type(), "its type");
-        Checks.require(retention.documentation() != null && retention.documentation().length() > 20, "its documentation");
+        Checks.equal(ConfigEntry.ConfigSource.DYNAMIC_TOPIC_CONFIG, retention.source(), "retention.ms: source");
+        Checks.equal("retention.ms", retention.synonyms().get(0).name(), "retention.ms: first synonym");
+        Checks.equal(ConfigEntry.ConfigType.LONG, retention.type(), "retention.ms: type");
+        Checks.require(retention.documentation() != null && retention.documentation().length() > 20, "retention.ms: documentation");
         Checks.equal(ConfigEntry.ConfigSource.DEFAULT_CONFIG, config.get("retention.bytes").source(), "source of retention.bytes");
         Checks.equal(false, config.get("retention.bytes").isSensitive(), "sensitive");
         for (String name : List.of("cleanup.policy", "compression.type", "max.message.bytes", "message.timestamp.type", "min.insync.replicas",
@@ -196,7 +196,7 @@ public final class AdminSuite {
         Checks.fails(InvalidConfigurationException.class, () -> alter(topic("altered"), AlterConfigOp.OpType.SET, "no.such.name", "1"));
         Checks.fails(InvalidConfigurationException.class, () -> alter(topic("altered"), AlterConfigOp.OpType.SET, "segment.bytes", "-1"));
         Checks.fails(UnknownTopicOrPartitionException.class, () -> alter(topic("absent"), AlterConfigOp.OpType.SET, "retention.ms", "1"));
-        Checks.equal("54321", config(topic("altered")).get("max.message.bytes").value(), "the value after refusals");
+        Checks.equal("54321", config(topic("altered")).get("max.message.bytes").value(), "the value after rejected changes");
     }
 
     private static void brokerConfigs() throws Exception {
@@ -238,7 +238,7 @@ public final class AdminSuite {
         Checks.equal(50L, middle.offset(), "by time: the record, not its batch");
         Checks.equal(1_700_000_000_050L, middle.timestamp(), "by time: its timestamp");
         Checks.equal(0L, offset("offsets", OffsetSpec.forTimestamp(5)).offset(), "by an early time");
-        Checks.equal(-1L, offset("offsets", OffsetSpec.forTimestamp(1_700_000_000_100L)).offset(), "by a time behind the end");
+        Checks.equal(-1L, offset("offsets", OffsetSpec.forTimestamp(1_700_000_000_100L)).offset(), "by a time after the end");
     }
 
     private static void maxTimestamp() throws Exception {
@@ -249,9 +249,9 @@ public final class AdminSuite {
                 producer.send(new ProducerRecord<>("not-monotonic", 0, base + at, "k", "v")).get(30, SECONDS);
             }
         }
-        Checks.equal(1L, offset("not-monotonic", OffsetSpec.maxTimestamp()).offset(), "the first of the greatest");
-        Checks.equal(1L, offset("not-monotonic", OffsetSpec.forTimestamp(base + 20)).offset(), "the first at or after a time");
-        Checks.equal(0L, offset("not-monotonic", OffsetSpec.forTimestamp(base + 10)).offset(), "the first of all");
+        Checks.equal(1L, offset("not-monotonic", OffsetSpec.maxTimestamp()).offset(), "first offset with the maximum timestamp");
+        Checks.equal(1L, offset("not-monotonic", OffsetSpec.forTimestamp(base + 20)).offset(), "first offset at or after a timestamp");
+        Checks.equal(0L, offset("not-monotonic", OffsetSpec.forTimestamp(base + 10)).offset(), "offset of the earliest timestamp");
         Checks.equal(-1L, offset("not-monotonic", OffsetSpec.forTimestamp(base + 71)).offset(), "none");
     }
 
@@ -262,12 +262,12 @@ public final class AdminSuite {
         Checks.equal(20L, Checks.get(admin.deleteRecords(Map.of(where, RecordsToDelete.beforeOffset(20))).lowWatermarks().get(where)).lowWatermark(), "low watermark");
         Checks.equal(20L, offset("trimmed", OffsetSpec.earliest()).offset(), "earliest");
         Checks.equal(20L, offset("trimmed", OffsetSpec.forTimestamp(0)).offset(), "by time");
-        Checks.equal(20L, Checks.get(admin.deleteRecords(Map.of(where, RecordsToDelete.beforeOffset(10))).lowWatermarks().get(where)).lowWatermark(), "an offset already gone");
+        Checks.equal(20L, Checks.get(admin.deleteRecords(Map.of(where, RecordsToDelete.beforeOffset(10))).lowWatermarks().get(where)).lowWatermark(), "low watermark for an already deleted offset");
         Checks.fails(OffsetOutOfRangeException.class, () -> Checks.get(admin.deleteRecords(Map.of(where, RecordsToDelete.beforeOffset(51))).all()));
         Checks.equal(50L, Checks.get(admin.deleteRecords(Map.of(where, RecordsToDelete.beforeOffset(-1))).lowWatermarks().get(where)).lowWatermark(), "everything");
         Checks.equal(50L, offset("trimmed", OffsetSpec.earliest()).offset(), "earliest of an emptied log");
         fill("trimmed", 0, 1);
-        Checks.equal(51L, offset("trimmed", OffsetSpec.latest()).offset(), "latest after one more");
+        Checks.equal(51L, offset("trimmed", OffsetSpec.latest()).offset(), "latest offset after another record");
     }
 
     private static void logDirs() throws Exception {

@@ -5,7 +5,7 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import org.apache.kafka.common.KafkaFuture;
 
-/** Named checks, printed as the Python suites print theirs. */
+/** Runs named checks and prints them in the same format as the Python suites. */
 final class Checks {
     interface Body {
         void run() throws Exception;
@@ -66,7 +66,7 @@ final class Checks {
         require(Objects.equals(expected, actual), what + ": expected " + expected + ", got " + actual);
     }
 
-    /** The body must fail with this error of Kafka's. */
+    /** Asserts that the body throws this exception. */
     static void fails(Class<? extends Exception> type, Body body) throws Exception {
         try {
             body.run();

@@ -29,7 +29,7 @@ import org.apache.kafka.common.header.Header;
 import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 import org.apache.kafka.common.serialization.ByteArraySerializer;
 
-/** Kafka's own Java client as an adapter: the verbs are described in ../python/adapter.py. */
+/** The adapter for Kafka's Java client. Its commands are described in ../python/adapter.py. */
 public final class Client {
     private static final ObjectMapper JSON = new ObjectMapper();
     private static String bootstrap;
@@ -42,7 +42,7 @@ public final class Client {
             case "produce" -> produce(rest[0], rest[1], Path.of(rest[2]));
             case "consume" -> consume(rest[0], rest[1], Path.of(rest[2]), Integer.parseInt(rest[3]), rest[4], rest[5]);
             case "offsets" -> offsets(new TopicPartition(rest[0], Integer.parseInt(rest[1])), Arrays.asList(rest).subList(2, rest.length));
-            default -> throw new IllegalArgumentException("no verb " + args[1]);
+            default -> throw new IllegalArgumentException("unknown command " + args[1]);
         }
     }
 
@@ -71,7 +71,7 @@ public final class Client {
         return data == null ? null : new String(data, StandardCharsets.UTF_8);
     }
 
-    /** With the producer's defaults: idempotent, acks=all, five requests in flight. */
+    /** Produces with the producer's defaults: idempotent, acks=all, five requests in flight. */
     private static void produce(String topic, String codec, Path rows) throws Exception {
         List<Future<RecordMetadata>> sent = new ArrayList<>();
         try (var producer = new KafkaProducer<>(settings("compression.type", codec, "linger.ms", 20), new ByteArraySerializer(), new ByteArraySerializer())) {
@@ -112,7 +112,7 @@ public final class Client {
                     next.put(new TopicPartition(topic, record.partition()), new OffsetAndMetadata(record.offset() + 1));
                 }
                 if (System.nanoTime() - quiet > 30_000_000_000L) {
-                    throw new IllegalStateException("nothing more after " + seen + " of " + count + " records");
+                    throw new IllegalStateException("timed out after " + seen + " of " + count + " records");
                 }
             }
             consumer.commitSync(next);

@@ -35,7 +35,7 @@ import org.apache.kafka.common.errors.RecordTooLargeException;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
-/** Kafka 4.4's producer with its defaults, consumer groups of several members, and the group APIs of its AdminClient. Usage: GroupSuite BOOTSTRAP. */
+/** Tests Kafka 4.4's default producer, multi-member consumer groups and the AdminClient's group APIs. Usage: GroupSuite BOOTSTRAP. */
 public final class GroupSuite {
     private static final Checks CHECKS = new Checks("java-groups");
     private static final int PARTITIONS = 4;
@@ -45,17 +45,17 @@ public final class GroupSuite {
     public static void main(String[] args) {
         bootstrap = args[0];
         admin = Admin.create(Map.of("bootstrap.servers", bootstrap, "default.api.timeout.ms", 30000));
-        CHECKS.check("default producer: idempotent, dense offsets, in order", GroupSuite::defaultProducer);
-        CHECKS.check("default producer: a record too large is refused, the next one is not", GroupSuite::tooLarge);
+        CHECKS.check("default producer: idempotent, contiguous offsets, in order", GroupSuite::defaultProducer);
+        CHECKS.check("default producer: an oversized record is rejected, and the next record succeeds", GroupSuite::tooLarge);
         CHECKS.check("topic with LogAppendTime", GroupSuite::logAppendTime);
         CHECKS.check("topic with its own compression.type", GroupSuite::recompressed);
         CHECKS.check("seek, position, committed, times, read_committed", GroupSuite::positions);
-        CHECKS.check("two members share, one closes", () -> share("closing", CloseOptions.GroupMembershipOperation.LEAVE_GROUP, List.of()));
-        CHECKS.check("two members share, one vanishes", () -> share("vanishing", CloseOptions.GroupMembershipOperation.REMAIN_IN_GROUP, List.of()));
-        CHECKS.check("two members share, cooperative", () -> share("cooperative", CloseOptions.GroupMembershipOperation.LEAVE_GROUP,
+        CHECKS.check("a member takes over after the other leaves the group", () -> share("closing", CloseOptions.GroupMembershipOperation.LEAVE_GROUP, List.of()));
+        CHECKS.check("a member takes over after the other's session expires", () -> share("vanishing", CloseOptions.GroupMembershipOperation.REMAIN_IN_GROUP, List.of()));
+        CHECKS.check("a member takes over with cooperative rebalancing", () -> share("cooperative", CloseOptions.GroupMembershipOperation.LEAVE_GROUP,
             List.of("org.apache.kafka.clients.consumer.CooperativeStickyAssignor")));
-        CHECKS.check("a static member comes back to its partitions", GroupSuite::staticMember);
-        CHECKS.check("groups: list, describe, offsets, refused while in use, delete", GroupSuite::groups);
+        CHECKS.check("a restarted static member gets the same partitions", GroupSuite::staticMember);
+        CHECKS.check("groups: list, describe, offsets, rejected while in use, delete", GroupSuite::groups);
         CHECKS.finish();
     }
 
@@ -94,7 +94,7 @@ public final class GroupSuite {
         return done;
     }
 
-    /** Polls until `count` records are there or time is up. */
+    /** Polls until `count` records have arrived. Fails on timeout. */
     private static List<ConsumerRecord<String, String>> read(KafkaConsumer<String, String> consumer, int count) {
         List<ConsumerRecord<String, String>> all = new ArrayList<>();
         long deadline = System.nanoTime() + 30_000_000_000L;
@@ -128,7 +128,7 @@ public final class GroupSuite {
         try (var producer = producer()) {
             producer.send(new ProducerRecord<>("small", 0, "k", "v")).get(30, TimeUnit.SECONDS);
             Checks.fails(RecordTooLargeException.class, () -> producer.send(new ProducerRecord<>("small", 0, "k", "v".repeat(5000))).get(30, TimeUnit.SECONDS));
-            Checks.equal(1L, producer.send(new ProducerRecord<>("small", 0, "k", "v")).get(30, TimeUnit.SECONDS).offset(), "offset behind the refused one");
+            Checks.equal(1L, producer.send(new ProducerRecord<>("small", 0, "k", "v")).get(30, TimeUnit.SECONDS).offset(), "offset of the record after the rejected record");
         }
     }
 
@@ -141,7 +141,7 @@ public final class GroupSuite {
             var record = read(consumer, 1).get(0);
             Checks.equal("LogAppendTime", record.timestampType().toString(), "type");
             Checks.require(record.timestamp() >= before && record.timestamp() <= System.currentTimeMillis(), "timestamp " + record.timestamp());
-            Checks.equal(answered, record.timestamp(), "timestamp in the answer");
+            Checks.equal(answered, record.timestamp(), "timestamp in the response");
         }
     }
 
@@ -191,7 +191,7 @@ public final class GroupSuite {
         }
     }
 
-    /** A member that polls in its own thread and remembers what it owns and what it read. */
+    /** A member that polls in its own thread and remembers its assignment and its records. */
     private static final class Member implements ConsumerRebalanceListener {
         final Set<TopicPartition> owned = java.util.Collections.synchronizedSet(new HashSet<>());
         final ConcurrentLinkedQueue<ConsumerRecord<String, String>> records = new ConcurrentLinkedQueue<>();
@@ -218,7 +218,7 @@ public final class GroupSuite {
             thread.start();
         }
 
-        /** In the middle of a cooperative rebalance the commit has to wait for the next call to poll, or for the revocation. */
+        /** Commits offsets. During a cooperative rebalance, the commit is deferred to the next poll or to the revocation. */
         private void commit() {
             try {
                 consumer.commitSync();
@@ -257,19 +257,19 @@ public final class GroupSuite {
         send(topic, 400);
         Checks.eventually("400 records", 20, () -> first.records.size() == 400);
         Member second = new Member(consumer(name, settings), topic);
-        Checks.eventually("both to own two", 20, () -> first.owned.size() == 2 && second.owned.size() == 2);
+        Checks.eventually("each member to own two partitions", 20, () -> first.owned.size() == 2 && second.owned.size() == 2);
         send(topic, 400);
         Checks.eventually("800 records by both", 20, () -> first.records.size() + second.records.size() >= 800);
         first.stop(how);
         send(topic, 400);
-        // a member that vanishes is waited for until its session ends
-        Checks.eventually("the second to own everything", 30, () -> second.owned.size() == PARTITIONS);
+        // If a member does not leave the group, the coordinator waits for its session to expire.
+        Checks.eventually("the second member to own all partitions", 30, () -> second.owned.size() == PARTITIONS);
         Checks.eventually("1200 records by both", 30, () -> first.records.size() + second.records.size() >= 1200);
         second.stop(CloseOptions.GroupMembershipOperation.LEAVE_GROUP);
         Set<String> places = new TreeSet<>();
         first.records.forEach(each -> places.add(each.partition() + "/" + each.offset()));
         second.records.forEach(each -> places.add(each.partition() + "/" + each.offset()));
-        Checks.equal(1200, places.size(), "different records");
+        Checks.equal(1200, places.size(), "distinct records");
         Checks.equal(1200, first.records.size() + second.records.size(), "records, each read once");
     }
 
@@ -277,12 +277,12 @@ public final class GroupSuite {
         make("static", Map.of());
         Member first = new Member(consumer("static", "group.instance.id", "one", "session.timeout.ms", 30000), "static");
         Member second = new Member(consumer("static", "group.instance.id", "two", "session.timeout.ms", 30000), "static");
-        Checks.eventually("both to own two", 20, () -> first.owned.size() == 2 && second.owned.size() == 2);
+        Checks.eventually("each member to own two partitions", 20, () -> first.owned.size() == 2 && second.owned.size() == 2);
         Set<TopicPartition> before = Set.copyOf(second.owned);
         second.stop(CloseOptions.GroupMembershipOperation.REMAIN_IN_GROUP);
         Member again = new Member(consumer("static", "group.instance.id", "two", "session.timeout.ms", 30000), "static");
-        Checks.eventually("the returned member to own two", 20, () -> again.owned.size() == 2);
-        Checks.equal(before, Set.copyOf(again.owned), "partitions of the returned member");
+        Checks.eventually("the restarted member to own two partitions", 20, () -> again.owned.size() == 2);
+        Checks.equal(before, Set.copyOf(again.owned), "partitions of the restarted member");
         Checks.equal(2, first.owned.size(), "partitions of the other member");
         first.stop(CloseOptions.GroupMembershipOperation.LEAVE_GROUP);
         again.stop(CloseOptions.GroupMembershipOperation.LEAVE_GROUP);

@@ -17,8 +17,8 @@ import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
 /**
- * Writes numbers to one topic, and moves them to another in transactions, whatever happens to the brokers. Usage: Pipeline BOOTSTRAP INPUT OUTPUT.
- * A line on standard input ends the writing; the process ends when everything is moved. It prints how many numbers there are.
+ * Writes numbers to one topic, and moves them to another in transactions, despite broker failures. Usage: Pipeline BOOTSTRAP INPUT OUTPUT.
+ * A line on standard input stops the writer. The process then moves the remaining records, prints the record count and exits.
  */
 public final class Pipeline {
     private static final Duration TICK = Duration.ofMillis(200);
@@ -53,7 +53,7 @@ public final class Pipeline {
         }
         mover.join();
         System.out.println(pipeline.count);
-        System.out.println("transactions began anew for " + pipeline.trouble);
+        System.out.println("transaction restarts by cause: " + pipeline.trouble);
     }
 
     private KafkaProducer<String, String> producer(Map<String, Object> more) {
@@ -87,7 +87,7 @@ public final class Pipeline {
                 move();
                 return;
             } catch (KafkaException error) {
-                // as an application that is started again
+                // Start over, like a restarted application.
                 trouble.merge(error.getClass().getSimpleName(), 1, Integer::sum);
             }
         }

@@ -36,7 +36,7 @@ import org.apache.kafka.common.errors.TransactionalIdNotFoundException;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
-/** Kafka 4.4's transactional producer (second generation of the protocol) and the transaction APIs of its AdminClient. Usage: TransactionSuite BOOTSTRAP. */
+/** Tests Kafka 4.4's transactional producer (second generation of the protocol) and the transaction APIs of its AdminClient. Usage: TransactionSuite BOOTSTRAP. */
 public final class TransactionSuite {
     private static final Checks CHECKS = new Checks("java-transactions");
     private static final int PARTITIONS = 3;
@@ -51,13 +51,13 @@ public final class TransactionSuite {
         CHECKS.check("a transaction without records", TransactionSuite::empty);
         CHECKS.check("interleaved producers: read_committed sees exactly what was committed, in order", TransactionSuite::interleaved);
         CHECKS.check("a newer producer fences the zombie", TransactionSuite::zombie);
-        CHECKS.check("a transaction that times out is aborted, and cannot be committed any more", TransactionSuite::timeout);
+        CHECKS.check("a transaction that times out is aborted and can no longer be committed", TransactionSuite::timeout);
         CHECKS.check("sendOffsetsToTransaction moves records exactly once", TransactionSuite::sendOffsets);
-        CHECKS.check("a reader waits while offsets of its group are undecided", TransactionSuite::undecidedOffsets);
+        CHECKS.check("a consumer waits while its group has pending transactional offsets", TransactionSuite::undecidedOffsets);
         CHECKS.check("AdminClient: list, describe, fence", TransactionSuite::describe);
         CHECKS.check("AdminClient: describeProducers and abortTransaction", TransactionSuite::abort);
-        CHECKS.check("a topic that vanishes does not hold a transaction up", TransactionSuite::vanishing);
-        CHECKS.check("idempotent producers are left alone", TransactionSuite::idempotent);
+        CHECKS.check("deleting a topic does not block a transaction", TransactionSuite::vanishing);
+        CHECKS.check("read_committed sees the records of idempotent producers", TransactionSuite::idempotent);
         CHECKS.finish();
     }
 
@@ -84,7 +84,7 @@ public final class TransactionSuite {
             new StringDeserializer());
     }
 
-    /** All values that a reader gets up to the end that its isolation level sees, partition by partition. */
+    /** Returns all values visible at this isolation level, ordered by partition. */
     private static List<String> read(String topic, String isolation) throws Exception {
         List<TopicPartition> all = new ArrayList<>();
         for (int p = 0; p < PARTITIONS; p++) {
@@ -174,7 +174,7 @@ public final class TransactionSuite {
         var plain = new KafkaProducer<>(Map.<String, Object>of("bootstrap.servers", bootstrap), new StringSerializer(), new StringSerializer());
         List<String> expected = new ArrayList<>();
         for (int round = 0; round < 25; round++) {
-            // a commits everything, b aborts every third, c every second; d stays open over five rounds
+            // Producer 0 always commits, 1 aborts every third transaction, and 2 every second. Producer 3 keeps each open for five rounds.
             for (int i = 0; i < 4; i++) {
                 if (i < 3 || round % 5 == 0) {
                     producers.get(i).beginTransaction();
@@ -202,7 +202,7 @@ public final class TransactionSuite {
         Checks.equal(125, read("interleaved", "read_uncommitted").size(), "read_uncommitted");
     }
 
-    /** The body must fail because its producer is fenced; which of the two errors says so depends on who noticed. */
+    /** Asserts that the body fails because its producer is fenced. The exception depends on which component detects it. */
     private static void fenced(Checks.Body body) throws Exception {
         try {
             Checks.fails(ProducerFencedException.class, body);
@@ -229,7 +229,7 @@ public final class TransactionSuite {
         Checks.equal(List.of("new"), read("zombie", "read_committed"), "read_committed");
     }
 
-    /** Begins a transaction that the coordinator aborts before it is ended. */
+    /** Begins a transaction and waits until the coordinator aborts it on timeout. */
     private static void letTimeOut(KafkaProducer<String, String> slow) throws Exception {
         var end = Map.of(new TopicPartition("timeout", 0), OffsetSpec.latest());
         slow.beginTransaction();
@@ -242,12 +242,12 @@ public final class TransactionSuite {
         make("timeout");
         try (var slow = producer("timeout", "transaction.timeout.ms", 1000)) {
             letTimeOut(slow);
-            // The abort has raised the epoch as any end does; the client's commit comes too late.
+            // Like every transaction end, the abort has bumped the epoch. The client's commit is too late.
             Checks.fails(InvalidTxnStateException.class, slow::commitTransaction);
         }
         try (var slow = producer("timeout", "transaction.timeout.ms", 1000)) {
             letTimeOut(slow);
-            // Whoever wants it aborted has that already, and goes on.
+            // Aborting the already aborted transaction succeeds, and the producer can continue.
             slow.abortTransaction();
             slow.beginTransaction();
             send(slow, "timeout", 0, "in time");
@@ -306,7 +306,7 @@ public final class TransactionSuite {
         }
         List<String> output = read("output", "read_committed");
         Checks.equal(300, output.size(), "records in the output");
-        Checks.equal(300, new HashSet<>(output).size(), "different records in the output");
+        Checks.equal(300, new HashSet<>(output).size(), "distinct records in the output");
     }
 
     private static void undecidedOffsets() throws Exception {
@@ -330,7 +330,7 @@ public final class TransactionSuite {
             Checks.equal(TransactionState.ONGOING, description.state(), "state");
             Checks.equal(Set.of(new TopicPartition("described", 1)), description.topicPartitions(), "partitions");
             Checks.equal(60000L, description.transactionTimeoutMs(), "timeout");
-            Checks.require(description.transactionStartTimeMs().isPresent(), "no start");
+            Checks.require(description.transactionStartTimeMs().isPresent(), "the transaction has no start time");
             Collection<TransactionListing> ongoing = Checks.get(admin.listTransactions(new ListTransactionsOptions()
                 .filterStates(List.of(TransactionState.ONGOING))).all());
             Checks.equal(List.of("described"), ongoing.stream().map(TransactionListing::transactionalId).toList(), "ongoing transactions");
@@ -360,7 +360,7 @@ public final class TransactionSuite {
             Checks.get(admin.abortTransaction(new AbortTransactionSpec(partition, state.producerId(), (short) state.producerEpoch(),
                 state.coordinatorEpoch().orElse(0))).all());
             state = Checks.get(admin.describeProducers(List.of(partition)).partitionResult(partition)).activeProducers().get(0);
-            Checks.require(state.currentTransactionStartOffset().isEmpty(), "the transaction is open still");
+            Checks.require(state.currentTransactionStartOffset().isEmpty(), "the transaction is still open");
             Checks.equal(List.of(), read("hanging", "read_committed"), "read_committed");
         }
     }

@@ -30,7 +30,7 @@ public final class WordCount {
         settings.put(StreamsConfig.DEFAULT_KEY_SERDE_CLASS_CONFIG, Serdes.StringSerde.class);
         settings.put(StreamsConfig.DEFAULT_VALUE_SERDE_CLASS_CONFIG, Serdes.StringSerde.class);
         settings.put("auto.offset.reset", "earliest");
-        // a member that was killed must not be waited for
+        // Detect killed members quickly.
         settings.put("session.timeout.ms", 6000);
         settings.put("heartbeat.interval.ms", 500);
         settings.put("transaction.timeout.ms", 10000);

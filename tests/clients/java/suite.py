@@ -16,7 +16,7 @@ from remote import Remote  # noqa: E402
 
 
 NAMES = {"AdminSuite": "java-admin", "GroupSuite": "java-groups", "TransactionSuite": "java-transactions"}
-# the clock of a transaction is looked at often enough for a test
+# Detect transaction timeouts quickly.
 SETTINGS = {"transaction.abort.timed.out.transaction.cleanup.interval.ms": "200"}
 
 
@@ -39,7 +39,7 @@ def main():
             if not line.rstrip().endswith(" failed"):
                 print(line, end="", flush=True)
         if java.wait() != bool(suite.failed):
-            with suite.check("runs to its end"):
+            with suite.check("runs to completion"):
                 raise SystemExit(f"exit code {java.returncode}")
         brokers.check_log(suite, broker)
     suite.finish()

@@ -39,7 +39,7 @@ class Tools:
         for name, body in (
                 ("kafka-topics: create, list, describe", self.create),
                 ("kafka-topics: alter partitions, delete", self.alter),
-                ("kafka-topics: what is refused", self.refused),
+                ("kafka-topics: invalid requests are rejected", self.refused),
                 ("kafka-console-producer and -consumer", self.console),
                 ("kafka-console-consumer: group, formatter properties", self.console_group),
                 ("kafka-get-offsets", self.offsets),
@@ -54,12 +54,12 @@ class Tools:
                 body()
 
     def create(self):
-        said = self.topics("--create", "--topic", "tools", "--partitions", 3, "--replication-factor", 1, "--config", "retention.ms=-1")
-        require("Created topic tools" in said, said)
+        output = self.topics("--create", "--topic", "tools", "--partitions", 3, "--replication-factor", 1, "--config", "retention.ms=-1")
+        require("Created topic tools" in output, output)
         wait_until(lambda: "tools" in self.topics("--list").split(), "the topic in the list", 20)
-        said = self.topics("--describe", "--topic", "tools")
-        require("PartitionCount: 3" in said and "ReplicationFactor: 1" in said and "retention.ms=-1" in said, said)
-        equal(len(re.findall(r"Partition: \d+\s+Leader: \d+\s+Replicas: \d+\s+Isr: \d+", said)), 3, "partitions with a leader")
+        output = self.topics("--describe", "--topic", "tools")
+        require("PartitionCount: 3" in output and "ReplicationFactor: 1" in output and "retention.ms=-1" in output, output)
+        equal(len(re.findall(r"Partition: \d+\s+Leader: \d+\s+Replicas: \d+\s+Isr: \d+", output)), 3, "partitions with a leader")
         equal(self.topics("--describe", "--unavailable-partitions").strip(), "", "unavailable partitions")
         equal(self.topics("--describe", "--under-replicated-partitions").strip(), "", "under-replicated partitions")
 
@@ -72,26 +72,26 @@ class Tools:
         require("already exists" not in self.topics("--create", "--if-not-exists", "--topic", "tools"), "--if-not-exists complained")
 
     def refused(self):
-        said = self.topics("--create", "--topic", "tools", may_fail=True)
-        require("already exists" in said, said)
-        said = self.topics("--create", "--topic", "bad", "--config", "foo=bar", may_fail=True)
-        require("InvalidConfiguration" in said or "nknown topic config" in said, said)
-        said = self.topics("--create", "--topic", "bad", "--replication-factor", 9, may_fail=True)
-        require("ReplicationFactor" in said or "eplication factor" in said, said)
-        require("bad" not in self.topics("--list").split(), "a refused topic exists")
+        output = self.topics("--create", "--topic", "tools", may_fail=True)
+        require("already exists" in output, output)
+        output = self.topics("--create", "--topic", "bad", "--config", "foo=bar", may_fail=True)
+        require("InvalidConfiguration" in output or "nknown topic config" in output, output)
+        output = self.topics("--create", "--topic", "bad", "--replication-factor", 9, may_fail=True)
+        require("ReplicationFactor" in output or "eplication factor" in output, output)
+        require("bad" not in self.topics("--list").split(), "a rejected topic exists")
 
     def console(self):
         lines = [f"key{n}\tvalue {n}" for n in range(300)]
         tool("ConsoleProducer", *self.server, "--topic", "tools", "--reader-property", "parse.key=true", "--compression-codec", "snappy",
              input="\n".join(lines) + "\n")
-        said = self.consume("--topic", "tools", "--from-beginning", "--max-messages", 300, "--formatter-property", "print.key=true")
-        equal(sorted(line for line in said.splitlines() if line.startswith("key")), sorted(lines), "lines read back")
+        output = self.consume("--topic", "tools", "--from-beginning", "--max-messages", 300, "--formatter-property", "print.key=true")
+        equal(sorted(line for line in output.splitlines() if line.startswith("key")), sorted(lines), "lines read back")
 
     def console_group(self):
-        said = self.consume("--topic", "tools", "--group", "shell", "--from-beginning", "--max-messages", 300,
+        output = self.consume("--topic", "tools", "--group", "shell", "--from-beginning", "--max-messages", 300,
                             "--formatter-property", "print.partition=true", "--formatter-property", "print.offset=true",
                             "--formatter-property", "print.timestamp=true", "--formatter-property", "print.headers=true")
-        rows = [line for line in said.splitlines() if line.startswith("CreateTime:")]
+        rows = [line for line in output.splitlines() if line.startswith("CreateTime:")]
         equal(len(rows), 300, "records with their metadata")
         require(all(re.match(r"CreateTime:\d{13}\tPartition:[0-2]\tOffset:\d+\tNO_HEADERS\tvalue \d+$", row) for row in rows), rows[0])
 
@@ -106,15 +106,15 @@ class Tools:
 
     def describe_groups(self):
         require("shell" in self.groups("--list").split(), "the group in the list")
-        said = self.groups("--describe", "--group", "shell")
-        rows = re.findall(r"^shell\s+tools\s+(\d)\s+(\d+)\s+(\d+)\s+(\d+)", said, re.MULTILINE)
-        equal(sum(int(row[1]) for row in rows), 300, f"committed offsets in\n{said}\n")
+        output = self.groups("--describe", "--group", "shell")
+        rows = re.findall(r"^shell\s+tools\s+(\d)\s+(\d+)\s+(\d+)\s+(\d+)", output, re.MULTILINE)
+        equal(sum(int(row[1]) for row in rows), 300, f"committed offsets in\n{output}\n")
         equal(sum(int(row[3]) for row in rows), 0, "lag")
-        said = self.groups("--describe", "--group", "shell", "--state")
-        require(re.search(r"^shell\s+.*Empty\s+0", said, re.MULTILINE), said)
+        output = self.groups("--describe", "--group", "shell", "--state")
+        require(re.search(r"^shell\s+.*Empty\s+0", output, re.MULTILINE), output)
         self.groups("--describe", "--group", "shell", "--members")
-        said = self.groups("--list", "--state")
-        require(re.search(r"^shell\s+.*Empty", said, re.MULTILINE), said)
+        output = self.groups("--list", "--state")
+        require(re.search(r"^shell\s+.*Empty", output, re.MULTILINE), output)
 
     def reset_groups(self):
         self.groups("--reset-offsets", "--group", "shell", "--topic", "tools", "--to-earliest", "--execute")
@@ -123,44 +123,44 @@ class Tools:
         self.groups("--reset-offsets", "--group", "shell", "--topic", "tools:0", "--shift-by", 5, "--execute")
         self.groups("--reset-offsets", "--group", "shell", "--topic", "tools:1", "--to-datetime", "2020-01-01T00:00:00.000", "--execute")
         require("Successful" in self.groups("--delete-offsets", "--group", "shell", "--topic", "tools:2"), "delete-offsets")
-        said = self.groups("--delete", "--group", "shell")
-        require("success" in said, said)
+        output = self.groups("--delete", "--group", "shell")
+        require("success" in output, output)
         require("shell" not in self.groups("--list").split(), "the deleted group is in the list")
 
     def topic_configs(self):
         entity = ("--entity-type", "topics", "--entity-name", "tools")
         self.configs("--alter", *entity, "--add-config", "max.message.bytes=123456,segment.bytes=2097152")
-        said = wait_until(lambda: (lambda text: text if "max.message.bytes=123456" in text else None)(self.configs("--describe", *entity)), "the new values", 20)
-        require("segment.bytes=2097152" in said and "DYNAMIC_TOPIC_CONFIG" in said, said)
+        output = wait_until(lambda: (lambda text: text if "max.message.bytes=123456" in text else None)(self.configs("--describe", *entity)), "the new values", 20)
+        require("segment.bytes=2097152" in output and "DYNAMIC_TOPIC_CONFIG" in output, output)
         self.configs("--alter", *entity, "--delete-config", "segment.bytes")
         wait_until(lambda: "segment.bytes=2097152" not in self.configs("--describe", *entity), "the default again", 20)
-        said = self.configs("--alter", *entity, "--add-config", "cleanup.policy=banana", may_fail=True)
-        require("banana" in said and "Completed" not in said, said)
+        output = self.configs("--alter", *entity, "--add-config", "cleanup.policy=banana", may_fail=True)
+        require("banana" in output and "Completed" not in output, output)
         require("retention.bytes=-1" in self.configs("--describe", "--all", *entity), "describe --all")
 
     def broker_configs(self):
         broker_id = re.search(r"\(id: (\d+) ", tool("BrokerApiVersionsCommand", *self.server))[1]
-        said = self.configs("--describe", "--all", "--entity-type", "brokers", "--entity-name", broker_id)
-        require("num.partitions=4" in said and "STATIC_BROKER_CONFIG" in said, said[-3000:])
+        output = self.configs("--describe", "--all", "--entity-type", "brokers", "--entity-name", broker_id)
+        require("num.partitions=4" in output and "STATIC_BROKER_CONFIG" in output, output[-3000:])
 
     def delete_records(self):
         ends = self.get_offsets(-1)
         partition = max(range(3), key=lambda each: ends[each])
         path = Path(self.folder) / "delete.json"
         path.write_text(f'{{"partitions": [{{"topic": "tools", "partition": {partition}, "offset": {ends[partition] // 2}}}], "version": 1}}')
-        said = tool("DeleteRecordsCommand", *self.server, "--offset-json-file", path)
-        require(f"low_watermark: {ends[partition] // 2}" in said, said)
+        output = tool("DeleteRecordsCommand", *self.server, "--offset-json-file", path)
+        require(f"low_watermark: {ends[partition] // 2}" in output, output)
         equal(self.get_offsets(-2)[partition], ends[partition] // 2, "earliest")
-        said = self.consume("--topic", "tools", "--from-beginning", "--max-messages", 300 - ends[partition] // 2)
-        equal(len([line for line in said.splitlines() if line.startswith("value")]), 300 - ends[partition] // 2, "records left")
+        output = self.consume("--topic", "tools", "--from-beginning", "--max-messages", 300 - ends[partition] // 2)
+        equal(len([line for line in output.splitlines() if line.startswith("value")]), 300 - ends[partition] // 2, "records left")
 
     def log_dirs(self):
-        said = tool("LogDirsCommand", *self.server, "--describe", "--topic-list", "tools")
-        require('"partition":"tools-0"' in said and '"error":null' in said, said)
+        output = tool("LogDirsCommand", *self.server, "--describe", "--topic-list", "tools")
+        require('"partition":"tools-0"' in output and '"error":null' in output, output)
 
     def api_versions(self):
-        said = tool("BrokerApiVersionsCommand", *self.server)
-        require(re.search(r"Produce\(0\): 0 to \d+", said) and re.search(r"Fetch\(1\): \d+ to \d+", said), said)
+        output = tool("BrokerApiVersionsCommand", *self.server)
+        require(re.search(r"Produce\(0\): 0 to \d+", output) and re.search(r"Fetch\(1\): \d+ to \d+", output), output)
 
 
 def main():

@@ -1,4 +1,4 @@
-"""kcat as an adapter: the same verbs, with what its command line can say (one set of headers for a run, no timestamps)."""
+"""The kcat adapter. kcat uses the same headers for all records of a run and cannot set timestamps."""
 
 import json
 import subprocess
@@ -22,7 +22,7 @@ class Client:
         if configs:
             raise SystemExit("kcat creates topics with the broker's defaults only")
         kcat("-b", self.bootstrap, "-P", "-t", topic, "-p", str(partitions - 1), input=b"")
-        # an empty producer asks for the metadata, and so creates the topic
+        # A producer without records still requests metadata, which auto-creates the topic.
         kcat("-b", self.bootstrap, "-L", "-t", topic)
 
     def produce(self, topic, codec, rows):
@@ -40,7 +40,7 @@ class Client:
         sizes = ["-X", f"fetch.max.bytes={fetch_bytes}", "-X", f"message.max.bytes={min(fetch_bytes, 1 << 20)}",
                  "-X", f"receive.message.max.bytes={max(2 * fetch_bytes, 100 << 20)}",
                  "-X", f"max.partition.fetch.bytes={partition_bytes}"] if fetch_bytes else []
-        # otherwise it ends when a coordinator moves, after which librdkafka goes on
+        # Without -E, kcat exits when a coordinator moves, although librdkafka would recover.
         done = kcat("-b", self.bootstrap, "-E", "-G", group, "-J", "-u", "-c", str(count), "-X", "auto.offset.reset=earliest",
                     "-X", "check.crcs=true", *sizes, topic)
         rows = []

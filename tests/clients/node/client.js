@@ -1,4 +1,4 @@
-// kafkajs as an adapter: the verbs are described in ../python/adapter.py.
+// The kafkajs adapter. Its commands are described in ../python/adapter.py.
 'use strict'
 const fs = require('fs')
 const lz4 = require('lz4-napi')
@@ -41,7 +41,7 @@ async function create(topic, partitions, ...configs) {
       waitForLeaders: true,
       topics: [{ topic, numPartitions: Number(partitions), replicationFactor: -1, configEntries }],
     })
-    if (!created) throw new Error(`${topic} was there already`)
+    if (!created) throw new Error(`${topic} already exists`)
   })
 }
 
@@ -73,7 +73,7 @@ async function consume(topic, group, path, count, fetchBytes, partitionBytes) {
     let timer
     const alive = () => {
       clearTimeout(timer)
-      timer = setTimeout(() => reject(new Error(`nothing more after ${rows.length} of ${count} records`)), 30000)
+      timer = setTimeout(() => reject(new Error(`timed out after ${rows.length} of ${count} records`)), 30000)
     }
     alive()
     consumer.on(consumer.events.CRASH, (event) => event.payload.restart || reject(event.payload.error))
@@ -115,7 +115,7 @@ async function offsets(topic, partition, ...timestamps) {
       else if (each === '-2') found.push(Number(ends.low))
       else {
         const offset = Number(mine(await admin.fetchTopicOffsetsByTimestamp(topic, Number(each))).offset)
-        // kafkajs answers with the end when there is none
+        // kafkajs returns the end offset if no record matches.
         found.push(offset === Number(ends.high) || offset < 0 ? null : offset)
       }
     }

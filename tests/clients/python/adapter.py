@@ -1,4 +1,4 @@
-"""What the Python clients share: the verbs that tests/clients/suite.py calls, and rows as JSON lines.
+"""Shared code of the Python adapters: the commands that tests/clients/suite.py calls, and rows as JSON lines.
 
     ADAPTER BOOTSTRAP create TOPIC PARTITIONS [NAME=VALUE...]
     ADAPTER BOOTSTRAP produce TOPIC CODEC ROWS
@@ -16,7 +16,7 @@ def text(data):
     return None if data is None else data.decode()
 
 
-def octets(data):
+def to_bytes(data):
     return None if data is None else data.encode()
 
 
@@ -40,9 +40,9 @@ def main(client):
         topic, partition, *timestamps = arguments
         print(json.dumps(client.offsets(topic, int(partition), [int(each) for each in timestamps])))
     else:
-        sys.exit(f"no verb {verb}")
+        sys.exit(f"unknown command {verb}")
 
 
-def taken(rows):
-    """{partition: next offset} behind the last row of each partition."""
+def next_offsets(rows):
+    """Returns {partition: offset after its last row}."""
     return {row["partition"]: row["offset"] + 1 for row in rows}

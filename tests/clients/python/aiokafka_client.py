@@ -1,11 +1,11 @@
-"""aiokafka as an adapter."""
+"""The aiokafka adapter."""
 
 import asyncio
 
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, TopicPartition
 from aiokafka.admin import AIOKafkaAdminClient, NewTopic
 
-from adapter import main, octets, taken, text
+from adapter import main, to_bytes, next_offsets, text
 
 
 class Client:
@@ -34,8 +34,8 @@ class Client:
         producer = AIOKafkaProducer(bootstrap_servers=self.bootstrap, compression_type=None if codec == "none" else codec,
                                     enable_idempotence=True, linger_ms=20)
         await producer.start()
-        sent = [await producer.send(topic, partition=row["partition"], key=octets(row["key"]), value=octets(row["value"]),
-                                    timestamp_ms=row["timestamp"], headers=[(name, octets(value)) for name, value in row["headers"]])
+        sent = [await producer.send(topic, partition=row["partition"], key=to_bytes(row["key"]), value=to_bytes(row["value"]),
+                                    timestamp_ms=row["timestamp"], headers=[(name, to_bytes(value)) for name, value in row["headers"]])
                 for row in rows]
         await asyncio.wait_for(asyncio.gather(*sent), 60)
         await producer.stop()
@@ -50,11 +50,11 @@ class Client:
             try:
                 message = await asyncio.wait_for(consumer.getone(), 30)
             except TimeoutError:
-                raise SystemExit(f"nothing more after {len(rows)} of {count} records") from None
+                raise SystemExit(f"timed out after {len(rows)} of {count} records") from None
             rows.append({"partition": message.partition, "offset": message.offset, "timestamp": message.timestamp,
                          "key": text(message.key), "value": text(message.value),
                          "headers": [(name, text(value)) for name, value in message.headers]})
-        await consumer.commit({TopicPartition(topic, p): o for p, o in taken(rows).items()})
+        await consumer.commit({TopicPartition(topic, p): o for p, o in next_offsets(rows).items()})
         await consumer.stop()
         return rows
 
@@ -72,7 +72,7 @@ class Client:
                 hit = (await consumer.offsets_for_times({where: each}))[where]
                 found.append(hit.offset if hit else None)
             else:
-                raise SystemExit(f"timestamp {each} is not in this client's interface")
+                raise SystemExit(f"this client does not support timestamp {each}")
         await consumer.stop()
         return found
 

@@ -1,11 +1,11 @@
-"""confluent-kafka (librdkafka) as an adapter."""
+"""The confluent-kafka (librdkafka) adapter."""
 
 import re
 
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic, OffsetSpec
 
-from adapter import main, octets, taken, text
+from adapter import main, to_bytes, next_offsets, text
 
 
 class Client:
@@ -15,7 +15,7 @@ class Client:
         for future in admin.create_topics([new]).values():
             future.result(30)
         if topic not in admin.list_topics(timeout=30).topics:
-            raise SystemExit(f"{topic} is not among all topics")
+            raise SystemExit(f"{topic} is missing from the topic list")
 
     def produce(self, topic, codec, rows):
         failures = []
@@ -24,7 +24,7 @@ class Client:
         for row in rows:
             while True:
                 try:
-                    producer.produce(topic, partition=row["partition"], key=octets(row["key"]), value=octets(row["value"]),
+                    producer.produce(topic, partition=row["partition"], key=to_bytes(row["key"]), value=to_bytes(row["value"]),
                                      timestamp=row["timestamp"], headers=[(name, value) for name, value in row["headers"]],
                                      on_delivery=lambda error, _: failures.append(error) if error else None)
                     break
@@ -43,19 +43,19 @@ class Client:
                          "max.partition.fetch.bytes": partition_bytes,
                          "receive.message.max.bytes": max(fetch_bytes * 2, 100 << 20)}
         consumer = Consumer(settings)
-        # By a pattern it asks for all topics, by the name for one.
+        # Cover both kinds of Metadata request: a pattern requests all topics, and a name requests one.
         consumer.subscribe([topic if fetch_bytes else f"^{re.escape(topic)}$"])
         rows = []
         while len(rows) < count:
             message = consumer.poll(30)
             if message is None:
-                raise SystemExit(f"nothing more after {len(rows)} of {count} records")
+                raise SystemExit(f"timed out after {len(rows)} of {count} records")
             if message.error():
                 raise SystemExit(f"after {len(rows)} records: {message.error()}")
             rows.append({"partition": message.partition(), "offset": message.offset(), "timestamp": message.timestamp()[1],
                          "key": text(message.key()), "value": text(message.value()),
                          "headers": [(name, text(value)) for name, value in message.headers() or []]})
-        consumer.commit(offsets=[TopicPartition(topic, p, o) for p, o in taken(rows).items()], asynchronous=False)
+        consumer.commit(offsets=[TopicPartition(topic, p, o) for p, o in next_offsets(rows).items()], asynchronous=False)
         consumer.close()
         return rows
 

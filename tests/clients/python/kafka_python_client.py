@@ -1,10 +1,10 @@
-"""kafka-python as an adapter."""
+"""The kafka-python adapter."""
 
 from kafka import KafkaConsumer, KafkaProducer, TopicPartition
 from kafka.admin import KafkaAdminClient, NewTopic
 from kafka.structs import OffsetAndMetadata
 
-from adapter import main, octets, taken, text
+from adapter import main, to_bytes, next_offsets, text
 
 
 class Client:
@@ -12,14 +12,14 @@ class Client:
         admin = KafkaAdminClient(bootstrap_servers=self.bootstrap)
         admin.create_topics([NewTopic(name=topic, num_partitions=partitions, replication_factor=-1, topic_configs=configs)])
         if topic not in admin.list_topics():
-            raise SystemExit(f"{topic} is not among all topics")
+            raise SystemExit(f"{topic} is missing from the topic list")
         admin.close()
 
     def produce(self, topic, codec, rows):
         producer = KafkaProducer(bootstrap_servers=self.bootstrap, compression_type=None if codec == "none" else codec,
                                  acks="all", linger_ms=20)
-        sent = [producer.send(topic, partition=row["partition"], key=octets(row["key"]), value=octets(row["value"]),
-                              timestamp_ms=row["timestamp"], headers=[(name, octets(value)) for name, value in row["headers"]])
+        sent = [producer.send(topic, partition=row["partition"], key=to_bytes(row["key"]), value=to_bytes(row["value"]),
+                              timestamp_ms=row["timestamp"], headers=[(name, to_bytes(value)) for name, value in row["headers"]])
                 for row in rows]
         producer.flush(60)
         for future in sent:
@@ -38,8 +38,8 @@ class Client:
             if len(rows) == count:
                 break
         if len(rows) < count:
-            raise SystemExit(f"nothing more after {len(rows)} of {count} records")
-        consumer.commit({TopicPartition(topic, p): OffsetAndMetadata(o, "", -1) for p, o in taken(rows).items()})
+            raise SystemExit(f"timed out after {len(rows)} of {count} records")
+        consumer.commit({TopicPartition(topic, p): OffsetAndMetadata(o, "", -1) for p, o in next_offsets(rows).items()})
         consumer.close()
         return rows
 
@@ -56,7 +56,7 @@ class Client:
                 hit = consumer.offsets_for_times({where: each})[where]
                 found.append(hit.offset if hit else None)
             else:
-                raise SystemExit(f"timestamp {each} is not in this client's interface")
+                raise SystemExit(f"this client does not support timestamp {each}")
         consumer.close()
         return found
 

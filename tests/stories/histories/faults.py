@@ -1,6 +1,6 @@
-"""The faults, and how a seed becomes a history of them.
+"""Defines the faults, and generates a history (a schedule of faults) from a seed.
 
-A fault is a generator: it breaks something, yields, and repairs it. It gets the world, a node, and random numbers of its own.
+A fault is a generator: it breaks something, yields, and repairs it. It gets the world, a node, and its own random number generator.
 """
 
 import collections
@@ -34,7 +34,7 @@ def together(managers):
 
 @contextlib.contextmanager
 def repeated(step, interval):
-    """Calls step(done) in a thread, again and again."""
+    """Calls step(done) repeatedly in a thread until the block ends."""
     done = threading.Event()
 
     def work():
@@ -93,7 +93,7 @@ def cut_both_ways(world, node, _):
 
 @fault
 def cut_one_way(world, node, chance):
-    """Either no packet of some nodes arrives here, or only the connections in one direction fail. Clients still reach the node."""
+    """Drops incoming packets from some nodes, on all connections or only on those opened in one direction. Clients are unaffected."""
     ports = "1024:32767"
     which = chance.choice(("", f"-p tcp --dport {ports}", f"-p tcp --sport {ports}"))
     with firewall(world, node, f"INPUT -s {others(world, node, chance.randint(1, 3), chance)} {which} -j DROP"):
@@ -102,7 +102,7 @@ def cut_one_way(world, node, chance):
 
 @fault
 def cut_off_controller(world, node, _):
-    """Clients still reach it."""
+    """Isolates the controller from the other nodes. Clients can still reach it."""
     node = world.controller() or node
     with firewall(world, node, f"INPUT -s {others(world, node)} -j DROP"), firewall(world, node, f"OUTPUT -d {others(world, node)} -j DROP"):
         yield
@@ -110,7 +110,7 @@ def cut_off_controller(world, node, _):
 
 @fault
 def loss_and_delay(world, node, chance):
-    """The delay comes from a slow line with a long queue."""
+    """Drops packets at random, and delays others with a rate limit and a long queue."""
     queue = ("tc", "qdisc", "replace", "dev", "eth0", "root")
     world.hosts.run(node, *queue, "tbf", "rate", f"{chance.randint(100, 600)}kbit", "burst", "3000", "latency", "500ms")
     with firewall(world, node, f"INPUT -m statistic --mode random --probability {chance.choice((0.0625, 0.25))} -j DROP"):
@@ -191,7 +191,7 @@ def clock_jump(world, node, chance):
 
 @fault
 def reassign(world, node, chance):
-    """Begins, replaces and cancels reassignments of all topics, also of the coordinators' topics."""
+    """Starts, replaces and cancels reassignments of random partitions, including those of internal topics."""
     def step(_):
         topic, partition = chance.choice(world.partitions)
         for target in chance.choice(([3], [3], [2], [4], [3, 3], [3, None])):
@@ -203,12 +203,12 @@ def reassign(world, node, chance):
         yield
 
 
-# With min.insync.replicas=2 a cluster survives the loss of one copy. So a history does all of these to the same node.
+# With min.insync.replicas=2 a cluster survives the loss of one copy, so a history applies all these faults to the same node.
 DESTROY_A_COPY = ("io_error", "emptied_disk", "power_cut")
 
 
 def draw(seed):
-    """Three rounds of one to three overlapping faults. Each fault lasts longer than a session."""
+    """Generates three rounds of one to three overlapping faults. Each fault lasts longer than a session."""
     chance = random.Random(seed)
     fragile, history, start = chance.choice(NODES), [], 0
     for _ in range(3):

@@ -1,4 +1,4 @@
-"""A machine that can break: a broker with a file system, a clock and a boot id of its own."""
+"""A simulated machine for fault injection: a broker with its own file system, clock and boot id."""
 
 import contextlib
 import fcntl
@@ -11,7 +11,7 @@ import uuid
 from broker import TOOLS
 
 DISK_BYTES = 128 << 20
-# ext4's request to fail at once without writing anything more, and the two requests behind fsfreeze
+# ioctl codes: the ext4 shutdown with its no-flush flag, and the two calls that fsfreeze uses.
 SHUTDOWN, WITHOUT_FLUSH, FREEZE, THAW = 0x8004587D, 2, 0xC0045877, 0xC0045878
 
 
@@ -82,7 +82,7 @@ class Machine:
                        "env", f"LD_PRELOAD={TOOLS}/bin/shifted-clock.so", f"CLOCK_SHIFT_FILE={self.clock}"]
         # the number of faults that keep the broker from running
         self.holds = 0
-        # its disk failed or was full, which may end a broker
+        # Set after a disk fault or a full disk, when the broker is allowed to exit.
         self.may_end = False
 
     @contextlib.contextmanager

@@ -1,4 +1,4 @@
-"""The clients that work during a history, and the anomalies that they look for."""
+"""The clients that run during a fault history, and the checks on their results."""
 
 import threading
 import time
@@ -17,11 +17,11 @@ UNFLUSHED = "unflushed"
 QUICKLY_COLD = {"segment_ms": 4000, "strandline_tier_max_delay_ms": 4000, "local_retention_ms": 3000}
 STEP_S = 0.15
 # Log lines that no fault may cause.
-ANOMALIES = ("panicked", "another cluster uses", "metadata are older", "set aside", "that cannot be", "was taken away", "is damaged", "is corrupt")
+ANOMALIES = ("panicked", "another cluster uses", "metadata is older", "set aside", "invalid ISR", "that cannot be", "listed in the manifest is missing", "is damaged", "is corrupt")
 
 
 class Writer(kill_loop.Writer):
-    """Slow enough for several histories on one machine."""
+    """A writer that is slow enough to run several histories on one machine."""
 
     def run(self):
         while not self.stopping.wait(STEP_S):
@@ -49,13 +49,13 @@ class Tail(threading.Thread):
 
     def verify(self, writer):
         wait_until(lambda: self.resets or len(self.seen) >= writer.sent, "the reader at the tail to see every record", 60)
-        equal(self.resets, [], "offsets that the reader lost")
+        equal(self.resets, [], "offset resets of the tailing consumer")
         expected = sorted((*place, number) for number, place in writer.acknowledged.items())
-        equal(sorted(self.seen, key=lambda row: row[0]), expected, "what the reader at the tail saw")
+        equal(sorted(self.seen, key=lambda row: row[0]), expected, "records read by the tailing consumer")
 
 
 class Unflushed(threading.Thread):
-    """Writes to a topic that no broker flushes. Without idempotence, so that it can continue after a power cut of all brokers."""
+    """Writes to a topic that no broker flushes. Idempotence is off, so that it can continue after a power cut of all brokers."""
 
     def __init__(self, cluster):
         super().__init__(daemon=True)
@@ -75,7 +75,7 @@ class Unflushed(threading.Thread):
 
 
 def copy_of(node, topic, partition):
-    """All batches of a partition as one replica serves them, from its disk and from the bucket."""
+    """Returns all batches of a partition as one replica serves them, from its disk and from the bucket."""
     data, offset = b"", 0
     with wire.Connection(node.bootstrap) as connection:
         while True:
@@ -104,7 +104,7 @@ class Workload:
         wait_until(lambda: self.committed.highest > 0 and self.tail.seen, "the clients to work", 60)
 
     def verify(self, all_lost_power_at):
-        """Returns the number of records that it checked. Unflushed records from before a power cut of all brokers may be lost."""
+        """Verifies all clients and returns the record count. Unflushed records from before a power cut of all brokers may be lost."""
         cluster, mover = self.cluster, self.mover
         self.unflushed.done.set()
         self.writer.finish()

@@ -1,4 +1,4 @@
-"""Four brokers on machines of their own, their bucket, and a supervisor that starts a broker again when it ends."""
+"""The environment of a fault history: four brokers on separate simulated machines, their bucket, and a supervisor that restarts them."""
 
 import collections
 import contextlib
@@ -50,10 +50,10 @@ class Forwarder:
 
 
 class World:
-    """`stack` takes everything down at its end. The process must have a mount namespace of its own."""
+    """The cluster and its machines. Closing `stack` cleans them up. The process must have its own mount namespace."""
 
     def __init__(self, stack, store_settings, settings):
-        # the brokers get copies of this namespace, and a disk that is unmounted here must go there, too
+        # The brokers run in copies of this namespace, and unmounts must propagate to them.
         run("mount", "--make-rshared", "/")
         self.hosts = stack.enter_context(contextlib.closing(Hosts(len(NODES))))
         endpoint = "strandline.store.s3.endpoint"
@@ -81,7 +81,7 @@ class World:
         for number, machine in self.machines.items():
             if not machine.holds and not machine.node.running:
                 if not machine.may_end:
-                    raise SystemExit(f"node {number} ended by itself:\n{machine.node.log_tail(8)}")
+                    raise SystemExit(f"node {number} exited unexpectedly:\n{machine.node.log_tail(8)}")
                 machine.node.spawn()
 
     def play(self, history):
@@ -99,7 +99,7 @@ class World:
             print(f"{time.strftime('%T', time.gmtime())} {each.kind} {what} (node {each.node})", flush=True)
             fault.__enter__() if what == "begins" else fault.__exit__(None, None, None)
         self.counts["faults"] += len(history)
-        # a reboot may have brought the file back that filled a disk
+        # A reboot may have restored the file that filled a disk.
         for machine in self.machines.values():
             machine.disk.free()
 

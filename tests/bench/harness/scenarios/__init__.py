@@ -1,4 +1,4 @@
-"""The scenarios by name. A later issue adds a line here and a file beside this one."""
+"""All scenarios by name. To add a scenario, create a module in this directory and list it here."""
 
 from . import cold, disk, groups, hot, latency, many, replicated, start, tail, transactions, whole_log
 
@@ -7,15 +7,15 @@ SCENARIOS = {each.name: each for each in (*hot.SCENARIOS, *tail.SCENARIOS, *late
 
 
 def matches(name, word):
-    """A word is a name, or the beginning of names when it is not itself one."""
+    """Matches `word` exactly if it is a scenario name, and as a prefix otherwise."""
     return name == word if word in SCENARIOS else name.startswith(word)
 
 
 def chosen(words, everything=False):
-    """The scenarios that the words name; without words those of the usual run, or everything."""
+    """Returns the scenarios that match `words`. Without words, returns the default set, or all if `everything` is set."""
     unknown = [word for word in words if not any(matches(name, word) for name in SCENARIOS)]
     if unknown:
-        raise SystemExit(f"no scenario begins with {', '.join(unknown)}; there are: {', '.join(SCENARIOS)}")
+        raise SystemExit(f"no scenario begins with {', '.join(unknown)}; available: {', '.join(SCENARIOS)}")
     if words:
         return [each for name, each in SCENARIOS.items() if any(matches(name, word) for word in words)]
     return [each for each in SCENARIOS.values() if each.by_default or everything]

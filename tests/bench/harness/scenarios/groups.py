@@ -20,23 +20,23 @@ def member(broker, group):
 
 
 def gather(members, topic):
-    """All members subscribe at once; seconds until each partition has one of them."""
+    """Subscribes all members at once. Returns the seconds until every partition is assigned."""
     started = time.monotonic()
     for each in members:
         each.subscribe([topic])
 
-    def is_shared_out():
+    def is_assigned():
         for each in members:
             each.poll(0.005)
         owned = [(p.topic, p.partition) for each in members for p in each.assignment()]
         return len(owned) == len(set(owned)) == PARTITIONS and all(each.assignment() for each in members)
 
-    wait_until(is_shared_out, "the partitions to be shared out", 60)
+    wait_until(is_assigned, "all partitions to be assigned", 60)
     return time.monotonic() - started
 
 
 def commit(each, topic, failures):
-    """Commits over and over, each when the last one is answered."""
+    """Commits offsets synchronously in a loop."""
     try:
         mine = each.assignment()[0].partition
         for offset in range(COMMITS):
@@ -60,7 +60,7 @@ def groups(bench, broker):
                 thread.join()
             seconds = time.monotonic() - started
         if failures:
-            raise Failed(f"a commit: {failures[0]}")
+            raise Failed(f"commit failed: {failures[0]}")
         last = members[0].committed([TopicPartition(topic, p, -1) for p in [members[0].assignment()[0].partition]], timeout=10)[0].offset
         if last != COMMITS - 1:
             raise Failed(f"the last commit was {COMMITS - 1}, the group has {last}")

@@ -1,4 +1,4 @@
-"""Producing, and reading back what was produced, from a warm broker."""
+"""Measures produce and fetch throughput on a warm broker."""
 
 import struct
 
@@ -7,7 +7,7 @@ from .base import Scenario, hot_metrics
 
 
 BATCH = 64 << 10
-# What the client sends of a partition at a time, so that batches are of one size however many partitions there are.
+# Keeps the batch size the same for any number of partitions.
 BATCHES = ("batch.num.messages=64",)
 PACE = 200_000_000
 
@@ -17,14 +17,14 @@ def log_bytes(broker, topic):
 
 
 def mean_batch_bytes(broker, topic, most=20_000):
-    """Of the batches in the log, from their headers; much of what a record costs depends on it."""
+    """Returns the mean batch size in the log. The cost per record depends heavily on it."""
     batches = total = 0
     for files in broker.log_files(topic).values():
         for path in files:
             with open(path, "rb") as log:
                 while batches < most and len(head := log.read(12)) == 12:
                     length = struct.unpack(">i", head[8:])[0]
-                    # reserved and not written
+                    # Preallocated space.
                     if length <= 0:
                         break
                     log.seek(length, 1)
@@ -33,7 +33,7 @@ def mean_batch_bytes(broker, topic, most=20_000):
 
 
 def tail_bytes(broker):
-    """What Strandline holds of the newest records on purpose; Kafka leaves that to the page cache."""
+    """Returns the size of Strandline's in-memory tail. Kafka uses the page cache instead."""
     return broker.metric("strandline_tail_bytes") or 0 if broker.kind == "strandline" else 0
 
 
@@ -42,7 +42,7 @@ def produce(name, what, partitions=6, size=1024, bytes_of=lambda sizes: sizes.ho
         topic = bench.fresh_topic(name)
         clients.create_hot(broker, topic, partitions)
         if partitions > 6:
-            # What the first records of a partition cost, files above all, is not what this is about.
+            # Keep one-time costs, mainly file creation, out of the measurement.
             clients.produce(broker, topic, partitions * BATCH, size=size, partitions=partitions, **load)
         before = log_bytes(broker, topic)
         with bench.measured(broker, name) as span:
@@ -57,8 +57,8 @@ def produce(name, what, partitions=6, size=1024, bytes_of=lambda sizes: sizes.ho
     return Scenario(name, what, run, by_default=by_default)
 
 
-def more(name, what, **options):
-    """A produce of the matrix, which is not part of the usual run."""
+def optional_produce(name, what, **options):
+    """Creates a produce scenario that does not run by default."""
     return produce(name, what, by_default=False, **options)
 
 
@@ -87,23 +87,24 @@ SCENARIOS = (
     produce("produce-100b", "100 B records, 6 partitions, acks=all, uncompressed", size=100, bytes_of=small),
     produce("produce-lz4", "1 KiB of JSON, 6 partitions, acks=all, lz4 by the client; bytes are counted before compression",
             codec="lz4", payload="json"),
-    more("produce-zstd", "as produce-lz4, with zstd", codec="zstd", payload="json"),
-    more("produce-100b-lz4", "100 B of JSON, 6 partitions, acks=all, lz4", size=100, bytes_of=small, codec="lz4", payload="json"),
-    more("produce-100b-zstd", "100 B of JSON, 6 partitions, acks=all, zstd", size=100, bytes_of=small, codec="zstd", payload="json"),
-    more("produce-10k", "10 KiB records, 6 partitions, acks=all, uncompressed", size=10240),
-    more("produce-10k-lz4", "10 KiB of JSON, 6 partitions, acks=all, lz4", size=10240, codec="lz4", payload="json"),
-    more("produce-10k-zstd", "10 KiB of JSON, 6 partitions, acks=all, zstd", size=10240, codec="zstd", payload="json"),
-    more("produce-acks1", "as produce-6p, with acks=1", acks=1),
-    more("produce-idempotent", "as produce-6p, by an idempotent producer", idempotent="true"),
-    more("produce-16c", "as produce-6p, by 16 producers", producers=16),
-    more("produce-200c", "as produce-6p, by 200 producers", producers=200),
-    # The client visits each of many partitions seldom, so that its batches have 64 KiB; the first of these is 6 partitions with such batches.
-    more("produce-6p-64k", "as produce-6p, with batches of 64 records: what the next two are compared with", properties=BATCHES),
-    more("produce-100p", "1 KiB records, 100 partitions, batches of 64 records", partitions=100, properties=BATCHES),
-    more("produce-1000p", "1 KiB records, 1,000 partitions, batches of 64 records", partitions=1000, properties=BATCHES),
-    # A client that is slower, as it is with many partitions, leaves the broker waiting, and each frame then finds it asleep: these two come at one rate.
-    more("produce-6p-paced", "as produce-6p-64k, 200 MB/s: what the next is compared with", properties=BATCHES, rate=PACE),
-    more("produce-1000p-paced", "as produce-1000p, 200 MB/s", partitions=1000, properties=BATCHES, rate=PACE),
+    optional_produce("produce-zstd", "as produce-lz4, with zstd", codec="zstd", payload="json"),
+    optional_produce("produce-100b-lz4", "100 B of JSON, 6 partitions, acks=all, lz4", size=100, bytes_of=small, codec="lz4", payload="json"),
+    optional_produce("produce-100b-zstd", "100 B of JSON, 6 partitions, acks=all, zstd", size=100, bytes_of=small, codec="zstd", payload="json"),
+    optional_produce("produce-10k", "10 KiB records, 6 partitions, acks=all, uncompressed", size=10240),
+    optional_produce("produce-10k-lz4", "10 KiB of JSON, 6 partitions, acks=all, lz4", size=10240, codec="lz4", payload="json"),
+    optional_produce("produce-10k-zstd", "10 KiB of JSON, 6 partitions, acks=all, zstd", size=10240, codec="zstd", payload="json"),
+    optional_produce("produce-acks1", "as produce-6p, with acks=1", acks=1),
+    optional_produce("produce-idempotent", "as produce-6p, by an idempotent producer", idempotent="true"),
+    optional_produce("produce-16c", "as produce-6p, by 16 producers", producers=16),
+    optional_produce("produce-200c", "as produce-6p, by 200 producers", producers=200),
+    # With many partitions the client's batches are only 64 KiB. The baseline uses that batch size with 6 partitions.
+    optional_produce("produce-6p-64k", "as produce-6p, with batches of 64 records: baseline for produce-100p and produce-1000p", properties=BATCHES),
+    optional_produce("produce-100p", "1 KiB records, 100 partitions, batches of 64 records", partitions=100, properties=BATCHES),
+    optional_produce("produce-1000p", "1 KiB records, 1,000 partitions, batches of 64 records", partitions=1000, properties=BATCHES),
+    # Many partitions slow the client down, so the broker must wake up for each frame. These two scenarios use the same rate to be
+    # comparable.
+    optional_produce("produce-6p-paced", "as produce-6p-64k, 200 MB/s: baseline for produce-1000p-paced", properties=BATCHES, rate=PACE),
+    optional_produce("produce-1000p-paced", "as produce-1000p, 200 MB/s", partitions=1000, properties=BATCHES, rate=PACE),
     catch_up(1),
     catch_up(4),
 )

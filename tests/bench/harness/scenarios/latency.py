@@ -1,4 +1,4 @@
-"""How long a produce takes at a steady rate, from when its record was due (crates/bench, bench-latency), alone and beside other work."""
+"""Measures produce latency at a steady rate, with and without other load (crates/bench, bench-latency)."""
 
 from .. import clients, late
 from .base import Scenario
@@ -8,7 +8,7 @@ CONNECTIONS = 8
 
 
 def figures(found, span):
-    """Latencies count from the schedule: a stall is paid by every record that was due while it lasted."""
+    """Returns the latency metrics. Latency starts at a record's due time, so a stall affects every record due during it."""
     latency, seconds = found["latency_ms"], found["seconds"]
     return {
         "p50_ms": latency["p50"], "p99_ms": latency["p99"], "p999_ms": latency["p999"], "max_ms": latency["max"],
@@ -24,15 +24,15 @@ def fixed_times(bench, broker, topic, rate, **options):
                                          connections=CONNECTIONS, **options)
 
 
-def of_the_machine(bench):
-    """What the same driver finds against a bare loop that writes and answers, a moment before: below that no broker can get here."""
+def floor_latency(bench):
+    """Measures the latency of a minimal server. This is the lower bound for any broker on this machine."""
     with clients.Floor(bench.folder / "floor", CONNECTIONS) as floor:
         latency = fixed_times(bench, floor, "floor", bench.sizes.latency_rate).result()["latency_ms"]
     return {"floor_p50_ms": latency["p50"], "floor_p99_ms": latency["p99"], "floor_p999_ms": latency["p999"], "floor_max_ms": latency["max"]}
 
 
 def alone(bench, broker):
-    floor = of_the_machine(bench)
+    floor = floor_latency(bench)
     topic = bench.fresh_topic("latency-10mb")
     clients.create_hot(broker, topic, PARTITIONS)
     before = clients.end_offsets(broker, topic, PARTITIONS)
@@ -44,7 +44,7 @@ def alone(bench, broker):
 
 
 def traced(bench, broker, drive):
-    """Drives, and says why records were late if that is asked for."""
+    """Runs the driver, and explains slow responses if --late is set."""
     if not bench.late_ms or broker.kind != "strandline":
         return drive()
     with late.Trace(broker.process.pid) as trace:
@@ -54,7 +54,7 @@ def traced(bench, broker, drive):
 
 
 def mixed(bench, broker):
-    """A producer and a consumer at its tail move `mixed_rate`; the driver adds a hundredth of the rate of the other scenario's."""
+    """Measures latency at a tenth of `latency_rate` while a producer and a tailing consumer run at `mixed_rate`."""
     sizes = bench.sizes
     bulk, small = bench.fresh_topic("mixed-bulk"), bench.fresh_topic("mixed")
     messages = sizes.mixed_rate * (sizes.latency_s + max(1, sizes.latency_s // 3)) // 1024
@@ -77,7 +77,7 @@ def mixed(bench, broker):
 
 
 SCENARIOS = (
-    Scenario("latency-10mb", "records of 1 KiB due at fixed times, 10 MB/s, as by producers with linger 0 on 8 connections; acks=all, 6 partitions", alone),
-    Scenario("mixed", "200 MB/s produced and read at the tail, and latency of 1 MB/s due at fixed times beside it (1 KiB, 6 partitions)", mixed,
+    Scenario("latency-10mb", "records of 1 KiB due at fixed times, 10 MB/s, like producers with linger 0 on 8 connections; acks=all, 6 partitions", alone),
+    Scenario("mixed", "latency of a scheduled 1 MB/s while another 200 MB/s is produced and read at the tail (1 KiB, 6 partitions)", mixed,
              by_default=False),
 )

@@ -1,4 +1,4 @@
-"""Many partitions and connections that nobody uses: what each holds, what all of them cost, and how long a start with them takes."""
+"""Measures memory, CPU and startup time with many idle partitions and connections."""
 
 import time
 
@@ -6,10 +6,10 @@ import wire
 
 from .. import accounting, clients, subjects
 from .base import Scenario
-from .start import answers, seconds_until
+from .start import is_ready, seconds_until
 
-# A topic has at most so many: one CreateTopics of 20,000 partitions is no common thing.
-OF_A_TOPIC = 1000
+# Limits the topic size, because one CreateTopics request with 20,000 partitions would be unrealistic.
+PARTITIONS_PER_TOPIC = 1000
 CONNECTIONS = 1000
 
 
@@ -19,13 +19,13 @@ def resident(broker):
 
 def create_all(broker, name, count):
     topics = []
-    for first in range(0, count, OF_A_TOPIC):
-        topics.append((f"{name}-{first}", min(OF_A_TOPIC, count - first)))
+    for first in range(0, count, PARTITIONS_PER_TOPIC):
+        topics.append((f"{name}-{first}", min(PARTITIONS_PER_TOPIC, count - first)))
         code, message = wire.create_topic(broker.bootstrap, *topics[-1], {"remote.storage.enable": "false"})
         if code:
             raise AssertionError(f"create {topics[-1]}: error {code} {message}")
     for topic, partitions in topics:
-        clients.wait_answers(broker, topic, partitions)
+        clients.wait_partitions_ready(broker, topic, partitions)
 
 
 def idle_cpu(broker, seconds):
@@ -35,7 +35,7 @@ def idle_cpu(broker, seconds):
 
 
 def connected(broker, count):
-    """Connections that have said what a client says first, and then nothing."""
+    """Opens connections that send ApiVersions and then stay idle."""
     found = []
     for _ in range(count):
         connection = wire.Connection(broker.bootstrap, timeout=30)
@@ -52,7 +52,7 @@ def many(count, kinds):
         opened = []
         try:
             broker.start()
-            # A few first, so that what a broker needs for its first requests is not counted for the others.
+            # Create a few partitions first, to keep one-time allocations out of the measurement.
             create_all(broker, "first", 100 // sizes.partitions_scale)
             time.sleep(sizes.idle_s)
             before, started = resident(broker), time.monotonic()
@@ -62,15 +62,15 @@ def many(count, kinds):
             with_partitions = resident(broker)
             opened = connected(broker, connections)
             with_connections = resident(broker)
-            # Ten times the usual: a task that wakes up each few seconds has to show.
+            # Measure ten times longer than usual, to catch tasks that wake up every few seconds.
             cpu = idle_cpu(broker, 10 * sizes.idle_s)
             for each in opened:
                 each.socket.close()
             broker.terminate(timeout=120)
             started = time.monotonic()
             broker.spawn()
-            ready = seconds_until(started, lambda: answers(broker), "ready", limit=300, broker=broker)
-            clients.wait_answers(broker, "many-0", 1, timeout=300)
+            ready = seconds_until(started, lambda: is_ready(broker), "ready", limit=300, broker=broker)
+            clients.wait_partitions_ready(broker, "many-0", 1, timeout=300)
             restarted = resident(broker)
         finally:
             subjects.discard(broker)
@@ -80,7 +80,7 @@ def many(count, kinds):
                 "partitions_cpu_share": cpu, "ready_s": ready, "restart_mib": restarted / 2**20}
 
     return Scenario(f"partitions-{count}", f"{count:,} idle partitions and {CONNECTIONS:,} idle connections: memory, idle CPU, start"
-                    + ("" if "kafka" in kinds else " (without Kafka, which holds a file of each open)"), run,
+                    + ("" if "kafka" in kinds else " (without Kafka, which keeps a file open per partition)"), run,
                     shares_broker=False, subjects=kinds, by_default=False)
 
 

@@ -1,4 +1,4 @@
-"""Three brokers of a kind on this machine: what it costs to keep each record on all of them."""
+"""Measures the cost of replication across three local brokers."""
 
 import wire
 from checks import Failed
@@ -21,7 +21,7 @@ def create(cluster, topic, partitions):
     code, message = wire.create_topic(cluster.bootstrap, topic, partitions, {"remote.storage.enable": "false"}, replicas=3)
     if code:
         raise Failed(f"create {topic}: error {code} {message}")
-    clients.wait_answers(cluster, topic, partitions)
+    clients.wait_partitions_ready(cluster, topic, partitions)
 
 
 def measured(cluster):
@@ -31,7 +31,7 @@ def measured(cluster):
 
 def run(bench, kind):
     sizes = bench.sizes
-    with subjects.Three(kind, bench.folder / f"three-{kind}") as cluster:
+    with subjects.ThreeBrokers(kind, bench.folder / f"three-{kind}") as cluster:
         create(cluster, "warm", PARTITIONS)
         clients.produce(cluster, "warm", sizes.warm, partitions=PARTITIONS)
         clients.consume(cluster, "warm", sizes.warm, partitions=PARTITIONS)
@@ -40,7 +40,7 @@ def run(bench, kind):
             found = clients.produce(cluster, "replicated", sizes.hot, partitions=PARTITIONS)
         span.cpu_s, span.helpers_cpu_s = span.cpu_s + span.helpers_cpu_s, 0.0
         metrics = hot_metrics(span, found)
-        # of one broker of three, and not of all
+        # These metrics cover only one of the three brokers.
         del metrics["peak_mib"]
         metrics.pop("system_share", None)
         create(cluster, "due", 1)
@@ -51,6 +51,6 @@ def run(bench, kind):
 
 
 SCENARIOS = (
-    Scenario("replicated", "three brokers, each record on all of them: as produce-6p, then latency of 5 MB/s due at fixed times; CPU is that of all three",
+    Scenario("replicated", "three brokers, replication factor 3: like produce-6p, then latency at a scheduled 5 MB/s; CPU is the total of all brokers",
              run, shares_broker=False, by_default=False),
 )

@@ -1,4 +1,4 @@
-"""How long a broker takes until it works, and what it holds when it does nothing."""
+"""Measures a broker's startup time and idle resource use."""
 
 import http.client
 import statistics
@@ -15,7 +15,7 @@ POLL_S = 0.001
 
 
 def seconds_until(started, attempt, what, limit=60, broker=None):
-    """Repeats `attempt` each millisecond until it is true; seconds since `started`. Ends when the broker does."""
+    """Retries `attempt` every millisecond until it succeeds, and returns the seconds since `started`. Fails if the broker exits."""
     last = None
     while time.monotonic() - started < limit and (broker is None or broker.running):
         try:
@@ -24,11 +24,11 @@ def seconds_until(started, attempt, what, limit=60, broker=None):
         except (OSError, AssertionError, wire.Closed) as error:
             last = error
         time.sleep(POLL_S)
-    raise Failed(f"{what}: not within {limit} s, or the broker has ended; last: {last!r}")
+    raise Failed(f"{what}: timed out after {limit} s, or the broker exited; last error: {last!r}")
 
 
-def answers(broker):
-    """Strandline: /readyz says yes. Kafka has no such page: ApiVersions is answered."""
+def is_ready(broker):
+    """Returns whether the broker is ready. Uses /readyz for Strandline and ApiVersions for Kafka."""
     if broker.kind != "strandline":
         return 3 in wire.api_versions(broker.bootstrap)
     host, port = broker.http.split(":")
@@ -41,7 +41,7 @@ def answers(broker):
 
 
 def acknowledged(broker, topic, create):
-    """One record to `topic` with acks=all; creates it first when asked, over again until it exists."""
+    """Produces one record with acks=all, with retries. Creates the topic first if `create` is set."""
     with wire.Connection(broker.bootstrap, timeout=5) as connection:
         if create:
             code, message = wire.create_topic(broker.bootstrap, topic)
@@ -53,21 +53,22 @@ def acknowledged(broker, topic, create):
 
 
 def time_start(broker, topic, create):
-    """Starts the broker; (seconds until ready, seconds until a record is acknowledged)."""
+    """Starts the broker and returns (seconds until ready, seconds until a record is acknowledged)."""
     ready = []
     started = time.monotonic()
     broker.spawn()
-    probe = threading.Thread(target=lambda: ready.append(seconds_until(started, lambda: answers(broker), "ready", broker=broker)), daemon=True)
+    probe = threading.Thread(target=lambda: ready.append(seconds_until(started, lambda: is_ready(broker), "ready", broker=broker)), daemon=True)
     probe.start()
     record = seconds_until(started, lambda: acknowledged(broker, topic, create), "the first acknowledged record", broker=broker)
     probe.join(60)
     if not ready:
-        raise Failed("the broker never said that it is ready")
+        raise Failed("the broker never became ready")
     return ready[0], record
 
 
 def start_up(bench, kind):
-    """First starts in an empty directory (Kafka's is formatted beforehand, which takes it seconds), then starts with a topic."""
+    """Times a first start in an empty directory, then a restart with a topic. Excludes the seconds that Kafka needs to format its
+    directory."""
     first, again = [], []
     for _ in range(min(bench.sizes.starts, 5 if kind == "strandline" else 2)):
         broker = subjects.make(kind, bench.folder)
@@ -86,7 +87,7 @@ def start_up(bench, kind):
 
 
 def idle(bench, kind):
-    """A fresh broker that nobody uses."""
+    """Measures an idle broker, before and after some load."""
     broker = subjects.make(kind, bench.folder)
     try:
         broker.start()
@@ -109,5 +110,5 @@ def idle(bench, kind):
 SCENARIOS = (
     Scenario("start-up", "from the start of the process until it is ready, and until a record is acknowledged with acks=all", start_up,
              shares_broker=False),
-    Scenario("idle", "resident memory and CPU of a fresh broker with nothing to do, and of one that has worked", idle, shares_broker=False),
+    Scenario("idle", "resident memory and CPU of an idle broker, before and after some load", idle, shares_broker=False),
 )

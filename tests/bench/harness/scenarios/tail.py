@@ -1,4 +1,4 @@
-"""Consumers that follow a producer of a steady rate; what they cost is what the broker uses beyond the same producing without them."""
+"""Measures the extra cost of tailing consumers, compared with the same steady producer alone."""
 
 from .. import clients
 from .base import Scenario, hot_metrics
@@ -31,7 +31,7 @@ def tail(consumers):
         })
         return metrics
 
-    return Scenario(name, f"{consumers} consumer(s) at the tail of a steady producer (1 KiB, 6 partitions); CPU is what they add to it, per GB read", run)
+    return Scenario(name, f"{consumers} consumer(s) at the tail of a steady producer (1 KiB, 6 partitions); CPU is the extra cost per GB read", run)
 
 
 SCENARIOS = (tail(1), tail(4), tail(16))

@@ -1,4 +1,4 @@
-"""What transactions cost: of 100 records of 1 KiB each, beside the same batches without them (crates/bench, bench-transactions)."""
+"""Compares transactions of 100 records of 1 KiB with the same batches without transactions (crates/bench, bench-transactions)."""
 
 from checks import Failed, wait_until
 
@@ -7,9 +7,9 @@ from .base import Scenario, hot_metrics
 
 PARTITIONS = 6
 RECORDS, SIZE = 100, 1024
-# So many that the round trips of an end hide behind the work of the others.
+# Enough producers to keep the broker busy during each commit's round trips.
 PRODUCERS = 16
-# Of the share of the bytes that one producer alone sends: it waits for each of its requests.
+# Divides the data volume for a single producer, which is slower because it waits for every response.
 ALONE = 8
 
 
@@ -18,7 +18,7 @@ def load(bench, broker, name, generation, producers, payload_bytes):
     topic = bench.fresh_topic(f"{name}-{generation}")
     clients.create_hot(broker, topic, PARTITIONS)
     options = {"partitions": PARTITIONS, "producers": producers, "records": RECORDS, "size": SIZE, "generation": generation}
-    # What the first transaction of a broker costs, its topic above all, is not what this is about.
+    # Keep one-time costs, mainly creating the transaction state topic, out of the measurement.
     clients.Load("transactions", broker, topic, batches=2 * producers, **options).result()
     batches = max(producers, payload_bytes // (RECORDS * SIZE))
     before = sum(clients.end_offsets(broker, topic, PARTITIONS))
@@ -51,8 +51,8 @@ def compared(name, generation):
                 "alone_overhead": alone_plain["mb_per_s"] / alone["mb_per_s"] - 1,
                 "retries_per_transaction": ours["retries"]}
 
-    what = {1: "adding partitions themselves (first generation of the protocol)", 2: "leaving that to the broker (KIP-890)"}[generation]
-    return Scenario(name, f"{PRODUCERS} producers with transactions of {RECORDS} records of 1 KiB, {what}; 6 partitions, beside the same batches "
+    what = {1: "adding partitions themselves (first generation of the protocol)", 2: "with the broker adding partitions (KIP-890)"}[generation]
+    return Scenario(name, f"{PRODUCERS} producers with transactions of {RECORDS} records of 1 KiB, {what}; 6 partitions, compared with the same batches "
                     "of idempotent producers", run, by_default=False)
 
 

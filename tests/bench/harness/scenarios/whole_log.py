@@ -1,4 +1,4 @@
-"""What belongs to a log as a whole: compaction, and a restart of a broker that holds much."""
+"""Measures compaction, and restarts of a broker with large logs."""
 
 import time
 
@@ -7,17 +7,17 @@ from checks import wait_until
 
 from .. import clients, subjects
 from .base import Scenario
-from .start import answers, seconds_until
+from .start import is_ready, seconds_until
 
 RECORD = 1024
-# So many values of each key: what is left is a quarter.
-VALUES_OF_A_KEY = 4
+# Compaction leaves a quarter of the records.
+VALUES_PER_KEY = 4
 CLEAN_SEGMENT = 64 << 20
 PARTITIONS = 200
 
 
 def cleaned_to(broker, topic):
-    """How far the partition is cleaned, from the checkpoint that both brokers keep."""
+    """Returns the partition's offset in the cleaner checkpoint, which both brokers write."""
     try:
         lines = (broker.log_dir() / "cleaner-offset-checkpoint").read_text().splitlines()[2:]
     except FileNotFoundError:
@@ -27,8 +27,8 @@ def cleaned_to(broker, topic):
 
 
 def compaction(bench, kind):
-    """A log of four values for each key, all of it dirty; its cleaning begins when the topic's lag is taken away, and nobody is served meanwhile."""
-    # A cleaner that finds nothing to do rests for 15 s otherwise.
+    """Compacts a fully dirty log with four values per key on an idle broker. Setting the compaction lag to 0 starts the cleaner."""
+    # By default an idle cleaner sleeps for 15 s.
     broker = subjects.make(kind, bench.folder, settings={"log.cleaner.backoff.ms": "100"})
     try:
         broker.start()
@@ -36,7 +36,7 @@ def compaction(bench, kind):
         topic, messages = bench.fresh_topic("compaction"), bench.sizes.hot // RECORD
         clients.create(broker, topic, 1, cleanup_policy="compact", remote_storage_enable="false", segment_bytes=min(CLEAN_SEGMENT, bench.sizes.hot // 8),
                        min_compaction_lag_ms=3_600_000, min_cleanable_dirty_ratio=0.01, file_delete_delay_ms=100)
-        clients.produce(broker, topic, bench.sizes.hot, size=RECORD, partitions=1, keys=messages // VALUES_OF_A_KEY)
+        clients.produce(broker, topic, bench.sizes.hot, size=RECORD, partitions=1, keys=messages // VALUES_PER_KEY)
         # All but the active segment.
         active, size = max(segments(broker, topic)), sum(list(segments(broker, topic).values())[:-1])
         with bench.measured(broker, "compaction") as span:
@@ -52,22 +52,22 @@ def compaction(bench, kind):
 
 
 def segments(broker, topic):
-    """Sizes of the log files by base offset, in order."""
+    """Returns {base offset: file size} in offset order."""
     paths = sorted(path for paths in broker.log_files(topic).values() for path in paths)
     return {int(path.stem): path.stat().st_size for path in paths}
 
 
 def time_restart(broker, topic):
-    """Seconds until the broker is ready, and until every partition answers."""
+    """Starts the broker and returns (seconds until it is ready, seconds until all partitions are ready)."""
     started = time.monotonic()
     broker.spawn()
-    ready = seconds_until(started, lambda: answers(broker), "ready", limit=300, broker=broker)
+    ready = seconds_until(started, lambda: is_ready(broker), "ready", limit=300, broker=broker)
 
     def all_led():
         try:
             return min(clients.end_offsets(broker, topic, PARTITIONS)) >= 0
         except wire.OffsetError:
-            return False  # not led yet
+            return False  # no leader yet
 
     return ready, seconds_until(started, all_led, "every partition", limit=300, broker=broker)
 
@@ -83,7 +83,7 @@ def restarts(bench, kind):
         broker.kill()
         _, after_kill = time_restart(broker, topic)
         if clients.end_offsets(broker, topic, PARTITIONS) != before:
-            raise AssertionError("the logs end elsewhere than before the kill")
+            raise AssertionError("the log end offsets changed after the kill")
         broker.terminate(timeout=120)
         _, after_stop = time_restart(broker, topic)
         return {"after_stop_s": after_stop, "after_kill_s": after_kill}
@@ -92,8 +92,8 @@ def restarts(bench, kind):
 
 
 SCENARIOS = (
-    Scenario("compaction", "a log of one partition, 1 KiB records, four for each key, is cleaned while nothing else happens", compaction,
+    Scenario("compaction", "an idle broker compacts one partition with four 1 KiB records per key", compaction,
              shares_broker=False, by_default=False),
-    Scenario("restarts", f"a broker with 10 GB in {PARTITIONS} partitions is started again, until each of them answers: after a kill -9 that follows the "
+    Scenario("restarts", f"restart time of a broker with 10 GB in {PARTITIONS} partitions, until all are ready: after a kill -9 that follows the "
              "last acknowledgement, and after a stop", restarts, shares_broker=False, by_default=False),
 )
