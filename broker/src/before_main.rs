@@ -9,9 +9,9 @@
 #[cfg(target_os = "linux")]
 #[used]
 #[unsafe(link_section = ".init_array")]
-static DISABLE_HUGE_PAGES: extern "C" fn() = hold_back;
+static DISABLE_HUGE_PAGES: extern "C" fn() = disable_until_busy;
 
 #[cfg(target_os = "linux")]
-extern "C" fn hold_back() {
-    strandline_env::huge_pages::hold_back();
+extern "C" fn disable_until_busy() {
+    strandline_env::huge_pages::disable_until_busy();
 }

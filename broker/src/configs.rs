@@ -78,7 +78,7 @@ impl ConfigValidator for Validator {
         let (config, _) = TopicConfig::resolve_stored(&Overrides::new(), &broker, TopicKind::User);
         ReplicaRules {
             min_in_sync: usize::try_from(config.min_insync_replicas).unwrap_or(1),
-            may_lose: config.unclean_leader_election_enable,
+            allows_unclean_election: config.unclean_leader_election_enable,
         }
     }
 

@@ -227,7 +227,7 @@ pub(crate) fn for_offsets_admission(error: TransactionError, generation: Generat
 /// the second generation.
 fn needs_retriable_code(error: TransactionError, generation: Generation) -> bool {
     let is_busy = error == TransactionError::ConcurrentTransactions;
-    error.is_about_coordinator() || (is_busy && generation != Generation::Second)
+    error.is_coordinator_error() || (is_busy && generation != Generation::Second)
 }
 
 fn for_admission(error: TransactionError, generation: Generation) -> ErrorCode {

@@ -261,7 +261,11 @@ impl Follower {
                 end_offset: data.diverging_epoch.end_offset,
             };
             let (of, position) = (Arc::clone(partition), *position);
-            let cut = self.broker.io.run(move || of.cut(&position, end)).await;
+            let cut = self
+                .broker
+                .io
+                .run(move || of.truncate_diverging(&position, end))
+                .await;
             return match cut {
                 Ok(Ok(())) => Outcome::Done,
                 Ok(Err(error)) => self.failed(partition, &error),
@@ -286,9 +290,9 @@ impl Follower {
                 .spend(Side::Follower, records.len());
         }
         let now_ms = self.broker.clock.now_ms();
-        match partition.take_fetched(position, records.clone(), &offsets, now_ms) {
+        match partition.append_fetched(position, records.clone(), &offsets, now_ms) {
             Ok(Followed::Appended(end)) => ends.push((partition, end)),
-            Ok(Followed::TooLate) => {}
+            Ok(Followed::Stale) => {}
             Ok(Followed::MustBeginAt { offset, epoch }) => {
                 let first = restart::FirstBatch {
                     offset,

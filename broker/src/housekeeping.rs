@@ -126,7 +126,7 @@ fn move_coordinators(broker: &Broker, image: &Image, change: &Applied) {
     // Do this before starting new coordinators. Their logs may already hold offsets for a new topic
     // with the same name.
     broker.groups.on_topics_deleted(&change.deleted);
-    for partition in &change.leads_anew {
+    for partition in &change.reelected {
         // Reload transaction coordinators, because markers carry the coordinator epoch. Partitions
         // may have seen a higher epoch from a broker that led briefly. That broker wrote nothing to
         // this log, so group coordinators need no reload.
@@ -196,7 +196,7 @@ pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) {
         ms(settings.replica_high_watermark_checkpoint_interval_ms),
         |broker| {
             broker.log_dirs.checkpoint();
-            huge_pages::look();
+            huge_pages::disable_if_idle();
         },
     );
     every(broker, shutdown, SPACE_CHECK_INTERVAL, free_full_disks);
@@ -207,7 +207,7 @@ pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) {
 
 /// Frees as much space as possible on full disks.
 fn free_full_disks(broker: &Arc<Broker>) {
-    if !broker.log_dirs.look_at_space() {
+    if !broker.log_dirs.poll_disk_full() {
         return;
     }
     let now_ms = broker.clock.now_ms();

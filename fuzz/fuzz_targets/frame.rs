@@ -28,7 +28,7 @@ use strandline_wire::{
     Api, FrameLimit, ServedApi, check_body, frame_length, parse_header, served_apis,
 };
 
-use bounded::hold_to_bounds;
+use bounded::assert_bounded;
 use filler::Filler;
 
 #[global_allocator]
@@ -63,7 +63,7 @@ fn any_frame(bytes: &[u8]) {
         assert_eq!(header.api.api, Api::ApiVersions);
         return;
     }
-    hold_to_bounds(&header, &body);
+    assert_bounded(&header, &body);
 }
 
 /// Consumes two bytes that select an API and one of its versions.
@@ -83,7 +83,7 @@ fn any_body(bytes: &[u8]) {
     let frame = each::frame(api, version, body);
     let (header, rest) = parse_header(frame).expect("a valid header");
     assert_eq!(rest, body);
-    hold_to_bounds(&header, &rest);
+    assert_bounded(&header, &rest);
 }
 
 fn corrupted_request(bytes: &[u8]) {
@@ -111,7 +111,7 @@ fn corrupted_request(bytes: &[u8]) {
     for edit in edits.chunks_exact(EDIT_BYTES) {
         apply(edit, &mut body);
     }
-    hold_to_bounds(&header, &body.into());
+    assert_bounded(&header, &body.into());
 }
 
 /// Size of an edit: an operation, a two-byte position and an operand.

@@ -31,7 +31,7 @@ pub struct ReplicaRules {
     pub min_in_sync: usize,
     /// `unclean.leader.election.enable`: a replica that lacks committed records may become leader
     /// if no other replica can.
-    pub may_lose: bool,
+    pub allows_unclean_election: bool,
 }
 
 /// Validates the names, types, values and combinations of configs. This crate only stores configs.

@@ -16,7 +16,7 @@ use crate::controller::ConfigValidator;
 use crate::controller::cluster::BrokerRegistration;
 use crate::controller::configs::AlterConfigs;
 use crate::controller::features::FeatureUpdate;
-use crate::controller::partitions::{AlterPartition, Elected, Election, ReplicaEnd};
+use crate::controller::partitions::{AlterPartition, Election, ElectionResult, ReplicaEnd};
 use crate::controller::producer_ids::ProducerIdBlock;
 use crate::controller::reassignments::Reassign;
 use crate::controller::topics::{
@@ -286,7 +286,7 @@ impl Metadata {
         &self,
         election: Election,
         partitions: Option<Vec<(String, i32)>>,
-    ) -> Result<Vec<(String, i32, Elected)>, RequestError> {
+    ) -> Result<Vec<(String, i32, ElectionResult)>, RequestError> {
         let request = ElectLeaders {
             election,
             partitions,

@@ -29,7 +29,7 @@ pub use codec::DecodeError;
 pub use controller::cluster::BrokerRegistration;
 pub use controller::configs::{AlterConfigs, ConfigAlteration, ConfigChange, ConfigOp, altered};
 pub use controller::features::FeatureUpdate;
-pub use controller::partitions::{AlterPartition, Elected, Election, ReplicaEnd};
+pub use controller::partitions::{AlterPartition, Election, ElectionResult, ReplicaEnd};
 pub use controller::producer_ids::{PRODUCER_ID_BLOCK_SIZE, ProducerIdBlock};
 pub use controller::reassignments::{NewReplicas, Reassign};
 pub use controller::topics::{

@@ -12,7 +12,7 @@ use uuid::Uuid;
 use crate::controller::cluster::{self, BrokerRegistration};
 use crate::controller::configs::{self, AlterConfigs};
 use crate::controller::features::{self, FeatureUpdate};
-use crate::controller::partitions::{self, AlterPartition, Elected, Election, ReplicaEnd};
+use crate::controller::partitions::{self, AlterPartition, Election, ElectionResult, ReplicaEnd};
 use crate::controller::producer_ids::{self, ProducerIdBlock};
 use crate::controller::reassignments::{self, Reassign};
 use crate::controller::topics::{
@@ -111,7 +111,7 @@ requests! {
         |request, image, _validator| {
             partitions::give_up(image, (request.id, request.epoch), &request.partitions)
         };
-    ElectLeaders(ElectLeaders) -> Vec<(String, i32, Elected)>, true,
+    ElectLeaders(ElectLeaders) -> Vec<(String, i32, ElectionResult)>, true,
         |request, image, _validator| {
             partitions::elect(image, request.election, request.partitions.as_deref())
         };

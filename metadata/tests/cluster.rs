@@ -40,7 +40,7 @@ impl ConfigValidator for AnyConfig {
     fn replica_rules(&self) -> ReplicaRules {
         ReplicaRules {
             min_in_sync: 1,
-            may_lose: false,
+            allows_unclean_election: false,
         }
     }
 }

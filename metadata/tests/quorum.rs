@@ -49,7 +49,7 @@ impl ConfigValidator for Validator {
     fn replica_rules(&self) -> ReplicaRules {
         ReplicaRules {
             min_in_sync: 1,
-            may_lose: false,
+            allows_unclean_election: false,
         }
     }
 }

@@ -31,7 +31,7 @@ pub struct Expired {
     /// Bytes of batches removed.
     pub bytes: u64,
     /// Whether the limit on pending deletes stopped this run early. A later call continues.
-    pub is_cut: bool,
+    pub has_more: bool,
 }
 
 /// Decides for each segment, oldest first, whether it expires.
@@ -44,7 +44,7 @@ pub(crate) struct ExpirePlan {
     pub(crate) bytes: u64,
     /// Maximum number of segments to remove in this run.
     max_segments: u64,
-    pub(crate) is_cut: bool,
+    pub(crate) has_more: bool,
 }
 
 impl ExpirePlan {
@@ -67,7 +67,7 @@ impl ExpirePlan {
             segments: 0,
             bytes: 0,
             max_segments,
-            is_cut: false,
+            has_more: false,
         }
     }
 
@@ -88,7 +88,7 @@ impl ExpirePlan {
             return false;
         }
         if self.segments >= self.max_segments {
-            self.is_cut = true;
+            self.has_more = true;
             return false;
         }
         self.excess_bytes = self.excess_bytes.saturating_sub(entry.log_bytes);

@@ -75,7 +75,7 @@ pub(super) async fn admit(
     };
     let admitted = apply_verdicts(guards, verdicts);
     for (target, result) in targets.iter().zip(&admitted) {
-        if result.as_ref().is_err_and(|e| !e.may_go_well_later()) {
+        if result.as_ref().is_err_and(|e| !e.is_retriable()) {
             target
                 .partition
                 .log

@@ -20,7 +20,7 @@ pub(super) async fn handle(
         let partitions = indexes.map(|index| {
             let out = PartitionResponse::default().with_partition_index(*index);
             let found = context.broker.replicas.by_name(&topic.name, *index);
-            match found.and_then(|partition| partition.check_here().map(|()| partition)) {
+            match found.and_then(|partition| partition.check_online().map(|()| partition)) {
                 Ok(partition) => {
                     let mut producers: Vec<_> = partition.log.producers().into_iter().collect();
                     producers.sort_unstable_by_key(|(id, _)| *id);

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use strandline_metadata::{Elected, Election};
+use strandline_metadata::{Election, ElectionResult};
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::elect_leaders_response::{PartitionResult, ReplicaElectionResult};
 use strandline_wire::messages::{ElectLeadersRequest, ElectLeadersResponse, TopicName};
@@ -65,22 +65,22 @@ fn failed(code: ErrorCode) -> ElectLeadersResponse {
     ElectLeadersResponse::default().with_error_code(code.code())
 }
 
-fn code(election: Election, elected: Elected) -> (ErrorCode, Option<&'static str>) {
+fn code(election: Election, elected: ElectionResult) -> (ErrorCode, Option<&'static str>) {
     match (elected, election) {
-        (Elected::Yes, _) => (ErrorCode::None, None),
-        (Elected::NotNeeded, _) => (
+        (ElectionResult::Yes, _) => (ErrorCode::None, None),
+        (ElectionResult::NotNeeded, _) => (
             ErrorCode::ElectionNotNeeded,
             Some("the partition does not need a leader election"),
         ),
-        (Elected::NotPossible, Election::Preferred) => (
+        (ElectionResult::NotPossible, Election::Preferred) => (
             ErrorCode::PreferredLeaderNotAvailable,
             Some("the preferred replica is not in sync, or its broker is unavailable"),
         ),
-        (Elected::NotPossible, Election::Unclean) => (
+        (ElectionResult::NotPossible, Election::Unclean) => (
             ErrorCode::EligibleLeadersNotAvailable,
             Some("no broker with a replica is available"),
         ),
-        (Elected::Unknown, _) => (
+        (ElectionResult::Unknown, _) => (
             ErrorCode::UnknownTopicOrPartition,
             Some("there is no such partition"),
         ),

@@ -117,7 +117,7 @@ async fn lookup(
             | ListOffsetsTimestamp::At(_)
             | ListOffsetsTimestamp::MaxTimestamp
     );
-    if needs_end && !partition.knows_committed() {
+    if needs_end && !partition.is_high_watermark_current() {
         // O-4: this leader's high watermark may still be lower than one that clients have seen.
         return Err(match version {
             0..=4 => ErrorCode::LeaderNotAvailable,
@@ -127,7 +127,7 @@ async fn lookup(
     let result = partition.list_offset(&context.broker.io, wanted, isolation);
     let result = context.broker.clock.timeout(timeout, result).await;
     let found = result.map_err(|_| ErrorCode::RequestTimedOut)?;
-    found.map_err(|error| error_codes::for_partition(partition.after(error)))
+    found.map_err(|error| error_codes::for_partition(partition.unless_deleted(error)))
 }
 
 /// Returns the first request version that supports this timestamp (table in section 3.6).

@@ -132,7 +132,7 @@ impl<M: Machine> Runtime<M> {
             let loaded = self.context.io.run(move || load(&partition)).await;
             // The other replicas may lack the newest records. Do not serve clients from records
             // that could still be lost.
-            self.partition.settled(end).await;
+            self.partition.wait_until_committed(end).await;
             if matches!(loaded, Ok(Ok(_))) {
                 self.await_commit(end).await;
             }
@@ -148,7 +148,7 @@ impl<M: Machine> Runtime<M> {
                 }
                 Ok(Err(e)) => {
                     if e.is_damage() {
-                        self.partition.leave_damage_to_others();
+                        self.partition.hand_over_after_damage();
                     }
                     e.to_string()
                 }
@@ -428,7 +428,7 @@ impl<M: Machine> Runtime<M> {
             for token in late {
                 // The append may have been committed just now.
                 if self.state.lock().in_flight.remove(&token).is_some() {
-                    self.call(|machine, now| machine.on_append_late(token, now));
+                    self.call(|machine, now| machine.on_append_timeout(token, now));
                 }
             }
         }

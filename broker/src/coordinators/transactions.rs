@@ -83,8 +83,8 @@ impl TransactionCoordinators {
         let shutdown = self.context.shutdown.clone();
         let waiters = Arc::clone(&self.waiters);
         let on_order = move |order: Order| match order {
-            Order::Free(id) => waiters.wake(&id),
-            Order::Write(markers) => {
+            Order::WakeWaiters(id) => waiters.wake(&id),
+            Order::WriteMarkers(markers) => {
                 // Look up the shard each time, because it may have been removed or replaced.
                 let shard = all.at(index);
                 if let Some(shard) = shard {
@@ -152,7 +152,7 @@ impl TransactionCoordinators {
 
     async fn submit(&self, request: Request) -> Result<Reply, TransactionError> {
         // T-1, T-2: these checks apply even if another broker is the coordinator.
-        self.config.check_shape(&request)?;
+        self.config.validate_request(&request)?;
         let shard = self.shard(request.transactional_id())?;
         let fresh = if shard.read(|machine| machine.wants_producer_id(&request)) {
             let id = self.producer_ids.next(&self.metadata).await;

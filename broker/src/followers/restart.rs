@@ -59,7 +59,7 @@ pub(super) fn begin_with(
                 offset: first.offset,
                 ..position
             };
-            let taken = new.take_fetched(&position, first.records, &first.offsets, now_ms);
+            let taken = new.append_fetched(&position, first.records, &first.offsets, now_ms);
             taken.map(drop)
         };
         let begun: Result<Result<(), AppendError>, _> = of.io.run(begin).await;

@@ -201,7 +201,7 @@ async fn begin_run(
         vouches_for: vouching::vouched(log_dirs, last_epoch, has_ended),
     };
     let broker_epoch = metadata.register_broker(registration).await?;
-    vouching::outrank_logs(metadata, log_dirs, node_id, broker_epoch).await?;
+    vouching::raise_epochs_above_logs(metadata, log_dirs, node_id, broker_epoch).await?;
     let url = &config.store_url;
     if let Some((_, CheckedBucket { identity, .. })) = &bucket {
         // If two registered brokers have different buckets, the second one is rejected.
@@ -213,7 +213,7 @@ async fn begin_run(
         );
         used.await?;
     } else if config.settings.remote_log_storage_system_enable && config.voters.len() < 2 {
-        vouching::leave_lost_epochs(metadata, node_id, broker_epoch).await?;
+        vouching::skip_lost_epochs(metadata, node_id, broker_epoch).await?;
     }
     let doubtful_dirs = vouching::begin_run(log_dirs, last_epoch, has_ended, broker_epoch);
     if let Some((tier, _)) = &bucket {

@@ -27,7 +27,7 @@ pub trait Machine: fmt::Debug + Send + 'static {
         now: Now,
     ) -> Effects<Self::Reply>;
     /// Handles an append that timed out. Its result may still arrive.
-    fn on_append_late(&mut self, token: AppendToken, now: Now) -> Effects<Self::Reply>;
+    fn on_append_timeout(&mut self, token: AppendToken, now: Now) -> Effects<Self::Reply>;
     /// Takes the work that earlier calls queued for the caller.
     fn take_orders(&mut self) -> Vec<Self::Order>;
 }

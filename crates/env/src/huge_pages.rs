@@ -35,7 +35,7 @@ struct ThroughputMonitor {
 
 /// Disables huge pages until [`moved`] sees high throughput. Does nothing on systems without
 /// support.
-pub fn hold_back() {
+pub fn disable_until_busy() {
     set(false);
 }
 
@@ -55,7 +55,7 @@ pub(crate) fn moved_bytes() -> u64 {
 }
 
 /// Disables huge pages if traffic has stopped. Call this every few seconds.
-pub fn look() {
+pub fn disable_if_idle() {
     let mut monitor = MONITOR.lock();
     if let Some(ended) = monitor.window_ended
         && system_instant().saturating_duration_since(ended) >= SLOW
@@ -139,7 +139,7 @@ mod tests {
     #[test]
     fn huge_pages_are_enabled_only_while_throughput_is_high() {
         let is_disabled = || rustix::thread::transparent_huge_pages_are_disabled().unwrap();
-        hold_back();
+        disable_until_busy();
         moved(1000);
         assert!(is_disabled());
         // Repeat, because the first window has no start time and a pause of the machine makes a
@@ -152,7 +152,7 @@ mod tests {
         }
         assert!(!is_disabled());
         MONITOR.lock().window_ended = system_instant().checked_sub(SLOW);
-        look();
+        disable_if_idle();
         assert!(is_disabled());
     }
 }

@@ -32,8 +32,8 @@ impl Machine for GroupShard {
         Self::on_append_result(self, token, result, now)
     }
 
-    fn on_append_late(&mut self, token: AppendToken, now: Now) -> Effects {
-        Self::on_append_late(self, token, now)
+    fn on_append_timeout(&mut self, token: AppendToken, now: Now) -> Effects {
+        Self::on_append_timeout(self, token, now)
     }
 
     fn take_orders(&mut self) -> Vec<Infallible> {

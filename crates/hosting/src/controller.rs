@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use strandline_env::Clock;
 use strandline_metadata::{
-    AlterConfigs, AlterPartition, CreateTopics, CreatedTopic, DeletedTopic, Elected, Election,
-    Metadata, NewPartitions, Reassign, ReplicaEnd, RequestError, TopicRef,
+    AlterConfigs, AlterPartition, CreateTopics, CreatedTopic, DeletedTopic, Election,
+    ElectionResult, Metadata, NewPartitions, Reassign, ReplicaEnd, RequestError, TopicRef,
 };
 use strandline_types::{BrokerId, TopicId};
 use tokio::sync::watch;
@@ -97,7 +97,7 @@ impl Controller {
         election: Election,
         partitions: Option<Vec<(String, i32)>>,
         timeout: Duration,
-    ) -> Result<Vec<(String, i32, Elected)>, RequestError> {
+    ) -> Result<Vec<(String, i32, ElectionResult)>, RequestError> {
         let elected = self.metadata.elect_leaders(election, partitions);
         self.await_applied(timeout, elected).await
     }

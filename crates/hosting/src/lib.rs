@@ -38,7 +38,7 @@ pub use log_settings::log_config;
 pub use partition::aborted::Aborted;
 pub use partition::following::{Followed, FollowerPosition, LeaderOffsets};
 pub use partition::read::{ReadPlan, ReadRequest, Visible};
-pub use partition::remote_half::RemoteHalf;
+pub use partition::remote_state::RemoteState;
 pub use partition::tiering::lookup::OffsetLookup;
 pub use partition::{CommitError, Partition, PartitionError};
 pub use producer_ids::ProducerIds;

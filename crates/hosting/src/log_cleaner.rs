@@ -123,7 +123,7 @@ impl CleanerThreads {
                 }
                 // Another log may be due. This log is not picked again immediately: it is closed,
                 // was modified concurrently, or is waiting for a retry.
-                Cleaning::CutShort => {}
+                Cleaning::Interrupted => {}
                 Cleaning::NothingDue => {
                     let backoff = self.host.config.get().settings.log_cleaner_backoff_ms;
                     let backoff = Duration::from_millis(u64::try_from(backoff).unwrap_or(0));

@@ -147,10 +147,10 @@ impl LogDirs {
     }
 
     /// Checks the free space of all online directories and returns `true` if any is full. See
-    /// [`LogDir::look_at_space`].
-    pub fn look_at_space(&self) -> bool {
+    /// [`LogDir::poll_disk_full`].
+    pub fn poll_disk_full(&self) -> bool {
         let online = self.open.iter().filter(|dir| !dir.is_offline());
-        online.filter(|dir| dir.look_at_space()).count() > 0
+        online.filter(|dir| dir.poll_disk_full()).count() > 0
     }
 
     /// Returns `true` if all directories are offline.

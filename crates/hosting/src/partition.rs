@@ -12,7 +12,7 @@ pub(crate) mod following;
 mod leading;
 mod rack_reads;
 pub(crate) mod read;
-pub(crate) mod remote_half;
+pub(crate) mod remote_state;
 mod throttling;
 pub(crate) mod tiering;
 mod transactions;
@@ -36,7 +36,7 @@ use crate::append_room::AppendRoom;
 use crate::log_settings;
 use crate::neighbours::Neighbours;
 use crate::partition::followed_leader::FollowedLeader;
-use crate::partition::remote_half::RemoteHalf;
+use crate::partition::remote_state::RemoteState;
 use crate::partition::waiters::Waiters;
 
 pub use error::{CommitError, PartitionError};
@@ -71,7 +71,7 @@ pub struct Partition {
     /// The local log.
     pub log: Arc<Log>,
     /// The partition's state in the bucket.
-    pub remote: Arc<RemoteHalf>,
+    pub remote: Arc<RemoteState>,
     leader_epoch: AtomicI32,
     /// The epoch since which this broker has been leader without interruption.
     leads_since: AtomicI32,
@@ -102,7 +102,7 @@ impl Partition {
         id: TopicPartition,
         image: &PartitionImage,
         config: Arc<TopicConfig>,
-        remote: RemoteHalf,
+        remote: RemoteState,
         (neighbours, clock): (&Arc<Neighbours>, &Clock),
     ) -> Arc<Self> {
         let partition = Arc::new(Self {

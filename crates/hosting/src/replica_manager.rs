@@ -22,7 +22,7 @@ use tokio::sync::Notify;
 use crate::log_dirs::LogDirs;
 use crate::log_settings::log_config;
 use crate::neighbours::Neighbours;
-use crate::partition::remote_half::RemoteHalf;
+use crate::partition::remote_state::RemoteState;
 use crate::partition::{Partition, PartitionError};
 use crate::throttles::Throttles;
 
@@ -54,7 +54,7 @@ pub struct Applied {
     /// Partitions that this broker leads from now on.
     pub started: Vec<Arc<Partition>>,
     /// Partitions that this broker still leads, in a new epoch. Another broker may have led in between.
-    pub leads_anew: Vec<Arc<Partition>>,
+    pub reelected: Vec<Arc<Partition>>,
     /// Partitions that this broker no longer leads.
     pub resigned: Vec<Arc<Partition>>,
     /// Deleted topics.
@@ -73,7 +73,7 @@ pub struct Stopped {
     /// The partition's last leader epoch.
     pub leader_epoch: LeaderEpoch,
     /// The partition's state in the bucket.
-    pub remote: Arc<RemoteHalf>,
+    pub remote: Arc<RemoteState>,
 }
 
 /// Partitions that must be compared with the bucket before they accept appends. Their log is
@@ -275,7 +275,7 @@ impl ReplicaManager {
         self.index.load().by_name.values().any(|t| t.has_failed())
     }
 
-    fn remote_half(&self, topic: &TopicImage, index: i32) -> RemoteHalf {
+    fn remote_state(&self, topic: &TopicImage, index: i32) -> RemoteState {
         let id = RemotePartitionId {
             topic_id: topic.id(),
             topic: topic.name().to_string(),
@@ -283,7 +283,7 @@ impl ReplicaManager {
         };
         let interval_ms = self.config.get().settings.log_retention_check_interval_ms;
         let store = self.store_folder.clone();
-        RemoteHalf::new(self.tier.clone(), store, id, interval_ms)
+        RemoteState::new(self.tier.clone(), store, id, interval_ms)
     }
 
     /// Reapplies topic settings after the broker's settings changed. Waits for a concurrent
@@ -376,7 +376,7 @@ impl ReplicaManager {
                     if led.is_none() {
                         applied.started.push(Arc::clone(partition));
                     } else if is_newer {
-                        applied.leads_anew.push(Arc::clone(partition));
+                        applied.reelected.push(Arc::clone(partition));
                     }
                     Ok(Arc::clone(partition))
                 }
@@ -456,7 +456,7 @@ impl ReplicaManager {
                     PartitionError::Storage
                 })?,
         };
-        let remote = self.remote_half(topic, index);
+        let remote = self.remote_state(topic, index);
         let partition = Partition::new(
             log,
             id,

@@ -10,7 +10,7 @@ use strandline_types::{LeaderEpoch, Offset, TopicId, TopicPartition};
 
 use crate::lineage::{epochs_of, has_tiered_records};
 use crate::log_dirs::LogDirs;
-use crate::partition::remote_half::RemoteHalf;
+use crate::partition::remote_state::RemoteState;
 
 /// An error from restoring a partition. A retry may succeed.
 #[derive(Debug, thiserror::Error)]
@@ -39,7 +39,7 @@ pub enum RestoreError {
 /// Fences earlier leaders so that they cannot upload after the bucket was compared with the log. A
 /// replica that was paused may still believe it is the leader.
 pub(crate) async fn take_over(
-    remote: &RemoteHalf,
+    remote: &RemoteState,
     image: &PartitionImage,
     now_ms: i64,
 ) -> Result<(), RestoreError> {
@@ -67,7 +67,9 @@ pub(crate) async fn take_over(
 }
 
 /// Returns the state needed to start a log at the tiered end, or `None` if nothing was tiered.
-pub(crate) async fn remote_start(remote: &RemoteHalf) -> Result<Option<RemoteStart>, RestoreError> {
+pub(crate) async fn remote_start(
+    remote: &RemoteState,
+) -> Result<Option<RemoteStart>, RestoreError> {
     let remote = remote.open().await?;
     let view = remote.view();
     // Even if all segments have expired, offsets below the log start must not be reused.

@@ -91,7 +91,7 @@ pub async fn confirm(host: &Host, run: LastRun) -> bool {
 
 /// Raises the leader epochs above the epochs in the local logs. Otherwise new records would reuse
 /// old epochs after older metadata was restored.
-pub async fn outrank_logs(
+pub async fn raise_epochs_above_logs(
     metadata: &Metadata,
     dirs: &LogDirs,
     node_id: BrokerId,
@@ -128,7 +128,7 @@ pub async fn outrank_logs(
 /// The file system may have been rolled back, including the metadata. With consecutive epochs, new
 /// records could be mistaken for records that the lost run uploaded, and their local copies would
 /// be deleted.
-pub async fn leave_lost_epochs(
+pub async fn skip_lost_epochs(
     metadata: &Metadata,
     node_id: BrokerId,
     broker_epoch: i64,

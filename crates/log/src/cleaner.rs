@@ -90,7 +90,7 @@ pub enum Cleaning {
     /// A log was cleaned.
     Done(CleanReport),
     /// A round started but did not complete. Other logs may still need cleaning.
-    CutShort,
+    Interrupted,
     /// No log needs cleaning.
     NothingDue,
 }
@@ -100,7 +100,7 @@ impl Cleaning {
     pub fn report(self) -> Option<CleanReport> {
         match self {
             Self::Done(report) => Some(report),
-            Self::CutShort | Self::NothingDue => None,
+            Self::Interrupted | Self::NothingDue => None,
         }
     }
 }
@@ -195,16 +195,16 @@ impl LogCleaner {
                 );
                 Cleaning::Done(report)
             }
-            Err(RoundError::Stopped | RoundError::Changed) => Cleaning::CutShort,
+            Err(RoundError::Stopped | RoundError::Changed) => Cleaning::Interrupted,
             // Errors are expected if the log was deleted during the round.
-            Err(RoundError::Failed(_)) if log.is_deleted() => Cleaning::CutShort,
+            Err(RoundError::Failed(_)) if log.is_deleted() => Cleaning::Interrupted,
             Err(RoundError::Failed(error)) => {
                 let wait_ms = inner.failed(log.number(), now_ms);
                 tracing::error!(
                     %partition, %error, wait_ms,
                     "log compaction failed; retrying after a backoff"
                 );
-                Cleaning::CutShort
+                Cleaning::Interrupted
             }
         }
     }

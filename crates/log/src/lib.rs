@@ -58,7 +58,7 @@ pub use log::{
     Appended, Log, LogSuffix, OnWritten, RetentionOutcome, TimestampedOffset, waits_too_long,
 };
 pub use log_dir::{FailedLog, LoadedLogs, LogDir, LogDirOptions, RemoteStart, Strays};
-pub use log_range::{Damage, LogPlace, LogRange};
+pub use log_range::{Damage, LogPosition, LogRange};
 pub use offsets::LogOffsets;
 pub use producer_state::{BatchMetadata, OpenTransactions, ProducerEntry};
 pub use reserve::DiskReserve;

@@ -181,7 +181,7 @@ impl LogDir {
     /// immediately and returns true.
     ///
     /// Call this every few seconds, because other programs can also fill the disk.
-    pub fn look_at_space(&self) -> bool {
+    pub fn poll_disk_full(&self) -> bool {
         let is_full = self.shared.reserve.refresh();
         if is_full {
             self.shared.janitor.remove_now();

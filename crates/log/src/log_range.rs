@@ -41,7 +41,7 @@ pub struct LogRange {
 
 /// The position of an offset in the log's files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct LogPlace {
+pub struct LogPosition {
     /// The offset.
     pub offset: Offset,
     /// First offset of its segment.
@@ -111,13 +111,13 @@ impl Log {
     }
 
     /// Returns the position of the first written batch at or after `offset`, if any.
-    pub fn place_of(&self, offset: Offset) -> Result<Option<LogPlace>, LogError> {
+    pub fn position_of(&self, offset: Offset) -> Result<Option<LogPosition>, LogError> {
         let slice = self.written_slice(offset, Offset::MAX)?;
         let state = self.lock_state();
         let segment = state.segments.floor(offset);
         Ok(slice
             .zip(segment)
-            .map(|((slice, _), (segment, _))| LogPlace {
+            .map(|((slice, _), (segment, _))| LogPosition {
                 offset,
                 segment_base: segment.base_offset,
                 position: slice.position,

@@ -262,7 +262,7 @@ fn corruption_is_located_and_later_batches_are_readable() {
         });
         let log = fixture.log();
         assert_eq!(fixture.ranges()[0].find_damage().unwrap(), None);
-        let place = log.place_of(20).unwrap().unwrap();
+        let place = log.position_of(20).unwrap().unwrap();
         let next = log.read(20, 1, Offset::MAX, true).unwrap().end_offset;
         let path = fixture.file(0, "log");
         let mut bytes = fs::read(&path).unwrap();

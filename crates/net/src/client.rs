@@ -18,7 +18,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use strandline_env::Clock;
-use strandline_wire::{Request, decode_answer, encode_request};
+use strandline_wire::{Request, decode_response, encode_request};
 use tokio::net::TcpStream;
 use tokio::sync::Mutex;
 
@@ -77,7 +77,7 @@ impl BrokerClient {
             Ok(response) => response?,
             Err(_) => return Err(handle_timeout(used.as_deref(), limit)),
         };
-        decode_answer::<R>(version, response).map_err(|e| CallError::MaybeDone(e.to_string()))
+        decode_response::<R>(version, response).map_err(|e| CallError::MaybeDone(e.to_string()))
     }
 
     /// Sends a request and waits for the response frame. Sets `used` to the connection that

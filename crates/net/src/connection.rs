@@ -325,7 +325,7 @@ async fn write_responses(
             completed += 1;
             match outcome {
                 Outcome::Response(parts, shares) => queue.push(parts, shares, &network.memory),
-                Outcome::Silence => {}
+                Outcome::NoResponse => {}
                 Outcome::Close(why) => {
                     queue.flush(socket, timeouts).await?;
                     return Err(CloseReason::ClosedByHandler(why));

@@ -36,7 +36,7 @@ pub enum Outcome {
     /// A response frame, and the memory reserved for its parts.
     Response(Vec<Part>, Vec<Share>),
     /// The request expects no response (W-8).
-    Silence,
+    NoResponse,
     /// Close the connection, because no response can report the error (W-7). For example, the
     /// response could not be encoded, or a request with acks=0 failed (SEMANTICS 2.6).
     Close(&'static str),

@@ -14,7 +14,7 @@ use crate::varint::{Cursor, put_varint, put_varlong, varint_len, varlong_len};
 
 /// A batch together with its decompressed records.
 #[derive(Debug)]
-pub struct OpenBatch {
+pub struct DecompressedBatch {
     batch: Batch,
     records: Bytes,
 }
@@ -65,7 +65,7 @@ struct RecordSlice<'a> {
     payload: &'a [u8],
 }
 
-impl OpenBatch {
+impl DecompressedBatch {
     /// Decompresses a batch. Fails if the data is corrupt, exceeds `max_decompressed_bytes`, or has
     /// a negative record count.
     pub fn new(batch: Batch, max_decompressed_bytes: usize) -> Result<Self, BatchError> {
@@ -118,7 +118,7 @@ impl OpenBatch {
     /// Keeps only the records for which `keep` returns true.
     ///
     /// Pass `horizon` only if the batch has no delete horizon yet. It is applied if a tombstone
-    /// remains or `is_for_marker` is set. Fails like [`OpenBatch::each`], or if compression fails.
+    /// remains or `is_for_marker` is set. Fails like [`DecompressedBatch::each`], or if compression fails.
     pub fn compact(
         &self,
         mut keep: impl FnMut(&KeyedRecord<'_>) -> bool,

@@ -21,7 +21,7 @@ pub use batch::{
     Attributes, BATCH_HEAD_BYTES, Batch, BatchHeader, Compression, LOG_OVERHEAD_BYTES,
 };
 pub use builder::BatchBuilder;
-pub use compact::{Compacted, DeleteHorizon, KeyedRecord, OpenBatch};
+pub use compact::{Compacted, DecompressedBatch, DeleteHorizon, KeyedRecord};
 pub use control::{ControlRecordType, EndTransactionMarker};
 pub use error::{BatchError, RecordFault};
 pub use record::{Record, Records, records};

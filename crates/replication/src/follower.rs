@@ -42,7 +42,7 @@ pub fn should_skip_tiered(local: Range<Offset>, tiered_end: Offset) -> bool {
 /// Records of a later epoch can come from the bucket, or from a leader whose epoch changed during
 /// the fetch. The follower must first receive the metadata of that epoch, because it may no longer
 /// be a replica.
-pub fn may_take(epoch: LeaderEpoch, followed_epoch: LeaderEpoch) -> bool {
+pub fn may_append(epoch: LeaderEpoch, followed_epoch: LeaderEpoch) -> bool {
     epoch <= followed_epoch
 }
 

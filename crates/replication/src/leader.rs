@@ -43,7 +43,7 @@ pub struct IsrProposal {
 
 /// The settings, time and broker liveness that the leader's decisions depend on.
 #[derive(Clone, Copy)]
-pub struct Surroundings<'a> {
+pub struct LeaderContext<'a> {
     /// `min.insync.replicas`.
     pub min_isr: usize,
     /// `replica.lag.time.max.ms`.
@@ -54,9 +54,9 @@ pub struct Surroundings<'a> {
     pub may_join: &'a dyn Fn(BrokerId, i64) -> bool,
 }
 
-impl fmt::Debug for Surroundings<'_> {
+impl fmt::Debug for LeaderContext<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Surroundings")
+        f.debug_struct("LeaderContext")
             .field("min_isr", &self.min_isr)
             .field("max_lag_ms", &self.max_lag_ms)
             .field("now_ms", &self.now_ms)
@@ -200,7 +200,7 @@ impl LeaderState {
         &self,
         written_end: Offset,
         current: Offset,
-        context: &Surroundings<'_>,
+        context: &LeaderContext<'_>,
     ) -> Offset {
         let needed = self.partition.needed_in_sync(context.min_isr);
         if self.partition.isr.len() < needed || !self.partition.eligible.is_empty() {
@@ -265,7 +265,7 @@ impl LeaderState {
         &mut self,
         log_end: Offset,
         high_watermark: Offset,
-        context: &Surroundings<'_>,
+        context: &LeaderContext<'_>,
     ) -> Option<IsrProposal> {
         if self.proposed.is_some() {
             return None;

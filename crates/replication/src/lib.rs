@@ -20,7 +20,7 @@ mod leader;
 mod partition;
 mod quota;
 
-pub use follower::{EpochPosition, may_take, should_skip_tiered, truncation_offset};
-pub use leader::{IsrProposal, LeaderState, ReplicaFetch, Surroundings};
+pub use follower::{EpochPosition, may_append, should_skip_tiered, truncation_offset};
+pub use leader::{IsrProposal, LeaderContext, LeaderState, ReplicaFetch};
 pub use partition::{AlterError, CancelError, LogEnd, PartitionState, Reassignment};
 pub use quota::CopyQuota;

@@ -121,7 +121,11 @@ impl PartitionState {
 
     /// Handles a broker that may have lost records, for example after a power cut, a disk
     /// replacement or a restore from backup. Call this before the broker rejoins the cluster.
-    pub fn doubted(&self, broker: BrokerId, may_lead: impl Fn(BrokerId) -> bool) -> Option<Self> {
+    pub fn after_possible_loss(
+        &self,
+        broker: BrokerId,
+        may_lead: impl Fn(BrokerId) -> bool,
+    ) -> Option<Self> {
         let is_member = self.isr.contains(&broker) || self.eligible.contains(&broker);
         // Without other replicas there is no log to compare with.
         if !is_member || self.replicas.len() < 2 {
@@ -142,7 +146,7 @@ impl PartitionState {
     }
 
     /// Returns `true` if no replica can lead because all of them may have lost records.
-    pub fn awaits_longest(&self) -> bool {
+    pub fn awaits_log_ends(&self) -> bool {
         self.leader.is_none() && self.isr.is_empty() && self.eligible.is_empty()
     }
 
@@ -151,8 +155,8 @@ impl PartitionState {
     /// Waits until every replica has reported its log end. Even a replica that left the ISR earlier
     /// may have the longest log, because each machine keeps only flushed records after a power cut.
     /// An operator can end the wait with an unclean election.
-    pub fn with_longest(&self, ends: impl Fn(BrokerId) -> Option<LogEnd>) -> Option<Self> {
-        if !self.awaits_longest() {
+    pub fn elect_longest_log(&self, ends: impl Fn(BrokerId) -> Option<LogEnd>) -> Option<Self> {
+        if !self.awaits_log_ends() {
             return None;
         }
         let mut best: Option<(LogEnd, BrokerId)> = None;

@@ -27,7 +27,7 @@ impl TransactionConfig {
     /// # Errors
     /// Fails if the id is empty or too long, or if the timeout is not positive or exceeds the
     /// limit.
-    pub fn check_shape(&self, request: &Request) -> Result<(), TransactionError> {
+    pub fn validate_request(&self, request: &Request) -> Result<(), TransactionError> {
         let id = request.transactional_id();
         if id.is_empty() || id.len() > MAX_TEXT_BYTES {
             return Err(TransactionError::InvalidRequest);

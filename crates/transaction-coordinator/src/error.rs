@@ -48,13 +48,13 @@ pub enum TransactionError {
 
 impl TransactionError {
     /// Returns true if a retry of the same request may succeed.
-    pub fn may_go_well_later(self) -> bool {
-        self.is_about_coordinator() || self == Self::ConcurrentTransactions
+    pub fn is_retriable(self) -> bool {
+        self.is_coordinator_error() || self == Self::ConcurrentTransactions
     }
 
     /// Returns true if the coordinator has moved or is temporarily unavailable. These errors are
     /// retriable.
-    pub fn is_about_coordinator(self) -> bool {
+    pub fn is_coordinator_error(self) -> bool {
         matches!(
             self,
             Self::CoordinatorLoadInProgress | Self::CoordinatorNotAvailable | Self::NotCoordinator

@@ -30,7 +30,7 @@ impl Machine for TransactionShard {
         Self::on_append_result(self, token, result, now)
     }
 
-    fn on_append_late(&mut self, token: AppendToken, now: Now) -> Effects {
+    fn on_append_timeout(&mut self, token: AppendToken, now: Now) -> Effects {
         Self::on_append_result(self, token, Err(AppendError::RequestTimedOut), now)
     }
 

@@ -11,10 +11,10 @@ use strandline_types::TopicPartition;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Order {
     /// Write a marker to each partition, and retry until it succeeds.
-    Write(Markers),
+    WriteMarkers(Markers),
     /// The pending update of this transactional id has finished. Requests that got
     /// CONCURRENT_TRANSACTIONS may be retried.
-    Free(Arc<str>),
+    WakeWaiters(Arc<str>),
 }
 
 /// The markers to write for a transaction that has ended. A partition that no longer exists counts

@@ -189,7 +189,7 @@ impl TransactionShard {
 
     /// Returns true if [`Self::handle`] needs an unused producer id for this request.
     pub fn wants_producer_id(&self, request: &Request) -> bool {
-        if self.phase != Phase::Active || self.config.check_shape(request).is_err() {
+        if self.phase != Phase::Active || self.config.validate_request(request).is_err() {
             return false;
         }
         let current = self.entries.get(request.transactional_id());
@@ -236,7 +236,7 @@ impl TransactionShard {
 
     /// Checks that the request is well-formed and that the shard is active.
     fn precheck(&self, request: &Request) -> Result<(), TransactionError> {
-        self.config.check_shape(request)?;
+        self.config.validate_request(request)?;
         self.check_active()
     }
 

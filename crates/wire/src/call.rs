@@ -56,7 +56,10 @@ pub fn correlation_id(frame: &[u8]) -> Option<i32> {
 ///
 /// # Errors
 /// Fails if the frame is malformed or the API has no response schema.
-pub fn decode_answer<R: Request>(version: i16, mut frame: Bytes) -> Result<R::Response, WireError> {
+pub fn decode_response<R: Request>(
+    version: i16,
+    mut frame: Bytes,
+) -> Result<R::Response, WireError> {
     let api = api_of::<R>(version)?;
     if frame.len() < 4 {
         return Err(WireError::Header("no correlation id"));
@@ -146,16 +149,16 @@ mod tests {
         let (header, _) = parse_header(sample_request(4).1.slice(4..)).unwrap();
         let frame = encode_response(&header, &added()).unwrap().slice(4..);
         assert_eq!(correlation_id(&frame), Some(77));
-        let response = decode_answer::<AddPartitionsToTxnRequest>(4, frame.clone()).unwrap();
+        let response = decode_response::<AddPartitionsToTxnRequest>(4, frame.clone()).unwrap();
         assert_eq!(response, added());
         for cut in 0..frame.len() {
-            let cut = decode_answer::<AddPartitionsToTxnRequest>(4, frame.slice(..cut));
+            let cut = decode_response::<AddPartitionsToTxnRequest>(4, frame.slice(..cut));
             assert!(cut.is_err());
         }
         let markers = encode_request(1, 5, "me", &WriteTxnMarkersRequest::default()).unwrap();
         let (header, _) = parse_header(markers.slice(4..)).unwrap();
         let frame = encode_response(&header, &written()).unwrap().slice(4..);
-        let response = decode_answer::<WriteTxnMarkersRequest>(1, frame).unwrap();
+        let response = decode_response::<WriteTxnMarkersRequest>(1, frame).unwrap();
         assert_eq!(response, written());
     }
 
@@ -164,8 +167,8 @@ mod tests {
     fn a_response_that_claims_billions_of_elements_is_rejected() {
         let hostile = [0, 0, 0, 1, 0, 0xff, 0xff, 0xff, 0xff, 0x0f, 0, 0];
         let frame = Bytes::copy_from_slice(&hostile);
-        assert!(decode_answer::<WriteTxnMarkersRequest>(1, frame.clone()).is_err());
+        assert!(decode_response::<WriteTxnMarkersRequest>(1, frame.clone()).is_err());
         // The same bytes are not a valid Fetch response either.
-        assert!(decode_answer::<FetchRequest>(4, frame).is_err());
+        assert!(decode_response::<FetchRequest>(4, frame).is_err());
     }
 }

@@ -16,7 +16,7 @@ mod response;
 
 pub use api::{Api, ServedApi, served, served_apis};
 pub use bounds::check_body;
-pub use call::{correlation_id, decode_answer, encode_request};
+pub use call::{correlation_id, decode_response, encode_request};
 pub use error::{BodyFault, WireError};
 pub use error_code::ErrorCode;
 pub use fetch_response::{

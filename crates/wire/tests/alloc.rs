@@ -17,7 +17,7 @@ use bytes::Bytes;
 use proptest::prelude::*;
 use strandline_wire::{BodyFault, WireError, check_body, parse_header, served};
 
-use bounded::hold_to_bounds;
+use bounded::assert_bounded;
 use each::{every_version, header};
 use filler::Filler;
 
@@ -40,7 +40,7 @@ fn valid_requests_stay_within_the_estimate() {
         for seed in 0..300 {
             let body = each::filled(&mut Filler::seeded(api, version, seed));
             assert!(
-                hold_to_bounds(&header(api, version), &body),
+                assert_bounded(&header(api, version), &body),
                 "{} {version}",
                 api.name
             );
@@ -55,7 +55,7 @@ fn a_huge_array_length_is_rejected_without_allocating() {
         let api = served(3).unwrap();
         let frame = each::frame(api, version, claim);
         let (header, body) = parse_header(frame).unwrap();
-        assert!(!hold_to_bounds(&header, &body));
+        assert!(!assert_bounded(&header, &body));
     }
 }
 
@@ -70,7 +70,7 @@ fn unknown_tags_stay_within_the_estimate() {
             body.extend(varint(tag));
             body.push(0);
         }
-        assert!(hold_to_bounds(&header(api, 4), &body.into()), "{count}");
+        assert!(assert_bounded(&header(api, 4), &body.into()), "{count}");
     }
 }
 
@@ -88,7 +88,7 @@ fn small_elements_stay_within_the_estimate() {
         names.extend([1, 0]);
         for (api, version, body) in [(metadata, 9, topics), (list_groups, 5, names)] {
             let body = Bytes::from(body);
-            let passes = hold_to_bounds(&header(api, version), &body);
+            let passes = assert_bounded(&header(api, version), &body);
             assert!(passes == (count <= 40_000 && !(api == metadata && count == 40_000)));
             largest = largest.max(check_body(api, version, &body).unwrap_or(0));
         }
@@ -123,7 +123,7 @@ fn a_request_with_an_oversized_response_is_rejected() {
         for (names, is_valid) in [&short, &long, &hostile] {
             let body = Bytes::from([before, names, after].concat());
             if *is_valid {
-                assert!(hold_to_bounds(&header(api, version), &body), "{}", api.name);
+                assert!(assert_bounded(&header(api, version), &body), "{}", api.name);
                 continue;
             }
             let (checked, allocated) = counted::count(|| check_body(api, version, &body));
@@ -260,7 +260,7 @@ proptest! {
         for edit in &edits {
             edit.apply(&mut body);
         }
-        hold_to_bounds(&header(api, version), &body.into());
+        assert_bounded(&header(api, version), &body.into());
     }
 
     #[test]
@@ -270,6 +270,6 @@ proptest! {
     ) {
         let all: Vec<_> = every_version().collect();
         let (api, version) = all[which.index(all.len())];
-        hold_to_bounds(&header(api, version), &body.into());
+        assert_bounded(&header(api, version), &body.into());
     }
 }

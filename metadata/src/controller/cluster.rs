@@ -87,7 +87,7 @@ pub(crate) fn register(
     let may_lead = may_lead_without(image.cluster(), broker_id);
     records.extend(change_all(image, validator, |id, state, _| {
         let may_lack_records = !vouched.contains(&id);
-        may_lack_records.then(|| state.doubted(broker_id, may_lead))?
+        may_lack_records.then(|| state.after_possible_loss(broker_id, may_lead))?
     }));
     let draft = draft(image, &records)?;
     records.extend(elect_missing_leaders(&draft, validator));
@@ -109,7 +109,11 @@ pub(crate) fn draft(image: &Image, records: &[Record]) -> Result<Image, RequestE
 pub(crate) fn elect_missing_leaders(image: &Image, validator: &dyn ConfigValidator) -> Vec<Record> {
     let may_lead = |id| image.cluster().is_alive(id);
     change_all(image, validator, |_, state, rules| {
-        let unclean = || state.elect_unclean(may_lead).filter(|_| rules.may_lose);
+        let unclean = || {
+            state
+                .elect_unclean(may_lead)
+                .filter(|_| rules.allows_unclean_election)
+        };
         state.returned(may_lead).or_else(unclean)
     })
 }
@@ -122,7 +126,11 @@ fn fail_over_from(
 ) -> Vec<Record> {
     let may_lead = may_lead_without(image.cluster(), broker_id);
     change_all(image, validator, |_, state, rules| {
-        let unclean = || state.elect_unclean(may_lead).filter(|_| rules.may_lose);
+        let unclean = || {
+            state
+                .elect_unclean(may_lead)
+                .filter(|_| rules.allows_unclean_election)
+        };
         let without = state.without(broker_id, rules.min_in_sync, may_lead);
         without.or_else(unclean)
     })
@@ -278,7 +286,7 @@ pub(crate) fn unregister(
         validator,
         |_, state, _| {
             let is_awaited = state.eligible.contains(&broker_id);
-            is_awaited.then(|| state.doubted(broker_id, may_lead))?
+            is_awaited.then(|| state.after_possible_loss(broker_id, may_lead))?
         },
     ));
     Ok((records, ()))

@@ -99,7 +99,9 @@ fn rules_of(image: &Image, topic: &TopicImage, default: ReplicaRules) -> Replica
     let min_in_sync = own(MIN_IN_SYNC).and_then(|value| value.parse().ok());
     ReplicaRules {
         min_in_sync: min_in_sync.unwrap_or(default.min_in_sync),
-        may_lose: own(UNCLEAN).map_or(default.may_lose, |value| value.eq_ignore_ascii_case("true")),
+        allows_unclean_election: own(UNCLEAN).map_or(default.allows_unclean_election, |value| {
+            value.eq_ignore_ascii_case("true")
+        }),
     }
 }
 
@@ -202,7 +204,7 @@ pub(crate) fn give_up(
         let partition = image.topics().by_id(*topic_id)?.partition(*index)?;
         let state = partition.state();
         let next = state
-            .doubted(broker, may_lead)
+            .after_possible_loss(broker, may_lead)
             .unwrap_or(state)
             .finish_reassignment();
         let leader = next.leader.filter(|leader| *leader != broker)?;
@@ -261,8 +263,8 @@ pub(crate) fn elect_longest(
             let end = ends.get(&id).copied();
             end.or_else(|| is_gone(id).then_some(nothing))
         };
-        let Some(next) = state.with_longest(end_of) else {
-            if state.awaits_longest() {
+        let Some(next) = state.elect_longest_log(end_of) else {
+            if state.awaits_log_ends() {
                 let silent = state.replicas.iter().copied();
                 awaited.extend(silent.filter(|id| end_of(*id).is_none()));
             }
@@ -291,7 +293,7 @@ pub enum Election {
 
 /// The result of an election.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Elected {
+pub enum ElectionResult {
     /// A new leader was elected.
     Yes,
     /// The partition already has a suitable leader.
@@ -308,12 +310,12 @@ pub(crate) fn elect(
     image: &Image,
     election: Election,
     partitions: Option<&[(String, i32)]>,
-) -> Decision<Vec<(String, i32, Elected)>> {
+) -> Decision<Vec<(String, i32, ElectionResult)>> {
     let may_lead = |id| image.cluster().is_alive(id);
     let mut records = Vec::new();
     let mut elect_one = |topic: &TopicImage, index: i32| {
         let Some(partition) = topic.partition(index) else {
-            return Elected::Unknown;
+            return ElectionResult::Unknown;
         };
         let state = partition.state();
         let (has_wanted, next) = match election {
@@ -327,11 +329,11 @@ pub(crate) fn elect(
             ),
         };
         match next {
-            _ if has_wanted => Elected::NotNeeded,
-            None => Elected::NotPossible,
+            _ if has_wanted => ElectionResult::NotNeeded,
+            None => ElectionResult::NotPossible,
             Some(next) => {
                 records.push(record(topic.id(), index, partition, next));
-                Elected::Yes
+                ElectionResult::Yes
             }
         }
     };
@@ -340,7 +342,8 @@ pub(crate) fn elect(
         Some(partitions) => {
             for (name, index) in partitions {
                 let topic = image.topics().by_name(name);
-                let elected = topic.map_or(Elected::Unknown, |topic| elect_one(topic, *index));
+                let elected =
+                    topic.map_or(ElectionResult::Unknown, |topic| elect_one(topic, *index));
                 results.push((name.clone(), *index, elected));
             }
         }
@@ -348,7 +351,7 @@ pub(crate) fn elect(
             for topic in image.topics().iter() {
                 for index in (0..).take(topic.partitions().len()) {
                     let elected = elect_one(topic, index);
-                    if elected != Elected::NotNeeded {
+                    if elected != ElectionResult::NotNeeded {
                         results.push((topic.name().to_string(), index, elected));
                     }
                 }

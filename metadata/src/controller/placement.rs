@@ -77,13 +77,13 @@ mod tests {
                 return Ok(());
             };
             prop_assert_eq!(placed.len(), count);
-            let place_of = |id: BrokerId| brokers.iter().position(|(other, _)| *other == id).unwrap();
+            let position_of = |id: BrokerId| brokers.iter().position(|(other, _)| *other == id).unwrap();
             let mut leads = vec![0_usize; total];
             for replicas in &placed {
                 prop_assert_eq!(replicas.len(), factor);
                 prop_assert!(replicas.is_distinct());
-                leads[place_of(replicas[0])] += 1;
-                let mut used: Vec<_> = replicas.iter().map(|id| brokers[place_of(*id)].1).collect();
+                leads[position_of(replicas[0])] += 1;
+                let mut used: Vec<_> = replicas.iter().map(|id| brokers[position_of(*id)].1).collect();
                 used.sort_unstable();
                 used.dedup();
                 prop_assert_eq!(used.len(), factor.min(racks).min(total));

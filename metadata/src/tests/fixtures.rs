@@ -53,7 +53,7 @@ impl ConfigValidator for Validator {
     fn replica_rules(&self) -> ReplicaRules {
         ReplicaRules {
             min_in_sync: 2,
-            may_lose: false,
+            allows_unclean_election: false,
         }
     }
 }

@@ -50,7 +50,7 @@ impl RemotePartition {
                 log_start_offset: committed.log_start_offset,
                 segments: plan.segments,
                 bytes: plan.bytes,
-                is_cut: plan.is_cut,
+                has_more: plan.has_more,
             });
         }
     }

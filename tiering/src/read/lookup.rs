@@ -49,7 +49,7 @@ pub(crate) async fn offset_for_timestamp(
             let found = search_batch(&segment, &header, bytes, move |batch| {
                 let found = first_record_at_or_after(batch, timestamp, from, MAX_LOOKUP_BYTES);
                 or_from_header(batch, found, |header| {
-                    RecordPosition::first_unread(header, from)
+                    RecordPosition::first_from_header(header, from)
                 })
             });
             let found = found.await?;
@@ -116,7 +116,7 @@ async fn max_timestamp_in_segment(
         };
         let found = search_batch(&segment, &header, bytes, move |batch| {
             let found = max_timestamp_record(batch, from, MAX_LOOKUP_BYTES);
-            or_from_header(batch, found, RecordPosition::greatest_unread)
+            or_from_header(batch, found, RecordPosition::max_timestamp_from_header)
         });
         let found = found.await?;
         best = found.filter(|f| f.timestamp > so_far).or(best);

@@ -151,7 +151,7 @@ async fn expiry_pauses_at_the_limit_of_pending_deletes() {
     let expire = async |request, now_ms| {
         let expired = partition.expire(now_ms, request).await.unwrap();
         let base = partition.view().base_offset();
-        (expired.segments, expired.is_cut, base)
+        (expired.segments, expired.has_more, base)
     };
     assert_eq!(expire(at(105), 0).await, (3, true, Some(60)));
     assert_eq!(partition.view().log_start_offset(), 105);

@@ -39,7 +39,7 @@ pub(super) fn finish(
         return Slot::Ready(if failed {
             Outcome::Close("a produce request with acks=0 failed")
         } else {
-            Outcome::Silence
+            Outcome::NoResponse
         });
     }
     let timeout = match acks {

@@ -27,7 +27,7 @@ impl TransactionCoordinators {
     ) -> Result<Vec<Result<(), TransactionError>>, TransactionError> {
         let verified = self.verify(transactional_id, producer, &partitions);
         // Consult the metadata only if the coordinator is not on this broker.
-        if !verified.as_ref().is_err_and(|e| e.is_about_coordinator()) {
+        if !verified.as_ref().is_err_and(|e| e.is_coordinator_error()) {
             return verified;
         }
         let Some(coordinator) = self.remote.coordinator(transactional_id) else {

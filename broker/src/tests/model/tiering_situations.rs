@@ -6,7 +6,7 @@ use futures::poll;
 use prometheus_client::registry::Registry;
 use strandline_bucket::testing::{Fault, FaultyStore, On};
 use strandline_bucket::{Bucket, BucketOptions};
-use strandline_hosting::RemoteHalf;
+use strandline_hosting::RemoteState;
 use strandline_records::{BatchBuilder, Compression};
 use strandline_tiering::{
     ExpireRequest, Leadership, RemotePartitionId, RemoteTier, RemoteTierOptions, TieringError,
@@ -157,7 +157,7 @@ async fn chain_is_opened_even_if_the_caller_is_cancelled() {
         topic: TOPICS[TIERED].to_owned(),
         partition: 0,
     };
-    let remote = RemoteHalf::new(world.broker().replicas.tier().cloned(), None, id, 10);
+    let remote = RemoteState::new(world.broker().replicas.tier().cloned(), None, id, 10);
     {
         let opening = remote.open();
         tokio::pin!(opening);
@@ -211,7 +211,7 @@ async fn a_follower_reads_the_manifest_again_when_an_object_is_new_or_gone() {
     write(&world, TIERED, 1).await;
     tier_all(&world, TIERED).await;
     let leader = partition.remote.get().unwrap();
-    let follower = RemoteHalf::new(
+    let follower = RemoteState::new(
         world.broker().replicas.tier().cloned(),
         None,
         leader.id().clone(),

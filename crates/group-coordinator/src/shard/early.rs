@@ -20,7 +20,7 @@ impl GroupShard {
     /// Handles an append that has no result after `offsets.commit.timeout.ms`. Waiting requests
     /// fail with COORDINATOR_NOT_AVAILABLE (G-70). The caller must still report the result to
     /// [`Self::on_append_result`].
-    pub fn on_append_late(&mut self, token: AppendToken, now: Now) -> Effects {
+    pub fn on_append_timeout(&mut self, token: AppendToken, now: Now) -> Effects {
         let now_ms = self.begin(now);
         let mut effects = Effects::default();
         self.fail_early(token, AppendError::RequestTimedOut, now_ms, &mut effects);

@@ -156,7 +156,7 @@ impl Harness {
     pub(crate) fn time_out_appends(&mut self) {
         let tokens: Vec<_> = self.appends.iter().map(|append| append.token).collect();
         for token in tokens {
-            let effects = self.shard.on_append_late(token, self.now());
+            let effects = self.shard.on_append_timeout(token, self.now());
             self.carry_out(effects);
         }
     }

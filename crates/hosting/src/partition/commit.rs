@@ -84,7 +84,7 @@ impl Partition {
 
     /// Waits until all records below `end` are committed. Returns early if too few replicas are in
     /// sync or this broker loses leadership.
-    pub async fn settled(&self, end: Offset) {
+    pub async fn wait_until_committed(&self, end: Offset) {
         while self.log.high_watermark() < end && self.has_enough_in_sync() {
             let epoch = self.leader_epoch();
             let done = self.waiters.wait_for(Goal::Committed, end, epoch);

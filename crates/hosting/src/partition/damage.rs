@@ -16,7 +16,7 @@ use crate::partition::followed_leader::FollowedLeader;
 impl Partition {
     /// Handles a damaged batch on this leader's disk. Returns `true` if another in-sync replica has
     /// the batch. The controller then elects a new leader, and this replica copies the log again.
-    pub fn leave_damage_to_others(&self) -> bool {
+    pub fn hand_over_after_damage(&self) -> bool {
         let has_others = self.replicas.load().in_sync.len() > 1;
         if has_others {
             self.note_damage(self.leader_epoch());
@@ -35,7 +35,7 @@ impl Partition {
     /// Checks the batch that a follower cannot get past. Blocks on the disk.
     pub(crate) fn check_batch(&self, offset: Offset) {
         if self.log.is_damaged_at(offset) {
-            let hands_over = self.leave_damage_to_others();
+            let hands_over = self.hand_over_after_damage();
             tracing::error!(
                 partition = %self.id, offset, hands_over,
                 "a follower cannot copy a batch that is damaged on this disk: leadership moves to another in-sync replica if there is one"

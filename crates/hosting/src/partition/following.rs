@@ -11,7 +11,7 @@ use bytes::Bytes;
 use strandline_log::{AppendError, EpochEnd, LogError, RemoteStart};
 use strandline_metadata::{PartitionImage, ReplicaEnd};
 use strandline_records::{Batch, BatchHeader, LOG_OVERHEAD_BYTES};
-use strandline_replication::{EpochPosition, may_take, should_skip_tiered, truncation_offset};
+use strandline_replication::{EpochPosition, may_append, should_skip_tiered, truncation_offset};
 use strandline_types::{BrokerId, LeaderEpoch, Offset};
 
 use crate::partition::followed_leader::FollowedLeader;
@@ -53,7 +53,7 @@ pub enum Followed {
     /// The records were appended up to this offset. They may not be written yet.
     Appended(Offset),
     /// The response is stale: it is for an earlier leader epoch or a different offset.
-    TooLate,
+    Stale,
     /// The local log is empty, and DeleteRecords left its start in the middle of the leader's first
     /// batch. The log must be recreated at the start of that batch.
     MustBeginAt {
@@ -141,7 +141,7 @@ impl Partition {
 
     /// Appends the records fetched at `position`. Fails if a batch is damaged or the log rejects
     /// it.
-    pub fn take_fetched(
+    pub fn append_fetched(
         &self,
         position: &FollowerPosition,
         mut records: Bytes,
@@ -152,7 +152,7 @@ impl Partition {
         if following.leader != Some((position.leader, position.leader_epoch))
             || self.log.log_end_offset() != position.offset
         {
-            return Ok(Followed::TooLate);
+            return Ok(Followed::Stale);
         }
         let is_empty = self.log.local_log_start_offset() == position.offset;
         if let Ok(first) = BatchHeader::parse(&records)
@@ -166,7 +166,7 @@ impl Partition {
         }
         while let Some(size) = batch_size(&records) {
             let batch = Batch::from_bytes(records.split_to(size))?;
-            if !may_take(batch.header().partition_leader_epoch, position.leader_epoch) {
+            if !may_append(batch.header().partition_leader_epoch, position.leader_epoch) {
                 break;
             }
             self.log.append_as_follower(batch, now_ms)?;
@@ -216,7 +216,7 @@ impl Partition {
         let is_known = start
             .leader_epochs
             .latest()
-            .is_none_or(|epoch| may_take(epoch, position.leader_epoch));
+            .is_none_or(|epoch| may_append(epoch, position.leader_epoch));
         if !is_safe
             || !is_known
             || following.leader != Some((position.leader, position.leader_epoch))
@@ -228,7 +228,11 @@ impl Partition {
 
     /// Truncates the records that the leader does not have. `leader_end` is the leader's response
     /// for the last local epoch. Blocks on the disk.
-    pub fn cut(&self, position: &FollowerPosition, leader_end: EpochEnd) -> Result<(), LogError> {
+    pub fn truncate_diverging(
+        &self,
+        position: &FollowerPosition,
+        leader_end: EpochEnd,
+    ) -> Result<(), LogError> {
         let following = self.following.lock();
         if following.leader != Some((position.leader, position.leader_epoch)) {
             return Ok(());

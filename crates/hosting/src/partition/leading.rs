@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use strandline_metadata::{AlterPartition, PartitionImage};
-use strandline_replication::{LeaderState, ReplicaFetch, Surroundings};
+use strandline_replication::{LeaderContext, LeaderState, ReplicaFetch};
 use strandline_types::{BrokerId, Offset};
 
 use crate::partition::{Partition, PartitionError};
@@ -70,7 +70,7 @@ impl Partition {
 
     /// Returns `true` once the leader has committed all records it had when it was elected. Until
     /// then, consumers may have seen a higher high watermark from an earlier leader (O-4, R-4).
-    pub fn knows_committed(&self) -> bool {
+    pub fn is_high_watermark_current(&self) -> bool {
         let leader = self.leader.lock();
         let start = leader.as_ref().map_or(0, LeaderState::start_offset);
         self.replicas.load().assigned < 2 || self.log.high_watermark() >= start
@@ -104,7 +104,7 @@ impl Partition {
     /// reappear under the next leader (6.6).
     pub async fn deleted_everywhere(&self, offset: Offset) -> Result<(), PartitionError> {
         loop {
-            self.check_here()?;
+            self.check_online()?;
             let low = self
                 .leader
                 .lock()
@@ -159,8 +159,8 @@ impl Partition {
         }
     }
 
-    fn with_context<T>(&self, decide: impl FnOnce(&Surroundings<'_>) -> T) -> T {
-        decide(&Surroundings {
+    fn with_context<T>(&self, decide: impl FnOnce(&LeaderContext<'_>) -> T) -> T {
+        decide(&LeaderContext {
             min_isr: self.min_in_sync(),
             max_lag_ms: self.neighbours.max_lag_ms(),
             now_ms: self.clock.monotonic_ms(),

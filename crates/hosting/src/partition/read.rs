@@ -69,15 +69,15 @@ impl Partition {
     }
 
     /// Fails if the log is offline or deleted.
-    pub fn check_here(&self) -> Result<(), PartitionError> {
+    pub fn check_online(&self) -> Result<(), PartitionError> {
         if self.log.is_offline() {
-            return Err(self.after(PartitionError::Storage));
+            return Err(self.unless_deleted(PartitionError::Storage));
         }
         Ok(())
     }
 
     /// Returns `error`, or `Unknown` if the partition has been deleted.
-    pub fn after(&self, error: PartitionError) -> PartitionError {
+    pub fn unless_deleted(&self, error: PartitionError) -> PartitionError {
         if self.log.is_deleted() {
             PartitionError::Unknown
         } else {
@@ -103,7 +103,7 @@ impl Partition {
     }
 
     fn plan_in_log(&self, request: &ReadRequest) -> Result<(Visible, ReadPlan), PartitionError> {
-        self.check_here()?;
+        self.check_online()?;
         let mut visible = self.visible(request.isolation);
         let offset = request.offset;
         if request.is_follower {

@@ -23,7 +23,7 @@ impl ReplicaManager {
                     continue;
                 };
                 if image.leader.is_none()
-                    && image.state().awaits_longest()
+                    && image.state().awaits_log_ends()
                     && !partition.log.is_offline()
                 {
                     ends.push(partition.end(image.partition_epoch));

@@ -11,7 +11,7 @@ use strandline_types::{TopicId, TopicName, TopicPartition};
 use crate::log_settings::log_config;
 use crate::partition::Partition;
 use crate::partition::following::FollowerPosition;
-use crate::partition::remote_half::RemoteHalf;
+use crate::partition::remote_state::RemoteState;
 use crate::replica_manager::{HostedTopic, Index, ReplicaManager};
 use crate::restored_log::{self, RestoreError};
 
@@ -56,7 +56,7 @@ impl ReplicaManager {
             self.restoring.lock().waiting.remove(id);
             return Ok(None);
         };
-        let remote = self.remote_half(&topic.image, id.partition);
+        let remote = self.remote_state(&topic.image, id.partition);
         restored_log::take_over(&remote, &image, self.clock.now_ms()).await?;
         let start = restored_log::remote_start(&remote).await?;
         let (this, id, topic_id) = (Arc::clone(self), id.clone(), topic.image.id());
@@ -81,7 +81,7 @@ impl ReplicaManager {
         let Some(topic) = topic.filter(|_| self.is_tiered(&partition.config())) else {
             return Ok(None);
         };
-        let remote = self.remote_half(&topic.image, partition.id.partition);
+        let remote = self.remote_state(&topic.image, partition.id.partition);
         restored_log::remote_start(&remote).await
     }
 
@@ -118,7 +118,7 @@ impl ReplicaManager {
         let dir = self.log_dirs.dir_for(id, topic_id);
         let log = dir.and_then(|dir| dir.create_log_at(id.clone(), topic_id, settings, start));
         let new = log.map(|log| {
-            let remote = self.remote_half(&topic.image, number);
+            let remote = self.remote_state(&topic.image, number);
             let shared = (&self.neighbours, &self.clock);
             Partition::new(log, id.clone(), image, Arc::clone(&config), remote, shared)
         });
@@ -147,7 +147,7 @@ impl ReplicaManager {
         &self,
         id: &TopicPartition,
         topic_id: TopicId,
-        remote: RemoteHalf,
+        remote: RemoteState,
         start: Option<RemoteStart>,
     ) -> Result<Option<Arc<Partition>>, LogError> {
         let _changing = self.changing.lock();

@@ -90,7 +90,7 @@ impl ReplicaManager {
     fn stop_unserved(&self, topic: &TopicImage, index: i32) -> Stopped {
         let id = self.delete_unserved(topic, index);
         let leader_epoch = topic.partition(index).map_or(0, |p| p.leader_epoch);
-        let remote = self.remote_half(topic, index);
+        let remote = self.remote_state(topic, index);
         remote.leadership.begin(leader_epoch);
         Stopped {
             leader_epoch,

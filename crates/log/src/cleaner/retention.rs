@@ -62,7 +62,7 @@ pub(crate) fn keeps_record(
 mod tests {
     use super::*;
     use crate::tests::batches::{BatchSpec, marker_batch};
-    use strandline_records::{Compacted, DeleteHorizon, OpenBatch};
+    use strandline_records::{Compacted, DecompressedBatch, DeleteHorizon};
 
     fn data() -> BatchHeader {
         BatchSpec::default().build().header()
@@ -70,7 +70,7 @@ mod tests {
 
     /// Builds a marker that already has a delete horizon.
     fn old_marker(at_ms: i64) -> BatchHeader {
-        let open = OpenBatch::new(marker_batch(1, 0, true, 1), 1000).unwrap();
+        let open = DecompressedBatch::new(marker_batch(1, 0, true, 1), 1000).unwrap();
         let horizon = DeleteHorizon {
             at_ms,
             is_for_marker: true,

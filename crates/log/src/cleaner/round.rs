@@ -5,7 +5,8 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use strandline_records::{
-    Batch, BatchError, BatchHeader, Compacted, DeleteHorizon, EndTransactionMarker, OpenBatch,
+    Batch, BatchError, BatchHeader, Compacted, DecompressedBatch, DeleteHorizon,
+    EndTransactionMarker,
 };
 use strandline_types::{Offset, ProducerId};
 
@@ -415,9 +416,9 @@ impl<'r> Round<'r> {
     }
 
     /// Decompresses a batch. Returns `None` if it is too large.
-    fn open(&self, batch: Batch) -> Result<Option<OpenBatch>, RoundError> {
+    fn open(&self, batch: Batch) -> Result<Option<DecompressedBatch>, RoundError> {
         let header = batch.header();
-        match OpenBatch::new(batch, self.max_decompressed_bytes) {
+        match DecompressedBatch::new(batch, self.max_decompressed_bytes) {
             Ok(open) => Ok(Some(open)),
             Err(BatchError::DecompressedTooLarge { .. }) => Ok(None),
             Err(error) => Err(self.damaged(&header, &error)),
@@ -554,7 +555,7 @@ mod tests {
             }
             assert_eq!(log.truncate_to(2).unwrap(), 2);
             cleaner.throttle.change(f64::MAX);
-            assert_eq!(cleaning.join().unwrap(), Cleaning::CutShort);
+            assert_eq!(cleaning.join().unwrap(), Cleaning::Interrupted);
         });
         assert!(!dir.is_offline());
         let again = cleaner.clean_dirtiest(&logs, 0);
@@ -581,7 +582,7 @@ mod tests {
                 std::thread::yield_now();
             }
             log.delete().unwrap();
-            assert_eq!(cleaning.join().unwrap(), Cleaning::CutShort);
+            assert_eq!(cleaning.join().unwrap(), Cleaning::Interrupted);
         });
         assert!(cleaner.inner.lock().failures.is_empty());
         assert_eq!(cleaner.clean_dirtiest(&logs, 0), Cleaning::NothingDue);

@@ -90,7 +90,7 @@ impl Log {
     }
 
     /// Returns the size and age of the segments with data at or after `offset`.
-    pub fn behind(&self, offset: Offset) -> LogSuffix {
+    pub fn suffix_from(&self, offset: Offset) -> LogSuffix {
         let state = self.state.lock();
         let mut suffix = LogSuffix {
             first_base: self.log_end_offset(),

@@ -241,7 +241,7 @@ fn first_at_or_after(batch: &Batch, timestamp: i64, from: Offset) -> Option<Time
             base_offset = header.base_offset, %error,
             "cannot parse the records of a batch; the timestamp lookup uses its header instead"
         );
-        Some(RecordPosition::first_unread(&header, from))
+        Some(RecordPosition::first_from_header(&header, from))
     });
     found.map(|record| position_in(&header, record))
 }
@@ -251,7 +251,7 @@ fn max_in_batch(batch: &Batch, from: Offset) -> TimestampedOffset {
     let header = batch.header();
     let found = max_timestamp_record(batch, from, MAX_LOOKUP_BYTES);
     let found = found.ok().flatten();
-    let found = found.unwrap_or_else(|| RecordPosition::greatest_unread(&header));
+    let found = found.unwrap_or_else(|| RecordPosition::max_timestamp_from_header(&header));
     position_in(&header, found)
 }
 

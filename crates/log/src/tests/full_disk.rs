@@ -116,7 +116,7 @@ fn batches_are_written_once_if_the_index_write_hits_a_full_disk() {
     written(&log, before + 1);
     until(|| dir.is_full());
     drop(full);
-    until(|| !dir.look_at_space());
+    until(|| !dir.poll_disk_full());
     append(&log).unwrap();
     written(&log, before + 2);
     assert_eq!(file(&log).len(), one * (before as usize + 2));
@@ -170,7 +170,7 @@ fn log_that_waits_for_space_can_be_deleted() {
     until(|| log.lock_state().queue.is_waiting_for_space);
     log.delete().unwrap();
     drop(full);
-    until(|| !dir.look_at_space());
+    until(|| !dir.poll_disk_full());
     append(&other).unwrap();
     written(&other, 1);
     assert_eq!(dir.backlog_bytes(), 0);
@@ -221,7 +221,7 @@ fn full_disk_removes_tiered_segments_and_deleted_files_at_once() {
     assert_eq!(log.local_log_start_offset(), 1);
     let deleted = SegmentFile::Log.path_with_suffix(log.folder(), 0, ".deleted");
     assert!(deleted.try_exists().unwrap());
-    assert!(dir.look_at_space());
+    assert!(dir.poll_disk_full());
     until(|| !deleted.try_exists().unwrap());
     drop(full);
 }
@@ -248,7 +248,7 @@ fn nothing_is_lost_or_written_twice_wherever_the_disk_gets_full() {
         until(|| log.lock_state().queue.is_waiting_for_space || log.written_end_offset() == end);
         drop(full);
         written(&log, end);
-        until(|| !dir.look_at_space());
+        until(|| !dir.poll_disk_full());
         append(&log).unwrap();
         written(&log, end + 1);
         assert!(!dir.is_offline());
@@ -282,9 +282,9 @@ fn compaction_waits_for_space() {
     let clean = |now_ms| cleaner.clean_dirtiest(std::slice::from_ref(&log), now_ms);
     let full = FullDisk::below(&folder.path().join("reserved-space"), 0);
     log.dir().reserve.release();
-    assert!(matches!(clean(1), Cleaning::CutShort));
+    assert!(matches!(clean(1), Cleaning::Interrupted));
     drop(full);
-    assert!(!dir.look_at_space());
+    assert!(!dir.poll_disk_full());
     assert!(matches!(clean(1 << 40), Cleaning::Done(_)));
 }
 

@@ -54,7 +54,7 @@ proptest! {
         let batch = batch(CODECS[codec], kind, &specs);
         let keep = |r: &KeyedRecord<'_>| kept[(r.offset - 100) as usize];
         let horizon = horizon.map(|at_ms| DeleteHorizon { at_ms, is_for_marker: false });
-        let open = OpenBatch::new(batch.clone(), MAX).unwrap();
+        let open = DecompressedBatch::new(batch.clone(), MAX).unwrap();
         let expected: Vec<_> = read_all(&batch)
             .into_iter()
             .filter(|r| kept[(r.offset - 100) as usize])
@@ -93,7 +93,7 @@ proptest! {
         let at = 21 + at % (bytes.len() - 21);
         bytes[at] ^= flip;
         if let Ok(bad) = Batch::from_bytes(bytes.into())
-            && let Ok(open) = OpenBatch::new(bad, MAX)
+            && let Ok(open) = DecompressedBatch::new(bad, MAX)
         {
             let mut seen = 0;
             let walked = open.each(|_| seen += 1);
@@ -112,7 +112,7 @@ fn delete_horizon_is_set_only_for_tombstones_and_markers_and_is_preserved() {
             is_for_marker,
         })
     };
-    let open = |b: &Batch| OpenBatch::new(b.clone(), MAX).unwrap();
+    let open = |b: &Batch| DecompressedBatch::new(b.clone(), MAX).unwrap();
     let kind = TimestampType::CreateTime;
     let plain = batch(
         Compression::Zstd,
@@ -161,7 +161,7 @@ fn emptied_batch_keeps_producer_and_last_sequence() {
         );
         assert!(new.attributes.is_transactional() && !new.attributes.has_delete_horizon());
         assert!(read_all(&empty).is_empty());
-        let open = OpenBatch::new(empty, MAX).unwrap();
+        let open = DecompressedBatch::new(empty, MAX).unwrap();
         assert_eq!(open.compact(|_| true, None), Ok(Compacted::Nothing));
     }
 }

@@ -35,7 +35,7 @@ impl RecordPosition {
     ///
     /// This fallback keeps lookups from failing on a batch whose records are unreadable. Such a
     /// batch was stored without validation or is too large to decompress.
-    pub fn first_unread(header: &BatchHeader, from: Offset) -> Self {
+    pub fn first_from_header(header: &BatchHeader, from: Offset) -> Self {
         Self {
             offset: header.base_offset.max(from),
             timestamp: header.max_timestamp,
@@ -43,7 +43,7 @@ impl RecordPosition {
     }
 
     /// Approximates the record with the maximum timestamp for a batch whose records are unreadable.
-    pub fn greatest_unread(header: &BatchHeader) -> Self {
+    pub fn max_timestamp_from_header(header: &BatchHeader) -> Self {
         Self {
             offset: header.last_offset(),
             timestamp: header.max_timestamp,

@@ -21,8 +21,8 @@ fn partition(isr: &[i32], eligible: &[i32]) -> PartitionState {
     }
 }
 
-fn at(now_ms: i64, min_isr: usize) -> Surroundings<'static> {
-    Surroundings {
+fn at(now_ms: i64, min_isr: usize) -> LeaderContext<'static> {
+    LeaderContext {
         min_isr,
         max_lag_ms: 1000,
         now_ms,

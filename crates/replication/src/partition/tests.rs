@@ -52,33 +52,33 @@ fn a_replica_stays_eligible_if_the_isr_becomes_too_small() {
 fn a_replica_that_may_have_lost_records_does_not_lead() {
     let all = state(&[1, 2, 3], &[]);
     assert_eq!(
-        all.doubted(BrokerId(1), alive(&[2, 3])),
+        all.after_possible_loss(BrokerId(1), alive(&[2, 3])),
         Some(state(&[2, 3], &[]))
     );
     // Broker 1 was the last ISR member, and broker 2 is eligible.
     let one = state(&[1], &[2]);
-    let waiting = one.doubted(BrokerId(1), alive(&[3])).unwrap();
+    let waiting = one.after_possible_loss(BrokerId(1), alive(&[3])).unwrap();
     assert_eq!(
         (waiting.leader, waiting.returned(alive(&[1, 3]))),
         (None, None)
     );
     assert_eq!(waiting.returned(alive(&[2])), Some(state(&[2], &[])));
     // No other replica is in sync. One of them may still have a longer log.
-    let last = state(&[1], &[]).doubted(BrokerId(1), alive(&[2, 3]));
+    let last = state(&[1], &[]).after_possible_loss(BrokerId(1), alive(&[2, 3]));
     let last = last.unwrap();
     assert_eq!((last.leader, last.isr.len()), (None, 0));
     let alone = PartitionState {
         replicas: list(&[1]),
         ..state(&[1], &[])
     };
-    assert_eq!(alone.doubted(BrokerId(1), alive(&[])), None);
+    assert_eq!(alone.after_possible_loss(BrokerId(1), alive(&[])), None);
 }
 
 #[test]
 fn if_all_may_have_lost_records_the_longest_log_leads() {
     let mut now = state(&[1, 2], &[]);
     for id in [1, 2] {
-        now = now.doubted(BrokerId(id), alive(&[3])).unwrap();
+        now = now.after_possible_loss(BrokerId(id), alive(&[3])).unwrap();
     }
     assert_eq!((now.leader, now.isr.len()), (None, 0));
     let ends = |ends: &'static [(i32, i32, i64)]| {
@@ -91,10 +91,10 @@ fn if_all_may_have_lost_records_the_longest_log_leads() {
         }
     };
     // A lagging replica may have records that the ISR members lost.
-    assert_eq!(now.with_longest(ends(&[(1, 4, 70), (2, 5, 60)])), None);
-    let chosen = now.with_longest(ends(&[(1, 4, 70), (2, 5, 60), (3, 3, 90)]));
+    assert_eq!(now.elect_longest_log(ends(&[(1, 4, 70), (2, 5, 60)])), None);
+    let chosen = now.elect_longest_log(ends(&[(1, 4, 70), (2, 5, 60), (3, 3, 90)]));
     assert_eq!(chosen, Some(state(&[2], &[])));
-    let chosen = now.with_longest(ends(&[(1, 4, 70), (2, 5, 60), (3, 5, 61)]));
+    let chosen = now.elect_longest_log(ends(&[(1, 4, 70), (2, 5, 60), (3, 5, 61)]));
     assert_eq!(chosen, Some(state(&[3], &[])));
 }
 

@@ -1,7 +1,7 @@
 //! A simulated broker: its log on disk and the in-memory state of its process.
 
 use strandline_replication::{
-    EpochPosition, IsrProposal, LeaderState, LogEnd, ReplicaFetch, Surroundings, may_take,
+    EpochPosition, IsrProposal, LeaderContext, LeaderState, LogEnd, ReplicaFetch, may_append,
     should_skip_tiered, truncation_offset,
 };
 use strandline_types::{BrokerId, Offset};
@@ -132,7 +132,7 @@ impl Broker {
         if self
             .fetch()
             .zip(tiered.last())
-            .is_some_and(|((_, fetch), last)| may_take(last.epoch, fetch.leader_epoch))
+            .is_some_and(|((_, fetch), last)| may_append(last.epoch, fetch.leader_epoch))
             && should_skip_tiered(0..offset(self.log.len()), offset(tiered.len()))
         {
             self.restart_after(tiered);
@@ -188,7 +188,7 @@ impl Broker {
     /// a proposal is needed.
     pub(crate) fn lead(&mut self, now_ms: i64) -> Option<(i32, IsrProposal)> {
         let (leadership, image) = (self.leadership.as_mut()?, self.image.as_ref()?);
-        let around = Surroundings {
+        let around = LeaderContext {
             min_isr: self.min_isr,
             max_lag_ms: MAX_LAG_MS,
             now_ms,
@@ -278,7 +278,7 @@ impl Broker {
         }
         match fetched.found {
             Ok(entries) => {
-                let is_known = |entry: &Entry| may_take(entry.epoch, now.leader_epoch);
+                let is_known = |entry: &Entry| may_append(entry.epoch, now.leader_epoch);
                 self.log.extend(entries.into_iter().take_while(is_known));
                 let known = fetched.high_watermark.min(self.written);
                 self.high_watermark = self.high_watermark.max(known);

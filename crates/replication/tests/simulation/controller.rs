@@ -66,12 +66,12 @@ impl Controller {
     pub(crate) fn register(&mut self, id: BrokerId, has_doubts: bool) -> bool {
         let partition = &self.image.partition;
         let was_member = partition.isr.contains(&id) || partition.eligible.contains(&id);
-        let doubted = match has_doubts {
-            true => partition.doubted(id, may_lead(&self.image)),
+        let after_possible_loss = match has_doubts {
+            true => partition.after_possible_loss(id, may_lead(&self.image)),
             false => None,
         };
-        let loses = has_doubts && was_member && doubted.is_none();
-        self.set(doubted);
+        let loses = has_doubts && was_member && after_possible_loss.is_none();
+        self.set(after_possible_loss);
         let (epoch, is_alive) = &mut self.image.brokers[index(id)];
         (*epoch, *is_alive) = (*epoch + 1, true);
         self.ends[index(id)] = None;
@@ -137,7 +137,7 @@ impl Controller {
             let (partition_epoch, end) = self.ends[index(id)]?;
             (partition_epoch == self.image.partition_epoch).then_some(end)
         };
-        let next = self.image.partition.with_longest(ends);
+        let next = self.image.partition.elect_longest_log(ends);
         self.set(next)
     }
 

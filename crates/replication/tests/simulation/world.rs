@@ -133,7 +133,7 @@ impl World {
         let broker = &self.brokers[at];
         let Some(image) = &broker.image else { return };
         let (from, end) = ((broker.id, broker.epoch), broker.log_end());
-        if image.partition.awaits_longest()
+        if image.partition.awaits_log_ends()
             && self.controller.report(from, image.partition_epoch, end)
         {
             let image = &self.controller.image;

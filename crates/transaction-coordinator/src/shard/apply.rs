@@ -132,7 +132,7 @@ impl TransactionShard {
                 let key = TimerKey::Complete(Arc::clone(id));
                 self.timers.set(key, COMPLETE_RETRY_MS);
             }
-            self.orders.push(Order::Free(Arc::clone(id)));
+            self.orders.push(Order::WakeWaiters(Arc::clone(id)));
             return;
         }
         entry.transaction = next;
@@ -144,7 +144,7 @@ impl TransactionShard {
             self.send_markers(id, now_ms, effects);
             return;
         }
-        self.orders.push(Order::Free(Arc::clone(id)));
+        self.orders.push(Order::WakeWaiters(Arc::clone(id)));
         if state == TransactionState::Ongoing {
             self.arm_abort_scan();
         }
@@ -162,7 +162,7 @@ impl TransactionShard {
             return;
         }
         entry.missing_markers.clone_from(&transaction.partitions);
-        self.orders.push(Order::Write(Markers {
+        self.orders.push(Order::WriteMarkers(Markers {
             transactional_id: Arc::clone(id),
             end: TransactionEnd {
                 producer: transaction.producer,

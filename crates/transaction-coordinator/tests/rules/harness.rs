@@ -108,7 +108,7 @@ impl Harness {
         }
         for order in self.shard.take_orders() {
             writeln!(self.transcript, "{order:?}").unwrap();
-            if let Order::Write(markers) = order {
+            if let Order::WriteMarkers(markers) = order {
                 self.markers.push_back(markers);
             }
         }

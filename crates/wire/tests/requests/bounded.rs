@@ -13,7 +13,7 @@ const BASE_BYTES: usize = 64 << 10;
 
 /// Validates and decodes a body, and returns `true` if it is accepted. Asserts that both steps
 /// agree, that validation does not allocate, and that decoding stays within the estimate.
-pub(crate) fn hold_to_bounds(header: &RequestHeader, body: &Bytes) -> bool {
+pub(crate) fn assert_bounded(header: &RequestHeader, body: &Bytes) -> bool {
     let place = || format!("{} {}: {body:?}", header.api.name, header.version);
     let (checked, allocated) = count(|| check_body(header.api, header.version, body));
     assert_eq!(allocated, Allocated::default(), "validating {}", place());

@@ -136,6 +136,6 @@ async fn read_bucket(
         .await
         .transpose();
     context.broker.metrics.cold.observe(&result);
-    let result = result.map_err(|error| partition.after(error));
+    let result = result.map_err(|error| partition.unless_deleted(error));
     (at, result.map(|read| read.map(|read| (read, memory))))
 }

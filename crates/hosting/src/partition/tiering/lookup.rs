@@ -38,7 +38,7 @@ impl Partition {
         wanted: ListOffsetsTimestamp,
         isolation: IsolationLevel,
     ) -> Result<OffsetLookup, PartitionError> {
-        self.check_here()?;
+        self.check_online()?;
         let visible = self.visible(isolation);
         match wanted {
             ListOffsetsTimestamp::Latest => Ok(OffsetLookup {

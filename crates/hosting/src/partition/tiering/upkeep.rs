@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use strandline_env::{Clock, Pool};
-use strandline_log::{Damage, LogError, LogPlace, LogRange, RetentionOutcome, waits_too_long};
+use strandline_log::{Damage, LogError, LogPosition, LogRange, RetentionOutcome, waits_too_long};
 use strandline_tiering::{ExpireRequest, RemotePartition, TieringError};
 use strandline_types::{LeaderEpoch, Offset};
 
@@ -33,9 +33,9 @@ impl Partition {
             .remote
             .highest_offset()
             .map_or(0, |highest| highest + 1);
-        let waiting = self.log.behind(from);
+        let waiting = self.log.suffix_from(from);
         let is_here =
-            |place: &LogPlace| place.offset == from && place.segment_base == waiting.first_base;
+            |place: &LogPosition| place.offset == from && place.segment_base == waiting.first_base;
         let tiered_to = self.remote.tiered_to.lock().filter(is_here);
         let since_ms = self
             .remote
@@ -52,7 +52,7 @@ impl Partition {
     /// `strandline.tier.max.delay.ms`. `next` is the end of the tiered records.
     fn has_waited_too_long(&self, next: Offset, now_ms: i64) -> bool {
         let delay_ms = self.config().strandline_tier_max_delay_ms;
-        let first_ms = self.log.behind(next).first_append_ms;
+        let first_ms = self.log.suffix_from(next).first_append_ms;
         let since_ms = self.remote.waiting_since_ms(first_ms, now_ms);
         delay_ms > 0 && since_ms.is_some_and(|at| waits_too_long(at, now_ms, delay_ms))
     }
@@ -169,12 +169,12 @@ impl Partition {
         io: &Pool,
     ) -> Result<(), TieringError> {
         let end = remote.view().end_offset().unwrap_or(0);
-        let is_known = |place: &LogPlace| place.offset == end;
+        let is_known = |place: &LogPosition| place.offset == end;
         if self.remote.tiered_to.lock().as_ref().is_some_and(is_known) {
             return Ok(());
         }
         let partition = Arc::clone(self);
-        let place = self.run(io, move || partition.log.place_of(end)).await?;
+        let place = self.run(io, move || partition.log.position_of(end)).await?;
         *self.remote.tiered_to.lock() = place;
         Ok(())
     }
@@ -252,7 +252,7 @@ impl Partition {
             .await
         {
             Err(damaged @ TieringError::DamagedSource { .. }) => {
-                if !self.has_damage_returned() && self.leave_damage_to_others() {
+                if !self.has_damage_returned() && self.hand_over_after_damage() {
                     return Err(damaged);
                 }
                 self.upload_around_damage(remote, range, epoch, io, now_ms)
@@ -436,7 +436,7 @@ impl Partition {
             without_grace: self.is_store_full(),
         };
         let expired = remote.expire(request, epoch, now_ms).await?;
-        let has_more = expired.is_cut && expired.segments > 0;
+        let has_more = expired.has_more && expired.segments > 0;
         let wait_ms = if has_more {
             0
         } else {

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use arc_swap::ArcSwapOption;
 use parking_lot::Mutex;
 use strandline_env::Clock;
-use strandline_log::{Log, LogPlace};
+use strandline_log::{Log, LogPosition};
 use strandline_tiering::{
     Leadership, RemotePartition, RemotePartitionId, RemoteTier, TieringError,
 };
@@ -26,7 +26,7 @@ const NO_RECORD: i64 = i64::MAX;
 const NOT_FOLLOWING: Offset = -1;
 
 /// A partition's state in the bucket. The manifest chain is opened on first use.
-pub struct RemoteHalf {
+pub struct RemoteState {
     tier: Option<Arc<RemoteTier>>,
     /// Path of the bucket, if it is a local directory.
     pub(super) store_folder: Option<Arc<Path>>,
@@ -35,7 +35,7 @@ pub struct RemoteHalf {
     /// The leadership that allows this broker to write to the bucket.
     pub leadership: Leadership,
     /// Where the tiered records end in the local log.
-    pub(super) tiered_to: Mutex<Option<LogPlace>>,
+    pub(super) tiered_to: Mutex<Option<LogPosition>>,
     /// When the first un-tiered record was seen, in ms, or [`NO_RECORD`].
     waiting_since_ms: AtomicI64,
     /// Time between retention checks, in ms (`log.retention.check.interval.ms`).
@@ -63,15 +63,15 @@ struct Chain {
     opening: Arc<AsyncMutex<()>>,
 }
 
-impl fmt::Debug for RemoteHalf {
+impl fmt::Debug for RemoteState {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("RemoteHalf")
+        f.debug_struct("RemoteState")
             .field("id", &self.id)
             .finish_non_exhaustive()
     }
 }
 
-impl RemoteHalf {
+impl RemoteState {
     /// Creates the state without accessing the bucket. `tier` is `None` if the cold tier is
     /// disabled. `expiry_interval_ms` is the time between retention checks.
     pub fn new(
