@@ -4,7 +4,7 @@ use std::process::Command;
 
 use crate::run::{Failure, program, release_and_tools, root, target_dir};
 
-/// Builds the release and hands over to the harness in `tests/bench`.
+/// Builds the release binaries and runs the harness in `tests/bench`.
 pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
     release_and_tools()?;
     program(

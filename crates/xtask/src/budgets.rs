@@ -1,17 +1,17 @@
-//! Instruction counts of the pure hot functions, held against budgets that only go down.
+//! Checks the instruction counts of hot functions against budgets, which should only decrease.
 //!
-//! Callgrind counts what a function executes, so the figures do not depend on who else uses the
-//! machine. They do depend on the compiler, and a little on the processor (which copy routine the
-//! C library picks): after a change of either, `--update` writes new budgets, and the commit says so.
+//! Callgrind's counts do not depend on the machine's load. They depend on the compiler, and
+//! slightly on the processor, because the C library selects a copy routine for it. If either
+//! changes, write new budgets with `--update` and explain why in the commit message.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::run::{Failure, program, release, root, say, target_dir};
 
-/// What differs by no more than this many percent is as it was.
+/// A count within this percentage of its budget is considered unchanged.
 const TOLERANCE_PERCENT: f64 = 3.0;
-/// The file of budgets, from the root.
+/// Path of the budget file, relative to the workspace root.
 const FILE: &str = "crates/bench/budgets.txt";
 const HEAD: &str = "\
 # Instructions of one call, by case of crates/bench/src/bin/bench-instructions.
@@ -21,8 +21,8 @@ const HEAD: &str = "\
 /// A case and its instructions per call.
 type Count = (String, f64);
 
-/// Counts every case. With `--update` the counts become the budgets; otherwise a case that is above
-/// its budget fails the run, and one that is below is named.
+/// Counts the instructions of every case. With `--update`, saves the counts as the new budgets.
+/// Otherwise fails if a case is over budget, and reports cases that are under budget.
 pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
     let update = match arguments {
         [] => false,
@@ -41,13 +41,13 @@ pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
         return std::fs::write(&file, text).map_err(|e| Failure(format!("write {FILE}: {e}")));
     }
     let text = std::fs::read_to_string(&file).map_err(|e| Failure(format!("read {FILE}: {e}")))?;
-    judge(&counts, &pairs(&text)?)
+    compare(&counts, &pairs(&text)?)
 }
 
-/// Valgrind comes with what the whole-system tests need.
+/// Runs `tests/install.sh` if Valgrind is missing.
 fn install() -> Result<(), Failure> {
-    let there = Command::new("valgrind").arg("--version").output();
-    if there.is_ok_and(|output| output.status.success()) {
+    let version = Command::new("valgrind").arg("--version").output();
+    if version.is_ok_and(|output| output.status.success()) {
         return Ok(());
     }
     program(Command::new("bash").arg(root().join("tests/install.sh")))
@@ -63,7 +63,7 @@ fn count_all(binary: &Path) -> Result<Vec<Count>, Failure> {
         .collect()
 }
 
-/// Instructions of all calls of a case.
+/// Returns the total instruction count over all calls of a case.
 fn count(binary: &Path, name: &str) -> Result<f64, Failure> {
     let out: PathBuf = target_dir().join(format!("callgrind.{name}"));
     let output = Command::new("valgrind")
@@ -74,8 +74,8 @@ fn count(binary: &Path, name: &str) -> Result<f64, Failure> {
         .output()
         .map_err(|e| Failure(format!("valgrind: {e}")))?;
     if !output.status.success() {
-        let said = String::from_utf8_lossy(&output.stderr);
-        return Err(Failure(format!("{name} under valgrind: {said}")));
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        return Err(Failure(format!("{name} under valgrind: {stderr}")));
     }
     let text =
         std::fs::read_to_string(&out).map_err(|e| Failure(format!("{}: {e}", out.display())))?;
@@ -86,7 +86,7 @@ fn count(binary: &Path, name: &str) -> Result<f64, Failure> {
     }
 }
 
-/// Lines of a name and a number; `#` begins a comment.
+/// Parses lines that contain a name and a number. Skips lines that start with `#`.
 fn pairs(text: &str) -> Result<Vec<Count>, Failure> {
     let lines = text
         .lines()
@@ -95,14 +95,16 @@ fn pairs(text: &str) -> Result<Vec<Count>, Failure> {
         .map(|line| {
             let (name, number) = line.split_once(' ').unwrap_or((line, ""));
             let number = number.trim().parse();
-            let number = number.map_err(|_| Failure(format!("`{line}`: no name and number")))?;
+            let number =
+                number.map_err(|_| Failure(format!("`{line}`: expected a name and a number")))?;
             Ok((name.to_owned(), number))
         })
         .collect()
 }
 
-/// Says how every case stands. Errors: one is above its budget, or has none, or is gone.
-fn judge(counts: &[Count], budgets: &[Count]) -> Result<(), Failure> {
+/// Prints each count with its budget. Fails if a case is over budget, a case has no budget, or a
+/// budget has no case.
+fn compare(counts: &[Count], budgets: &[Count]) -> Result<(), Failure> {
     let budget_of = |name: &str| budgets.iter().find(|(n, _)| n == name).map(|(_, b)| *b);
     let mut wrong = 0;
     for (name, count) in counts {
@@ -116,14 +118,14 @@ fn judge(counts: &[Count], budgets: &[Count]) -> Result<(), Failure> {
     for (name, _) in budgets {
         if !counts.iter().any(|(n, _)| n == name) {
             wrong += 1;
-            say(&format!("{name:<32} has a budget, and no case\n"));
+            say(&format!("{name:<32} has a budget but no case\n"));
         }
     }
     if wrong == 0 {
         return Ok(());
     }
     Err(Failure(format!(
-        "{wrong} instruction budgets do not hold: make it cheaper, or argue in the commit and run \
+        "{wrong} budget checks failed: optimize the code, or justify it in the commit and run \
          `cargo xtask budgets --update`"
     )))
 }
@@ -134,7 +136,7 @@ fn verdict(count: f64, budget: Option<f64>) -> (String, bool) {
     };
     let percent = (count / budget - 1.0) * 100.0;
     if percent > TOLERANCE_PERCENT {
-        (format!("{percent:+.1} % TOO MUCH"), true)
+        (format!("{percent:+.1} % OVER BUDGET"), true)
     } else if percent < -TOLERANCE_PERCENT {
         let text = format!("{percent:+.1} %: lower the budget, `cargo xtask budgets --update`");
         (text, false)
@@ -154,25 +156,25 @@ mod tests {
     #[test]
     fn a_case_fails_above_its_budget_and_not_within_the_tolerance() {
         let budgets = counts(&[("append", 1000.0)]);
-        assert!(judge(&counts(&[("append", 1031.0)]), &budgets).is_err());
-        assert!(judge(&counts(&[("append", 1029.0)]), &budgets).is_ok());
-        assert!(judge(&counts(&[("append", 500.0)]), &budgets).is_ok());
+        assert!(compare(&counts(&[("append", 1031.0)]), &budgets).is_err());
+        assert!(compare(&counts(&[("append", 1029.0)]), &budgets).is_ok());
+        assert!(compare(&counts(&[("append", 500.0)]), &budgets).is_ok());
         assert!(verdict(969.0, Some(1000.0)).0.contains("lower the budget"));
         assert!(!verdict(971.0, Some(1000.0)).0.contains("lower the budget"));
     }
 
     #[test]
-    fn cases_and_budgets_must_be_the_same_ones() {
+    fn missing_case_or_budget_fails() {
         let one = counts(&[("append", 1000.0)]);
         let two = counts(&[("append", 1000.0), ("lookup", 1.0)]);
-        assert!(judge(&two, &one).is_err());
-        assert!(judge(&one, &two).is_err());
-        assert!(judge(&two, &two).is_ok());
+        assert!(compare(&two, &one).is_err());
+        assert!(compare(&one, &two).is_err());
+        assert!(compare(&two, &two).is_ok());
     }
 
     #[test]
-    fn lines_are_names_and_numbers() {
-        let found = pairs("# head\nappend    12\n\nlookup 3\n").expect("is sound");
+    fn parses_names_and_numbers() {
+        let found = pairs("# head\nappend    12\n\nlookup 3\n").expect("valid input");
         assert_eq!(found, counts(&[("append", 12.0), ("lookup", 3.0)]));
         assert!(pairs("append twelve\n").is_err());
     }

@@ -1,26 +1,27 @@
-//! The cheap checks: what can be said of the code without running it.
+//! Static checks: formatting, `tidy` and clippy.
 
 use std::process::Command;
 
 use crate::run::{Failure, cargo, step};
 use crate::tidy;
 
-/// Formatting and the checks of the house: a matter of seconds.
+/// Checks formatting and runs `tidy`. Takes a few seconds.
 pub(crate) fn quick() -> Result<(), Failure> {
     step("formatting", || cargo(&["fmt", "--all", "--check"]))?;
     step("tidy", tidy::run)
 }
 
-/// The quick checks, and lints. Clippy's warnings are errors.
+/// Runs the quick checks and clippy. Warnings are errors.
 pub(crate) fn run() -> Result<(), Failure> {
     quick()?;
     step("lints", || {
-        let what = ["clippy", "--workspace", "--all-targets", "--locked"];
-        cargo(&[&what[..], &["--", "-D", "warnings"]].concat())
+        let arguments = ["clippy", "--workspace", "--all-targets", "--locked"];
+        cargo(&[&arguments[..], &["--", "-D", "warnings"]].concat())
     })
 }
 
-/// Lets a build of cargo find what `cargo clippy -- -D warnings` would, and saves that a pass of its own.
+/// Makes a cargo build also report the findings of `cargo clippy -- -D warnings`, which saves a
+/// separate pass.
 pub(crate) fn linted(build: &mut Command) -> &mut Command {
     build.env("RUSTC_WORKSPACE_WRAPPER", "clippy-driver");
     build.env("CLIPPY_ARGS", "-Dwarnings__CLIPPY_HACKERY__")

@@ -1,12 +1,12 @@
-//! A cluster of three brokers and an S3 server on this machine, to try things out.
+//! Runs a local cluster of three brokers and an S3 server for experiments.
 
 use std::os::unix::process::CommandExt as _;
 use std::process::Command;
 
 use crate::run::{Failure, cargo, program, root, step, target_dir};
 
-/// Builds and installs what is needed, then replaces this process with the one that runs the cluster, so that signals reach
-/// it. `STRANDLINE_BIN` names a broker that is already built.
+/// Builds the broker, installs the S3 server, and replaces this process with the cluster script so
+/// that the script receives signals. Set `STRANDLINE_BIN` to use an existing binary.
 pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
     let binary = match std::env::var_os("STRANDLINE_BIN") {
         Some(path) => path.into(),

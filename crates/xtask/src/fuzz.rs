@@ -1,7 +1,7 @@
-//! Runs the fuzz targets: everything that takes bytes from outside.
+//! Builds and runs the fuzz targets, which cover the parsers of untrusted input.
 //!
-//! A target is a program with libFuzzer in it, for which the compiler marks the code that each input reaches.
-//! `cargo fuzz` builds and runs the same with all crates marked, but has to be built itself first.
+//! Each target is a libFuzzer program with coverage instrumentation. `cargo fuzz` can run the same
+//! targets with all dependencies instrumented too, but it must be built first.
 
 use std::path::Path;
 use std::process::{Child, Command};
@@ -9,13 +9,14 @@ use std::process::{Child, Command};
 use crate::checks;
 use crate::run::{Failure, cargo_command, program, root, say, target_dir};
 
-/// The programs of the crate `fuzz`.
+/// The binaries of the `fuzz` crate.
 const TARGETS: [&str; 4] = ["batch", "controller_message", "frame", "peer_server"];
 
-/// Runs all targets side by side for so many seconds. A finding fails the run; the input that shows it is in
-/// `fuzz/artifacts`.
+/// Runs all targets in parallel for `seconds`. Fails if a target finds a bug. The failing input is
+/// saved in `fuzz/artifacts`.
 pub(crate) fn run(seconds: u32) -> Result<(), Failure> {
-    // With the whole workspace selected, the crates of others have the same features as for the tests, and are built once.
+    // Selecting the whole workspace gives dependencies the same features as in the tests, so they
+    // are built only once.
     let mut build = cargo_command(&["build", "--locked", "--workspace"]);
     for target in TARGETS {
         build.args(["--bin", target]);
@@ -43,10 +44,10 @@ pub(crate) fn run(seconds: u32) -> Result<(), Failure> {
 }
 
 fn start(target: &str, programs: &Path, seconds: u32) -> Result<Child, Failure> {
-    let folder = root().join("fuzz");
-    // What the fuzzer finds worth keeping; the seeds are only read.
-    let corpus = folder.join("corpus").join(target);
-    let artifacts = folder.join("artifacts").join(target);
+    let directory = root().join("fuzz");
+    // The fuzzer saves interesting inputs here. It does not modify the seeds.
+    let corpus = directory.join("corpus").join(target);
+    let artifacts = directory.join("artifacts").join(target);
     for each in [&corpus, &artifacts] {
         std::fs::create_dir_all(each)
             .map_err(|e| Failure(format!("create {}: {e}", each.display())))?;
@@ -56,7 +57,7 @@ fn start(target: &str, programs: &Path, seconds: u32) -> Result<Child, Failure> 
         .arg(format!("-max_total_time={seconds}"))
         .args(["-rss_limit_mb=4096", "-timeout=60", "-print_final_stats=1"])
         .arg(&corpus)
-        .arg(folder.join("seeds").join(target))
+        .arg(directory.join("seeds").join(target))
         .spawn()
         .map_err(|e| Failure(format!("fuzz target {target} cannot be started: {e}")))
 }

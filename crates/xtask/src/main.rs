@@ -1,11 +1,11 @@
-//! The project's own commands: `cargo xtask <command>`.
+//! Development commands: `cargo xtask <command>`.
 #![allow(
     clippy::disallowed_methods,
     reason = "the commands of the project may use the real time"
 )]
 
+mod background;
 mod bench;
-mod beside;
 mod budgets;
 mod checks;
 mod cluster;
@@ -16,21 +16,21 @@ mod tidy;
 
 use std::process::ExitCode;
 
-use beside::Beside;
+use background::Background;
 use run::Failure;
 
 const USAGE: &str = "\
 usage: cargo xtask <command>
 
-  test [--quick] [--only NAME]   installs what the tests need, and runs all of them
+  test [--quick] [--only NAME]   installs the test dependencies and runs all tests
   cluster [--fresh]              runs three brokers and an S3 server on this machine until Ctrl-C
-  ci                             what CI runs: formatting, lints, the checks of the house, tests, fuzzers, budgets
-  checks                         formatting, the checks of the house, lints
-  tidy                           the checks of the house alone
+  ci                             runs all CI steps: formatting, lints, tidy, tests, fuzzers, budgets
+  checks                         checks formatting, then runs tidy and clippy
+  tidy                           checks the project's style rules; see docs/STYLE.md
   files                          writes docs/FILES.md, the list of all source files
-  fuzz [SECONDS]                 runs every fuzz target for so long (60)
+  fuzz [SECONDS]                 runs every fuzz target for SECONDS (default: 60)
   bench [scenario] [options]     measures a release build; see docs/benchmarks/README.md
-  budgets [--update]             counts the instructions of hot functions against their budgets
+  budgets [--update]             checks the instruction counts of hot functions against their budgets
 ";
 
 fn main() -> ExitCode {
@@ -63,18 +63,19 @@ fn main() -> ExitCode {
     }
 }
 
-/// What `.ci/run` calls. The cheap checks come first. Downloads and the release build take what the other parts leave of the machine.
+/// Runs the CI steps for `.ci/run`, starting with the fast checks. Downloads and the release build
+/// run in the background at low priority.
 fn ci() -> Result<(), Failure> {
     checks::quick()?;
-    let tools = Beside::start("download of tools", &["bash", "tests/install.sh"])?;
+    let tools = Background::start("download of tools", &["bash", "tests/install.sh"])?;
     let release = [&["cargo"][..], &run::RELEASE].concat();
-    let release = Beside::start("release build beside the tests", &release)?;
-    // The builds of the tests and of the fuzzers say what clippy would.
-    tests::of_crates(tests::Lints::Yes)?;
+    let release = Background::start("background release build", &release)?;
+    // The test and fuzzer builds also run clippy.
+    tests::run_crate_tests(tests::Lints::Yes)?;
     run::step("fuzzers", || fuzz::run(60))?;
     tools.finish()?;
     release.finish()?;
-    tests::of_whole_system(&[])?;
+    tests::run_system_tests(&[])?;
     run::step("instruction budgets", || budgets::run(&[]))?;
     run::step("benchmark smoke", || bench::run(&["--smoke".to_owned()]))
 }

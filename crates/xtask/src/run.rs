@@ -1,26 +1,26 @@
-//! Running other programs, and saying what happens.
+//! Runs external programs for xtask and reports progress.
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Instant;
 
-/// Why a command of ours failed.
+/// The error message of a failed command.
 #[derive(Debug)]
 pub(crate) struct Failure(pub(crate) String);
 
-/// The root of the workspace.
+/// Returns the workspace root.
 pub(crate) fn root() -> PathBuf {
     let here = Path::new(env!("CARGO_MANIFEST_DIR"));
     here.ancestors().nth(2).unwrap_or(here).to_path_buf()
 }
 
-/// Prints to standard error; there may be nobody to read it.
+/// Prints to standard error. Ignores write errors, such as a closed pipe.
 pub(crate) fn say(text: &str) {
     let _ = std::io::stderr().write_all(text.as_bytes());
 }
 
-/// Runs a part, and says how long it took.
+/// Runs a step and prints its result and duration.
 pub(crate) fn step(name: &str, part: impl FnOnce() -> Result<(), Failure>) -> Result<(), Failure> {
     say(&format!("== {name}\n"));
     let started = Instant::now();
@@ -33,7 +33,7 @@ pub(crate) fn step(name: &str, part: impl FnOnce() -> Result<(), Failure>) -> Re
     result
 }
 
-/// Runs a program in the root; its output goes where ours goes.
+/// Runs a program in the workspace root, with inherited output streams.
 pub(crate) fn program(command: &mut Command) -> Result<(), Failure> {
     let shown = format!("{command:?}");
     let status = command
@@ -47,12 +47,12 @@ pub(crate) fn program(command: &mut Command) -> Result<(), Failure> {
     }
 }
 
-/// Runs cargo in the root.
+/// Runs cargo in the workspace root.
 pub(crate) fn cargo(arguments: &[&str]) -> Result<(), Failure> {
     program(&mut cargo_command(arguments))
 }
 
-/// Cargo, to be run by [`program`].
+/// Creates a cargo command to pass to [`program`].
 pub(crate) fn cargo_command(arguments: &[&str]) -> Command {
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let mut command = Command::new(cargo);
@@ -60,13 +60,13 @@ pub(crate) fn cargo_command(arguments: &[&str]) -> Command {
     command
 }
 
-/// Where cargo puts what it builds.
+/// Returns cargo's target directory.
 pub(crate) fn target_dir() -> PathBuf {
     std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| root().join("target"), PathBuf::from)
 }
 
-/// Has cargo build the broker and the programs of the benchmarks in release. Always both: one alone has other features of the crates
-/// that they share, which would be built once more.
+/// Cargo arguments for a release build of the broker and the benchmarks. Building only one of them
+/// would select different features and rebuild their shared dependencies.
 pub(crate) const RELEASE: [&str; 7] = [
     "build",
     "--release",
@@ -77,15 +77,15 @@ pub(crate) const RELEASE: [&str; 7] = [
     "strandline-bench",
 ];
 
-/// Builds the release.
+/// Builds the release binaries.
 pub(crate) fn release() -> Result<(), Failure> {
     cargo(&RELEASE)
 }
 
-/// Builds the release, and installs what the whole-system tests and benchmarks run against it.
+/// Builds the release binaries and installs the tools for system tests and benchmarks.
 pub(crate) fn release_and_tools() -> Result<(), Failure> {
     step("release build", release)?;
-    step("install what the clients need", || {
+    step("install client dependencies", || {
         program(Command::new("bash").arg(root().join("tests/install.sh")))
     })?;
     Ok(())

@@ -1,4 +1,4 @@
-//! All tests: those of the crates, then whole-system tests with real clients.
+//! Runs the crates' tests, then the system tests with real clients.
 
 use std::process::Command;
 
@@ -14,37 +14,37 @@ pub(crate) enum Lints {
 
 /// Runs everything. `arguments` go to the runner of the whole-system tests.
 pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
-    of_crates(Lints::No)?;
-    of_whole_system(arguments)
+    run_crate_tests(Lints::No)?;
+    run_system_tests(arguments)
 }
 
 /// Runs the tests of the crates.
-pub(crate) fn of_crates(lints: Lints) -> Result<(), Failure> {
+pub(crate) fn run_crate_tests(lints: Lints) -> Result<(), Failure> {
     step("tests of the crates", || {
-        // The fuzz targets have no tests, and would have libFuzzer built.
-        let what = [
+        // The fuzz targets have no tests. Excluding them avoids building libFuzzer.
+        let arguments = [
             "test",
             "--workspace",
             "--exclude",
             "strandline-fuzz",
             "--locked",
         ];
-        let mut tests = cargo_command(&what);
+        let mut tests = cargo_command(&arguments);
         if lints == Lints::Yes {
             checks::linted(&mut tests);
         }
-        program(tests.env("PROPTEST_RNG_SEED", histories_seed()))
+        program(tests.env("PROPTEST_RNG_SEED", proptest_seed()))
     })
 }
 
 /// Runs the suites with real clients against a release build.
-pub(crate) fn of_whole_system(arguments: &[String]) -> Result<(), Failure> {
+pub(crate) fn run_system_tests(arguments: &[String]) -> Result<(), Failure> {
     release_and_tools()?;
     step("whole-system tests", || suites(arguments))?;
     if !arguments.is_empty() {
         return Ok(());
     }
-    // The others, and those of one broker, take too long for every change.
+    // Running every suite against a cluster as well would take too long for each change.
     let in_a_cluster = ["--broker", "cluster", "--quick"].map(str::to_owned);
     step("whole-system tests with three brokers", || {
         suites(&in_a_cluster)
@@ -61,8 +61,8 @@ fn suites(arguments: &[String]) -> Result<(), Failure> {
     )
 }
 
-/// Seed of the random histories: one and the same, so that a run can be repeated and what fails is
-/// the change that it tests. `cargo test` alone draws others each time.
-fn histories_seed() -> String {
+/// Returns the seed for property tests. It is fixed by default, so runs are reproducible and a
+/// failure points to the change under test. Plain `cargo test` picks a new seed each time.
+fn proptest_seed() -> String {
     std::env::var("PROPTEST_RNG_SEED").unwrap_or_else(|_| "0".to_owned())
 }

@@ -1,6 +1,7 @@
-//! The cheap checks of the house; see docs/STYLE.md.
+//! Fast checks of the project's style rules; see docs/STYLE.md.
 
-mod circles;
+mod cycles;
+mod english;
 mod files;
 mod imports;
 mod index;
@@ -9,12 +10,12 @@ mod words;
 
 use crate::run::{Failure, root, say};
 
-/// A place that breaks a rule.
+/// A rule violation.
 #[derive(Debug)]
 pub(crate) struct Finding {
-    /// File, from the root, with a line where there is one.
+    /// The path relative to the workspace root, with a line number if known.
     place: String,
-    /// What is wrong.
+    /// Description of the violation.
     what: String,
 }
 
@@ -23,18 +24,19 @@ pub(crate) fn run() -> Result<(), Failure> {
     let all = files::all(&root())?;
     let mut findings = merges::check(&all);
     findings.extend(index::check(&all));
+    findings.extend(english::check(&all));
     let sources: Vec<_> = all.into_iter().filter(|f| f.is_rust()).collect();
     findings.extend(files::check(&sources));
     findings.extend(words::check(&sources));
     findings.extend(imports::check(&root())?);
-    findings.extend(circles::check(&sources));
+    findings.extend(cycles::check(&sources));
     for finding in &findings {
         say(&format!("{}: {}\n", finding.place, finding.what));
     }
     if findings.is_empty() {
         return Ok(());
     }
-    Err(Failure(format!("{} findings of tidy", findings.len())))
+    Err(Failure(format!("tidy found {} problems", findings.len())))
 }
 
 /// Writes the page that lists every source file.

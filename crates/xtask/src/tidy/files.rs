@@ -1,26 +1,26 @@
-//! Sizes, first lines and places of source files.
+//! Collects source files and checks their length, name and module comment.
 
 use std::path::{Path, PathBuf};
 
 use crate::run::Failure;
 use crate::tidy::Finding;
 
-/// Lines of code, tests excluded, that a file may have.
+/// Maximum lines per file, excluding tests.
 const MAX_CODE_LINES: usize = 500;
-/// Lines that a `lib.rs` may have: it holds docs, modules and re-exports.
+/// Maximum lines of a `lib.rs`, which holds only docs, modules and re-exports.
 const MAX_LIB_LINES: usize = 100;
 const SKIPPED: [&str; 5] = ["target", ".git", ".tools", "node_modules", "data"];
 
-/// A text file of ours: code, documentation, a manifest.
+/// A text file in the repository.
 #[derive(Debug)]
 pub(crate) struct Source {
-    /// Path from the root.
+    /// Path relative to the workspace root.
     pub(crate) path: PathBuf,
     pub(crate) text: String,
 }
 
 impl Source {
-    /// The part in front of the inline tests.
+    /// Returns the text before the inline tests.
     pub(crate) fn code(&self) -> &str {
         self.text.split("#[cfg(test)]\nmod ").next().unwrap_or("")
     }
@@ -39,7 +39,7 @@ impl Source {
     }
 }
 
-/// All text files below the root, in order.
+/// Returns all text files under `root`, sorted by path.
 pub(crate) fn all(root: &Path) -> Result<Vec<Source>, Failure> {
     let mut found = Vec::new();
     collect(root, root, &mut found)?;
@@ -47,9 +47,9 @@ pub(crate) fn all(root: &Path) -> Result<Vec<Source>, Failure> {
     Ok(found)
 }
 
-fn collect(root: &Path, folder: &Path, found: &mut Vec<Source>) -> Result<(), Failure> {
-    let fault = |e: std::io::Error| Failure(format!("read {}: {e}", folder.display()));
-    for entry in std::fs::read_dir(folder).map_err(fault)? {
+fn collect(root: &Path, directory: &Path, found: &mut Vec<Source>) -> Result<(), Failure> {
+    let fault = |e: std::io::Error| Failure(format!("read {}: {e}", directory.display()));
+    for entry in std::fs::read_dir(directory).map_err(fault)? {
         let entry = entry.map_err(fault)?;
         let (path, name) = (entry.path(), entry.file_name());
         let name = name.to_string_lossy();
@@ -78,7 +78,7 @@ pub(crate) fn check(sources: &[Source]) -> Vec<Finding> {
         };
         let is_helper = source.is_test();
         if !is_helper && !source.text.starts_with("//!") && !source.text.starts_with("#![doc") {
-            report("does not begin with `//!`: what does this file own?".to_owned());
+            report("does not begin with `//!`: add a comment that describes the file".to_owned());
         }
         if place.ends_with("/mod.rs") {
             report("is a mod.rs: name the file after its module".to_owned());
@@ -89,11 +89,11 @@ pub(crate) fn check(sources: &[Source]) -> Vec<Finding> {
                 "has {lines} lines of code, more than {MAX_CODE_LINES}"
             ));
         }
-        // The patch of a foreign crate is one file on purpose.
+        // This replacement for a third-party crate is deliberately a single file.
         let is_patch = place.starts_with("metadata/base2histogram/");
         if !is_patch && place.ends_with("/lib.rs") && source.text.lines().count() > MAX_LIB_LINES {
             report(format!(
-                "is longer than {MAX_LIB_LINES} lines: a lib.rs holds no logic"
+                "is longer than {MAX_LIB_LINES} lines: move the logic into modules"
             ));
         }
     }

@@ -1,5 +1,6 @@
-//! Who may import whom. Think before you change this table: every row keeps an answer to "where
-//! does this belong" from becoming "anywhere".
+//! Checks which crates may depend on which.
+//!
+//! Think before you allow a new dependency. These limits give each piece of code one obvious place.
 
 use std::path::Path;
 use std::process::Command;
@@ -9,8 +10,8 @@ use serde_json::Value;
 use crate::run::Failure;
 use crate::tidy::Finding;
 
-/// Our crates, from the bottom to the top, with those of ours that each may import.
-const OURS: [(&str, &[&str]); 21] = [
+/// The workspace crates, lowest layer first, each with the workspace crates that it may import.
+const ALLOWED_IMPORTS: [(&str, &[&str]); 21] = [
     ("types", &[]),
     ("env", &[]),
     ("records", &["types"]),
@@ -70,19 +71,19 @@ const OURS: [(&str, &[&str]); 21] = [
     ),
     // Measures the crates that it imports; nothing imports it.
     ("bench", &["types", "records", "wire", "log"]),
-    // Gives random bytes to whatever takes bytes from outside.
+    // Feeds random bytes to the parsers of untrusted input.
     ("fuzz", &["types", "records", "wire", "peer", "metadata"]),
     ("xtask", &[]),
 ];
-/// Foreign crates that only one of ours may know.
-const DOORS: [(&str, &[&str]); 5] = [
+/// Third-party crates, each with the only workspace crate that may import it.
+const RESTRICTED: [(&str, &[&str]); 5] = [
     ("kafka-protocol", &["wire"]),
     ("object_store", &["bucket"]),
     ("foyer", &["tiering"]),
     ("openraft", &["metadata"]),
     ("axum", &["broker"]),
 ];
-/// Crates that decide and never wait.
+/// Crates with only synchronous logic. They must not depend on tokio.
 const PURE: [&str; 6] = [
     "types",
     "config",
@@ -111,19 +112,19 @@ pub(crate) fn check(root: &Path) -> Result<Vec<Finding>, Failure> {
             findings.push(finding(name, what));
         }
         for dependency in package["dependencies"].as_array().into_iter().flatten() {
-            // Tests may reach further.
+            // Dev and build dependencies are not restricted.
             if dependency["kind"].is_null() {
                 let on = dependency["name"].as_str().unwrap_or_default();
-                findings.extend(judge(name, on));
+                findings.extend(check_dependency(name, on));
             }
         }
     }
     Ok(findings)
 }
 
-/// What one of our crates may import of ours.
+/// Returns the workspace crates that this crate may import.
 fn row(name: &str) -> Option<&'static [&'static str]> {
-    let row = OURS.iter().find(|(row, _)| *row == name)?;
+    let row = ALLOWED_IMPORTS.iter().find(|(row, _)| *row == name)?;
     Some(row.1)
 }
 
@@ -134,7 +135,7 @@ fn finding(name: &str, what: String) -> Finding {
     }
 }
 
-fn judge(name: &str, on: &str) -> Option<Finding> {
+fn check_dependency(name: &str, on: &str) -> Option<Finding> {
     let wrong = |what: String| Some(finding(name, what));
     if let Some(ours) = on.strip_prefix("strandline-") {
         let is_allowed = row(name).is_some_and(|allowed| allowed.contains(&ours));
@@ -145,15 +146,15 @@ fn judge(name: &str, on: &str) -> Option<Finding> {
         };
     }
     if PURE.contains(&name) && on == "tokio" {
-        return wrong("is pure: it must not know tokio".to_owned());
+        return wrong("is pure: it must not import tokio".to_owned());
     }
-    let door = DOORS.iter().find(|(foreign, _)| *foreign == on)?;
-    if door.1.contains(&name) {
+    let restriction = RESTRICTED.iter().find(|(foreign, _)| *foreign == on)?;
+    if restriction.1.contains(&name) {
         return None;
     }
     wrong(format!(
-        "must not know {on}: its door is {}",
-        door.1.join(", ")
+        "must not import {on}: only {} may",
+        restriction.1.join(", ")
     ))
 }
 
@@ -161,23 +162,23 @@ fn judge(name: &str, on: &str) -> Option<Finding> {
 mod tests {
     use super::*;
 
-    fn said(name: &str, on: &str) -> Option<String> {
-        judge(name, on).map(|finding| finding.what)
+    fn violation(name: &str, on: &str) -> Option<String> {
+        check_dependency(name, on).map(|finding| finding.what)
     }
 
     #[test]
-    fn a_crate_imports_what_its_row_says() {
-        assert_eq!(said("records", "strandline-types"), None);
+    fn only_listed_imports_are_allowed() {
+        assert_eq!(violation("records", "strandline-types"), None);
         let not = |ours: &str| Some(format!("must not import {ours}"));
-        assert_eq!(said("records", "strandline-log"), not("log"));
-        assert_eq!(said("nobody-knows-it", "strandline-types"), not("types"));
-        assert_eq!(said("records", "bytes"), None);
-        assert!(said("records", "tokio").is_some());
-        assert!(said("broker", "openraft").is_some());
-        assert_eq!(said("metadata", "openraft"), None);
+        assert_eq!(violation("records", "strandline-log"), not("log"));
+        assert_eq!(violation("unknown-crate", "strandline-types"), not("types"));
+        assert_eq!(violation("records", "bytes"), None);
+        assert!(violation("records", "tokio").is_some());
+        assert!(violation("broker", "openraft").is_some());
+        assert_eq!(violation("metadata", "openraft"), None);
     }
 
-    // Over the real manifests: the test lies in the workspace that it looks at.
+    // Checks the real manifests of this workspace.
     #[test]
     fn every_crate_has_a_row() {
         let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");

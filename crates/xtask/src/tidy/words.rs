@@ -1,23 +1,20 @@
-//! Words and names that do not belong into the code.
+//! Finds forbidden code patterns and module names.
 
 use crate::tidy::Finding;
 use crate::tidy::files::Source;
 
-/// In code that ships: what to look for, and why it is wrong.
+/// Forbidden code patterns, each with the reason.
 const FORBIDDEN: [(&str, &str); 5] = [
     ("todo!(", "unfinished code"),
     ("unimplemented!(", "unfinished code"),
-    ("#[ignore", "a test that nobody runs"),
-    (
-        "#[should_panic",
-        "say which error, not that something broke",
-    ),
+    ("#[ignore", "this test never runs"),
+    ("#[should_panic", "assert a specific error instead"),
     (
         ".to_string().contains(",
-        "errors are told apart by kind, not by text",
+        "match errors by kind, not by text",
     ),
 ];
-/// Modules that say nothing about what they hold.
+/// Module names that do not describe their contents.
 const MODULES: [&str; 5] = ["utils.rs", "util.rs", "common.rs", "helpers.rs", "misc.rs"];
 
 pub(crate) fn check(sources: &[Source]) -> Vec<Finding> {
@@ -31,7 +28,7 @@ pub(crate) fn check(sources: &[Source]) -> Vec<Finding> {
             .iter()
             .any(|name| path.ends_with(&format!("/{name}")))
         {
-            let what = "a module's name says what it holds".to_owned();
+            let what = "name the module after its contents".to_owned();
             findings.push(Finding {
                 place: path.clone(),
                 what,

@@ -1,4 +1,4 @@
-//! A command of ours that runs beside others, with what they leave of the machine.
+//! Runs a command in the background at the lowest CPU priority.
 
 use std::fs::File;
 use std::path::PathBuf;
@@ -6,26 +6,26 @@ use std::process::{Child, Command};
 
 use crate::run::{Failure, root, say, step, target_dir};
 
-/// A command that runs at the lowest priority. Its output goes to a file, and is printed at its end.
+/// A background command. Its output is collected in a file and printed by `finish`.
 #[derive(Debug)]
-pub(crate) struct Beside {
+pub(crate) struct Background {
     name: &'static str,
     child: Child,
     output: PathBuf,
 }
 
-impl Beside {
-    /// Starts a program with its arguments in the root.
+impl Background {
+    /// Starts a command in the workspace root.
     pub(crate) fn start(name: &'static str, command: &[&str]) -> Result<Self, Failure> {
         let fault = |e: std::io::Error| Failure(format!("{name} cannot be started: {e}"));
-        let folder = target_dir();
-        std::fs::create_dir_all(&folder).map_err(fault)?;
-        let output = folder.join(format!("{}.log", name.replace(' ', "-")));
+        let directory = target_dir();
+        std::fs::create_dir_all(&directory).map_err(fault)?;
+        let output = directory.join(format!("{}.log", name.replace(' ', "-")));
         let file = File::create(&output).map_err(fault)?;
         let mut nice = Command::new("nice");
         nice.args(["-n", "19"]).args(command).current_dir(root());
         nice.stdout(file.try_clone().map_err(fault)?).stderr(file);
-        say(&format!("== {name}: started beside what follows\n"));
+        say(&format!("== {name}: started in the background\n"));
         let child = nice.spawn().map_err(fault)?;
         Ok(Self {
             name,
@@ -34,7 +34,7 @@ impl Beside {
         })
     }
 
-    /// Waits for the end, and prints what the command said.
+    /// Waits for the command to exit and prints its output.
     pub(crate) fn finish(mut self) -> Result<(), Failure> {
         step(self.name, || {
             let status = self.child.wait();
@@ -50,8 +50,8 @@ impl Beside {
     }
 }
 
-impl Drop for Beside {
-    /// Stops the command if another part fails first.
+impl Drop for Background {
+    /// Stops the command if another step fails first.
     fn drop(&mut self) {
         let _ = self.child.kill();
     }

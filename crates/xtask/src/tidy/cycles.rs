@@ -1,4 +1,4 @@
-//! Finds circles of imports: files that import each other can only be understood together.
+//! Finds import cycles. Files that import each other can only be understood together.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,18 +13,18 @@ type Imports = BTreeMap<String, BTreeSet<String>>;
 
 pub(crate) fn check(sources: &[Source]) -> Vec<Finding> {
     let mut findings = Vec::new();
-    for folder in CRATES {
+    for directory in CRATES {
         let files: BTreeMap<String, &Source> = sources
             .iter()
-            .filter_map(|source| Some((module(source, folder)?, source)))
+            .filter_map(|source| Some((module(source, directory)?, source)))
             .collect();
         let imports = imports(&files);
         for (module, source) in &files {
-            // Each circle once: at its first file.
-            if let Some(circle) = circle(module, &imports).filter(|c| c.iter().min() == c.first()) {
+            // Report each cycle once, at its first file.
+            if let Some(cycle) = cycle(module, &imports).filter(|c| c.iter().min() == c.first()) {
                 findings.push(Finding {
                     place: source.path.display().to_string(),
-                    what: format!("is in a circle of imports: {}", circle.join(" → ")),
+                    what: format!("is in an import cycle: {}", cycle.join(" → ")),
                 });
             }
         }
@@ -32,9 +32,10 @@ pub(crate) fn check(sources: &[Source]) -> Vec<Finding> {
     findings
 }
 
-/// The path of a source's module in the crate of this folder. Tests may import whatever they like.
-fn module(source: &Source, folder: &str) -> Option<String> {
-    let path = source.path.to_str()?.strip_prefix(folder)?;
+/// Returns a file's module path, or `None` if it is outside this crate. Also returns `None` for
+/// tests, which may import anything.
+fn module(source: &Source, directory: &str) -> Option<String> {
+    let path = source.path.to_str()?.strip_prefix(directory)?;
     let module = path.strip_prefix('/')?.strip_suffix(".rs")?;
     (!source.is_test()).then(|| module.replace('/', "::"))
 }
@@ -49,7 +50,7 @@ fn imports(files: &BTreeMap<String, &Source>) -> Imports {
     files.iter().map(of).collect()
 }
 
-/// The module of the same crate that a path leads to, if it does.
+/// Resolves a path to a module of the same crate, if it refers to one.
 fn resolve(from: &str, path: &str, files: &BTreeMap<String, &Source>) -> Option<String> {
     let mut base: Vec<&str> = from.split("::").collect();
     let mut parts: Vec<&str> = path.split("::").collect();
@@ -79,7 +80,7 @@ fn resolve(from: &str, path: &str, files: &BTreeMap<String, &Source>) -> Option<
     None
 }
 
-/// All paths of a text, those of `use` trees written out.
+/// Returns all paths in the code, with `use` trees expanded.
 fn paths(code: &str) -> Vec<String> {
     let code: String = code
         .lines()
@@ -96,7 +97,7 @@ fn paths(code: &str) -> Vec<String> {
     found
 }
 
-/// `a::{b, c::{d, e}}` is `a::b`, `a::c::d` and `a::c::e`.
+/// Expands `a::{b, c::{d, e}}` to `a::b`, `a::c::d` and `a::c::e`.
 fn expand(prefix: &str, tree: &str, found: &mut Vec<String>) {
     let tree = tree.trim();
     let Some((head, inner)) = tree.split_once('{') else {
@@ -123,23 +124,23 @@ fn expand(prefix: &str, tree: &str, found: &mut Vec<String>) {
     }
 }
 
-/// The shortest way from a module back to itself.
-fn circle(start: &str, imports: &Imports) -> Option<Vec<String>> {
-    let mut ways = vec![vec![start.to_owned()]];
+/// Returns the shortest import chain from a module back to itself.
+fn cycle(start: &str, imports: &Imports) -> Option<Vec<String>> {
+    let mut chains = vec![vec![start.to_owned()]];
     let mut seen = BTreeSet::new();
-    while !ways.is_empty() {
+    while !chains.is_empty() {
         let mut longer = Vec::new();
-        for way in ways {
-            for next in imports.get(way.last()?).into_iter().flatten() {
+        for chain in chains {
+            for next in imports.get(chain.last()?).into_iter().flatten() {
                 if next == start {
-                    return Some(way);
+                    return Some(chain);
                 }
                 if seen.insert(next.clone()) {
-                    longer.push([way.as_slice(), std::slice::from_ref(next)].concat());
+                    longer.push([chain.as_slice(), std::slice::from_ref(next)].concat());
                 }
             }
         }
-        ways = longer;
+        chains = longer;
     }
     None
 }
@@ -158,17 +159,17 @@ mod tests {
     }
 
     #[test]
-    fn a_circle_is_found_however_it_is_written() {
+    fn finds_cycles_through_any_path_syntax() {
         let a = ("a", "use crate::{b::B, x::{C, D as E}};");
         let b = ("b", "mod c;\nfn f() { c::g() }");
         let c = ("b/c", "fn g() { super::super::a::h() }");
         let found = findings(&[a, b, c]);
-        assert_eq!(found, ["is in a circle of imports: a → b → b::c"]);
+        assert_eq!(found, ["is in an import cycle: a → b → b::c"]);
         assert!(findings(&[a, b]).is_empty());
     }
 
     #[test]
-    fn tests_and_comments_import_nothing() {
+    fn ignores_imports_in_tests_and_comments() {
         let a = ("a", "use crate::b;");
         let b = (
             "b",
