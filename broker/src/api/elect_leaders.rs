@@ -21,9 +21,9 @@ pub(super) async fn handle(
     let election = match request.election_type {
         PREFERRED => Election::Preferred,
         UNCLEAN => Election::Unclean,
-        _ => return failed(ErrorCode::InvalidRequest),
+        _ => return failed(&request, context.version(), ErrorCode::InvalidRequest),
     };
-    let partitions = request.topic_partitions.map(|topics| {
+    let partitions = request.topic_partitions.as_ref().map(|topics| {
         let named = topics.iter().flat_map(|topic| {
             let name = topic.topic.to_string();
             topic
@@ -40,7 +40,13 @@ pub(super) async fn handle(
         .elect_leaders(election, partitions, timeout);
     let elected = match elected.await {
         Ok(elected) => elected,
-        Err(error) => return failed(error_codes::for_metadata(&error)),
+        Err(error) => {
+            return failed(
+                &request,
+                context.version(),
+                error_codes::for_metadata(&error),
+            );
+        }
     };
     let mut results: Vec<ReplicaElectionResult> = Vec::new();
     for (topic, index, elected) in elected {
@@ -61,8 +67,21 @@ pub(super) async fn handle(
     ElectLeadersResponse::default().with_replica_election_results(results)
 }
 
-fn failed(code: ErrorCode) -> ElectLeadersResponse {
-    ElectLeadersResponse::default().with_error_code(code.code())
+/// Sets the error on every requested partition, because version 0 has no top-level error.
+fn failed(request: &ElectLeadersRequest, version: i16, code: ErrorCode) -> ElectLeadersResponse {
+    let topics = request.topic_partitions.iter().flatten().map(|topic| {
+        let results = topic.partitions.iter().map(|index| {
+            PartitionResult::default()
+                .with_partition_id(*index)
+                .with_error_code(code.code())
+        });
+        ReplicaElectionResult::default()
+            .with_topic(topic.topic.clone())
+            .with_partition_result(results.collect())
+    });
+    ElectLeadersResponse::default()
+        .with_error_code(if version == 0 { 0 } else { code.code() })
+        .with_replica_election_results(topics.collect())
 }
 
 fn code(election: Election, elected: ElectionResult) -> (ErrorCode, Option<&'static str>) {
@@ -84,5 +103,23 @@ fn code(election: Election, elected: ElectionResult) -> (ErrorCode, Option<&'sta
             ErrorCode::UnknownTopicOrPartition,
             Some("there is no such partition"),
         ),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use strandline_wire::messages::elect_leaders_request::TopicPartitions;
+
+    use super::*;
+
+    #[test]
+    fn version_0_reports_a_failure_only_on_the_partitions() {
+        let topic = TopicPartitions::default().with_partitions(vec![0]);
+        let request = ElectLeadersRequest::default().with_topic_partitions(Some(vec![topic]));
+        for (version, top_level) in [(0, 0), (1, 7)] {
+            let response = failed(&request, version, ErrorCode::RequestTimedOut);
+            let partition = &response.replica_election_results[0].partition_result[0];
+            assert_eq!((response.error_code, partition.error_code), (top_level, 7));
+        }
     }
 }

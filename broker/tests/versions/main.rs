@@ -13,6 +13,7 @@ mod auto_creation;
 mod bad_frames;
 mod broker_configs;
 mod client;
+mod elections;
 mod group_errors;
 mod groups;
 mod kept_frames;
