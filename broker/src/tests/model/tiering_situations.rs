@@ -122,6 +122,9 @@ async fn failed_expiry_does_not_block_uploads() {
     assert_eq!(remote.view().segment_count(), 3);
     assert!(!partition.expiry_is_due(&remote, world.now_ms()));
     world.advance(10);
+    let stale = partition.expire_or_wait(&remote, 7, io, clock).await;
+    assert!(stale.is_err(), "the caller must learn of a leader change");
+    world.advance(10);
     partition
         .expire_or_wait(&remote, 0, io, clock)
         .await

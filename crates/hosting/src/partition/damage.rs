@@ -64,7 +64,7 @@ impl Partition {
 
     pub(super) fn note_damage(&self, epoch: LeaderEpoch) {
         self.damaged_in.store(epoch, Ordering::Relaxed);
-        self.neighbours.has_damage.store(true, Ordering::Relaxed);
+        self.neighbours.has_damage.store(true, Ordering::Release);
     }
 
     /// Returns `true` if the local log has lost records that other replicas had.

@@ -57,6 +57,9 @@ impl ReplicaManager {
     /// Returns the partitions whose local log has failed or cannot be opened, if another replica
     /// can take over.
     pub(crate) fn failed_replicas(&self) -> Vec<(TopicId, i32)> {
+        // Clear the flag first, so that damage reported during the scan stays flagged.
+        let flag = &self.neighbours.has_damage;
+        flag.swap(false, Ordering::AcqRel);
         let topics = self.index.load();
         let (mut failed, mut has_damage) = (Vec::new(), false);
         for topic in topics.by_name.values() {
@@ -83,8 +86,7 @@ impl ReplicaManager {
                 }
             }
         }
-        let known = &self.neighbours.has_damage;
-        known.store(has_damage, Ordering::Relaxed);
+        flag.fetch_or(has_damage, Ordering::Relaxed);
         failed
     }
 }
