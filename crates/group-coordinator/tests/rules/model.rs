@@ -380,6 +380,11 @@ impl World {
                 .collect();
             assert!(ids.contains(&reply.leader) && ids.len() == reply.members.len());
         }
+        assert!(
+            reply.generation_id >= self.highest_generation,
+            "the generation decreased"
+        );
+        self.highest_generation = reply.generation_id;
         // A static leader's id can change within a generation, so only dynamic leaders are
         // compared.
         let reported = (reply.leader.clone(), reply.protocol_name.clone());
@@ -402,19 +407,12 @@ impl World {
         }
     }
 
-    /// Checks that the generation never decreases while the group exists.
-    fn check_generation(&mut self) {
+    /// Forgets the generations of a group that no longer exists.
+    fn forget_deleted_group(&mut self) {
         if !self.harness.group_exists() {
             self.highest_generation = 0;
             self.generations.clear();
         }
-        let highest = self.generations.keys().next_back().copied().unwrap_or(0);
-        assert!(
-            highest >= self.highest_generation,
-            "{highest} < {}",
-            self.highest_generation
-        );
-        self.highest_generation = highest;
     }
 
     /// Checks that the visible offset matches the log. It may also be absent, because
@@ -488,7 +486,7 @@ proptest! {
         let mut world = World::new(max_size, delay_ms);
         for step in &steps {
             world.run(step);
-            world.check_generation();
+            world.forget_deleted_group();
         }
         world.harness.commit_all();
         world.take_replies();

@@ -107,7 +107,7 @@ fn check(state: &State, dir: &Path) -> Result<(), OpenError> {
     }
     let reason = format!(
         "entries {expected} to {} are missing: a log file was lost",
-        first.index
+        first.index.saturating_sub(1)
     );
     Err(OpenError::corrupt(dir, 0, reason))
 }
