@@ -97,6 +97,13 @@ pub enum RequestError {
     },
 }
 
+impl RequestError {
+    /// Returns `true` if no controller reported a decision, so a retry may succeed.
+    pub fn is_undecided(&self) -> bool {
+        matches!(self, Self::Timeout | Self::Unavailable(_))
+    }
+}
+
 /// Why the metadata directory could not be opened.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {

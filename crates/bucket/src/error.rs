@@ -39,6 +39,21 @@ pub enum BucketErrorKind {
 }
 
 impl BucketErrorKind {
+    /// Classifies the HTTP response that an error message quotes, if it quotes one.
+    pub fn from_response(message: &str) -> Option<Self> {
+        // S3 reports clock skew as 403, but the request succeeds once the clock is corrected.
+        if message.contains("<Code>RequestTimeTooSkewed</Code>") {
+            return Some(Self::ClockSkew);
+        }
+        Some(match http_status(message)? {
+            429 | 503 => Self::Throttled,
+            401 | 403 => Self::Denied,
+            404 => Self::NotFound,
+            400..500 => Self::Invalid,
+            _ => Self::Server,
+        })
+    }
+
     /// Returns `true` if the same request may succeed later.
     pub fn is_retriable(self) -> bool {
         matches!(
@@ -200,8 +215,8 @@ fn full_message(error: &(dyn StdError + 'static)) -> String {
 
 fn classify(error: &object_store::Error) -> BucketErrorKind {
     use object_store::Error as E;
-    // S3 reports clock skew as 403, but the request succeeds once the clock is corrected.
-    if full_message(error).contains("<Code>RequestTimeTooSkewed</Code>") {
+    // `object_store` reports clock skew as a permission error.
+    if BucketErrorKind::from_response(&full_message(error)) == Some(BucketErrorKind::ClockSkew) {
         return BucketErrorKind::ClockSkew;
     }
     match error {
@@ -238,12 +253,8 @@ fn classify_source(store: &str, source: &(dyn StdError + 'static)) -> BucketErro
         next = cause.source();
     }
     let text = full_message(source);
-    match http_status(&text) {
-        Some(429 | 503) => BucketErrorKind::Throttled,
-        Some(401 | 403) => BucketErrorKind::Denied,
-        Some(404) => BucketErrorKind::NotFound,
-        Some(400..500) => BucketErrorKind::Invalid,
-        Some(_) => BucketErrorKind::Server,
+    match BucketErrorKind::from_response(&text) {
+        Some(kind) => kind,
         None if text.contains("SlowDown") => BucketErrorKind::Throttled,
         // Credential providers report errors only as text.
         None if text.contains("credential") => BucketErrorKind::Denied,

@@ -13,7 +13,7 @@
 //!   while any replica is eligible.
 //! - A replica that may have lost records is neither in sync nor eligible until it catches up.
 //!
-//! `tests/simulation` runs the three roles together and injects faults.
+//! `crates/simulation` runs the three roles together and injects faults.
 
 mod follower;
 mod leader;

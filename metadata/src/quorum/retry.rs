@@ -19,7 +19,7 @@ pub(crate) async fn until_decided<T, F: Future<Output = Result<T, RequestError>>
     let mut stopped = std::pin::pin!(stopped);
     loop {
         let error = match submit().await {
-            Err(error @ (RequestError::Timeout | RequestError::Unavailable(_))) => error,
+            Err(error) if error.is_undecided() => error,
             decided => return decided,
         };
         if let Ok(why) = clock.timeout(PAUSE, &mut stopped).await {

@@ -8,6 +8,7 @@ mod following;
 mod history;
 mod promises;
 mod recovery;
+mod simulated;
 
 use std::collections::BTreeMap;
 use std::path::Path;

@@ -11,7 +11,7 @@ use crate::run::Failure;
 use crate::tidy::Finding;
 
 /// The workspace crates, lowest layer first, each with the workspace crates that it may import.
-const ALLOWED_IMPORTS: [(&str, &[&str]); 21] = [
+const ALLOWED_IMPORTS: [(&str, &[&str]); 22] = [
     ("types", &[]),
     ("env", &[]),
     ("records", &["types"]),
@@ -73,6 +73,8 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 21] = [
     ("bench", &["types", "records", "wire", "log"]),
     // Feeds random bytes to the parsers of untrusted input.
     ("fuzz", &["types", "records", "wire", "peer", "metadata"]),
+    // Only tests import it.
+    ("simulation", &["types", "replication"]),
     ("xtask", &[]),
 ];
 /// Third-party crates, each with the only workspace crate that may import it.

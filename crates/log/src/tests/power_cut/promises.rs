@@ -4,7 +4,10 @@ use super::*;
 
 /// Returns all readable records, and the subset that a `read_committed` consumer sees.
 pub(super) fn read(log: &Log) -> (History, History) {
-    let (mut at, mut found) = (log.log_start_offset(), History::new());
+    let (mut at, mut found) = (
+        log.log_start_offset().max(log.local_log_start_offset()),
+        History::new(),
+    );
     let (end, mut committed) = (log.log_end_offset(), History::new());
     let (stable, aborted) = (
         log.last_stable_offset(),

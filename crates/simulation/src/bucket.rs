@@ -1,6 +1,7 @@
 //! A simulated bucket that stores the tiered records and rejects leaders of earlier epochs.
 
-use crate::broker::{Broker, Entry};
+use crate::broker::Broker;
+use crate::events::Entry;
 
 #[derive(Debug, Default)]
 pub(crate) struct Bucket {

@@ -8,6 +8,7 @@ use crate::broker::{Broker, Fetch, Fetched};
 use crate::bucket::Bucket;
 use crate::checker::Checker;
 use crate::controller::{Controller, Image, index};
+use crate::events::{DiskEvent, Entry, StartFault};
 use crate::random::Random;
 
 #[derive(Debug, Clone)]
@@ -18,8 +19,10 @@ enum Message {
     Image(BrokerId, Image),
 }
 
+/// The state of one simulation run.
 #[derive(Debug)]
-pub(crate) struct World {
+pub struct World {
+    retries: fn(StartFault) -> bool,
     random: Random,
     now_ms: i64,
     controller: Controller,
@@ -33,11 +36,27 @@ pub(crate) struct World {
 }
 
 impl World {
-    pub(crate) fn new(seed: u64) -> Self {
+    /// Runs the faults of one seed and then lets the cluster recover. `retries` says whether a broker
+    /// retries after a fault during startup.
+    ///
+    /// # Panics
+    ///
+    /// Panics if an invariant is violated or the cluster does not recover.
+    pub fn run(seed: u64, retries: fn(StartFault) -> bool) -> Self {
+        let mut world = Self::new(seed, retries);
+        for _ in 0..1500 {
+            world.step();
+        }
+        world.heal();
+        world
+    }
+
+    fn new(seed: u64, retries: fn(StartFault) -> bool) -> Self {
         let mut random = Random::new(seed);
         let count = [1, 2, 3, 3, 3, 5][random.below(6)];
         let min_isr = 1 + random.below(3);
         Self {
+            retries,
             now_ms: 0,
             controller: Controller::new(count, min_isr),
             brokers: (0..count)
@@ -52,12 +71,18 @@ impl World {
         }
     }
 
-    pub(crate) fn committed(&self) -> usize {
+    /// Returns the operations on each replica's log.
+    pub fn disk_events(&self) -> impl Iterator<Item = &[DiskEvent]> {
+        self.brokers.iter().map(|broker| &broker.disk_events[..])
+    }
+
+    /// Returns the number of committed records.
+    pub fn committed(&self) -> usize {
         self.checker.committed.len()
     }
 
     /// Runs one random event and checks the invariants.
-    pub(crate) fn step(&mut self) {
+    fn step(&mut self) {
         if self.random.chance(self.faults) {
             self.break_something();
         } else if self.random.chance(60) && !self.messages.is_empty() {
@@ -87,6 +112,9 @@ impl World {
         if !self.brokers[at].is_running {
             if self.random.chance(20) {
                 self.start(at);
+            } else if self.random.chance(self.faults) {
+                let fault = StartFault::ALL[self.random.below(StartFault::ALL.len())];
+                assert!((self.retries)(fault), "broker {id} exits after {fault:?}");
             }
             return;
         }
@@ -97,7 +125,7 @@ impl World {
                 self.next_value += 1;
             }
             3..=5 => broker.written = broker.log.len(),
-            6 => broker.synced = broker.written,
+            6 => broker.flush(),
             7 => self.controller.unfence(id, broker.epoch),
             8 => self.bucket.upload(broker),
             _ => broker.skip(&self.bucket.entries),
@@ -220,7 +248,7 @@ impl World {
 
     /// Stops injecting faults and runs until all replicas are in sync and a new record is
     /// committed.
-    pub(crate) fn heal(&mut self) {
+    fn heal(&mut self) {
         for at in 0..self.brokers.len() {
             if !self.brokers[at].is_running {
                 self.start(at);
@@ -242,7 +270,7 @@ impl World {
                     .check_electable(&self.controller.image, &self.brokers);
             }
             let partition = &self.controller.image.partition;
-            let is_new = |entry: &crate::broker::Entry| entry.value >= before;
+            let is_new = |entry: &Entry| entry.value >= before;
             if partition.isr.len() == partition.replicas.len()
                 && partition.reassignment.is_none()
                 && self.checker.committed.iter().any(is_new)

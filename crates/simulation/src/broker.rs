@@ -7,16 +7,10 @@ use strandline_replication::{
 use strandline_types::{BrokerId, Offset};
 
 use crate::controller::Image;
+use crate::events::{DiskEvent, Entry};
 
 /// `replica.lag.time.max.ms`.
 const MAX_LAG_MS: i64 = 1000;
-
-/// A record. Its offset is its index in the log.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Entry {
-    pub(crate) epoch: i32,
-    pub(crate) value: u64,
-}
 
 pub(crate) fn offset(len: usize) -> Offset {
     Offset::try_from(len).unwrap()
@@ -60,6 +54,7 @@ pub(crate) struct Broker {
     pub(crate) has_doubts: bool,
     pub(crate) epoch: i64,
     pub(crate) log: Vec<Entry>,
+    pub(crate) disk_events: Vec<DiskEvent>,
     /// Number of records that reached the page cache. The first `synced` of them are flushed.
     pub(crate) written: usize,
     pub(crate) synced: usize,
@@ -78,6 +73,7 @@ impl Broker {
             has_doubts: false,
             epoch: 0,
             log: Vec::new(),
+            disk_events: Vec::new(),
             written: 0,
             synced: 0,
             high_watermark: 0,
@@ -115,6 +111,8 @@ impl Broker {
         self.is_running = false;
         self.has_doubts |= left < self.written;
         self.log.truncate(left);
+        self.disk_events
+            .extend([DiskEvent::Crash, DiskEvent::Truncate(left)]);
         (self.written, self.synced) = (left, self.synced.min(left));
         self.high_watermark = self.high_watermark.min(left);
         (self.image, self.leadership) = (None, None);
@@ -122,6 +120,9 @@ impl Broker {
 
     /// Replaces the log with the tiered records.
     pub(crate) fn restart_after(&mut self, tiered: &[Entry]) {
+        if self.log != tiered {
+            self.disk_events.push(DiskEvent::Recreate(tiered.to_vec()));
+        }
         self.log = tiered.to_vec();
         (self.written, self.synced, self.high_watermark) =
             (tiered.len(), tiered.len(), tiered.len());
@@ -178,9 +179,21 @@ impl Broker {
         self.image = Some(image);
     }
 
+    fn push(&mut self, entry: Entry) {
+        self.log.push(entry);
+        self.disk_events.push(DiskEvent::Append(entry));
+    }
+
+    pub(crate) fn flush(&mut self) {
+        if self.synced < self.written {
+            self.synced = self.written;
+            self.disk_events.push(DiskEvent::Flush(self.high_watermark));
+        }
+    }
+
     pub(crate) fn append(&mut self, value: u64) {
         if let Some(Leadership { epoch, .. }) = self.leadership {
-            self.log.push(Entry { epoch, value });
+            self.push(Entry { epoch, value });
         }
     }
 
@@ -279,13 +292,16 @@ impl Broker {
         match fetched.found {
             Ok(entries) => {
                 let is_known = |entry: &Entry| may_append(entry.epoch, now.leader_epoch);
-                self.log.extend(entries.into_iter().take_while(is_known));
+                for entry in entries.into_iter().take_while(is_known) {
+                    self.push(entry);
+                }
                 let known = fetched.high_watermark.min(self.written);
                 self.high_watermark = self.high_watermark.max(known);
             }
             Err(leader) => {
                 let cut = len(truncation_offset(leader, self.end_of(leader.epoch)));
                 self.log.truncate(cut);
+                self.disk_events.push(DiskEvent::Truncate(cut));
                 self.written = self.written.min(cut);
                 self.synced = self.synced.min(cut);
                 self.high_watermark = self.high_watermark.min(cut);

@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 
 use strandline_types::BrokerId;
 
-use crate::broker::{Broker, Entry};
+use crate::broker::Broker;
 use crate::controller::{Image, index};
+use crate::events::Entry;
 
 #[derive(Debug, Default)]
 pub(crate) struct Checker {

@@ -1,0 +1,24 @@
+//! Simulates the controller, leader and followers of one partition under random faults.
+//!
+//! Messages are lost, delayed and duplicated. Processes are paused and killed, machines lose power,
+//! disks are replaced, and requests fail during startup. Each seed produces a deterministic run.
+//!
+//! Only tests use this crate. Its own test checks the replication invariants. The log crate replays
+//! each replica's [`DiskEvent`]s on a real log.
+#![allow(
+    clippy::indexing_slicing,
+    clippy::unwrap_used,
+    clippy::panic,
+    reason = "a simulation fails by panicking"
+)]
+
+mod broker;
+mod bucket;
+mod checker;
+mod controller;
+mod events;
+mod random;
+mod world;
+
+pub use events::{DiskEvent, Entry, StartFault};
+pub use world::World;
