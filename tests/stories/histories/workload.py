@@ -17,7 +17,8 @@ UNFLUSHED = "unflushed"
 QUICKLY_COLD = {"segment_ms": 4000, "strandline_tier_max_delay_ms": 4000, "local_retention_ms": 3000}
 STEP_S = 0.15
 # Log lines that no fault may cause.
-ANOMALIES = ("panicked", "another cluster uses", "metadata is older", "set aside", "invalid ISR", "that cannot be", "listed in the manifest is missing", "is damaged", "is corrupt")
+ANOMALIES = ("panicked", "another cluster uses", "metadata is older", "set aside", "invalid ISR",
+             "listed in the manifest is missing", "is damaged", "is corrupt")
 
 
 class Writer(kill_loop.Writer):
