@@ -253,12 +253,11 @@ class Story:
         return admin.list_topics(name, timeout=5).topics[name].partitions
 
     def in_sync(self):
-        """Waits until all replicas are in sync."""
+        """Waits until every node reports that all replicas are in sync."""
         def full():
-            try:
-                return all(len(each.isrs) == len(NODES) for name in (TOPIC, "input", "output") for each in self.topic(name).values())
-            except KafkaException:
-                return False
+            first, *rest = (wire.partitions(node.bootstrap) for node in self.nodes.values())
+            return all(view == first for view in rest) and all(len(each.isr) == len(NODES) for each in first.values())
+
         wait_until(full, "all replicas to be in sync", 60)
 
     def lose_leader(self, lose, restore, limit):
