@@ -103,6 +103,9 @@ impl DirShared {
     pub(crate) fn write_stale_checkpoints(&self) -> Result<(), LogError> {
         if self.is_checkpoint_stale.swap(false, Ordering::AcqRel) {
             self.write_checkpoints()?;
+            // Make the deletion durable even if no checkpoint changed. Otherwise a power loss could
+            // bring the old log back.
+            sys::sync_folder(&self.path).inspect_err(|_| self.mark_checkpoints_stale())?;
         }
         Ok(())
     }
