@@ -188,7 +188,7 @@ async fn open_does_not_wait_for_an_election_timeout() {
         metadata.shutdown().await;
     }
     // Use the fastest of three runs, because the machine may stall. An election timeout would take
-    // at least one second.
+    // at least 700 ms.
     assert!(fastest < Duration::from_millis(500), "{fastest:?}");
 }
 

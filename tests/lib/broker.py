@@ -80,10 +80,10 @@ class Broker:
         """Waits until the broker leads all its partitions, or `only` these (topic, index) pairs. A single broker always does."""
 
     def start_degraded(self):
-        """Starts a broker whose disk may keep it from leading its partitions."""
+        """Starts the broker without waiting for it to lead its partitions. Use it if a disk is full or missing."""
         self.start()
 
-    # The replicas of new topics and the other nodes, if this broker is part of a cluster. See leading_node.py.
+    # In a cluster, `assignment` lists the replicas for new topics and `followers` lists the other nodes. See leading_node.py.
     assignment, followers = None, ()
     http = None
     start_timeout = 20

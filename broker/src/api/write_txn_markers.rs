@@ -21,10 +21,9 @@ use crate::coordinators::{MarkerError, RAISES_EPOCH_TAG};
 use crate::error_codes;
 use crate::peers::Sender;
 
-/// Maximum number of markers of one transaction that are written concurrently.
+/// Maximum number of concurrent marker writes per transaction.
 const MARKERS_AT_A_TIME: usize = 64;
-/// Maximum number of transactions of one request that are processed concurrently. They start in
-/// request order.
+/// Maximum number of concurrent transactions per request. They start in request order.
 const TRANSACTIONS_AT_A_TIME: usize = 256;
 
 pub(super) async fn handle(

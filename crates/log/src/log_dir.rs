@@ -40,8 +40,8 @@ use crate::{meta_properties, partition_metadata, sys, writer};
 pub use restore::RemoteStart;
 pub use strays::Strays;
 
-/// Maximum number of producer ids that restored metadata may be missing. Equals two years at a
-/// thousand new producers per second.
+/// How far a valid producer id can be above the ids known to restored metadata. A thousand new
+/// producers per second would use this many ids in two years.
 const MAX_LOST_PRODUCER_IDS: i64 = 1 << 36;
 
 /// Maximum number of changed logs that a clean shutdown flushes file by file. Above this it flushes
@@ -215,14 +215,14 @@ impl LogDir {
             return !self.was_used;
         };
         let is_newest = broker_epoch.is_none_or(|epoch| run.broker_epoch >= epoch);
-        // Recovery removes the file when it truncates a log at a corrupt batch.
+        // Recovery removes the `last-run` file when it truncates a log at a corrupt batch.
         let is_whole = LastRun::read(self.path()).is_some();
         is_newest && is_whole && !self.power_was_lost && run.matches(self.path(), self.was_clean)
     }
 
-    /// Records the broker epoch of this run. Pass `vouches` as true if the directory vouches for
-    /// its records or the bucket was checked for missing ones. After an I/O error, the next startup
-    /// checks the bucket.
+    /// Records the broker epoch of this run. Set `vouches` if no records can be missing, or if the
+    /// logs were already compared with the bucket. If this call fails, the next startup compares
+    /// them with the bucket.
     pub fn begin_run(&self, broker_epoch: i64, vouches: bool) -> Result<(), LogError> {
         self.shared.check_running()?;
         if self.power_was_lost && vouches {
@@ -546,7 +546,7 @@ mod tests {
         assert!(!dir.is_offline());
     }
 
-    // 6.1: an idle directory is not written to
+    // An idle directory is not written to.
     #[test]
     fn checkpoint_is_rewritten_only_after_a_change() {
         use std::os::unix::fs::MetadataExt;
@@ -590,7 +590,7 @@ mod tests {
         assert_eq!(file().1, empty.1);
     }
 
-    // 6.1: when `checkpoint` returns, the files include all changes made before the call.
+    // When `checkpoint` returns, the files include all changes made before the call.
     #[test]
     fn checkpoint_waits_for_a_concurrent_write() {
         let folder = tempfile::tempdir().unwrap();

@@ -78,7 +78,7 @@ pub enum BatchError {
     /// A batch cannot be built without records.
     #[error("the batch has no records")]
     Empty,
-    /// A control record is malformed (section 0.4).
+    /// A control record is malformed.
     #[error("the control record is malformed: {0}")]
     Control(&'static str),
 }

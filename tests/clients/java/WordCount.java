@@ -12,8 +12,8 @@ import org.apache.kafka.streams.kstream.Materialized;
 import org.apache.kafka.streams.kstream.Produced;
 
 /**
- * The word count of Kafka Streams with exactly_once_v2: a repartition topic, a state store with its changelog, and every change of a count in the
- * output. Usage: WordCount BOOTSTRAP APPLICATION INPUT OUTPUT STATE_DIR; it runs until it is killed.
+ * Counts words with Kafka Streams and exactly_once_v2. It uses a repartition topic and a state store with a changelog, and outputs every
+ * update. Usage: WordCount BOOTSTRAP APPLICATION INPUT OUTPUT STATE_DIR; it runs until it is killed.
  */
 public final class WordCount {
     private WordCount() { }

@@ -1,4 +1,4 @@
-"""Compares transactions of 100 records of 1 KiB with the same batches without transactions (crates/bench, bench-transactions)."""
+"""Measures the overhead of transactions, using batches of 100 records of 1 KiB (crates/bench, bench-transactions)."""
 
 from checks import Failed, wait_until
 
@@ -9,7 +9,7 @@ PARTITIONS = 6
 RECORDS, SIZE = 100, 1024
 # Enough producers to keep the broker busy during each commit's round trips.
 PRODUCERS = 16
-# Divides the data volume for a single producer, which is slower because it waits for every response.
+# A single producer is slow because it waits for every response, so it sends only 1/ALONE of the data.
 ALONE = 8
 
 
