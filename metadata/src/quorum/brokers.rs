@@ -54,8 +54,8 @@ pub(crate) struct Sessions {
     /// Nodes whose last connection ended.
     disconnected: Mutex<Vec<BrokerId>>,
     on_disconnect: Notify,
-    /// When the controller last restarted all sessions.
-    restarted: Mutex<Option<Instant>>,
+    /// The adjusted start of each session that was extended.
+    extended: Mutex<HashMap<BrokerId, Instant>>,
     /// Each broker's epoch and the log ends that it reported for leaderless partitions.
     ends: Mutex<HashMap<BrokerId, (i64, Vec<ReplicaEnd>)>>,
 }
@@ -133,16 +133,18 @@ impl Sessions {
             Some((predecessor, heard)) if predecessor == id => heard.min(since),
             _ => since,
         };
-        let latest = heard.max(*self.restarted.lock());
+        let latest = heard.max(self.extended.lock().get(&id).copied());
         latest.unwrap_or(began).max(began)
     }
 
-    /// Restarts all sessions after a long gap between two confirmations of the leadership.
+    /// Extends a session if `gap`, the time between two confirmations of the leadership, is long.
     ///
-    /// The controller was frozen or cut off during such a gap, so healthy brokers look silent.
-    fn restart_after_gap(&self, gap: Range<Instant>, timeout: Duration) {
-        if gap.end - gap.start > CHECK_INTERVAL + timeout / 3 {
-            *self.restarted.lock() = Some(gap.end);
+    /// The controller was frozen or cut off during such a gap, so healthy brokers look silent. A
+    /// part of each gap still counts, so that even a slow controller fences dead brokers.
+    fn extend(&self, id: BrokerId, since: Instant, gap: Range<Instant>) {
+        if let Some(excess) = (gap.end - gap.start).checked_sub(2 * CHECK_INTERVAL) {
+            let start = gap.end.min(self.last_heard(id, since) + excess);
+            self.extended.lock().insert(id, start);
         }
     }
 }
@@ -183,10 +185,9 @@ impl Quorum {
                     continue;
                 }
                 let previous = std::mem::replace(&mut confirmed, clock.instant());
-                self.sessions
-                    .restart_after_gap(previous..confirmed, timeout);
                 for broker in others() {
-                    if clock.since(self.sessions.last_heard(broker.id, since)) > timeout {
+                    self.sessions.extend(broker.id, since, previous..confirmed);
+                    if confirmed > self.sessions.last_heard(broker.id, since) + timeout {
                         self.fence(&broker, "no heartbeat within broker.session.timeout.ms")
                             .await;
                     }
@@ -344,15 +345,15 @@ mod tests {
     }
 
     #[test]
-    fn controller_that_was_cut_off_restarts_all_sessions() {
+    fn session_does_not_run_while_the_controller_is_cut_off() {
         let (sessions, id) = (Sessions::default(), BrokerId(1));
         let start = strandline_env::Clock::manual(0).0.instant();
         let at = |seconds| start + Duration::from_secs(seconds);
-        let timeout = Duration::from_secs(9);
         *sessions.predecessor.lock() = Some((id, start));
-        sessions.restart_after_gap(at(0)..at(1), timeout);
+        sessions.extend(id, start, start..start + CHECK_INTERVAL);
         assert_eq!(sessions.last_heard(id, start), start);
-        sessions.restart_after_gap(at(1)..at(20), timeout);
-        assert_eq!(sessions.last_heard(id, start), at(20));
+        sessions.extend(id, start, at(1)..at(11));
+        sessions.extend(id, start, at(11)..at(21));
+        assert_eq!(sessions.last_heard(id, start), at(19));
     }
 }
