@@ -185,7 +185,10 @@ class Mover(threading.Thread):
                 records = consumer.consume(20, 1.0)
                 # If the coordinator moves just after a rebalance, librdkafka reports the failed OffsetFetch and never fetches the partition.
                 for error in filter(None, (record.error() for record in records)):
-                    raise KafkaException(error)
+                    if "Failed to fetch committed offsets" in error.str() and (error.code() < 0 or "COORDINATOR" in error.name()):
+                        raise KafkaException(error)
+                    self.trouble[error.name()] += 1
+                records = [record for record in records if not record.error()]
                 self.progress = time.monotonic()
                 if not records:
                     place = consumer.committed([TopicPartition("input", 0)], 10)[0]

@@ -1,10 +1,23 @@
 """The kafka-python adapter."""
 
+import contextlib
+
 from kafka import KafkaConsumer, KafkaProducer, TopicPartition
 from kafka.admin import KafkaAdminClient, NewTopic
+from kafka.errors import KafkaConnectionError
 from kafka.structs import OffsetAndMetadata
 
 from adapter import main, to_bytes, next_offsets, text
+
+
+def messages(consumer):
+    """Iterates over a consumer. kafka-python raises an error if a broker restarts while it looks for its coordinator."""
+    for _ in range(10):
+        with contextlib.suppress(KafkaConnectionError):
+            for message in consumer:  # `yield from` would close the consumer with the generator
+                yield message
+            return
+    raise SystemExit("the consumer lost its connection ten times")
 
 
 class Client:
@@ -31,7 +44,7 @@ class Client:
         consumer = KafkaConsumer(topic, bootstrap_servers=self.bootstrap, group_id=group, auto_offset_reset="earliest",
                                  enable_auto_commit=False, consumer_timeout_ms=30000, **sizes)
         rows = []
-        for message in consumer:
+        for message in messages(consumer):
             rows.append({"partition": message.partition, "offset": message.offset, "timestamp": message.timestamp,
                          "key": text(message.key), "value": text(message.value),
                          "headers": [(name, text(value)) for name, value in message.headers]})

@@ -13,6 +13,8 @@ struct Expected {
     entries: Vec<Entry>,
     /// The log must keep the offsets below this one.
     flushed: usize,
+    /// The first offset on the local disk.
+    local_start: usize,
 }
 
 struct Replica {
@@ -36,7 +38,9 @@ impl Replica {
     }
 
     fn apply(mut self, event: &DiskEvent) -> Self {
-        let Expected { entries, flushed } = &mut self.expected;
+        let Expected {
+            entries, flushed, ..
+        } = &mut self.expected;
         match event {
             DiskEvent::Append(entry) => {
                 let mut batch = batch(&[("k".to_owned(), entry.value.to_string())]);
@@ -88,6 +92,7 @@ impl Replica {
         };
         self.log = log.unwrap();
         self.expected.flushed = entries.len();
+        self.expected.local_start = entries.len();
     }
 
     fn restart(self) -> Self {
@@ -131,7 +136,9 @@ fn check_recovered(root: &Path, expected: &Expected) {
         allowed.contains(&(end as usize)),
         "the log ends at {end}, not in {allowed:?}"
     );
-    for (offset, (_, value)) in read(&log).0 {
+    let records = read(&log).0;
+    assert_eq!(records.len(), end as usize - expected.local_start);
+    for (offset, (_, value)) in records {
         let found = Entry {
             epoch: log.epoch_for_offset(offset).unwrap(),
             value: value.parse().unwrap(),
