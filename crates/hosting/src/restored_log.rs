@@ -167,7 +167,11 @@ pub(crate) fn open_log(
             }
             Ok(log)
         }
-        (Some(log), None) => Ok(log),
+        (Some(log), None) => {
+            // Nothing is tiered, so the local log start is correct.
+            log.restore_log_start_offset(log.log_start_offset())?;
+            Ok(log)
+        }
         (None, Some(start)) => {
             let tiered = start.next_offset;
             tracing::warn!(partition = %id, tiered, "the local copy is gone: continuing at the end of the bucket");

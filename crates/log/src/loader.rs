@@ -110,7 +110,8 @@ pub(crate) fn load(request: LoadRequest<'_>) -> Result<LogParts, LogError> {
         checkpointed.max(first_base)
     };
     let local_log_start = log_start.max(first_base);
-    let is_log_start_known = request.log_start.is_some() || log_start == 0;
+    let is_log_start_known =
+        !request.config.remote || request.log_start.is_some() || log_start == 0;
     let producers = load_producers(&request, &mut loaded)?;
     let epochs = load_epochs(&request, &loaded, log_start)?;
     let high_watermark = request

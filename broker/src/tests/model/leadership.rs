@@ -177,3 +177,30 @@ async fn leader_raises_the_metadata_epoch_above_its_log() {
     strandline_hosting::isr::raise_missing_epochs(&host).await;
     assert_eq!(partition.leader_epoch(), seen + 1);
 }
+
+// L-26: a wrong log start offset would make retention delete the tiered records.
+#[tokio::test]
+async fn follower_without_a_log_start_reads_it_from_the_bucket_before_it_leads() {
+    let mut world = world_of(SETUP).await;
+    write(&world, TIERED, 3).await;
+    tier_all(&world, TIERED).await;
+    let folder = format!("log/{}-0", TOPICS[TIERED]);
+    world
+        .restart_with(|data| std::fs::remove_dir_all(data.join(folder)).unwrap())
+        .await;
+    world.restore().await;
+    let checkpoint = "log/log-start-offset-checkpoint";
+    world
+        .restart_with(|data| std::fs::remove_file(data.join(checkpoint)).unwrap())
+        .await;
+    // This stop must not checkpoint the guessed offset.
+    world.restart_with(|_| ()).await;
+
+    let before = world.broker().metadata.image();
+    let away = elect(&world, &before, TOPICS[TIERED], None).await;
+    elect(&world, &away, TOPICS[TIERED], Some(world.broker().node_id)).await;
+    assert!(world.broker().replicas.by_name(TOPICS[TIERED], 0).is_err());
+    world.restore().await;
+    let offsets = world.partition(TIERED).log.offsets();
+    assert_eq!((offsets.log_start, offsets.local_log_start), (0, 3));
+}

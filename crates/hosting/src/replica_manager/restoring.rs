@@ -118,6 +118,10 @@ impl ReplicaManager {
         let dir = self.log_dirs.dir_for(id, topic_id);
         let log = dir.and_then(|dir| dir.create_log_at(id.clone(), topic_id, settings, start));
         let new = log.map(|log| {
+            // Without this checkpoint, the replica needs the bucket before it can lead after a crash.
+            if let Err(error) = log.persist_log_start() {
+                tracing::debug!(partition = %id, %error, "cannot checkpoint the log start offset yet");
+            }
             let remote = self.remote_state(&topic.image, number);
             let shared = (&self.neighbours, &self.clock);
             Partition::new(log, id.clone(), image, Arc::clone(&config), remote, shared)
@@ -197,14 +201,12 @@ impl ReplicaManager {
         config: &TopicConfig,
     ) -> bool {
         let restoring = self.restoring.lock();
-        // The log is incomplete if it is missing, may have lost unflushed records, or does not know
-        // its log start.
+        // The log is incomplete if it is missing or may have lost unflushed records.
         let is_complete = local.is_some_and(|log| {
-            log.is_log_start_known()
-                && restoring
-                    .doubtful_dirs
-                    .iter()
-                    .all(|dir| dir != log.log_dir())
+            restoring
+                .doubtful_dirs
+                .iter()
+                .all(|dir| dir != log.log_dir())
         });
         let is_doubtful = restoring.is_first_time && !is_complete;
         is_doubtful && self.is_tiered(config)
@@ -212,15 +214,17 @@ impl ReplicaManager {
             || restoring.waiting.contains(id)
     }
 
-    /// Returns `true` if the log ends in an epoch before an unclean election. The bucket may then
-    /// have committed records that the log lacks.
+    /// Returns `true` if the bucket may have records that the log does not know about. That is the
+    /// case if the log has lost its log start offset, or ends before an unclean election.
     pub(super) fn may_lack_tiered(
         &self,
         local: Option<&Log>,
         image: &PartitionImage,
         config: &TopicConfig,
     ) -> bool {
-        local.and_then(Log::latest_epoch) < image.unclean_epoch() && self.is_tiered(config)
+        let lacks_start = local.is_some_and(|log| !log.is_log_start_known());
+        let lacks_end = local.and_then(Log::latest_epoch) < image.unclean_epoch();
+        (lacks_start || lacks_end) && self.is_tiered(config)
     }
 
     fn is_tiered(&self, config: &TopicConfig) -> bool {

@@ -328,9 +328,13 @@ impl Log {
         let offsets = self.offsets.view();
         // Checkpoint the log start offset only if it may differ from the base offset of the first
         // segment on disk.
-        let is_needed = state.config.remote
-            || state.removed.not_durable > 0
-            || offsets.log_start > state.segments.first_base();
+        let is_needed = if state.config.remote {
+            // L-26: the next start would trust a guess, and retention would then delete the tiered
+            // records below it.
+            self.is_log_start_known()
+        } else {
+            state.removed.not_durable > 0 || offsets.log_start > state.segments.first_base()
+        };
         let log_start = is_needed.then_some(offsets.log_start);
         (
             self.offsets.recovery_point(),

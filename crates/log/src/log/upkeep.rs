@@ -86,10 +86,10 @@ impl Log {
         self.check_open(&state)?;
         if state.config.remote && offset >= 0 && offset < self.log_start_offset() {
             self.offsets.lower_log_start(offset);
-            self.dir.note_change();
         }
         self.is_log_start_known
             .store(true, std::sync::atomic::Ordering::Release);
+        self.dir.note_change();
         Ok(())
     }
 

@@ -13,7 +13,7 @@ struct Expected {
     entries: Vec<Entry>,
     /// The log must keep the offsets below this one.
     flushed: usize,
-    /// The first offset on the local disk.
+    /// The first offset on the local disk. The tiered records start at half of it.
     local_start: usize,
 }
 
@@ -136,6 +136,13 @@ fn check_recovered(root: &Path, expected: &Expected) {
         allowed.contains(&(end as usize)),
         "the log ends at {end}, not in {allowed:?}"
     );
+    if log.is_log_start_known() {
+        assert_eq!(
+            log.log_start_offset(),
+            expected.local_start as Offset / 2,
+            "wrong log start"
+        );
+    }
     let records = read(&log).0;
     assert_eq!(records.len(), end as usize - expected.local_start);
     for (offset, (_, value)) in records {
