@@ -132,6 +132,23 @@ pub enum TieringError {
     /// The partition was deleted from the bucket.
     #[error("the partition was deleted from the bucket")]
     Deleted,
+    /// A sweep scheduled an uploaded object for deletion before it was committed.
+    #[error("the upload '{0}' was scheduled for deletion before its commit")]
+    Swept(String),
+    /// The store does not list a manifest that it has stored.
+    #[error(
+        "'{key}' exists but is not listed: the store must provide strongly consistent listings"
+    )]
+    NotListed {
+        /// The key of the manifest.
+        key: String,
+    },
+    /// The newest manifest was repeatedly replaced before it could be read.
+    #[error("the newest manifest in '{key}' disappeared three times before it could be read")]
+    Outpaced {
+        /// The prefix of the manifests.
+        key: String,
+    },
     /// A name that cannot be part of an object key.
     #[error("'{0}' cannot be part of an object key")]
     Name(String),
@@ -153,7 +170,7 @@ impl TieringError {
         match self {
             Self::Bucket(error) => error.is_retriable(),
             Self::Shared(error) => error.is_retriable(),
-            Self::Cancelled | Self::Locked => true,
+            Self::Cancelled | Self::Locked | Self::NotListed { .. } | Self::Outpaced { .. } => true,
             _ => false,
         }
     }

@@ -1,8 +1,10 @@
 //! The broker's handle to the cold tier of one partition.
 
+mod deletion;
 mod expiry;
 mod lookups;
 mod reading;
+mod sweep;
 mod uploading;
 
 use std::sync::Arc;

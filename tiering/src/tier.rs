@@ -62,7 +62,7 @@ pub struct RemoteTierOptions {
     /// Maximum number of pending deletes per partition. Retention pauses at this limit, because
     /// every manifest lists their names.
     pub max_pending_deletes: usize,
-    /// Minimum time to keep an old manifest. Must be far longer than any pause of a broker.
+    /// Minimum time to keep an old manifest.
     pub manifest_grace: Duration,
     /// Minimum number of old manifests to keep.
     pub keep_manifests: u64,

@@ -34,6 +34,8 @@ pub struct ObjectInfo {
     pub size: u64,
     /// Last change in ms since the Unix epoch, by the store's clock.
     pub last_modified_ms: i64,
+    /// Identifies the content, if the store provides an ETag.
+    pub e_tag: Option<String>,
 }
 
 /// One page of a listing.
@@ -136,13 +138,20 @@ impl Bucket {
 
     /// Reads a whole object.
     pub async fn get(&self, key: &str) -> Result<Bytes, BucketError> {
+        Ok(self.get_with_info(key).await?.0)
+    }
+
+    /// Reads a whole object and its metadata.
+    pub async fn get_with_info(&self, key: &str) -> Result<(Bytes, ObjectInfo), BucketError> {
         let path = self.path(key);
         self.retrying(Op::Get, key, self.retry.read, || {
             let path = &path;
             async move {
-                let bytes = self.store.get(path).await?.bytes().await?;
+                let response = self.store.get(path).await?;
+                let info = self.info(response.meta.clone());
+                let bytes = response.bytes().await?;
                 let len = bytes.len() as u64;
-                Ok((bytes, len))
+                Ok(((bytes, info), len))
             }
         })
         .await
@@ -244,6 +253,8 @@ impl Bucket {
 
     fn info(&self, meta: object_store::ObjectMeta) -> ObjectInfo {
         ObjectInfo {
+            // Some stores quote the ETag in headers, but not in listings.
+            e_tag: meta.e_tag.map(|tag| tag.trim_matches('"').to_owned()),
             key: self.key_of(&meta.location),
             size: meta.size,
             last_modified_ms: meta.last_modified.timestamp_millis(),

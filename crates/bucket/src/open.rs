@@ -86,6 +86,24 @@ impl Bucket {
         ))
     }
 
+    /// Creates a bucket backed by a test's own store.
+    #[cfg(feature = "testing")]
+    pub fn over_plain_store(store: Arc<dyn ObjectStore>, options: BucketOptions) -> Arc<Self> {
+        let opened = Opened {
+            store,
+            parts: None,
+            prefix: Path::ROOT,
+            kind: StoreKind::Memory,
+        };
+        let (buffers, registry) = (
+            BufferPool::new(options.clock.clone()),
+            &mut Registry::default(),
+        );
+        Arc::new(Self::from_opened(
+            opened, buffers, "memory:", options, registry,
+        ))
+    }
+
     fn from_opened(
         opened: Opened,
         buffers: BufferPool,

@@ -60,7 +60,7 @@ pub(crate) async fn take_over(
             bucket: by_epoch,
             ours,
         }),
-        // The remaining objects are deleted once the partition is served.
+        // The tombstone already stops all writers.
         Err(TieringError::Deleted) => Ok(()),
         taken => Ok(taken?),
     }

@@ -154,6 +154,10 @@ async fn work(host: &Host, partition: &Arc<Partition>, guard: &JobGuard, permits
         partition.tier(&host.io, &host.clock).await
     })
     .await;
+    if matches!(tiered, Err(TieringError::Deleted)) {
+        // Another broker may have learned of the topic's deletion first.
+        host.controller.has_newest_metadata().await;
+    }
     match tiered {
         Ok(()) => {
             guard.jobs.failures.lock().remove(&guard.key);

@@ -9,10 +9,9 @@
 //!   write.
 //! - **Cancellation**: as after a crash, the next call reloads the chain.
 //!
-//! Old manifests are pruned after a grace period, so a writer that was paused for longer could
-//! reuse an old number. Two checks prevent this. Before a write, the newest manifest (the head) is
-//! reloaded if it was not confirmed within a quarter of the grace period. After a slow write, a
-//! listing confirms that the new manifest is the newest.
+//! Old manifests are deleted, so a deposed leader can write an old number again. The newest
+//! manifest (the head) is never deleted. A write therefore counts only after a listing shows that
+//! it is the head (T-10, T-11). See `docs/formats/bucket-protocol.md`.
 
 mod load;
 mod upkeep;
@@ -189,7 +188,8 @@ impl Chain {
     /// Reloads the newest manifest if the head is uncertain or was not confirmed recently.
     pub(crate) async fn refresh_if_stale(&self) -> Result<(), TieringError> {
         let mut head = self.head.lock().await;
-        if !head.certain || self.is_stale(&head, 4) {
+        let limit = self.options.manifest_grace / 4;
+        if !head.certain || head.confirmed.is_older_than(limit, self.bucket.clock()) {
             self.reload(&mut head).await?;
         }
         Ok(())
@@ -198,9 +198,8 @@ impl Chain {
     /// Commits a change as the leader for `epoch`. `edit` receives the newest manifest, and runs
     /// again whenever another writer wins the race.
     ///
-    /// Fails if `edit` fails, the epoch has ended or is fenced, or the store fails. After an error
-    /// nothing is committed, unless the outcome is [`Outcome::MaybeDone`]. In that case the next
-    /// call reloads the chain to find out.
+    /// Fails if `edit` fails, the epoch has ended or is fenced, or the store fails. After a store
+    /// error, the change may still be committed. The next call reloads the chain to find out.
     pub(crate) async fn commit(
         &self,
         epoch: LeaderEpoch,
@@ -208,7 +207,7 @@ impl Chain {
         mut edit: impl FnMut(&mut Manifest) -> Result<Verdict, TieringError>,
     ) -> Result<Arc<Manifest>, TieringError> {
         let mut head = self.head.lock().await;
-        if !head.certain || self.is_stale(&head, 4) {
+        if !head.certain {
             self.reload(&mut head).await?;
         }
         loop {
@@ -255,37 +254,30 @@ impl Chain {
                 return Err(error.into());
             }
         };
-        match put {
-            PutNew::Created | PutNew::Ours => {
-                if self.is_stale(head, 2) && self.newest_number().await? != Some(next.number) {
-                    tracing::warn!(
-                        key,
-                        "newer manifests were committed while this write was delayed; discarding this manifest and reloading the chain"
-                    );
-                    if let Err(error) = self.bucket.delete_many(std::slice::from_ref(&key)).await {
-                        tracing::debug!(%error, key, "cannot delete the discarded manifest");
-                    }
-                    self.reload(head).await?;
-                    return Ok(false);
-                }
-                self.has_written.store(true, Ordering::Release);
-                self.publish(head, next, started);
-                Ok(true)
-            }
-            PutNew::Theirs(bytes) => {
-                let theirs = self.decode(&key, &bytes, next.number)?;
-                tracing::info!(
-                    key,
-                    writer = %theirs.writer_id,
-                    epoch = theirs.leader_epoch,
-                    "another writer committed the next manifest first; reloading the chain"
-                );
-                self.publish(head, Arc::new(theirs), started);
-                // Later manifests may exist.
-                self.reload(head).await?;
-                Ok(false)
-            }
+        let is_ours = !matches!(put, PutNew::Theirs(_));
+        if is_ours
+            && self
+                .list_newest()
+                .await?
+                .is_some_and(|(number, _)| number == next.number)
+        {
+            self.has_written.store(true, Ordering::Release);
+            self.publish(head, next, started);
+            return Ok(true);
         }
+        self.reload(head).await?;
+        if head.manifest.number < next.number {
+            return Err(TieringError::NotListed { key });
+        }
+        tracing::info!(key, writer = %head.manifest.writer_id, epoch = head.manifest.leader_epoch, "another writer has advanced the chain");
+        // No other writer prunes a number that was written twice.
+        if head.manifest.number > next.number
+            && is_ours
+            && let Err(error) = self.bucket.delete_many(&[key]).await
+        {
+            tracing::debug!(%error, "cannot delete an outdated manifest");
+        }
+        Ok(false)
     }
 
     fn publish(&self, head: &mut Head, manifest: Arc<Manifest>, confirmed: Moment) {
@@ -295,11 +287,6 @@ impl Chain {
             certain: true,
             confirmed,
         };
-    }
-
-    fn is_stale(&self, head: &Head, divisor: u32) -> bool {
-        let limit = self.options.manifest_grace / divisor;
-        head.confirmed.is_older_than(limit, self.bucket.clock())
     }
 
     fn now(&self) -> Moment {

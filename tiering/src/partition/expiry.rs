@@ -1,4 +1,4 @@
-//! Retention and deletion of a partition's cold tier. Rules: S-21, S-22, S-24.
+//! Retention of a partition's cold tier. Rules: S-21, S-22.
 //!
 //! **Crash safety**: the manifest lists an expired object until it is deleted, so no object leaks.
 
@@ -32,12 +32,12 @@ impl RemotePartition {
         };
         self.chain.refresh_if_stale().await?;
         self.chain.check_leader(epoch)?;
-        let swept = self.sweep(self.view().manifest(), due_by_ms).await;
+        let deleted = self.delete_due(self.view().manifest(), due_by_ms).await;
         loop {
             let view = self.view();
-            let (plan, front) = self.plan_expiry(&view, &request, &swept, now_ms).await?;
+            let (plan, front) = self.plan_expiry(&view, &request, &deleted, now_ms).await?;
             let Some(committed) = self
-                .commit_expiry(&view, &plan, &front, &swept, (epoch, now_ms))
+                .commit_expiry(&view, &plan, &front, &deleted, (epoch, now_ms))
                 .await?
             else {
                 continue;
@@ -61,7 +61,7 @@ impl RemotePartition {
         view: &ManifestView,
         plan: &ExpirePlan,
         front: &ExpiredEntries,
-        swept: &HashSet<String>,
+        deleted: &HashSet<String>,
         (epoch, now_ms): (LeaderEpoch, i64),
     ) -> Result<Option<Arc<Manifest>>, TieringError> {
         let due_ms = now_ms.saturating_add(self.shared.delete_grace_ms);
@@ -75,7 +75,7 @@ impl RemotePartition {
                 let (start, deletes) = (manifest.log_start_offset, manifest.pending_deletes.len());
                 manifest
                     .pending_deletes
-                    .retain(|p| !swept.contains(&p.relative));
+                    .retain(|p| !deleted.contains(&p.relative));
                 let mut deletes_changed = manifest.pending_deletes.len() != deletes;
                 for pending in &mut manifest.pending_deletes {
                     // Clamp times written by a clock that was ahead.
@@ -101,7 +101,7 @@ impl RemotePartition {
         &self,
         view: &ManifestView,
         request: &ExpireRequest,
-        swept: &HashSet<String>,
+        deleted: &HashSet<String>,
         now_ms: i64,
     ) -> Result<(ExpirePlan, ExpiredEntries), TieringError> {
         let manifest = view.manifest();
@@ -109,7 +109,7 @@ impl RemotePartition {
             request,
             manifest.log_start_offset,
             manifest.log_bytes(),
-            self.expiry_limit(manifest, request, swept),
+            self.expiry_limit(manifest, request, deleted),
             now_ms,
         );
         let mut front = ExpiredEntries::default();
@@ -159,14 +159,14 @@ impl RemotePartition {
         &self,
         manifest: &Manifest,
         request: &ExpireRequest,
-        swept: &HashSet<String>,
+        deleted: &HashSet<String>,
     ) -> u64 {
         let is_beyond = |end| request.log_start_offset >= end;
         if manifest.end_offset().is_some_and(is_beyond) {
             return u64::MAX;
         }
         let pending = manifest.pending_deletes.iter();
-        let pending = pending.filter(|p| !swept.contains(&p.relative)).count();
+        let pending = pending.filter(|p| !deleted.contains(&p.relative)).count();
         self.shared.max_pending_deletes.saturating_sub(pending) as u64
     }
 
@@ -181,73 +181,22 @@ impl RemotePartition {
 
     /// Deletes the objects that are due by `due_by_ms`, and returns the names of the deleted
     /// objects.
-    async fn sweep(&self, manifest: &Manifest, due_by_ms: i64) -> HashSet<String> {
+    async fn delete_due(&self, manifest: &Manifest, due_by_ms: i64) -> HashSet<String> {
         let due = manifest
             .pending_deletes
             .iter()
             .filter(|pending| pending.due_ms <= due_by_ms);
         let due: Vec<&str> = due.map(|pending| pending.relative.as_str()).collect();
-        let mut swept = HashSet::new();
+        let mut deleted = HashSet::new();
         for batch in due.chunks(DELETE_BATCH_SIZE) {
             let keys: Vec<String> = batch.iter().map(|name| self.keys.absolute(name)).collect();
             if let Err(error) = self.shared.fetcher.bucket.delete_many(&keys).await {
                 tracing::warn!(%error, "cannot delete expired objects from the bucket; the next retention run will retry");
                 break;
             }
-            swept.extend(batch.iter().map(|name| (*name).to_owned()));
+            deleted.extend(batch.iter().map(|name| (*name).to_owned()));
         }
-        swept
-    }
-
-    /// Deletes the partition from the bucket. Safe to retry until it succeeds.
-    ///
-    /// First commits a manifest marked as deleted, which stops all other writers. Then deletes the
-    /// data objects, and finally the manifests.
-    pub async fn delete_all(&self, epoch: LeaderEpoch, now_ms: i64) -> Result<(), TieringError> {
-        let deleted = self
-            .commit(epoch, now_ms, |manifest| {
-                if manifest.number == 0 {
-                    return Ok(Verdict::Keep);
-                }
-                manifest.deleted = true;
-                manifest.sealed.clear();
-                manifest.inline.clear();
-                manifest.epochs.clear();
-                manifest.pending_deletes.clear();
-                Ok(Verdict::Write)
-            })
-            .await;
-        match deleted {
-            Ok(_) | Err(TieringError::Deleted) => {}
-            Err(error) => return Err(error),
-        }
-        // Wait for uploads in progress, so that no object appears after the listing.
-        let _no_uploads = self.uploads.write().await;
-        let bucket = &self.shared.fetcher.bucket;
-        let mut manifests = Vec::new();
-        let mut after = None;
-        loop {
-            let page = bucket
-                .list_page(self.keys.prefix(), after.as_deref())
-                .await?;
-            // The next leader may have begun a new chain here.
-            self.chain.check_leader(epoch)?;
-            after = page.objects.last().map(|object| object.key.clone());
-            let keys = page.objects.into_iter().map(|object| object.key);
-            let (manifest_keys, others): (Vec<String>, Vec<String>) =
-                keys.partition(|key| self.keys.parse_manifest(key).is_some());
-            manifests.extend(manifest_keys);
-            bucket.delete_many(&others).await?;
-            if page.is_last {
-                break;
-            }
-        }
-        if let Some((newest, older)) = manifests.split_last() {
-            bucket.delete_many(older).await?;
-            bucket.delete_many(std::slice::from_ref(newest)).await?;
-        }
-        self.set_counted(0);
-        Ok(())
+        deleted
     }
 }
 

@@ -1,4 +1,4 @@
-//! Uploads and commits ranges of a partition. Rules: T-1, T-2, T-4 (see the crate's docs).
+//! Uploads and commits ranges of a partition. Rules: T-1, T-2, T-4, T-13 (see the crate's docs).
 //!
 //! **Retries**: the partition remembers an uploaded object until it is committed. After a failed
 //! verification or commit, the range is not uploaded again.
@@ -18,8 +18,8 @@ use crate::upload::{SegmentSource, Uploaded, Uploader};
 #[derive(Debug, Clone)]
 pub(super) struct Written {
     entry: SegmentEntry,
-    /// The expected size and footer, or `None` once the object is verified.
-    unverified: Option<Arc<SegmentSummary>>,
+    /// The expected size and footer.
+    summary: Arc<SegmentSummary>,
 }
 
 impl RemotePartition {
@@ -27,9 +27,8 @@ impl RemotePartition {
     /// watermark and last stable offset. If an earlier call left an uncommitted object, this call
     /// commits that object and ignores `source`.
     ///
-    /// Returns [`TieringError::Overlap`] if the chain already has the range. After an error nothing
-    /// is committed, unless the store reports an unknown outcome. In that case the next call checks
-    /// whether the commit succeeded.
+    /// Returns [`TieringError::Overlap`] if the chain already has the range. After a store error,
+    /// the range may still be committed. The next call finds out.
     pub async fn upload(
         &self,
         source: Arc<dyn SegmentSource>,
@@ -85,7 +84,7 @@ impl RemotePartition {
         let (entry, summary) = self.uploader().write(source, epoch, now_ms).await?;
         *self.written.lock() = Some(Written {
             entry,
-            unverified: Some(Arc::new(summary)),
+            summary: Arc::new(summary),
         });
         // Add the upload's duration to `now_ms`, because the previous manifest's grace period
         // starts at the commit.
@@ -117,7 +116,12 @@ impl RemotePartition {
         let Some(written) = written.filter(|written| written.entry.leader_epoch == epoch) else {
             return Ok(None);
         };
+        let key = self.keys.segment(&written.entry.name());
         let committed = self.verify_and_commit(written, epoch, now_ms).await;
+        // The deletion of the partition may have listed its objects before this one arrived.
+        if self.chain.manifest().deleted {
+            self.shared.fetcher.bucket.delete_many(&[key]).await?;
+        }
         let is_recoverable = |error: &TieringError| match error {
             TieringError::Bucket(error) => !error.is_not_found(),
             other => other.is_retriable(),
@@ -134,21 +138,28 @@ impl RemotePartition {
         epoch: LeaderEpoch,
         now_ms: i64,
     ) -> Result<Option<Uploaded>, TieringError> {
-        let Written { entry, unverified } = written;
-        if let Some(summary) = unverified {
+        let Written { entry, summary } = written;
+        loop {
+            // T-13: if the chain advances after the verification, a sweep may have deleted the object.
+            let verified_at = self.chain.manifest().number;
             self.uploader().verify(&entry, &summary).await?;
-            *self.written.lock() = Some(Written {
-                entry: entry.clone(),
-                unverified: None,
+            let mut is_verified = true;
+            let committed = self.commit(epoch, now_ms, |manifest| {
+                is_verified = manifest.number == verified_at;
+                if is_verified {
+                    append(manifest, &entry)
+                } else {
+                    Ok(Verdict::Keep)
+                }
             });
+            let manifest_number = committed.await?.number;
+            if is_verified {
+                return Ok(Some(Uploaded {
+                    entry,
+                    manifest_number,
+                }));
+            }
         }
-        let manifest = self
-            .commit(epoch, now_ms, |manifest| append(manifest, &entry))
-            .await?;
-        Ok(Some(Uploaded {
-            entry,
-            manifest_number: manifest.number,
-        }))
     }
 
     /// Marks the offsets `base_offset..next_offset` as lost, so that uploads can continue after
@@ -197,6 +208,14 @@ fn append(manifest: &mut Manifest, entry: &SegmentEntry) -> Result<Verdict, Tier
         return Ok(Verdict::Keep);
     }
     check_contiguous(manifest, entry.base_offset, entry.next_offset())?;
+    let name = entry.name().relative();
+    if manifest
+        .pending_deletes
+        .iter()
+        .any(|pending| pending.relative == name)
+    {
+        return Err(TieringError::Swept(name));
+    }
     if manifest.end_offset().is_none() {
         // Below the first segment there is nothing to read.
         manifest.log_start_offset = manifest.log_start_offset.max(entry.base_offset);

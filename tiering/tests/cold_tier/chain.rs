@@ -346,17 +346,23 @@ async fn deleting_a_partition_removes_exactly_its_own_objects() {
             .upload(Arc::new(log.source(0)), log.next, 0)
             .await
             .unwrap();
-        log.upload(&partition).await;
         let stale = open(&bucket, 0).await;
+        log.upload(&partition).await;
         partition.delete_all(5).await.unwrap();
         partition.delete_all(5).await.unwrap();
         let left = bucket.list("", None).await.unwrap();
-        assert!(
-            left.iter().all(|object| object.key.contains("/1/")),
-            "{left:?}"
+        let (others, own): (Vec<_>, Vec<_>) =
+            left.iter().partition(|object| object.key.contains("/1/"));
+        assert_eq!(
+            (others.len(), own.len()),
+            (2, 1),
+            "only the tombstone may remain"
         );
-        assert_eq!(left.len(), 2);
-        drop(stale);
+        // T-12: a deposed leader neither revives the chain nor leaves an object.
+        let late = stale.upload(Arc::new(log.source(0)), log.next, 0).await;
+        assert!(late.is_err());
+        assert_eq!(bucket.list("", None).await.unwrap(), left);
+        stale.delete_all(5).await.unwrap();
     }
 }
 
@@ -376,7 +382,11 @@ async fn upload_in_progress_leaves_no_object_in_a_deleted_partition() {
     let (uploaded, deleted) = futures::join!(up(1), partition.delete_all(5));
     assert!(matches!(uploaded, Err(TieringError::Deleted)));
     deleted.unwrap();
-    assert_eq!(bucket.list("", None).await.unwrap(), []);
+    assert_eq!(
+        bucket.list("", None).await.unwrap().len(),
+        1,
+        "only the tombstone may remain"
+    );
 }
 
 #[tokio::test]

@@ -8,6 +8,7 @@ mod disk_cache;
 mod faults;
 mod hot_log;
 mod lookups;
+mod model;
 mod read;
 mod released;
 mod retention;

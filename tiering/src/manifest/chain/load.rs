@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use strandline_bucket::ObjectInfo;
 use strandline_types::NO_PARTITION_LEADER_EPOCH;
 
 use super::{Chain, ChainIdentity, Head};
@@ -12,21 +13,17 @@ use crate::manifest::codec::OLDEST_READER;
 use crate::wire::TaggedFields;
 
 impl Chain {
-    pub(super) async fn newest_number(&self) -> Result<Option<u64>, TieringError> {
-        // List everything. Starting from the known number would miss a chain that was deleted and
-        // recreated.
+    /// Returns the number and the metadata of the newest manifest.
+    pub(super) async fn list_newest(&self) -> Result<Option<(u64, ObjectInfo)>, TieringError> {
         let listed = self.bucket.list(&self.keys.manifests(), None).await?;
-        Ok(listed
-            .iter()
-            .filter_map(|object| self.keys.parse_manifest(&object.key))
-            .max())
+        let mut newest_first = listed.into_iter().rev();
+        Ok(newest_first.find_map(|object| Some((self.keys.parse_manifest(&object.key)?, object))))
     }
 
     pub(super) async fn reload(&self, head: &mut Head) -> Result<(), TieringError> {
-        // If the chain advances, the listed manifest may be pruned before we read it.
         for _ in 0..3 {
             let started = self.now();
-            let Some(number) = self.newest_number().await? else {
+            let Some((number, listed)) = self.list_newest().await? else {
                 self.publish(head, Arc::new(self.identity.empty()), started);
                 return Ok(());
             };
@@ -34,38 +31,45 @@ impl Chain {
                 head.confirmed = started;
                 return Ok(());
             }
-            let key = self.keys.manifest(number);
-            let manifest = match self.read(&key, number).await {
-                Err(TieringError::Bucket(error)) if error.is_not_found() => continue,
-                other => other?,
-            };
-            self.publish(head, Arc::new(manifest), started);
-            return Ok(());
-        }
-        Err(TieringError::corrupt(
-            &self.keys.manifests(),
-            "the newest listed manifest was not found in three attempts",
-        ))
-    }
-
-    pub(super) async fn read(&self, key: &str, number: u64) -> Result<Manifest, TieringError> {
-        let bytes = self.bucket.get(key).await?;
-        match self.decode(key, &bytes, number) {
-            Err(error) if error.is_corruption() => {
+            let read = match self.read(&listed, number).await {
                 // Read again, in case the data was corrupted in transit.
-                let again = self.bucket.get(key).await?;
-                self.decode(key, &again, number)
+                Err(error) if error.is_corruption() => self.read(&listed, number).await,
+                read => read,
+            };
+            if let Some(manifest) = read? {
+                self.publish(head, Arc::new(manifest), started);
+                return Ok(());
             }
-            other => other,
         }
+        Err(TieringError::Outpaced {
+            key: self.keys.manifests(),
+        })
     }
 
-    pub(super) fn decode(
+    /// Reads a listed manifest. Returns `None` if it may have been pruned since the listing.
+    async fn read(
         &self,
-        key: &str,
-        bytes: &Bytes,
+        listed: &ObjectInfo,
         number: u64,
-    ) -> Result<Manifest, TieringError> {
+    ) -> Result<Option<Manifest>, TieringError> {
+        let (bytes, found) = match self.bucket.get_with_info(&listed.key).await {
+            Err(error) if error.is_not_found() => return Ok(None),
+            response => response?,
+        };
+        // T-11: a deposed leader may have written the pruned number again.
+        let is_same = found.e_tag.is_some() && found.e_tag == listed.e_tag;
+        if !is_same
+            && self
+                .list_newest()
+                .await?
+                .is_none_or(|(newest, _)| newest != number)
+        {
+            return Ok(None);
+        }
+        self.decode(&listed.key, &bytes, number).map(Some)
+    }
+
+    fn decode(&self, key: &str, bytes: &Bytes, number: u64) -> Result<Manifest, TieringError> {
         let manifest = Manifest::decode(key, bytes)?;
         let ours = manifest.cluster_id == self.identity.cluster_id
             && manifest.topic_id == self.identity.topic_id

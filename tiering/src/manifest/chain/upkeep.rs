@@ -7,8 +7,9 @@ use super::Chain;
 use crate::error::TieringError;
 use crate::manifest::{Manifest, Superseded, encode_sealed};
 
-/// Minimum number of old manifests to delete together, to save requests.
-const MIN_PRUNE_BATCH: usize = 8;
+/// Minimum number of old manifests to delete together, to save requests. A chain that keeps fewer
+/// manifests uses smaller batches.
+const MIN_PRUNE_BATCH: u64 = 8;
 
 impl Chain {
     pub(super) async fn seal_old_segments(&self, next: &mut Manifest) -> Result<(), TieringError> {
@@ -45,7 +46,7 @@ impl Chain {
             .filter(|s| old(s))
             .map(|s| s.number)
             .collect();
-        if due.len() < MIN_PRUNE_BATCH {
+        if (due.len() as u64) < self.options.keep_manifests.clamp(1, MIN_PRUNE_BATCH) {
             return;
         }
         let keys: Vec<String> = due

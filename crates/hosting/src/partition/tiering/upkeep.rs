@@ -141,11 +141,9 @@ impl Partition {
         }
         let remote = self.remote.open().await?;
         if remote.view().manifest().deleted {
-            // Tiering was re-enabled before the deletion finished. A deleted chain cannot be
-            // continued (8.1).
-            remote.delete_all(epoch, clock.now_ms()).await?;
+            // Read the chain again next time, in case an operator removes the tombstone.
             self.remote.forget();
-            return Ok(false);
+            return Err(TieringError::Deleted);
         }
         self.remote.check_matches_log(&remote, &self.log)?;
         self.find_tiered_end(&remote, io).await?;
@@ -201,7 +199,11 @@ impl Partition {
                 .set_log_start_offset(partition.log.local_log_start_offset())
         })
         .await?;
-        self.remote.delete_all(epoch, clock).await?;
+        let remote = self.remote.open().await?;
+        match remote.clear(epoch, clock.now_ms()).await {
+            Ok(()) | Err(TieringError::Deleted) => {}
+            Err(error) => return Err(error),
+        }
         self.remote.forget();
         self.remote.is_purged.store(true, Ordering::Relaxed);
         Ok(())

@@ -1,0 +1,88 @@
+//! Deletes a partition's data when its topic is deleted or its tiering is disabled. Rules: S-24,
+//! T-10, T-12 (see the crate's docs).
+//!
+//! **Crash safety**: a manifest drops the data before any object is deleted. Both operations can be
+//! repeated until they succeed.
+
+use std::collections::HashSet;
+
+use strandline_types::LeaderEpoch;
+
+use super::RemotePartition;
+use crate::error::TieringError;
+use crate::manifest::Manifest;
+use crate::manifest::chain::Verdict;
+
+impl RemotePartition {
+    /// Deletes the partition permanently. Only its last manifest remains, as a tombstone that stops
+    /// deposed leaders.
+    pub async fn delete_all(&self, epoch: LeaderEpoch, now_ms: i64) -> Result<(), TieringError> {
+        let committed = self.commit(epoch, now_ms, |manifest| {
+            drop_segments(manifest);
+            manifest.pending_deletes.clear();
+            manifest.deleted = true;
+            Ok(Verdict::Write)
+        });
+        if let Err(error) = committed.await {
+            // Another broker may have written the tombstone.
+            self.refresh().await?;
+            if !self.chain.manifest().deleted {
+                return Err(error);
+            }
+        }
+        let tombstone = self.keys.manifest(self.chain.manifest().number);
+        // Wait for uploads in progress, so that no object appears after the listing.
+        let _no_uploads = self.uploads.write().await;
+        let bucket = &self.shared.fetcher.bucket;
+        let mut after = None;
+        loop {
+            let page = bucket
+                .list_page(self.keys.prefix(), after.as_deref())
+                .await?;
+            after = page.objects.last().map(|object| object.key.clone());
+            let keys = page.objects.into_iter().map(|object| object.key);
+            let keys: Vec<_> = keys.filter(|key| *key != tombstone).collect();
+            bucket.delete_many(&keys).await?;
+            if page.is_last {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Deletes all tiered records without a grace period. The chain stays open for later uploads.
+    pub async fn clear(&self, epoch: LeaderEpoch, now_ms: i64) -> Result<(), TieringError> {
+        self.refresh().await?;
+        self.commit(epoch, now_ms, |manifest| {
+            if manifest.end_offset().is_none() {
+                return Ok(Verdict::Keep);
+            }
+            drop_segments(manifest);
+            Ok(Verdict::Write)
+        })
+        .await?;
+        loop {
+            self.sweep(epoch, now_ms).await?;
+            let manifest = self.chain.manifest();
+            let pending = manifest.pending_deletes.iter();
+            let names: HashSet<_> = pending.map(|object| &object.relative).collect();
+            if names.is_empty() {
+                return Ok(());
+            }
+            let keys: Vec<_> = names.iter().map(|name| self.keys.absolute(name)).collect();
+            self.shared.fetcher.bucket.delete_many(&keys).await?;
+            self.commit(epoch, now_ms, |manifest| {
+                manifest
+                    .pending_deletes
+                    .retain(|object| !names.contains(&object.relative));
+                Ok(Verdict::Write)
+            })
+            .await?;
+        }
+    }
+}
+
+fn drop_segments(manifest: &mut Manifest) {
+    manifest.sealed.clear();
+    manifest.inline.clear();
+    manifest.epochs.clear();
+}

@@ -1,0 +1,66 @@
+//! Explores the bucket protocol with the real code. See `docs/formats/bucket-protocol.md`.
+//!
+//! Several writers and readers share one partition. Each store request waits until the schedule
+//! runs it or fails it. The checker inspects the bucket after every request.
+
+mod actor;
+mod checker;
+mod schedule;
+mod store;
+mod world;
+
+use actor::{Operation, Script};
+use schedule::{Exhaustive, Random};
+
+fn from_environment(name: &str, default: u64) -> u64 {
+    std::env::var(name).map_or(default, |value| value.parse().unwrap())
+}
+
+/// Runs every pair of operations of a deposed leader and its successor.
+#[test]
+fn short_histories_keep_the_invariants_under_all_schedules() {
+    let budget = from_environment("STRANDLINE_BUDGET", 2);
+    let mut runs = 0;
+    for old in Operation::ALL {
+        for new in Operation::ALL {
+            let scripts = [
+                Script::new(1, vec![old]),
+                Script::new(2, vec![new, Operation::Upload]),
+            ];
+            let mut schedule = Exhaustive::new(budget);
+            loop {
+                world::run(&scripts, 1, &mut schedule, "exhaustive search");
+                runs += 1;
+                if !schedule.advance() {
+                    break;
+                }
+            }
+        }
+    }
+    assert!(runs > 1000, "only {runs} schedules ran");
+}
+
+#[test]
+fn random_histories_keep_the_invariants() {
+    let first = from_environment("STRANDLINE_SEED", 0);
+    let count = from_environment("STRANDLINE_SEEDS", 1000);
+    let mut manifests = 0;
+    for seed in first..first + count {
+        let mut random = Random::new(seed);
+        let mut epoch = 1;
+        let scripts = [(); 3].map(|()| {
+            // Actors with the same epoch are concurrent tasks of one broker.
+            epoch += i32::from(random.below(3) > 0);
+            let operations = (0..=random.below(6)).map(|_| random.operation());
+            let mut script = Script::new(epoch, operations.collect());
+            script.now_ms = [0, 1000, 1 << 40][random.below(3)];
+            script
+        });
+        let name = format!("STRANDLINE_SEED={seed} STRANDLINE_SEEDS=1");
+        manifests += world::run(&scripts, random.below(4), &mut random, &name);
+    }
+    assert!(
+        manifests >= 4 * (count - 1),
+        "only {manifests} commits succeeded"
+    );
+}

@@ -1,0 +1,113 @@
+//! The operations of the model's leaders. A leader never learns that it was deposed.
+
+use std::sync::Arc;
+
+use strandline_tiering::{ExpireRequest, TieringError};
+use strandline_types::Offset;
+
+use crate::support::{Leader, Log, MemorySegment, Spec};
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Operation {
+    Upload,
+    /// Expires the oldest segment, and deletes pending objects without a grace period.
+    Expire,
+    Sweep,
+    TakeOver,
+    Clear,
+    Delete,
+    /// Refreshes the chain and reads the oldest segment.
+    Read,
+}
+
+/// The operations of one actor.
+#[derive(Debug, Clone)]
+pub(super) struct Script {
+    pub(super) epoch: i32,
+    pub(super) operations: Vec<Operation>,
+    /// The actor's clock.
+    pub(super) now_ms: i64,
+}
+
+impl Script {
+    pub(super) fn new(epoch: i32, operations: Vec<Operation>) -> Self {
+        Self {
+            epoch,
+            operations,
+            now_ms: 0,
+        }
+    }
+}
+
+/// Returns a segment with one record. Each epoch has different records, as after an unclean election.
+fn segment(offset: Offset, epoch: i32) -> MemorySegment {
+    let mut log = Log {
+        next: offset,
+        ..Log::default()
+    };
+    log.push(&[Spec {
+        epoch,
+        ..Spec::plain(1, 1, 0)
+    }]);
+    log.source(0)
+}
+
+pub(super) fn expire_below(log_start_offset: Offset) -> ExpireRequest {
+    ExpireRequest {
+        log_start_offset,
+        retention_ms: -1,
+        retention_bytes: -1,
+        local_unuploaded_bytes: 0,
+        without_grace: true,
+    }
+}
+
+impl Operation {
+    pub(super) const ALL: [Self; 7] = [
+        Self::Upload,
+        Self::Expire,
+        Self::Sweep,
+        Self::TakeOver,
+        Self::Clear,
+        Self::Delete,
+        Self::Read,
+    ];
+
+    pub(super) async fn run(self, leader: &Leader, now_ms: i64) -> Result<(), TieringError> {
+        let (view, epoch) = (leader.view(), leader.leadership.epoch().unwrap());
+        let start = view.log_start_offset();
+        match self {
+            Self::Upload => {
+                let source = Arc::new(segment(view.end_offset().unwrap_or(start), epoch));
+                let entry = leader.upload(source, Offset::MAX, now_ms).await?.entry;
+                // The checker confirms that this view is part of the chain.
+                assert_eq!(leader.view().end_offset(), Some(entry.next_offset()));
+                Ok(())
+            }
+            Self::Expire => leader
+                .expire(now_ms, expire_below(start + 1))
+                .await
+                .map(drop),
+            Self::Sweep => leader.sweep(epoch, now_ms).await,
+            Self::TakeOver => leader.take_over(now_ms).await,
+            Self::Clear => leader.clear(epoch, now_ms).await,
+            Self::Delete => leader.delete_all(now_ms).await,
+            Self::Read => read_oldest(leader).await,
+        }
+    }
+}
+
+async fn read_oldest(leader: &Leader) -> Result<(), TieringError> {
+    leader.refresh().await?;
+    let view = leader.view();
+    let offset = view.log_start_offset();
+    if let Some(entry) = view.segment_for_offset(offset).await? {
+        let read = leader.read(offset, 1, true).await?;
+        assert_eq!(
+            read.parts.concat(),
+            segment(offset, entry.leader_epoch).bytes,
+            "T-9"
+        );
+    }
+    Ok(())
+}
