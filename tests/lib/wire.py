@@ -369,6 +369,15 @@ def reassign(address, topic, partition, replicas, may_change_factor=True, timeou
         return reader.int16()
 
 
+def end_of_epoch(address, topic, partition, epoch):
+    """Sends OffsetForLeaderEpoch without a current leader epoch. Returns (error code, end offset)."""
+    with Connection(address) as connection:
+        reader = connection.ask(23, 2, struct.pack(">i", 1) + string(topic) + struct.pack(">iiii", 1, partition, -1, epoch))
+    reader.int32(), reader.int32(), reader.string(), reader.int32()
+    error, _, _, end = reader.int16(), reader.int32(), reader.int32(), reader.int64()
+    return error, end
+
+
 def elect_preferred_leaders(address):
     """Sends ElectLeaders for all partitions."""
     with Connection(address) as connection:

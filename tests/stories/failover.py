@@ -323,6 +323,20 @@ def faults(suite, story, kills, stops, silences):
     with suite.check("a leader's machine is replaced by an empty one before its session expires"):
         for _ in range(silences):
             story.lose_leader(story.vanish, story.replace, SESSION_S + STUCK_S)
+    with suite.check("a leader reports an epoch as unknown only if it can confirm its leadership"):  # O-23
+        def confirmed_leader():
+            return next(number for number in NODES if wire.end_of_epoch(nodes[number].bootstrap, TOPIC, 0, 1 << 30) == (0, -1))
+
+        leader = wait_until(confirmed_leader, "a leader that reports the epoch as unknown")
+        followers = [number for number in NODES if number != leader]
+        for number in followers:
+            nodes[number].process.send_signal(signal.SIGSTOP)
+        try:
+            wait_until(lambda: wire.end_of_epoch(nodes[leader].bootstrap, TOPIC, 0, 1 << 30)[0], "an error without a quorum")
+        finally:
+            for number in followers:
+                nodes[number].process.send_signal(signal.SIGCONT)
+        story.in_sync()
     with suite.check("all brokers are killed at once"):
         for number in NODES:
             cluster.kill(number)

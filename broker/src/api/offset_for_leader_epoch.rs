@@ -1,5 +1,7 @@
 //! OffsetForLeaderEpoch (23). Rules: O-20 … O-23.
 
+use std::time::Duration;
+
 use strandline_hosting::PartitionError;
 use strandline_wire::messages::OffsetForLeaderEpochRequest;
 use strandline_wire::messages::offset_for_leader_epoch_request::OffsetForLeaderPartition;
@@ -10,15 +12,25 @@ use strandline_wire::messages::offset_for_leader_epoch_response::{
 use crate::api::context::RequestContext;
 use crate::error_codes;
 
+/// How long a request waits for the controller to confirm this broker's metadata.
+const CONFIRM_TIMEOUT: Duration = Duration::from_secs(1);
+
 pub(super) async fn handle(
     context: &RequestContext,
     request: OffsetForLeaderEpochRequest,
 ) -> OffsetForLeaderEpochResponse {
+    let is_confirmed = confirm_if_needed(context, &request).await;
     let topics = request.topics.iter().map(|topic| {
-        let partitions = topic
-            .partitions
-            .iter()
-            .map(|p| partition_response(context, &topic.topic, p));
+        let partitions = topic.partitions.iter().map(|requested| {
+            let result = EpochEndOffset::default()
+                .with_partition(requested.partition)
+                .with_leader_epoch(-1)
+                .with_end_offset(-1);
+            match end_offset(context, &topic.topic, requested, is_confirmed) {
+                Ok((epoch, end)) => result.with_leader_epoch(epoch).with_end_offset(end),
+                Err(error) => result.with_error_code(error_codes::for_partition(error).code()),
+            }
+        });
         OffsetForLeaderTopicResult::default()
             .with_topic(topic.topic.clone())
             .with_partitions(partitions.collect())
@@ -26,31 +38,37 @@ pub(super) async fn handle(
     OffsetForLeaderEpochResponse::default().with_topics(topics.collect())
 }
 
-fn partition_response(
+/// Catches up with the controller if the client has seen a newer leader epoch than this broker.
+/// Returns `true` if the broker did so successfully.
+async fn confirm_if_needed(
     context: &RequestContext,
-    topic: &str,
-    requested: &OffsetForLeaderPartition,
-) -> EpochEndOffset {
-    let out = EpochEndOffset::default()
-        .with_partition(requested.partition)
-        .with_leader_epoch(-1)
-        .with_end_offset(-1);
-    match end_offset(context, topic, requested) {
-        Ok((epoch, end)) => out.with_leader_epoch(epoch).with_end_offset(end),
-        Err(error) => out.with_error_code(error_codes::for_partition(error).code()),
-    }
+    request: &OffsetForLeaderEpochRequest,
+) -> bool {
+    let broker = &context.broker;
+    let is_needed = request.topics.iter().any(|topic| {
+        topic.partitions.iter().any(|requested| {
+            let partition = broker.replicas.by_name(&topic.topic, requested.partition);
+            partition.is_ok_and(|partition| partition.may_be_deposed_by(requested.leader_epoch))
+        })
+    });
+    let caught_up = broker.controller.has_newest_metadata();
+    is_needed && broker.clock.timeout(CONFIRM_TIMEOUT, caught_up).await == Ok(true)
 }
 
 fn end_offset(
     context: &RequestContext,
     topic: &str,
     requested: &OffsetForLeaderPartition,
+    is_confirmed: bool,
 ) -> Result<(i32, i64), PartitionError> {
     let partition = context
         .broker
         .replicas
         .by_name(topic, requested.partition)?;
     partition.check_epoch(requested.current_leader_epoch)?;
+    if !is_confirmed && partition.may_be_deposed_by(requested.leader_epoch) {
+        return Err(PartitionError::UnknownEpoch);
+    }
     let end = partition.log.end_offset_for_epoch(requested.leader_epoch);
     Ok((end.epoch, end.end_offset))
 }

@@ -3,7 +3,7 @@
 
 use std::fmt;
 
-use strandline_types::{BrokerId, Offset};
+use strandline_types::{BrokerId, LeaderEpoch, Offset};
 
 use crate::partition::PartitionState;
 
@@ -326,6 +326,15 @@ impl LeaderState {
         let needed = self.partition.needed_in_sync(min_isr);
         self.partition.isr.len() >= needed
     }
+}
+
+/// Returns `true` if a leader must confirm its leadership before it tells a consumer where `requested`
+/// ends (O-23).
+///
+/// The consumer may have read that epoch from a newer leader. If a deposed leader replied that the
+/// epoch does not exist, the consumer would reset its position.
+pub fn must_confirm_leadership(requested: LeaderEpoch, leader_epoch: LeaderEpoch) -> bool {
+    requested > leader_epoch
 }
 
 #[cfg(test)]

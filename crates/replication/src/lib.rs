@@ -21,6 +21,6 @@ mod partition;
 mod quota;
 
 pub use follower::{EpochPosition, may_append, should_skip_tiered, truncation_offset};
-pub use leader::{IsrProposal, LeaderContext, LeaderState, ReplicaFetch};
+pub use leader::{IsrProposal, LeaderContext, LeaderState, ReplicaFetch, must_confirm_leadership};
 pub use partition::{AlterError, CancelError, LogEnd, PartitionState, Reassignment};
 pub use quota::CopyQuota;

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use strandline_replication::must_confirm_leadership;
 use strandline_types::BrokerId;
 
 use crate::broker::Broker;
@@ -66,6 +67,18 @@ impl Checker {
             broker.high_watermark <= broker.written,
             "the high watermark exceeds the written end offset"
         );
+        // A consumer validates its position. A deposed leader cannot get a confirmation, so it
+        // returns a retriable error if it asks for one.
+        if let Some(read) = self.committed.last()
+            && !must_confirm_leadership(read.epoch, leadership.epoch)
+        {
+            assert!(
+                read.epoch <= leadership.epoch,
+                "broker {} tells a consumer that epoch {} does not exist",
+                broker.id,
+                read.epoch
+            );
+        }
         let known = self.committed.len();
         if broker.high_watermark > known {
             let new = &broker.log[known..broker.high_watermark];

@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use strandline_metadata::{AlterPartition, PartitionImage};
-use strandline_replication::{LeaderContext, LeaderState, ReplicaFetch};
-use strandline_types::{BrokerId, Offset};
+use strandline_replication::{LeaderContext, LeaderState, ReplicaFetch, must_confirm_leadership};
+use strandline_types::{BrokerId, LeaderEpoch, Offset};
 
 use crate::partition::{Partition, PartitionError};
 
@@ -13,6 +13,11 @@ use crate::partition::{Partition, PartitionError};
 const DELETION_CHECK_INTERVAL: Duration = Duration::from_millis(5);
 
 impl Partition {
+    /// Returns `true` if a client's record of `epoch` suggests that this leader was deposed.
+    pub fn may_be_deposed_by(&self, epoch: LeaderEpoch) -> bool {
+        must_confirm_leadership(epoch, self.leader_epoch())
+    }
+
     /// Creates the leader state for a new epoch, or updates it from the metadata.
     pub(super) fn lead_followers(&self, image: &PartitionImage, is_new: bool) {
         let now_ms = self.clock.monotonic_ms();
