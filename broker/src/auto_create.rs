@@ -77,8 +77,8 @@ async fn create_plain(broker: &Broker, name: &TopicName) -> Result<(), RequestEr
 /// Returns how many brokers to wait for before creating an internal topic.
 ///
 /// A new cluster must wait because a topic never gains replicas automatically. With dedicated
-/// controllers, the number of brokers is unknown. A cluster with at least three voters then waits
-/// for three brokers. A smaller cluster does so only during `CLUSTER_FORMATION_WAIT`.
+/// controllers, the number of brokers is unknown. The broker then waits for three brokers. If
+/// there are fewer than three voters, it stops waiting after `CLUSTER_FORMATION_WAIT`.
 fn brokers_to_wait_for(broker: &Broker) -> usize {
     let config = broker.config.get();
     let expects_more =

@@ -16,7 +16,7 @@ use crate::auto_create::AutoCreation;
 use crate::coordinators::MarkerError;
 use crate::fetch_session::SessionError;
 
-/// Returns the code for a batch that failed validation (2.2).
+/// Returns the code for a batch that failed validation.
 pub(crate) fn for_rejected(kind: RejectKind) -> ErrorCode {
     match kind {
         RejectKind::InvalidRecord => ErrorCode::InvalidRecord,
@@ -27,7 +27,7 @@ pub(crate) fn for_rejected(kind: RejectKind) -> ErrorCode {
     }
 }
 
-/// Returns the code for a batch that the log rejected (2.4, P-23).
+/// Returns the code for a batch that the log rejected (P-23).
 pub(crate) fn for_append(error: &AppendError) -> ErrorCode {
     match error {
         AppendError::LeadershipOver { .. } => ErrorCode::NotLeaderOrFollower,
@@ -62,7 +62,7 @@ pub(crate) fn for_partition(error: PartitionError) -> ErrorCode {
     }
 }
 
-/// Returns the code for a batch that was appended but not acknowledged (2.5).
+/// Returns the code for a batch that was appended but not acknowledged.
 pub(crate) fn for_commit(error: CommitError) -> ErrorCode {
     match error {
         CommitError::TimedOut => ErrorCode::RequestTimedOut,
@@ -73,7 +73,7 @@ pub(crate) fn for_commit(error: CommitError) -> ErrorCode {
     }
 }
 
-/// Returns the code for a controller error (section 9).
+/// Returns the code for a controller error.
 pub(crate) fn for_metadata(error: &RequestError) -> ErrorCode {
     match error {
         RequestError::TopicAlreadyExists(_) => ErrorCode::TopicAlreadyExists,
@@ -121,7 +121,7 @@ pub(crate) fn for_fetch_session(error: SessionError) -> ErrorCode {
     }
 }
 
-/// Returns the code for a group coordinator error (section 4).
+/// Returns the code for a group coordinator error.
 pub(crate) fn for_group(error: GroupError) -> ErrorCode {
     match error {
         GroupError::UnknownServerError => ErrorCode::UnknownServerError,
@@ -180,7 +180,7 @@ impl Fenced {
     }
 }
 
-/// Returns the code for a transaction coordinator error (section 5).
+/// Returns the code for a transaction coordinator error.
 pub(crate) fn for_transaction(error: TransactionError, fenced: Fenced) -> ErrorCode {
     match error {
         TransactionError::UnknownServerError => ErrorCode::UnknownServerError,

@@ -3,7 +3,7 @@
 
 use strandline_metadata::SupportedFeature;
 
-/// The version of the transaction protocol (5.9). Level 1 introduces flexible records. With level
+/// The version of the transaction protocol. Level 1 introduces flexible records. With level
 /// 2, the broker can add partitions for clients, and each transaction gets a new producer epoch.
 pub(crate) const TRANSACTION_VERSION: &str = "transaction.version";
 

@@ -195,7 +195,7 @@ impl FetchSessions {
         self.entries.lock().len()
     }
 
-    /// Finds, creates or closes the request's session (table in section 3.4).
+    /// Finds, creates or closes the request's session.
     pub(crate) fn begin(
         &self,
         request: SessionRequest,

@@ -5,7 +5,7 @@
 //! two cases:
 //!
 //! - The bucket shows a later run than the directories.
-//! - The bucket shows that the run ended cleanly, but the directories do not.
+//! - The bucket records a clean end of the run, but the directories have no clean-stop marker.
 //!
 //! One case is not detected: a snapshot is taken during a run, the broker is killed, and the
 //! snapshot is restored before the next start.

@@ -21,7 +21,7 @@ pub(super) async fn handle(
     request: CreateTopicsRequest,
 ) -> CreateTopicsResponse {
     let broker = &context.broker;
-    // A duplicate name gets a single result with an error (9.1).
+    // A duplicate name gets a single result with an error.
     let mut counts: HashMap<&str, usize> = HashMap::new();
     for topic in &request.topics {
         *counts.entry(topic.name.as_str()).or_default() += 1;

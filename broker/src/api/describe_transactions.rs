@@ -1,4 +1,4 @@
-//! DescribeTransactions (65). Rules: section 5.1.
+//! DescribeTransactions (65).
 
 use strandline_transaction_coordinator::Transaction;
 use strandline_types::{NO_PRODUCER_EPOCH, NO_PRODUCER_ID};

@@ -15,8 +15,8 @@ use strandline_wire::messages::list_offsets_response::{
 use crate::api::context::RequestContext;
 use crate::error_codes;
 
-/// The replica id of a debugging client, which is treated as a consumer (O-3). Followers use the
-/// consumer's replica id for ListOffsets.
+/// The replica id of a debugging client, which is treated as a consumer (O-3). Followers send
+/// ListOffsets with replica id -1, as consumers do.
 const DEBUG_REPLICA: i32 = -2;
 
 pub(super) async fn handle(
@@ -130,7 +130,7 @@ async fn lookup(
     found.map_err(|error| error_codes::for_partition(partition.unless_deleted(error)))
 }
 
-/// Returns the first request version that supports this timestamp (table in section 3.6).
+/// Returns the first request version that supports this timestamp.
 fn first_version(timestamp: ListOffsetsTimestamp) -> i16 {
     match timestamp {
         ListOffsetsTimestamp::Latest

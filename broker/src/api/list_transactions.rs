@@ -1,4 +1,4 @@
-//! ListTransactions (66). Rules: section 5.1.
+//! ListTransactions (66).
 
 use regex::Regex;
 use strandline_transaction_coordinator::{TransactionFilter, TransactionState};

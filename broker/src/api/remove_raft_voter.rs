@@ -1,4 +1,4 @@
-//! RemoveRaftVoter (81). The directory id of a voter is its raft id, as DescribeQuorum shows it.
+//! RemoveRaftVoter (81). As in DescribeQuorum, the directory id field holds the voter's raft id.
 
 use strandline_types::BrokerId;
 use strandline_wire::ErrorCode;

@@ -37,7 +37,7 @@ pub(super) async fn handle(
     let sender = match context.sender(&request.unknown_tagged_fields) {
         // An operator may abort a transaction. Only its coordinator may commit it.
         Ok(None) if commits && context.broker.config.get().is_in_cluster() => {
-            Err(context.reject_sender("it has no token"))
+            Err(context.reject_sender("only a coordinator may commit a transaction"))
         }
         sender => sender,
     };

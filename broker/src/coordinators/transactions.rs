@@ -113,7 +113,7 @@ impl TransactionCoordinators {
     }
 
     /// Returns the version of record values. They use the flexible format since transaction.version
-    /// 1 (5.1).
+    /// 1.
     fn value_version(&self) -> i16 {
         let image = self.metadata.image();
         i16::from(image.features().level(TRANSACTION_VERSION) >= 1)

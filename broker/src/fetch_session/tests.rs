@@ -59,7 +59,6 @@ fn open(sessions: &FetchSessions, n: i32) -> FetchContext {
         .unwrap()
 }
 
-// 3.4, first row
 #[test]
 fn a_sessionless_fetch_makes_no_session() {
     let sessions = FetchSessions::new(10);

@@ -160,8 +160,7 @@ fn api_versions() {
             (0, served_apis().len())
         );
         if version >= 3 {
-            // the Java client and franz-go choose their transaction protocol by this feature
-            // (5.9).
+            // the Java client and franz-go choose their transaction protocol by this feature.
             let finalized = response.finalized_features.iter();
             let finalized: Vec<_> = finalized
                 .map(|f| (f.name.as_str(), f.min_version_level, f.max_version_level))
@@ -572,7 +571,7 @@ fn configs_and_cluster() {
         assert_eq!(value_of("retention.ms"), (Some("123456".to_owned()), 1));
         assert_eq!(alter("retention.ms", 1, ""), 0);
         assert_eq!(value_of("retention.ms").1, 5);
-        // D-43 and PEERS 2.14: invalid settings are rejected, not ignored.
+        // D-43: invalid settings are rejected, not ignored.
         assert_eq!(alter("foo", 0, "bar"), 40);
         assert_eq!(alter("cleanup.policy", 0, "banana"), 40);
         assert_eq!(alter("retention.ms", 2, "1"), 40); // D-41

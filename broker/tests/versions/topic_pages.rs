@@ -1,4 +1,4 @@
-//! Tests of pagination in DescribeTopicPartitions (9.6).
+//! Tests of pagination in DescribeTopicPartitions.
 
 use strandline_wire::messages as m;
 

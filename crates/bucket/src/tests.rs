@@ -117,7 +117,7 @@ async fn exactly_one_concurrent_put_new_wins() {
     }
 }
 
-// CRATES 4.1: a PUT that took effect but returned 5xx.
+// A PUT that took effect but returned 5xx.
 #[tokio::test]
 async fn lost_response_is_not_mistaken_for_a_conflict() {
     let body = Bytes::from_static(b"body");

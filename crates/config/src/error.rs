@@ -99,7 +99,7 @@ pub enum ConfigError {
     /// Settings contradict each other.
     #[error("{0}")]
     Conflict(Conflict),
-    /// A line of a file or a flag cannot be parsed as `name=value`.
+    /// A line of a file or a flag cannot be parsed as `KEY=VALUE`.
     #[error("{origin}: {reason}")]
     Malformed {
         /// Where the value was set.

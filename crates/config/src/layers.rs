@@ -25,7 +25,7 @@ pub struct Sources {
     pub file: Option<(String, String)>,
     /// All environment variables. Only variables that start with `STRANDLINE_` are used.
     pub environment: Vec<(String, String)>,
-    /// The arguments of `--set`, each `name=value`, in their order.
+    /// The arguments of `--set`, each `KEY=VALUE`, in their order.
     pub flags: Vec<String>,
 }
 
@@ -173,7 +173,7 @@ impl Sources {
                 }
                 _ => merged.errors.0.push(ConfigError::Malformed {
                     origin: Origin::Flag,
-                    reason: "must be name=value",
+                    reason: "must be KEY=VALUE",
                 }),
             }
         }

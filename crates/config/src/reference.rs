@@ -13,12 +13,12 @@ const HEAD: &str = "\
 This page is generated from the source code, and a test checks that it is current. Do not edit it.
 
 Settings use Kafka's names everywhere, including `kafka-configs` and log lines. Strandline's own
-settings start with `strandline.`. Each of these sources overrides the ones before it:
+settings start with `strandline.`. Values come from six sources. Each overrides those above it:
 
 1. The built-in default.
 2. The file given with `--config FILE`, in the format of `server.properties`.
 3. Environment variables.
-4. `--set name=value` on the command line.
+4. `--set KEY=VALUE` on the command line.
 5. Cluster-wide changes made at runtime.
 6. Per-broker changes made at runtime.
 
@@ -26,12 +26,22 @@ To get a setting's environment variable, write the name in upper case and replac
 Add the prefix `STRANDLINE_` unless it is already there. For example, `log.segment.bytes` becomes
 `STRANDLINE_LOG_SEGMENT_BYTES` and `strandline.data.dir` becomes `STRANDLINE_DATA_DIR`.
 
-If a value is invalid, the broker prints the allowed values and exits with code 2. An unknown name
-also prevents startup. In the file, however, it only causes a warning unless it starts with
-`strandline.`. Kafka broker settings that are not supported yet cause a warning. Topic settings
-that are not supported yet only accept their default.
+The broker checks every name and value:
+
+| Problem | Result |
+|---|---|
+| Invalid value | The broker prints the allowed values and exits with code 2. |
+| Unknown name in `--set` or in a `STRANDLINE_` variable | The broker exits with code 2. |
+| Unknown `strandline.*` name in the file | The broker exits with code 2. |
+| Any other unknown name in the file | The broker logs a warning and ignores the setting. |
+| Unsupported Kafka broker setting | The broker logs a warning and ignores the setting. |
+| Unsupported topic setting | The broker rejects any value except the default. |
 
 *Live* means that the setting can be changed while the broker runs.
+
+Records are stored in two tiers: the local disk and a bucket in an object store. The bucket is
+also called the *cold tier*. The broker uploads the records of *tiered* topics to it. A *voter* is
+a node listed in `controller.quorum.voters`.
 ";
 
 /// Returns the settings reference as Markdown.
@@ -75,8 +85,8 @@ fn broker_row(page: &mut String, setting: &Setting) {
 
 fn topics(page: &mut String) {
     page.push_str("\n## Topic settings\n\n");
-    page.push_str("If a topic does not override a setting, it inherits the first broker setting ");
-    page.push_str("in the *From* column that is set.\n\n");
+    page.push_str("By default, a topic inherits the broker setting in the *From* column. ");
+    page.push_str("If the column lists several, the first one with a value applies.\n\n");
     page.push_str("| Setting | Type and bounds | Default | From | Description |\n");
     page.push_str("|---|---|---|---|---|\n");
     for setting in TOPIC_SETTINGS {
@@ -123,7 +133,7 @@ fn differences(page: &mut String, broker: &[&Setting]) {
 
 fn unsupported(page: &mut String, broker: &[&Setting]) {
     page.push_str("\n## Kafka settings that are not supported yet\n\n");
-    page.push_str("If the file contains these settings, the broker warns and ignores them:\n\n");
+    page.push_str("The broker logs a warning for these settings and ignores them:\n\n");
     let rows = broker
         .iter()
         .filter(|setting| !setting.supported)

@@ -102,7 +102,7 @@ pub(crate) fn check_inter_broker_listener(
     })
 }
 
-/// Checks that the topic defaults `log.local.retention.*` do not exceed `log.retention.*` (8.1).
+/// Checks that the topic defaults `log.local.retention.*` do not exceed `log.retention.*`.
 fn check_local_retention_of_broker(layers: &Layers) -> Vec<ConfigError> {
     let value = |name: &str| -> Option<i64> {
         let setting = topic_setting(name)?;
@@ -277,7 +277,7 @@ fn may_be_tiered(config: &TopicConfig, broker: &BrokerConfig, kind: TopicKind) -
     check_may_be_tiered(config, broker, kind).is_empty()
 }
 
-/// Returns the reasons why the topic cannot have `remote.storage.enable=true` (8.1).
+/// Returns the reasons why the topic cannot have `remote.storage.enable=true`.
 fn check_may_be_tiered(
     config: &TopicConfig,
     broker: &BrokerConfig,
@@ -304,7 +304,7 @@ fn check_may_be_tiered(
     errors
 }
 
-/// Checks that `local.retention.*` does not exceed `retention.*` (8.1). An inherited value is
+/// Checks that `local.retention.*` does not exceed `retention.*`. An inherited value is
 /// capped later instead of rejected, so users can lower `retention.ms` without also setting
 /// `local.retention.ms`.
 fn check_local_retention(

@@ -32,9 +32,9 @@ settings! {
     remote_storage_enable: bool = boolean("strandline.remote.storage.enable", "true");
     "Maximum time before a record is uploaded to the bucket, in ms. With 0, records are uploaded only after their segment is rolled."
     tier_max_delay_ms: i64 = long("strandline.tier.max.delay.ms", "3600000").at_least(0).dynamic();
-    "Memory for caching chunks read from the cold tier, in bytes."
+    "Size of the memory cache for data from the bucket, in bytes."
     cache_memory_bytes: u64 = derived("strandline.cache.memory.bytes", Long, "1/32 of the memory, at least 16 MiB and at most 512 MiB").at_least(0);
-    "Disk space for caching cold-tier chunks that were fetched more than once, in bytes. 0 disables the disk cache."
+    "Size of the disk cache for data from the bucket, in bytes. The broker stores data there only after reading it more than once. 0 disables the disk cache."
     cache_disk_bytes: u64 = derived("strandline.cache.disk.bytes", Long, "10 % of the free disk, at most 64 GiB; 0 for a bucket in a local directory").at_least(0);
     "Total memory for caching the newest batches of all partitions, in bytes."
     tail_memory_bytes: u64 = derived("strandline.tail.memory.bytes", Long, "1/128 of the memory, at least 16 MiB and at most 64 MiB").at_least(0);

@@ -61,7 +61,7 @@ settings! {
     compression_type: CompressionType = one_of("compression.type", "producer", CompressionType::NAMES).inherits(&[same("compression.type")]);
     "Compression level when the broker compresses with zstd."
     compression_zstd_level: i32 = int("compression.zstd.level", "3").between(-131_072, 22).inherits(&[same("compression.zstd.level")]);
-    "How long a compacted topic keeps tombstones, in ms, counted from the first compaction that sees them. Also applies to the markers of transactions that have no records left."
+    "How long a compacted topic keeps tombstones, in ms. The time starts when the cleaner first processes the tombstone. It also applies to a transaction marker once compaction has removed all records of that transaction."
     delete_retention_ms: i64 = long("delete.retention.ms", "86400000").at_least(0).inherits(&[same("log.cleaner.delete.retention.ms")]);
     "Whether share groups can use the topic as a dead letter queue for undeliverable records."
     errors_deadletterqueue_group_enable: bool = boolean("errors.deadletterqueue.group.enable", "false").unsupported();
@@ -77,7 +77,7 @@ settings! {
     index_interval_bytes: i32 = int("index.interval.bytes", "4096").at_least(0).inherits(&[same("log.index.interval.bytes")]);
     "Leader replicas that are limited to `leader.replication.throttled.rate` when they send to out-of-sync followers. A partition's entries are removed when its reassignment ends."
     leader_replication_throttled_replicas: Vec<String> = list("leader.replication.throttled.replicas", "").check(throttled::ALLOWED, throttled::is_list);
-    "Size above which a partition's tiered segments are deleted from local disk, in bytes. -2 means the same as `retention.bytes`, and -1 means no limit."
+    "Number of bytes retained per partition on local disk. The broker deletes the local copy of a segment only after uploading it. -2 means the same as `retention.bytes`, and -1 means no limit."
     local_retention_bytes: i64 = long("local.retention.bytes", "-2").at_least(-2).inherits(&[same("log.local.retention.bytes")]);
     "Age at which tiered segments are deleted from local disk, in ms. -2 means the same as `retention.ms`, and -1 means no limit."
     local_retention_ms: i64 = long("local.retention.ms", "-2").at_least(-2).inherits(&[same("log.local.retention.ms")]);
@@ -97,17 +97,17 @@ settings! {
     min_cleanable_dirty_ratio: f64 = fraction("min.cleanable.dirty.ratio", "0.5", 0.0, 1.0).inherits(&[same("log.cleaner.min.cleanable.ratio")]);
     "Minimum time before a record can be compacted, in ms."
     min_compaction_lag_ms: i64 = long("min.compaction.lag.ms", "0").at_least(0).inherits(&[same("log.cleaner.min.compaction.lag.ms")]);
-    "Minimum number of in-sync replicas required for writes with acks=all. The value is capped at the topic's replication factor, so it never causes a single broker to reject writes."
-    min_insync_replicas: i32 = derived("min.insync.replicas", Int, "2 with at least three brokers or voters, else 1").unlike_kafka("1").at_least(1).inherits(&[same("min.insync.replicas")]);
+    "Minimum number of in-sync replicas required for writes with acks=all. The value is capped at the topic's replication factor. For example, a topic with one replica accepts writes even if this is 2."
+    min_insync_replicas: i32 = derived("min.insync.replicas", Int, "2 if the cluster has at least three brokers or voters; otherwise 1").unlike_kafka("1").at_least(1).inherits(&[same("min.insync.replicas")]);
     "Accepted for compatibility, but has no effect. Disk space is always preallocated for fast-growing logs."
     preallocate: bool = boolean("preallocate", "false").inherits(&[same("log.preallocate")]);
-    "Number of bytes that must be written after a segment before it is tiered."
+    "Delays the upload of a segment until the partition has this many bytes of newer records."
     remote_copy_lag_bytes: i64 = long("remote.copy.lag.bytes", "-1").at_least(-1).inherits(&[same("log.remote.copy.lag.bytes")]).unsupported();
     "Minimum age of a segment before it is tiered, in ms."
     remote_copy_lag_ms: i64 = long("remote.copy.lag.ms", "0").at_least(-1).inherits(&[same("log.remote.copy.lag.ms")]).unsupported();
     "Whether to stop uploading to the bucket. Records that are already tiered stay readable."
     remote_log_copy_disable: bool = boolean("remote.log.copy.disable", "false");
-    "Confirms that disabling `remote.storage.enable` deletes the topic's data in the bucket. Tiering can only be disabled if this is true."
+    "Must be true to change `remote.storage.enable` to false. That change deletes the topic's data in the bucket."
     remote_log_delete_on_disable: bool = boolean("remote.log.delete.on.disable", "false");
     "Whether the topic is tiered. Compacted and internal topics are never tiered."
     remote_storage_enable: bool = boolean("remote.storage.enable", "true").unlike_kafka("false").inherits(&[same("strandline.remote.storage.enable")]);

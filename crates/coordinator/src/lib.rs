@@ -9,7 +9,7 @@
 //! - The mapping from a key to its coordinating partition.
 //! - The two encodings of internal records.
 //!
-//! Rules: A-30, G-70, section 4.3.
+//! Rules: A-30, G-70.
 
 mod effect;
 mod machine;

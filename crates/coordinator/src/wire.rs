@@ -1,6 +1,6 @@
 //! Reader and writer for Kafka's internal records, in the non-flexible and the flexible encoding.
 //!
-//! Rules: section 4.3, section 5.1, W-4.
+//! Rules: W-4.
 
 use bytes::{BufMut, Bytes};
 

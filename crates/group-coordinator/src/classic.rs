@@ -1,6 +1,4 @@
 //! The classic group protocol: members join, the leader assigns partitions, and all members sync.
-//!
-//! Rules: section 4.1.
 
 mod group;
 mod heartbeat;

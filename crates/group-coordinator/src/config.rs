@@ -1,6 +1,6 @@
 //! The settings of the group coordinator.
 //!
-//! Rules: section 12.1 (group.*, offsets.*), G-4, G-5, G-60.
+//! Rules: G-4, G-5, G-60.
 
 /// Settings of the group coordinator. Durations are in ms.
 #[derive(Debug, Clone, PartialEq, Eq)]

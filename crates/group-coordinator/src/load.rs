@@ -1,6 +1,6 @@
 //! Rebuilds the state of a shard from the records of its partition.
 //!
-//! Rules: G-62, G-71, T-43, section 4.3 (unknown key versions are ignored).
+//! Rules: G-62, G-71, T-43. The loader ignores unknown key versions.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;

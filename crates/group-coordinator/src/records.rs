@@ -1,6 +1,6 @@
 //! Keys and values of `__consumer_offsets`, byte for byte as Kafka writes them.
 //!
-//! Rules: section 4.3 (key versions 0-2; every other version is ignored when loading).
+//! The loader reads key versions 0 to 2 and ignores all others.
 
 mod group_metadata;
 mod offset_commit;
@@ -83,7 +83,7 @@ impl RecordKey {
 mod tests {
     use super::*;
 
-    // 4.3: golden bytes from the table.
+    // Golden bytes of the keys.
     #[test]
     fn keys_match_kafka_encoding() {
         assert_eq!(
@@ -98,7 +98,7 @@ mod tests {
         );
     }
 
-    // 4.3: key versions 0 and 1 have the same format.
+    // Key versions 0 and 1 have the same format.
     #[test]
     fn both_offset_keys_are_read() {
         let expected = RecordKey::Offset {
@@ -117,7 +117,7 @@ mod tests {
         assert_eq!(RecordKey::decode(b"\x00\x02\x00\x03grp"), Ok(group));
     }
 
-    // 4.3: unknown key versions are ignored on load.
+    // Unknown key versions are ignored on load.
     #[test]
     fn unknown_keys_are_not_errors() {
         for version in [3_i16, 8, 17, 23, -1, i16::MAX] {

@@ -254,7 +254,7 @@ impl Partition {
         self.log.delete()
     }
 
-    /// Moves the log start up to `offset` (6.6); returns the low watermark.
+    /// Moves the log start up to `offset`; returns the low watermark.
     pub fn delete_records(&self, offset: Offset) -> Result<Offset, PartitionError> {
         let high_watermark = self.log.high_watermark();
         let target = if offset == -1 { high_watermark } else { offset };

@@ -133,7 +133,7 @@ pub(crate) fn open_log(
             if !has_tiered_records(&log, &start.leader_epochs, start.next_offset) =>
         {
             if log.is_log_start_known() {
-                // 6.6: the bucket may not reflect the latest DeleteRecords yet.
+                // The bucket may not reflect the latest DeleteRecords yet.
                 let known = log.log_start_offset().min(start.next_offset);
                 start.log_start_offset = start.log_start_offset.max(known);
             }
@@ -261,7 +261,7 @@ mod tests {
         }
     }
 
-    // 6.6: deleted records stay deleted even if the bucket does not reflect the deletion yet.
+    // Deleted records stay deleted even if the bucket does not reflect the deletion yet.
     #[test]
     fn a_recreated_log_keeps_its_advanced_log_start() {
         let fixture = Fixture::new();

@@ -98,7 +98,7 @@ pub fn decode_transaction_index(bytes: &[u8]) -> Option<Vec<AbortedTransaction>>
 }
 
 /// Adds the entries that overlap `[from, to)` to `found`. Returns true if no later entry can
-/// overlap (5.8).
+/// overlap.
 pub(crate) fn collect(
     entries: &[AbortedTransaction],
     from: Offset,
@@ -129,7 +129,6 @@ mod tests {
         }
     }
 
-    // 5.8
     #[test]
     fn entries_read_back_and_the_search_ends_at_a_stable_offset() {
         let entries = [entry(5, 10, 7), entry(7, 20, 21), entry(30, 40, 41)];

@@ -1,5 +1,5 @@
-//! Compares reads with a simple model over random operations and faults (L-20…L-26, P-50…P-55, F-5,
-//! PEERS 2.14).
+//! Compares reads with a simple model over random operations and faults (L-20…L-26, P-50…P-55,
+//! F-5).
 
 use std::collections::HashMap;
 use std::fs::{self, OpenOptions};
@@ -180,7 +180,7 @@ impl World {
                         let offsets = (again.base_offset, again.last_offset + 1);
                         assert_eq!(offsets, (original.base, original.end));
                     }
-                    // Only the last batch of a producer survives a restart (6.3).
+                    // Only the last batch of a producer survives a restart.
                     Err(AppendError::OutOfOrderSequence { .. }) => {
                         assert!(k > 0 && !original.is_fresh);
                     }
@@ -495,7 +495,7 @@ proptest! {
     }
 }
 
-// PEERS 2.14: a fetch whose budget ends inside a sealed segment must not jump to the next one.
+// A fetch whose budget ends inside a sealed segment must not jump to the next one.
 #[test]
 fn every_record_is_counted_over_many_tiny_segments_at_every_fetch_size() {
     for tail in [0, 1 << 20] {

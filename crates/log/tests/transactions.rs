@@ -180,7 +180,7 @@ fn old_coordinator_is_fenced() {
     }
 }
 
-// 6.1: log start <= last stable offset
+// The last stable offset is never below the log start offset.
 #[test]
 fn last_stable_offset_never_falls_below_the_log_start() {
     let mut fixture = Fixture::new(small(), 0);
@@ -214,7 +214,7 @@ fn ranges_without_aborts_are_known_without_io() {
     assert!(!fixture.log().may_have_aborted_from(end));
 }
 
-// 5.8: the index entry is written before its marker, so a power loss may keep only the entry. The
+// The index entry is written before its marker, so a power loss may keep only the entry. The
 // next marker then reuses its offset.
 #[test]
 fn index_entry_without_its_marker_is_removed() {
@@ -406,7 +406,7 @@ impl World {
 
 proptest! {
     #![proptest_config(ProptestConfig { cases: 24, ..ProptestConfig::default() })]
-    // F-30, F-31, F-34, T-42, T-44, 5.8
+    // F-30, F-31, F-34, T-42, T-44
     #[test]
     fn aborted_transactions_match_the_model(steps in prop::collection::vec(step(), 1..50)) {
         let config = LogConfig { segment_bytes: 500, ..small() };

@@ -131,7 +131,7 @@ fn a_slice_stays_readable_after_its_segment_is_deleted() {
     ));
 }
 
-// 6.6, L-30 (c)
+// L-30 (c)
 #[test]
 fn retention_removes_segments_below_the_log_start() {
     let fixture = filled(small());

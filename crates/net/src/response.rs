@@ -38,7 +38,7 @@ pub enum Outcome {
     /// The request expects no response (W-8).
     NoResponse,
     /// Close the connection, because no response can report the error (W-7). For example, the
-    /// response could not be encoded, or a request with acks=0 failed (SEMANTICS 2.6).
+    /// response could not be encoded, or a request with acks=0 failed.
     Close(&'static str),
 }
 

@@ -317,14 +317,13 @@ impl Batch {
         crc32c::crc32c_append(crc32c::crc32c(&self.head[ATTRIBUTES..]), &self.body)
     }
 
-    /// Sets the base offset and the leader epoch, which the checksum does not cover (section 2.3).
+    /// Sets the base offset and the leader epoch, which the checksum does not cover.
     pub fn set_offset_and_epoch(&mut self, base_offset: Offset, epoch: LeaderEpoch) {
         self.head[..8].copy_from_slice(&base_offset.to_be_bytes());
         self.head[LEADER_EPOCH..LEADER_EPOCH + 4].copy_from_slice(&epoch.to_be_bytes());
     }
 
-    /// Sets the timestamp type and the maximum timestamp. Recomputes the checksum if either changed
-    /// (section 2.3).
+    /// Sets the timestamp type and the maximum timestamp. Updates the checksum if either changed.
     pub fn set_timestamps(&mut self, kind: TimestampType, max_timestamp: i64) {
         let old = self.header();
         if old.max_timestamp == max_timestamp && old.attributes.timestamp_type() == kind {
@@ -418,7 +417,6 @@ mod tests {
         assert_eq!(h.size_in_bytes(), 61 + 7);
     }
 
-    // 2.3
     #[test]
     fn checksum_covers_timestamps_but_not_offset_and_epoch() {
         let mut batch = Batch::build(&header(), Bytes::from_static(b"records"));

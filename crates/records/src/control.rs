@@ -125,7 +125,7 @@ fn split_i16<'a>(bytes: &'a [u8], short: &'static str) -> Result<(i16, &'a [u8])
 mod tests {
     use super::*;
 
-    // 0.4, T-41
+    // T-41
     #[test]
     fn marker_matches_kafka_encoding() {
         for committed in [false, true] {
@@ -156,7 +156,6 @@ mod tests {
         builder.build().unwrap()
     }
 
-    // 0.4
     #[test]
     fn other_control_records_are_ignored_and_malformed_ones_fail() {
         let value = [0, 0, 0, 0, 0, 9];

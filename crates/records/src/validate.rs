@@ -1,5 +1,5 @@
 //! Validates and corrects a producer's batch before the leader appends it (P-5, P-20…P-22,
-//! P-24…P-36, P-42, section 2.3). A batch is accepted or rejected as a whole.
+//! P-24…P-36, P-42). A batch is accepted or rejected as a whole.
 //!
 //! The log checks sequences, transactions and the segment size, because it holds that state.
 #![cfg_attr(not(test), deny(clippy::indexing_slicing))]
@@ -136,7 +136,7 @@ pub fn validate_produce(
     rewrite::rewrite(&batch, target, options, findings, now_ms)
 }
 
-/// Returns the codec for storing the batch. Control records are never compressed (section 0.4).
+/// Returns the codec for storing the batch. Control records are never compressed.
 fn target_codec(
     header: &BatchHeader,
     codec: Compression,
@@ -150,8 +150,7 @@ fn target_codec(
     }
 }
 
-/// Sets the batch's final timestamp fields and recomputes the checksum if they changed (section
-/// 2.3).
+/// Sets the batch's final timestamp fields and recomputes the checksum if they changed.
 fn with_timestamps(
     mut batch: Batch,
     options: &ValidateOptions,

@@ -171,7 +171,7 @@ mod tests {
 
     use super::*;
 
-    // 0.4: the values of Kafka's encoding
+    // The bytes must match Kafka's encoding.
     #[test]
     fn known_values_have_known_bytes() {
         for (value, bytes) in [

@@ -57,7 +57,7 @@ fn check(name: &str, records: &[Record]) {
     }
 }
 
-// 0.4, P-35, X-65
+// P-35, X-65
 #[test]
 fn foreign_batches_are_accepted_unchanged() {
     for (name, bytes) in BATCHES {

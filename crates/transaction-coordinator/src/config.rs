@@ -1,6 +1,6 @@
 //! The settings of the transaction coordinator.
 //!
-//! Rules: section 12.1 (transaction.*, transactional.*), T-2, T-50, T-51.
+//! Rules: T-2, T-50, T-51.
 
 use crate::error::TransactionError;
 use crate::request::Request;

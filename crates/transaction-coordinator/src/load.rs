@@ -1,6 +1,6 @@
 //! Rebuilds the state of a shard from the records of its partition.
 //!
-//! Rules: T-32, section 5.1.
+//! Rules: T-32.
 
 use std::collections::BTreeMap;
 

@@ -1,6 +1,4 @@
 //! Request and response types of ListTransactions.
-//!
-//! Rules: section 5.1 (names), API 65 and 66.
 
 use std::collections::HashSet;
 

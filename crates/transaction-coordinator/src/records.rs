@@ -1,6 +1,6 @@
 //! Keys and values of `__transaction_state` in Kafka's format, with one additional tagged field.
 //!
-//! Rules: section 5.1 (value version 0, and the flexible 1 with three tags).
+//! A value has version 0 or 1. Version 1 uses the flexible encoding, which allows tagged fields.
 
 use std::collections::BTreeSet;
 

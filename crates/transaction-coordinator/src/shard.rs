@@ -1,6 +1,6 @@
 //! The transaction coordinator for one partition of `__transaction_state`, and its entry points.
 //!
-//! Rules: T-2, T-6, T-11, T-31, T-32, section 5.1 (one pending change at a time).
+//! Rules: T-2, T-6, T-11, T-31, T-32. Each transactional id has at most one pending change.
 
 mod apply;
 mod query;

@@ -1,6 +1,4 @@
 //! The transaction states with Kafka's ids and names, and the valid transitions between them.
-//!
-//! Rules: section 5.1.
 
 /// State of a transactional id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -84,7 +82,7 @@ impl TransactionState {
         matches!(self, Self::CompleteCommit | Self::CompleteAbort)
     }
 
-    /// Returns true if this state may be stored after `previous` (the table in 5.1). Fencing is
+    /// Returns true if this state may be stored after `previous`. Fencing is
     /// stored as PrepareAbort.
     pub fn may_follow(self, previous: Self) -> bool {
         match self {
@@ -108,7 +106,6 @@ impl TransactionState {
 mod tests {
     use super::*;
 
-    // 5.1
     #[test]
     fn ids_and_names_match_kafka() {
         for (id, state) in (0_i8..).zip(TransactionState::ALL) {

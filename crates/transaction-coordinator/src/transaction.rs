@@ -1,6 +1,6 @@
 //! The metadata of a transactional id, as stored in its record.
 //!
-//! Rules: section 5.1, T-3, T-33.
+//! Rules: T-3, T-33.
 
 use std::collections::BTreeSet;
 

@@ -22,7 +22,7 @@ impl IsolationLevel {
     }
 }
 
-/// The acknowledgement that a producer waits for (rule P-1, section 2.6).
+/// The acknowledgement that a producer waits for (rule P-1).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RequiredAcks {
     /// 0: no response at all (W-8).

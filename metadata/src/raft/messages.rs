@@ -40,7 +40,7 @@ pub(crate) struct SnapshotPart {
     pub(crate) vote: Vote,
     /// The last log id and the membership in the snapshot.
     pub(crate) meta: SnapshotMeta,
-    /// Position of the first byte in the file.
+    /// Byte offset of this part in the file.
     pub(crate) position: u64,
     /// Length of the whole file.
     pub(crate) total: u64,

@@ -12,7 +12,7 @@ use crate::wire::{
 pub(crate) const TRAILER_BYTES: usize = 16;
 const MAGIC: &[u8; 8] = b"SLSEGOBJ";
 const CONTIGUOUS: u16 = 1;
-/// Oldest format version that can read the objects that this program writes.
+/// Minimum format version that a reader must support to read newly written objects.
 const OLDEST_READER: u16 = 2;
 
 /// The kinds of section after the batches. Readers skip unknown kinds.
@@ -44,7 +44,7 @@ pub(crate) struct Footer {
     pub(crate) last_offset: Offset,
     pub(crate) min_timestamp: i64,
     pub(crate) max_timestamp: i64,
-    /// No offset between base and last is missing.
+    /// Whether the offsets from `base_offset` to `last_offset` have no gaps.
     pub(crate) contiguous: bool,
     pub(crate) block_bytes: u32,
     pub(crate) log_bytes: u64,

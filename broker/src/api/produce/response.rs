@@ -34,7 +34,7 @@ pub(super) fn finish(
     results: Results,
 ) -> Slot {
     if acks == RequiredAcks::None {
-        // 2.6: the client learns of a failure only by losing the connection.
+        // With acks=0, the client learns of a failure only by losing the connection.
         let failed = results.iter().any(|(_, _, r)| r.code != ErrorCode::None);
         return Slot::Ready(if failed {
             Outcome::Close("a produce request with acks=0 failed")

@@ -65,7 +65,7 @@ impl History {
         *count += 1;
     }
 
-    /// Resends the last EndTxn as if its response was lost (T-33, table in section 5.5).
+    /// Resends the last EndTxn as if its response was lost (T-33).
     pub(super) async fn end_again(&mut self, which: usize, commit: bool) {
         let producer = &self.transactional[which];
         if producer.open.is_some() {

@@ -31,9 +31,9 @@ settings! {
     listener_security_protocol_map: String = string("listener.security.protocol.map", "SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT").dynamic();
     "Name of the listener for Kafka requests between brokers. Every broker in the cluster needs a listener with this name. Defaults to the first listener of each broker."
     inter_broker_listener_name: Option<String> = optional("inter.broker.listener.name", Text);
-    "Names of the entries in `listeners` that other nodes use to reach this controller. They do not serve clients. A node can have one such listener, and uses it only if `controller.quorum.voters` is set. Defaults to `CONTROLLER`."
+    "Listener names reserved for controller traffic. At most one of them can appear in `listeners`. Other nodes connect to that listener, but clients cannot use it. The node uses it only if `controller.quorum.voters` is set. Defaults to `CONTROLLER`."
     controller_listener_names: Option<Vec<String>> = optional("controller.listener.names", List);
-    "Voters of the metadata quorum: 1, 3 or 5 comma-separated controller listeners, each as `id@host:port`. Use the same value on every node. If empty, this node runs standalone."
+    "Nodes that vote in the metadata quorum, as comma-separated `id@host:port` entries. List 1, 3 or 5 nodes, each with the address of its controller listener. Use the same value on every node. If empty, this node runs standalone."
     controller_quorum_voters: Vec<String> = list("controller.quorum.voters", "");
     "Roles of this node. A `broker` stores records and serves clients. A `controller` votes in the metadata quorum. Defaults to `broker`, plus `controller` if the node is listed in `controller.quorum.voters`."
     process_roles: Option<Vec<String>> = optional("process.roles", List).list_of(&["broker", "controller"]);
@@ -56,14 +56,14 @@ settings! {
     "Default number of partitions for new topics."
     num_partitions: i32 = int("num.partitions", "1").between(1, GIB_MAX);
     "Default replication factor for new topics."
-    default_replication_factor: i32 = derived("default.replication.factor", Int, "3 with at least three brokers or voters, else 1").unlike_kafka("1").between(1, 32767);
+    default_replication_factor: i32 = derived("default.replication.factor", Int, "3 if the cluster has at least three brokers or voters; otherwise 1").unlike_kafka("1").between(1, 32767);
     "Maximum number of partitions in a DescribeTopicPartitions response."
     max_request_partition_size_limit: i32 = int("max.request.partition.size.limit", "2000").at_least(1);
 
     // Connections and requests.
     "Maximum size of a request, in bytes."
     socket_request_max_bytes: i32 = int("socket.request.max.bytes", "104857600").at_least(1);
-    "Total memory for the requests and responses of all connections, in bytes. When it is used up, requests wait and stalled clients are disconnected. One eighth is for requests between brokers, and three eighths are for requests and responses larger than 2 MiB. -1 means no limit."
+    "Total memory for the requests and responses of all connections, in bytes. -1 means no limit. The memory is split into three pools. Requests between brokers get 1/8. Requests and responses above 2 MiB get 3/8. All others share the remaining half. When a pool is full, new requests wait, and the broker disconnects stalled clients to free memory."
     queued_max_request_bytes: i64 = derived("queued.max.request.bytes", Long, "1/8 of the memory, at least twice `socket.request.max.bytes`").unlike_kafka("-1");
     "Time after which an idle connection is closed, in ms. -1 means never."
     connections_max_idle_ms: i64 = long("connections.max.idle.ms", "600000");
@@ -81,7 +81,7 @@ settings! {
     auto_leader_rebalance_enable: bool = boolean("auto.leader.rebalance.enable", "true");
     "How often the controller checks whether leadership can move back to preferred replicas, in seconds."
     leader_imbalance_check_interval_seconds: i64 = long("leader.imbalance.check.interval.seconds", "300").at_least(1);
-    "How long a follower can fail to catch up before it is removed from the ISR, in ms."
+    "How long a follower can lag behind the leader before it is removed from the ISR, in ms."
     replica_lag_time_max_ms: i64 = long("replica.lag.time.max.ms", "30000").at_least(1);
     "Maximum bytes per partition in a follower's fetch. The first batch is returned even if it is larger."
     replica_fetch_max_bytes: i32 = int("replica.fetch.max.bytes", "1048576").at_least(0);
@@ -115,7 +115,7 @@ settings! {
     log_cleaner_threads: i32 = int("log.cleaner.threads", "1").at_least(0).dynamic();
     "How long a cleaner thread sleeps when no log needs compaction, in ms."
     log_cleaner_backoff_ms: i64 = long("log.cleaner.backoff.ms", "15000").at_least(0).dynamic();
-    "Total memory for the key deduplication buffers of all cleaner threads, in bytes. Each key takes 20 bytes, plus the free space that the load factor requires."
+    "Total memory for the key deduplication buffers of all cleaner threads, in bytes. Each key takes 20 bytes. `log.cleaner.io.buffer.load.factor` limits how full the buffers can get."
     log_cleaner_dedupe_buffer_size: i64 = long("log.cleaner.dedupe.buffer.size", "134217728").at_least(1_048_576).dynamic();
     "Total memory for the I/O buffers of all cleaner threads, in bytes."
     log_cleaner_io_buffer_size: i32 = int("log.cleaner.io.buffer.size", "524288").at_least(0).dynamic();
@@ -127,7 +127,7 @@ settings! {
     log_flush_scheduler_interval_ms: i64 = long("log.flush.scheduler.interval.ms", "9223372036854775807").at_least(1);
     "Accepted for compatibility, but has no effect. All checkpoints are written every `replica.high.watermark.checkpoint.interval.ms`."
     log_flush_offset_checkpoint_interval_ms: i32 = int("log.flush.offset.checkpoint.interval.ms", "60000").at_least(0);
-    "Accepted for compatibility, but has no effect. A new log start offset is saved immediately or with the other checkpoints."
+    "Accepted for compatibility, but has no effect. The broker saves log start offsets at least every `replica.high.watermark.checkpoint.interval.ms`."
     log_flush_start_offset_checkpoint_interval_ms: i32 = int("log.flush.start.offset.checkpoint.interval.ms", "60000").at_least(0);
     "How often high watermarks are saved to disk, in ms."
     replica_high_watermark_checkpoint_interval_ms: i64 = long("replica.high.watermark.checkpoint.interval.ms", "5000").at_least(1);
@@ -155,15 +155,15 @@ settings! {
     offsets_retention_check_interval_ms: i64 = long("offsets.retention.check.interval.ms", "600000").at_least(1);
     "Number of partitions of `__consumer_offsets`. Do not change it after the topic is created."
     offsets_topic_num_partitions: i32 = int("offsets.topic.num.partitions", "50").at_least(1);
-    "Replication factor of `__consumer_offsets`, capped at the number of brokers. A broker that is not a quorum voter waits for three brokers to register before it creates the topic. It waits for up to 30 s, or indefinitely if there are at least three voters."
+    "Replication factor of `__consumer_offsets`, capped at the number of brokers. A broker without the controller role assumes that the cluster will have at least three brokers. It creates the topic only when enough of them have registered. If the cluster has a single controller, the broker stops waiting 30 s after startup."
     offsets_topic_replication_factor: i16 = short("offsets.topic.replication.factor", "3").at_least(1);
-    "Maximum segment size of `__consumer_offsets`, in bytes. The active segment rolls at 2 MiB so that obsolete records are compacted early. Compacted segments are merged up to the maximum size."
+    "Maximum segment size of `__consumer_offsets`, in bytes. The cleaner merges compacted segments up to this size. New segments roll at only 2 MiB, so that the cleaner can compact them sooner."
     offsets_topic_segment_bytes: i32 = int("offsets.topic.segment.bytes", "104857600").at_least(1_048_576);
 
     // Transactions.
     "Number of partitions of `__transaction_state`. Do not change it after the topic is created."
     transaction_state_log_num_partitions: i32 = int("transaction.state.log.num.partitions", "50").at_least(1);
-    "Replication factor of `__transaction_state`, capped at the number of brokers. A broker that is not a quorum voter waits for three brokers to register before it creates the topic. It waits for up to 30 s, or indefinitely if there are at least three voters."
+    "Replication factor of `__transaction_state`, capped at the number of brokers. A broker without the controller role assumes that the cluster will have at least three brokers. It creates the topic only when enough of them have registered. If the cluster has a single controller, the broker stops waiting 30 s after startup."
     transaction_state_log_replication_factor: i16 = short("transaction.state.log.replication.factor", "3").at_least(1);
     "Minimum number of in-sync replicas for writes to `__transaction_state`, capped at its replication factor."
     transaction_state_log_min_isr: i32 = int("transaction.state.log.min.isr", "2").at_least(1);
@@ -179,15 +179,15 @@ settings! {
     transaction_remove_expired_transaction_cleanup_interval_ms: i32 = int("transaction.remove.expired.transaction.cleanup.interval.ms", "3600000").at_least(1);
     "Whether the broker verifies a transaction with its coordinator before the transaction's first write to a partition."
     transaction_partition_verification_enable: bool = boolean("transaction.partition.verification.enable", "true").dynamic();
-    "Backoff between attempts to add a partition to a transaction while the previous transaction is still completing, in ms."
+    "Backoff between attempts to add a partition to a transaction, in ms. See `add.partitions.to.txn.retry.backoff.max.ms`."
     add_partitions_to_txn_retry_backoff_ms: i32 = int("add.partitions.to.txn.retry.backoff.ms", "20").at_least(1);
-    "How long the broker keeps trying to add a partition to a transaction while the previous transaction is still completing, in ms. After that the client gets a retriable error."
+    "How long the broker retries adding a partition to a transaction, in ms. After this time, the client gets a retriable error. Retries are needed while the producer's previous transaction is still completing."
     add_partitions_to_txn_retry_backoff_max_ms: i32 = int("add.partitions.to.txn.retry.backoff.max.ms", "100").at_least(0);
 
     // The cold tier.
     "Whether the cold tier (tiered storage) is enabled on this broker."
     remote_log_storage_system_enable: bool = boolean("remote.log.storage.system.enable", "true").unlike_kafka("false");
-    "How often each partition is checked for records to upload or expire, in ms. Values above 1000 normally count as 1000. If there are so many partitions that the checks would use more than 0.1% of a CPU, the interval can grow to 30 s."
+    "How often the broker looks for records to upload or expire, in ms. The broker caps this value at 1000, so the default means once per second. With many partitions, the broker checks less often to limit the cost to 0.1% of a CPU. It still checks at least every 30 s."
     remote_log_manager_task_interval_ms: i64 = long("remote.log.manager.task.interval.ms", "30000").at_least(1);
     "Maximum number of concurrent uploads."
     remote_log_manager_copier_thread_pool_size: i32 = int("remote.log.manager.copier.thread.pool.size", "10").at_least(1).dynamic();

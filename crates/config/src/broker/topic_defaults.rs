@@ -43,7 +43,7 @@ pub(crate) const TOPIC_DEFAULTS: &[Setting] = &[
     list("log.cleanup.policy", "delete")
         .list_of(&["compact", "delete"])
         .dynamic()
-        .doc("Default of `cleanup.policy`. Compacted topics cannot be tiered, so `compact` is only allowed here if `remote.log.storage.system.enable` is false."),
+        .doc("Default of `cleanup.policy`. Compacted topics cannot be tiered. To make `compact` the default, also set `remote.log.storage.system.enable=false`."),
     long("log.flush.interval.messages", MAX)
         .at_least(1)
         .dynamic()
@@ -63,7 +63,7 @@ pub(crate) const TOPIC_DEFAULTS: &[Setting] = &[
     long("log.local.retention.bytes", "-2")
         .at_least(-2)
         .dynamic()
-        .doc("Size above which a partition's tiered segments are deleted from local disk, in bytes. -2 means the same as `log.retention.bytes`."),
+        .doc("Number of bytes retained per partition on local disk. The broker deletes the local copy of a segment only after uploading it. -2 means the same as `log.retention.bytes`."),
     long("log.local.retention.ms", "-2")
         .at_least(-2)
         .dynamic()
@@ -89,7 +89,7 @@ pub(crate) const TOPIC_DEFAULTS: &[Setting] = &[
     long("log.remote.copy.lag.bytes", "-1")
         .at_least(-1)
         .unsupported()
-        .doc("Number of bytes that must be written after a segment before it is tiered."),
+        .doc("Delays the upload of a segment until the partition has this many bytes of newer records."),
     long("log.remote.copy.lag.ms", "0")
         .at_least(-1)
         .unsupported()
@@ -138,11 +138,11 @@ pub(crate) const TOPIC_DEFAULTS: &[Setting] = &[
         .at_least(0)
         .dynamic()
         .doc("Maximum size of a batch as sent by the producer, in bytes."),
-    derived("min.insync.replicas", Int, "2 with at least three brokers or voters, else 1")
+    derived("min.insync.replicas", Int, "2 if the cluster has at least three brokers or voters; otherwise 1")
         .unlike_kafka("1")
         .at_least(1)
         .dynamic()
-        .doc("Minimum number of in-sync replicas required for writes with acks=all. The value is capped at the topic's replication factor, so it never causes a single broker to reject writes."),
+        .doc("Minimum number of in-sync replicas required for writes with acks=all. The value is capped at the topic's replication factor. For example, a topic with one replica accepts writes even if this is 2."),
     boolean("unclean.leader.election.enable", "false")
         .dynamic()
         .doc("Whether an out-of-sync replica can become leader when no other replica is available. Committed records that it does not have are lost."),

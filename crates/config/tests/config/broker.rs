@@ -130,7 +130,7 @@ fn all_errors_are_reported_together() {
         "environment variable STRANDLINE_NUM_PARTITION matches no setting; \
          did you mean 'STRANDLINE_NUM_PARTITIONS'?",
         "environment variable STRANDLINE_X_Y matches no setting",
-        "--set: must be name=value",
+        "--set: must be KEY=VALUE",
         "node.id = '1', broker.id = '2': both set the id of this broker and must be equal",
         "log.dirs = '/a,/b,/a': contains a directory twice",
         "group.min.session.timeout.ms = '9999999', group.max.session.timeout.ms = '1800000': \

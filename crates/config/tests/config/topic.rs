@@ -120,7 +120,7 @@ fn unsupported_settings_only_accept_their_default() {
     );
 }
 
-// 8.1, L-40, L-43
+// L-40, L-43
 #[test]
 fn a_compacted_topic_works_and_is_not_tiered() {
     let set = [
@@ -177,7 +177,7 @@ fn an_empty_policy_keeps_everything() {
     assert!(!keep.cleanup_policy.delete && !keep.cleanup_policy.compact);
 }
 
-// 8.1, D-44
+// D-44
 #[test]
 fn local_retention_stays_within_the_total() {
     let local = |overrides: &[(&str, &str)]| {
@@ -227,7 +227,6 @@ fn local_retention_stays_within_the_total() {
     assert_eq!(resolve(file, &[]).local_retention_ms, 100_000);
 }
 
-// 8.1
 #[test]
 fn local_retention_equals_total_retention_when_uploads_are_disabled() {
     let off = ("remote.log.copy.disable", "true");
@@ -241,7 +240,7 @@ fn local_retention_equals_total_retention_when_uploads_are_disabled() {
     assert_eq!(resolve(file, &[off]).local_retention_ms, 604_800_000);
 }
 
-// 8.1, KIP-950
+// KIP-950
 #[test]
 fn enabling_and_disabling_tiering_is_validated() {
     let on = ("remote.storage.enable", "true");

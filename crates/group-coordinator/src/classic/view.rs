@@ -1,6 +1,6 @@
 //! Converts a classic group into JoinGroup responses, log records and descriptions.
 //!
-//! Rules: G-8, G-80, section 4.3.
+//! Rules: G-8, G-80.
 
 use bytes::Bytes;
 

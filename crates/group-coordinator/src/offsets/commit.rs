@@ -14,7 +14,7 @@ use crate::request::{
 use strandline_coordinator::CoordinatorRecord;
 use strandline_coordinator::RecordError;
 
-/// Checks whether the sender may commit offsets, following the table in G-51.
+/// Checks whether the sender may commit offsets (G-51).
 pub(crate) fn validate(
     group: Option<&ClassicGroup>,
     request: &OffsetCommitRequest,

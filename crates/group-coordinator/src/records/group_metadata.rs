@@ -1,6 +1,6 @@
 //! The record value that stores the metadata of a classic group.
 //!
-//! Rules: section 4.3 (GroupMetadataValue: reads 0-4, writes 3).
+//! The coordinator reads versions 0 to 4 of Kafka's GroupMetadataValue and writes version 3.
 
 use bytes::Bytes;
 
@@ -171,7 +171,7 @@ mod tests {
     const SESSION: &[u8] = b"\x00\x00\xaf\xc8";
     const BYTES: &[u8] = b"\x00\x00\x00\x03sub\x00\x00\x00\x00";
 
-    // 4.3: golden bytes of the written version.
+    // Golden bytes of the written version.
     #[test]
     fn version_3_matches_kafka_encoding() {
         let member = [b"\x00\x02m1\x00\x02i1", CLIENT, REBALANCE, SESSION, BYTES].concat();
@@ -180,7 +180,7 @@ mod tests {
         assert_eq!(GroupMetadata::decode(&golden), Ok(sample()));
     }
 
-    // 4.3: an empty group has null protocol and leader and no members.
+    // An empty group has null protocol and leader and no members.
     #[test]
     fn an_empty_group_has_nulls() {
         let empty = GroupMetadata {
@@ -199,7 +199,7 @@ mod tests {
         assert_eq!(GroupMetadata::decode(&golden), Ok(empty));
     }
 
-    // 4.3: version 0 has no rebalance timeout, 0 and 1 no timestamp, 0 to 2 no instance id.
+    // Version 0 has no rebalance timeout, 0 and 1 no timestamp, 0 to 2 no instance id.
     #[test]
     fn older_versions_are_read() {
         let mut expected = sample();
@@ -219,7 +219,7 @@ mod tests {
         assert_eq!(GroupMetadata::decode(&v0), Ok(expected));
     }
 
-    // 4.3: version 4 is version 3 in the flexible encoding.
+    // Version 4 is version 3 in the flexible encoding.
     #[test]
     fn the_flexible_version_is_read() {
         let head: &[u8] = b"\x09consumer\x00\x00\x00\x05\x06range\x03m1";

@@ -1,7 +1,9 @@
 //! The record value that stores a committed offset.
 //!
-//! Rules: section 4.3 (OffsetCommitValue: reads 0-4, writes 4, or 1 with an explicit expiry), G-53,
-//! G-54, G-61.
+//! The coordinator reads versions 0 to 4 of Kafka's OffsetCommitValue. It writes version 4, or
+//! version 1 if the offset has an explicit expiry.
+//!
+//! Rules: G-53, G-54, G-61.
 
 use bytes::Bytes;
 use strandline_types::{LeaderEpoch, NO_PARTITION_LEADER_EPOCH, Offset, TopicId};
@@ -114,7 +116,7 @@ mod tests {
     const COMMITTED_AT: &[u8] = b"\x00\x00\x00\x00\x00\x00\x03\xe8";
     const EXPIRES_AT: &[u8] = b"\x00\x00\x00\x00\x00\x00\x07\xd0";
 
-    // 4.3: golden bytes of the written versions.
+    // Golden bytes of the written versions.
     #[test]
     fn version_3_matches_kafka_encoding() {
         let golden = [
@@ -151,7 +153,7 @@ mod tests {
         );
     }
 
-    // 4.3: versions 0, 2 and 4 are read.
+    // Versions 0, 2 and 4 are read.
     #[test]
     fn other_versions_are_read() {
         for version in [b"\x00\x00", b"\x00\x02"] {

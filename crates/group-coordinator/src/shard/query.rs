@@ -13,8 +13,8 @@ const CLASSIC_GROUP_TYPE: &str = "classic";
 
 impl GroupShard {
     /// Returns committed offsets. An unknown group or partition is not an error (G-55). With
-    /// `require_stable`, a partition gets an error while a commit waits for its append or
-    /// transaction (G-56).
+    /// `require_stable`, a partition with a pending offset commit gets an error (G-56). A commit is
+    /// pending while its append or its transaction is in progress.
     ///
     /// # Errors
     /// Fails if the shard is loading or is not the coordinator, but never with a timeout (G-58).

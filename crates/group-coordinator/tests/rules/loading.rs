@@ -1,4 +1,4 @@
-//! Tests of loading, failover and unloading (G-40, G-71, section 4.3).
+//! Tests of loading, failover and unloading (G-40, G-71).
 
 use strandline_coordinator::{CoordinatorRecord, Now, RecordError, RequestId};
 use strandline_group_coordinator::{
@@ -177,7 +177,7 @@ fn failover_discards_a_rebalance_in_progress() {
     assert_eq!(harness.heartbeat(1, &ids[0]), Ok(()));
 }
 
-// 4.3: unknown keys are ignored, and the last record of each known key wins.
+// Unknown keys are ignored, and the last record of each known key wins.
 #[test]
 fn last_record_of_a_key_wins() {
     let offset = |offset: i64| {
@@ -219,7 +219,7 @@ fn last_record_of_a_key_wins() {
     );
 }
 
-// 4.3: a corrupt record returns an error and can be skipped.
+// A corrupt record returns an error and can be skipped.
 #[test]
 fn corrupt_record_can_be_skipped() {
     let mut harness = Harness::new();

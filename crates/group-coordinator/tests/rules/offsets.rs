@@ -175,7 +175,7 @@ fn a_deletion_waits_for_its_append() {
     assert_eq!(harness.fetch("t", 0).offset, 5);
 }
 
-// G-59: a commit that comes after the tombstones stays.
+// G-59: a deletion does not remove an offset that is committed after it.
 #[test]
 fn a_commit_after_a_deletion_stays() {
     let mut harness = Harness::new();
@@ -192,7 +192,7 @@ fn a_commit_after_a_deletion_stays() {
     );
 }
 
-// G-60: a simple group's offsets expire by their own age.
+// G-60: in a simple group, each offset's retention starts when it is committed.
 #[test]
 fn simple_offsets_expire_by_their_age() {
     let mut harness = Harness::new();
@@ -212,8 +212,8 @@ fn simple_offsets_expire_by_their_age() {
     assert!(harness.loaded().describe_group(GROUP).is_err());
 }
 
-// G-60: retention for an empty consumer group counts from when it became empty, whatever the age of
-// its offsets.
+// G-60: retention starts when a consumer group becomes empty. The age of its offsets does not
+// matter.
 #[test]
 fn retention_starts_when_the_group_becomes_empty() {
     let mut harness = Harness::new();

@@ -17,7 +17,7 @@ fn sync_error(harness: &mut Harness, request: SyncRequest) -> Option<GroupError>
     harness.sync_reply(id).error
 }
 
-// G-30 and the state table in section 4.1.
+// G-30.
 #[test]
 fn invalid_syncs_are_rejected() {
     let mut harness = Harness::new();
@@ -200,7 +200,7 @@ fn append_result_is_ignored_after_a_new_rebalance() {
     }
 }
 
-// 4.1: in Stable, a sync returns the member's current assignment.
+// In Stable, a sync returns the member's current assignment.
 #[test]
 fn a_sync_in_stable_returns_the_assignment() {
     let mut harness = Harness::new();

@@ -1,6 +1,6 @@
 //! Lists the aborted transactions in both tiers that a `read_committed` consumer must skip.
 //!
-//! Rules: F-31, F-33, F-34, 5.8.
+//! Rules: F-31, F-33, F-34.
 
 use std::sync::Arc;
 

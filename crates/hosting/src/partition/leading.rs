@@ -106,7 +106,7 @@ impl Partition {
     }
 
     /// Waits until all in-sync replicas have deleted the records below `offset`, so they cannot
-    /// reappear under the next leader (6.6).
+    /// reappear under the next leader.
     pub async fn deleted_everywhere(&self, offset: Offset) -> Result<(), PartitionError> {
         loop {
             self.check_online()?;

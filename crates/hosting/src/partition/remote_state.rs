@@ -41,10 +41,10 @@ pub struct RemoteState {
     /// Time between retention checks, in ms (`log.retention.check.interval.ms`).
     pub(super) expiry_interval_ms: i64,
     pub(super) next_expiry_ms: AtomicI64,
-    /// Whether the last retention check failed. If so, retention waits for the next check unless an
-    /// upload depends on it.
+    /// Whether the last retention check failed. The broker retries at the next scheduled check, or
+    /// earlier if an upload needs retention to run first.
     pub(super) has_expiry_failed: AtomicBool,
-    /// Whether the tiered data has been deleted after tiering was disabled (8.1).
+    /// Whether the tiered data has been deleted after tiering was disabled.
     pub(super) is_purged: AtomicBool,
     /// Whether the local log lacks the tiered records. If so, local segments must be neither
     /// deleted nor uploaded.
@@ -288,8 +288,8 @@ impl RemoteState {
         self.is_contested.load(Ordering::Acquire)
     }
 
-    /// Returns the time in ms since which the oldest un-tiered record has been waiting, or `None`
-    /// if there is none.
+    /// Returns when the oldest un-tiered record started waiting for upload, in ms. Returns `None`
+    /// if all records are tiered.
     ///
     /// `first_append_ms` is the time of the first append to that record's segment. It is the best
     /// estimate after a restart.
@@ -310,8 +310,8 @@ impl RemoteState {
     }
 
     /// Resets the age of the un-tiered records after an upload. If the upload ended at a segment
-    /// boundary, the age counts from the first append to the next segment. Otherwise the next
-    /// record arrived after the range was chosen, so its age counts from when it is first seen.
+    /// boundary, the age counts from the first append to the next segment. Otherwise the upload
+    /// covered all available records, so the age counts from when the broker sees the next one.
     pub(super) fn reset_waiting_since(&self, ends_segment: bool) {
         let since = if ends_segment { UNKNOWN } else { NO_RECORD };
         self.waiting_since_ms.store(since, Ordering::Relaxed);

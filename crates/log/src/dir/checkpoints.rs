@@ -67,7 +67,7 @@ impl DirShared {
         }
     }
 
-    /// Writes the checkpoints whose content changed (6.1): recovery points, log start offsets, high
+    /// Writes the checkpoints whose content changed: recovery points, log start offsets, high
     /// watermarks and cleaner offsets.
     ///
     /// If nothing changed, no log is visited. This keeps an idle broker with thousands of logs

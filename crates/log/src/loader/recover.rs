@@ -127,7 +127,7 @@ pub(super) fn check_segment(
     let known = stop_summary.and_then(|summary| summary.complete(&mut segment, &metadata));
     let end = known.map_or_else(|| walk_end(&file, &mut segment, config), Ok);
     match end {
-        // A power loss dropped the last entry's marker, and its offset will be reused (5.8).
+        // A power loss dropped the last entry's marker, and its offset will be reused.
         Ok(end) if aborted.last().is_some_and(|last| last.last_offset >= end) => Ok(
             Checked::Damaged("the transaction index goes beyond the log".into()),
         ),

@@ -1,5 +1,5 @@
 //! The leader's append path: checks sequences, assigns offsets, rolls segments and queues the write
-//! (2.3, P-40, P-50…P-57, L-1…L-4).
+//! (P-40, P-50…P-57, L-1…L-4).
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

@@ -172,7 +172,7 @@ impl Log {
     }
 
     /// Flushes the transaction index if it exists. The active segment needs this too: unlike in the
-    /// other indexes, recovery cannot detect missing entries (5.8).
+    /// other indexes, recovery cannot detect missing entries.
     pub(crate) fn flush_transaction_index(&self, base: Offset) -> Result<(), LogError> {
         self.names.flush_if_exists(
             &self.dir.files,

@@ -448,7 +448,7 @@ mod tests {
         });
     }
 
-    // L-26, L-32, 6.6: a power loss may restore the files.
+    // L-26, L-32: a power loss may restore the files.
     #[test]
     fn log_start_is_checkpointed_until_segment_deletion_is_durable() {
         let folder = tempfile::tempdir().unwrap();

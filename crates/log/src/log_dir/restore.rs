@@ -1,5 +1,4 @@
-//! Recreates a lost or outdated local log at the end of the remote tier (S-31 for the only
-//! replica).
+//! Recreates a lost or outdated local log so that it starts after the last tiered record (S-31).
 //!
 //! **Crash safety**: the directory is built under a temporary name, which the next startup removes.
 //! It is renamed only after it is fully flushed. A partial directory would make the log reuse
@@ -75,7 +74,8 @@ impl LogDir {
             })
         });
         let parts = loaded.inspect_err(|_| {
-            // The bucket has all this data, and a retry would mistake the leftovers for a log.
+            // Remove the leftovers, or a retry would mistake them for a log. This loses no data,
+            // because the bucket has all of it.
             let _ = sys::remove_dir_all(&draft);
             let _ = sys::remove_dir_all(&folder);
         })?;

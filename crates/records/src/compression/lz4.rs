@@ -172,8 +172,7 @@ impl<'a> Decoder<'a> {
 
 pub(super) type Encoder = FrameEncoder<Vec<u8>>;
 
-/// Creates an encoder without checksums (FLG 0x60), because clients handle them inconsistently
-/// (CRATES 1.5).
+/// Creates an encoder without checksums (FLG 0x60), because clients handle them inconsistently.
 pub(super) fn encoder() -> Encoder {
     let info = FrameInfo::new()
         .block_mode(BlockMode::Independent)

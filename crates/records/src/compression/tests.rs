@@ -128,7 +128,7 @@ fn declared_size_is_not_preallocated() {
     assert!(out.capacity() < 16 * 1024, "{}", out.capacity());
 }
 
-// 0.4, X-65
+//
 #[test]
 fn snappy_reads_both_formats_and_writes_xerial_frames() {
     let data = text(100_000);
@@ -144,7 +144,6 @@ fn snappy_reads_both_formats_and_writes_xerial_frames() {
     );
 }
 
-// CRATES 1.5
 #[test]
 fn lz4_is_written_without_checksums_in_independent_blocks() {
     let frame = compress(Compression::Lz4, None, &text(200_000)).unwrap();

@@ -16,7 +16,7 @@ fn one(body: &[u8]) -> Result<Vec<Record>, BatchError> {
     read(&batch_of(&header(Compression::None, 1), &with_length(body)))
 }
 
-// 0.4, CRATES 1.5: header keys may repeat and need not be UTF-8.
+// Header keys may repeat and need not be UTF-8.
 #[test]
 fn headers_keep_their_bytes_and_order() {
     for codec in CODECS {

@@ -494,7 +494,7 @@ fn undecodable_and_trailing_bytes_are_rejected() {
     }
 }
 
-// P-35, 2.3, X-41
+// P-35, X-41
 #[test]
 fn wrong_max_timestamp_is_corrected() {
     for codec in CODECS {
@@ -523,7 +523,6 @@ fn wrong_max_timestamp_is_corrected() {
     }
 }
 
-// 2.3
 #[test]
 fn log_append_time_is_set_on_the_batch() {
     let append = ValidateOptions {
@@ -552,7 +551,7 @@ fn log_append_time_is_set_on_the_batch() {
     }
 }
 
-// P-42, 2.3
+// P-42
 #[test]
 fn batch_is_stored_with_the_topic_codec() {
     for from in CODECS {
@@ -580,7 +579,7 @@ fn batch_is_stored_with_the_topic_codec() {
     }
 }
 
-// P-42 with 2.3
+// P-42
 #[test]
 fn recompression_sets_log_append_time() {
     let options = ValidateOptions {

@@ -1,7 +1,7 @@
 //! The state transitions that end a transaction: EndTxn, fencing, and completion after all markers
 //! are written.
 //!
-//! Rules: T-30…T-33, T-50, the table of 5.5.
+//! Rules: T-30…T-33, T-50.
 
 use std::collections::BTreeSet;
 
@@ -142,7 +142,7 @@ fn prepare(
 /// Aborts an ongoing transaction and bumps the epoch, which fences its producer (T-50).
 ///
 /// If a KIP-890 client then requests an abort, it receives the new epoch as after any EndTxn
-/// (T-33). If it requests a commit, it receives an error (5.5).
+/// (T-33). If it requests a commit, it receives an error.
 pub(crate) fn fence(current: &Transaction, now_ms: i64) -> Transaction {
     let mut next = current.clone();
     next.producer.epoch = current.producer.epoch.saturating_add(1);

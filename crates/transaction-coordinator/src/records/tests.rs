@@ -26,7 +26,7 @@ const PRODUCER: &[u8] = b"\x01\x02\x03\x04\x05\x06\x07\x08\x00\x09";
 const TIMEOUT: &[u8] = b"\x00\x00\xea\x60";
 const TIMES: &[u8] = b"\x00\x00\x00\x00\x00\x00\x07\xd0\x00\x00\x00\x00\x00\x00\x03\xe8";
 
-// 5.1: golden bytes of the key.
+// Golden bytes of the key.
 #[test]
 fn key_matches_kafka_encoding() {
     let key = encode_key("orders").unwrap();
@@ -38,7 +38,7 @@ fn key_matches_kafka_encoding() {
     assert!(encode_key(&"x".repeat(40_000)).is_err());
 }
 
-// 5.1: golden bytes of version 0.
+// Golden bytes of version 0.
 #[test]
 fn version_0_matches_kafka_encoding() {
     let golden = [
@@ -56,7 +56,7 @@ fn version_0_matches_kafka_encoding() {
     assert_eq!(decode_value(&golden), Ok(sample()));
 }
 
-// 5.1: golden bytes of version 1. Tagged fields with default values are omitted.
+// Golden bytes of version 1. Tagged fields with default values are omitted.
 #[test]
 fn version_1_matches_kafka_encoding() {
     let body = [
@@ -91,7 +91,7 @@ fn version_1_matches_kafka_encoding() {
     assert_eq!(stored, Ok(sample()));
 }
 
-// 5.1: an id without a transaction has a null list.
+// An id without a transaction has a null list.
 #[test]
 fn empty_state_has_a_null_partition_list() {
     let empty = Transaction {

@@ -28,7 +28,7 @@ fn harness_in(state: TransactionState) -> (Harness, Producer) {
     (harness, producer)
 }
 
-// The table in section 5.5, for clients without KIP-890.
+// The result of EndTxn in each state, for clients without KIP-890.
 #[test]
 fn end_txn_response_depends_on_the_state() {
     use TransactionState::{

@@ -107,7 +107,6 @@ fn a_fenced_producer_stays_fenced() {
     assert_eq!(harness.add(new, &[0]), Ok(()));
 }
 
-// 5.1
 #[test]
 fn unknown_keys_are_skipped_and_corrupt_records_fail() {
     let mut harness = Harness::new();

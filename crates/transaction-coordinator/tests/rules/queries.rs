@@ -4,7 +4,6 @@ use strandline_transaction_coordinator::{TransactionError, TransactionFilter, Tr
 
 use crate::harness::{Harness, ID, topic_partition};
 
-// 5.1
 #[test]
 fn a_transaction_is_described() {
     let mut harness = Harness::new();

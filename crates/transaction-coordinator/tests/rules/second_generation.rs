@@ -139,7 +139,7 @@ fn new_producer_id_survives_failover() {
     assert_eq!(harness.end_as(last, false, V2), Ok(Some(next)));
 }
 
-// T-50, T-33, 5.5: as in Kafka, an abort after a timeout bumps the epoch like any EndTxn. The
+// T-50, T-33: as in Kafka, an abort after a timeout bumps the epoch like any EndTxn. The
 // producer can neither write nor commit, but it may abort and continue.
 #[test]
 fn timed_out_client_may_abort_and_continue() {
@@ -181,7 +181,7 @@ fn a_timed_out_client_at_the_last_epoch_is_fenced() {
     assert_eq!(harness.end_as(last, false, V2), FENCED);
 }
 
-// 5.9: a client may change its transaction version between transactions.
+// A client may change its transaction version between transactions.
 #[test]
 fn client_may_switch_transaction_versions() {
     let mut harness = Harness::new();

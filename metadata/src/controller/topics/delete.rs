@@ -7,7 +7,7 @@ use crate::controller::topics::{
 use crate::image::Image;
 use crate::record::{Record, RemoveTopicRecord};
 
-/// Handles a DeleteTopics request (9.3).
+/// Handles a DeleteTopics request.
 pub(crate) fn delete_topics(
     image: &Image,
     topics: &[TopicRef],

@@ -13,7 +13,7 @@ use crate::error::RequestError;
 use crate::image::Image;
 use crate::record::Record;
 
-/// Handles a CreatePartitions request (9.2).
+/// Handles a CreatePartitions request.
 pub(crate) fn create_partitions(
     image: &Image,
     topics: &[NewPartitions],

@@ -65,7 +65,6 @@ fn an_existing_topic_is_refused() {
     assert_eq!(error, RequestError::TopicAlreadyExists("a".to_owned()));
 }
 
-// 9.1
 #[test]
 fn duplicate_names_are_rejected_without_failing_other_topics() {
     let topics = vec![
@@ -239,7 +238,6 @@ fn new_partitions_begin_at_epoch_0_with_a_leader() {
     }
 }
 
-// 9.3
 #[test]
 fn topics_are_deleted_by_name_and_by_id() {
     let image = with_topic(&brokers(1), new_topic("a", 1, 1));
@@ -263,7 +261,6 @@ fn topics_are_deleted_by_name_and_by_id() {
     assert!(apply(&image, &records).topics().is_empty());
 }
 
-// 9.3
 #[test]
 fn a_topic_named_twice_is_not_deleted() {
     let image = with_topic(&brokers(1), new_topic("a", 1, 1));
@@ -295,7 +292,6 @@ fn grow_to(name: &str, count: i32, assignments: Option<&[&[i32]]>) -> NewPartiti
     }
 }
 
-// 9.2
 #[test]
 fn create_partitions_adds_partitions() {
     let image = with_topic(&brokers(2), new_topic("a", 2, 2));
@@ -310,7 +306,6 @@ fn create_partitions_adds_partitions() {
     assert!(records.is_empty() && replies[0].is_ok());
 }
 
-// 9.2
 #[test]
 fn invalid_create_partitions_requests_are_rejected() {
     let image = with_topic(&brokers(2), new_topic("a", 2, 1));

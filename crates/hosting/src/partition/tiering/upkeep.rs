@@ -177,7 +177,7 @@ impl Partition {
         Ok(())
     }
 
-    /// Returns `true` if tiering was disabled and the tiered data still has to be deleted (8.1).
+    /// Returns `true` if tiering was disabled and the tiered data still has to be deleted.
     fn must_purge(&self) -> bool {
         let config = self.config();
         !config.remote_storage_enable
