@@ -1,10 +1,10 @@
 #!/bin/bash
 # Installs the test dependencies on a machine that has Rust, Java with Maven, Go, Python 3.11, Node and apt; run as root.
-# Everything but Debian's packages goes into .tools/ of the repository (or in $STRANDLINE_TOOLS). Running it again costs a fraction of a second:
-# each part has a stamp that holds a checksum of the files it is made from.
+# Everything but Debian's packages goes into .tools/ of the repository (or in $STRANDLINE_TOOLS). A second run is fast, because
+# each step is skipped if the checksum of its input files is unchanged.
 #   install.sh           everything
 #   install.sh --python  only the Python environment, which has the S3 server
-#   install.sh --tiered  also a Kafka with tiered storage, which the cold parts of the suites are checked against
+#   install.sh --tiered  also a Kafka with tiered storage, to validate the tests that read tiered data
 set -euo pipefail
 tests=$(cd "$(dirname "$0")" && pwd)
 tools=${STRANDLINE_TOOLS:-$tests/../.tools}

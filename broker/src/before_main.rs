@@ -1,6 +1,6 @@
 //! Disables huge pages before `main`, because the first allocation would already use one.
 //!
-//! In measurements, an idle broker uses 3 MiB less than if the first line of `main` does this.
+//! An idle broker was measured to use 3 MiB more if huge pages are only disabled in `main`.
 #![allow(unsafe_code)]
 
 // SAFETY: the section holds pointers to functions without arguments. The loader calls them once

@@ -28,8 +28,8 @@ pub(crate) struct Broker {
     pub(crate) node_id: BrokerId,
     /// Identifies this run of the broker.
     pub(crate) broker_epoch: i64,
-    /// At startup, the log directories appeared complete, but the broker could not confirm this
-    /// with the bucket.
+    /// Whether the log directories appeared complete at startup but could not be checked against
+    /// the bucket.
     pub(crate) vouches_without_bucket: bool,
     pub(crate) cluster_id: String,
     pub(crate) config: Arc<LiveConfig>,

@@ -16,8 +16,8 @@ use strandline_types::{BrokerId, TopicName};
 
 use crate::broker::Broker;
 
-/// Validates settings for the controller (D-4, D-43, D-44). A broker first validates changes to its
-/// own settings.
+/// Validates settings for the controller (D-4, D-43, D-44). A broker also uses it to check changes
+/// to its own settings before it sends them to the controller.
 pub(crate) struct Validator {
     config: Arc<LiveConfig>,
 }

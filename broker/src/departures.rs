@@ -2,13 +2,13 @@
 //!
 //! When a leader is killed, clients request metadata immediately, often before the controller has
 //! elected a new leader. If the response still has the old leader, librdkafka waits a second before
-//! it retries. So when a local follower loses contact with its leader, responses briefly wait for
-//! the controller.
+//! it retries. So when this broker cannot fetch from a leader, it briefly delays Metadata and
+//! FindCoordinator responses to give the controller time to elect a new one.
 //!
-//! Metadata responses also keep listing a broker for a while after it has left. librdkafka drops an
-//! unlisted broker and loses track of the partitions that it is moving to their new leader. Their
-//! producers then stall until the next refresh, a second later. Listing the broker for longer is
-//! harmless, because it leads no partitions.
+//! Metadata responses also keep listing a broker for a while after it has left. Otherwise
+//! librdkafka would drop the broker while still moving partitions away from it, and lose track of
+//! them. Writes to those partitions would stall until the next refresh, a second later. Listing the
+//! broker for longer is harmless, because it leads no partitions.
 
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
@@ -21,13 +21,14 @@ use strandline_types::BrokerId;
 /// How long a broker stays listed after it left.
 const LISTING_GRACE_PERIOD: Duration = Duration::from_secs(10);
 
-/// How long responses wait for the controller's decision.
+/// How long responses wait for the controller to fence an unreachable leader.
 const DECISION_WAIT: Duration = Duration::from_millis(250);
 
 /// Brokers that left or are about to.
 #[derive(Debug, Default)]
 pub(crate) struct Departures {
-    /// When each broker that was active during this run left, or `None` if it is still active.
+    /// The time at which each broker left, or `None` while it is active. Only contains brokers that
+    /// this process has seen active.
     left: Mutex<HashMap<BrokerId, Option<Instant>>>,
     /// When local followers lost contact with each leader.
     unreachable: Mutex<HashMap<BrokerId, Instant>>,

@@ -102,8 +102,8 @@ pub(crate) fn for_metadata(error: &RequestError) -> ErrorCode {
     }
 }
 
-/// Returns the code for a requested topic that did not exist. Clients treat it as the
-/// topic's state and handle only a few codes there.
+/// Returns the code for a requested topic that did not exist. Clients handle only a few
+/// topic error codes in Metadata responses, so the exact cause is not reported.
 pub(crate) fn for_auto_creation(outcome: AutoCreation) -> ErrorCode {
     match outcome {
         AutoCreation::InProgress => ErrorCode::LeaderNotAvailable,
@@ -223,8 +223,8 @@ pub(crate) fn for_offsets_admission(error: TransactionError, generation: Generat
 }
 
 /// Returns whether the error must be replaced with a generic retriable code. This applies if the
-/// coordinator is unavailable. It also applies to CONCURRENT_TRANSACTIONS, unless the client is of
-/// the second generation.
+/// coordinator is unavailable. It also applies to CONCURRENT_TRANSACTIONS, unless the client uses
+/// transaction version 2.
 fn needs_retriable_code(error: TransactionError, generation: Generation) -> bool {
     let is_busy = error == TransactionError::ConcurrentTransactions;
     error.is_coordinator_error() || (is_busy && generation != Generation::Second)

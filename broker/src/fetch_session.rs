@@ -43,7 +43,7 @@ pub(crate) struct PartitionOutcome {
     pub(crate) has_records: bool,
     pub(crate) high_watermark: i64,
     pub(crate) log_start_offset: i64,
-    /// Only sent to followers, which use it to delete local copies of tiered records.
+    /// End offset of the tiered records. Only sent to followers, so they can delete local copies.
     pub(crate) tiered_end: Option<i64>,
     pub(crate) has_error: bool,
     pub(crate) has_divergence_or_replica: bool,

@@ -1,7 +1,8 @@
 //! Replica fetchers: one task per leader fetches new records and appends them to the local logs.
 //! Rules, S-30 to S-33.
 //!
-//! A fetch tells the leader how much the follower has written, so it is sent only after the write.
+//! The leader treats all records below the fetch offset as replicated. The follower therefore
+//! writes the fetched records before it fetches again.
 //!
 //! **Failures**: after any failure, the next fetch starts at the log end, and the leader's response
 //! shows whether the logs diverge. Stale responses are ignored.
@@ -38,7 +39,7 @@ const FETCH_VERSION: i16 = 16;
 /// metadata.
 const REJECTED_BACKOFF: Duration = Duration::from_millis(20);
 
-/// Backoff for a partition whose log is being restarted or could not be written.
+/// Backoff for a partition whose log is being recreated at a new offset or could not be written.
 const RESTART_BACKOFF: Duration = Duration::from_secs(1);
 
 /// Initial backoff after a leader did not respond. It doubles up to `replica.fetch.backoff.ms`.
@@ -189,8 +190,8 @@ impl Follower {
                 }
                 pauses.add(partition, now + RESTART_BACKOFF);
             } else if partition.should_skip_tiered() && pauses.may_try_skip(partition, now) {
-                // If the bucket is unavailable, the follower copies from the leader after the
-                // pause.
+                // Try to skip the records that are already tiered. If the bucket is unavailable,
+                // the follower fetches them from the leader after the pause.
                 restart::begin(&self.broker, partition, &position);
                 pauses.add(partition, now + RESTART_BACKOFF);
             } else if self.is_throttled(partition)

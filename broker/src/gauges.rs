@@ -1,5 +1,5 @@
-//! Computes the gauges for sizes, lags and transactions on each scrape, so that they cost an idle
-//! broker nothing.
+//! Computes the gauges for sizes, lags and transactions. They are only computed when metrics are
+//! scraped, so an idle broker does no work for them.
 
 use std::collections::HashMap;
 use std::sync::Arc;

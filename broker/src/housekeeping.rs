@@ -123,13 +123,13 @@ fn move_coordinators(broker: &Broker, image: &Image, change: &Applied) {
             _ => {}
         }
     }
-    // Do this before starting new coordinators. Their logs may already hold offsets for a new topic
-    // with the same name.
+    // Remove the offsets of deleted topics before starting new coordinators. A new coordinator may
+    // load offsets for a recreated topic with the same name, and those must be kept.
     broker.groups.on_topics_deleted(&change.deleted);
     for partition in &change.reelected {
-        // Reload transaction coordinators, because markers carry the coordinator epoch. Partitions
-        // may have seen a higher epoch from a broker that led briefly. That broker wrote nothing to
-        // this log, so group coordinators need no reload.
+        // Another broker may have led briefly and written markers with a higher coordinator epoch.
+        // Reload the transaction coordinator with the new epoch, or its markers would be fenced.
+        // Group coordinators need no reload, because the local log has not changed.
         if partition.id.topic.as_str() == TRANSACTION_STATE_TOPIC {
             broker.transactions.on_resigned(partition);
             broker

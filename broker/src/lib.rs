@@ -1,5 +1,4 @@
-//! The broker, which connects the other crates to sockets and tasks. Those crates contain the
-//! decision logic.
+//! The broker, which provides the sockets and tasks that run the logic of the other crates.
 #![cfg_attr(
     test,
     allow(clippy::disallowed_methods, reason = "tests may use the real time")

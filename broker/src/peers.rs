@@ -73,8 +73,8 @@ impl Peers {
 
     /// Sends a request to a broker at its address in the newest metadata.
     ///
-    /// The call fails early if the broker is fenced or replaced by another process. It may be
-    /// frozen, and its partitions then have new leaders.
+    /// The call fails early if the broker is fenced or replaced by another process. Such a broker
+    /// may never respond, and its partitions get new leaders.
     ///
     /// # Errors
     /// The error says whether the request may have been executed.

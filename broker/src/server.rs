@@ -79,8 +79,8 @@ async fn serve(config: BrokerConfig) -> Result<(), ServerError> {
         clients: &sockets,
         controller: controller_socket,
     };
-    // Startup may wait a long time for the quorum. Stopping during startup leaves the same state as
-    // a kill.
+    // Allow a stop signal here, because startup may wait a long time for the quorum. Interrupting
+    // startup is equivalent to a crash.
     let broker = tokio::select! {
         broker = open(config, sockets_of, &registry, clock.clone(), tasks, &shutdown) => broker?,
         () = &mut stop => {
@@ -123,7 +123,7 @@ async fn serve(config: BrokerConfig) -> Result<(), ServerError> {
 
 /// Moves leadership to other nodes before this node stops.
 async fn hand_over(broker: &Broker) {
-    // Report failed replicas now, or they would count as complete when this broker returns.
+    // Report failed replicas now, or after a restart they would be assumed to have all records.
     isr::report_failed(&broker.host()).await;
     if broker.config.get().is_in_cluster()
         && let Err(error) = broker.controller.begin_stop(MOVE_TIMEOUT).await
@@ -135,8 +135,8 @@ async fn hand_over(broker: &Broker) {
 
 /// Waits for a fatal error, after which a supervisor can restart the broker.
 ///
-/// Without the metadata log, the broker would act on stale state. Without a log directory, it can
-/// serve nothing. After a task panics, that task's work would be left undone.
+/// A failed metadata log is fatal because the broker would act on stale state. Losing all log
+/// directories leaves nothing to serve, and a task's panic leaves its work undone.
 pub(crate) async fn failed(broker: &Broker) -> ServerError {
     tokio::select! {
         why = broker.metadata.stopped() => ServerError::MetadataLost(why),

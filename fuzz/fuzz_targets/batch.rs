@@ -70,7 +70,7 @@ fn options(settings: u8) -> ValidateOptions {
             CheckDepth::HeaderOnly
         },
         allow_control: settings & 8 != 0,
-        // A limit would reject nearly all of the fuzzer's timestamps.
+        // Also test without a limit, because a limit rejects nearly all random timestamps.
         after_max_ms: if settings & 16 == 0 { i64::MAX } else { 0 },
         compression: match settings >> 5 {
             number @ 0..=4 => TargetCompression::Codec {

@@ -1,12 +1,12 @@
-//! Fuzzes request header parsing, the body check and the request decoder.
+//! Fuzzes request header parsing, body validation (`check_body`) and the request decoder.
 //!
 //! The first byte selects how the remaining bytes are used:
 //! - as a whole frame;
 //! - as a request body, after two bytes that select the API and version;
 //! - as the field values of a valid request, which a few edits then corrupt.
 //!
-//! No input may cause a panic. The check and the decoder must agree. The check must not allocate,
-//! and the decoder must not allocate more than the check predicted.
+//! No input may cause a panic. `check_body` and the decoder must agree on which bodies are valid.
+//! `check_body` must not allocate, and the decoder must stay within `check_body`'s memory estimate.
 #![no_main]
 
 #[path = "../../crates/wire/tests/requests/bounded.rs"]
@@ -52,14 +52,14 @@ fn any_frame(bytes: &[u8]) {
     }
     let frame = Bytes::copy_from_slice(bytes);
     let (parsed, allocated) = counted::count(|| parse_header(frame.clone()));
-    // The client id is copied.
+    // Parsing allocates, because it copies the client id.
     assert!(allocated.total <= 2 * bytes.len() + 1024, "{allocated:?}");
     let Ok((header, body)) = parsed else {
         return;
     };
     assert!(body.len() <= frame.len());
     if !header.api.serves(header.version) {
-        // The broker responds without reading the body.
+        // Only ApiVersions gets here with an unsupported version. The broker ignores its body.
         assert_eq!(header.api.api, Api::ApiVersions);
         return;
     }

@@ -39,9 +39,9 @@ pub trait ConfigValidator: Send + Sync + std::fmt::Debug {
     /// Validates the complete new set of overrides for a resource (D-4, D-43, D-44). Returns the
     /// overrides to store.
     ///
-    /// The result may omit accepted entries, such as values that a tool read and wrote back
-    /// unchanged (D-42). `configs` holds the current configs, which supply values inherited from
-    /// dynamic broker configs.
+    /// The validator may accept an entry but omit it from the result, for example a value that a
+    /// tool read and wrote back unchanged (D-42). `configs` holds the current configs. The
+    /// validator uses them to look up values inherited from dynamic broker configs.
     fn validate(
         &self,
         resource: &ConfigResource,

@@ -126,7 +126,7 @@ impl Directory {
         Ok(())
     }
 
-    /// Moves the log and the snapshots aside and generates a new raft id.
+    /// Moves the log and the snapshots to `replaced-<old raft id>/` and generates a new raft id.
     pub(crate) fn renew(&self) -> Result<(), OpenError> {
         self.raft_id.lock().renew(&self.path)
     }

@@ -98,7 +98,7 @@ pub enum RequestError {
 }
 
 impl RequestError {
-    /// Returns `true` if no controller reported a decision, so a retry may succeed.
+    /// Returns `true` if the outcome of the request is unknown, so a retry may succeed.
     pub fn is_undecided(&self) -> bool {
         matches!(self, Self::Timeout | Self::Unavailable(_))
     }
@@ -217,8 +217,8 @@ impl OpenError {
     }
 }
 
-/// An error for a record that is inconsistent with the image. The log and the code disagree, and
-/// applying the record could make this node diverge from the other nodes.
+/// An error for a record that is inconsistent with the image. Applying such a record could make
+/// this node's metadata diverge from that of the other nodes.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ReplayError {
     /// The records cannot be decoded.

@@ -113,8 +113,8 @@ impl Metadata {
         Self::start(options, None).await
     }
 
-    /// Like [`Self::open`], but forms or joins a quorum with other nodes. Waits without a timeout
-    /// and logs the reason for the wait.
+    /// Like [`Self::open`], but forms or joins a quorum with other nodes. Waits for those nodes
+    /// without a timeout, and logs the reason for the wait.
     pub async fn open_in_cluster(
         options: MetadataOptions,
         cluster: ClusterOptions,
@@ -183,14 +183,14 @@ impl Metadata {
         self.inner.member.subscribe()
     }
 
-    /// Registers a broker and returns its epoch. A new incarnation fences the previous incarnation
-    /// and bumps the leader epoch of every partition that the broker leads.
+    /// Registers a broker and returns its epoch. After a broker restart, this fences the previous
+    /// process and bumps the leader epoch of every partition that the broker leads.
     pub async fn register_broker(&self, request: BrokerRegistration) -> Result<i64, RequestError> {
         self.inner.member.submit_until_decided(request).await
     }
 
-    /// Reports a broker's bucket. `originals` lists the buckets that it was copied from. Fails if
-    /// the cluster's data is in a different bucket.
+    /// Reports a broker's object storage bucket. `originals` lists the buckets that `bucket` was
+    /// copied from. Fails if the cluster's data is in a different bucket.
     pub async fn use_bucket(
         &self,
         id: BrokerId,

@@ -1,15 +1,17 @@
 //! The observer: a non-voting broker that pulls committed metadata and forwards requests to the
 //! controller.
 //!
-//! **Consistency.** The image offset never decreases within a quorum generation. An image from a
-//! newer generation always replaces the current image.
+//! **Consistency.** The image offset never decreases, except when `strandline metadata recover`
+//! starts a new quorum generation. An image from a newer generation always replaces the current
+//! image.
 //!
 //! **Crash safety.** The image on disk may be older than the image in memory. Startup waits until
 //! the observer has all committed entries.
 //!
-//! **Retries.** The observer polls the voters in turn and stays with a voter while it returns new
-//! entries. A partitioned voter therefore cannot stall the observer. A reported leader is ignored
-//! if a newer leader is known. Entries that the image already contains are never applied again.
+//! **Retries.** The observer polls one voter until that voter returns no new entries, then moves to
+//! the next. A voter that is cut off from the quorum therefore cannot stall the observer. A
+//! reported leader is ignored if a newer leader is known. Entries that the image already contains
+//! are never applied again.
 
 use std::sync::Arc;
 use std::time::Duration;

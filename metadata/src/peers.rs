@@ -49,8 +49,8 @@ impl Peers {
     /// Returns the `host:port` of a quorum member that is stored as `id@host:port`. Returns `None`
     /// for a standalone voter, which has no address.
     ///
-    /// A configured address takes precedence over the stored address, because all addresses may
-    /// have changed while the cluster was stopped.
+    /// The address in `controller.quorum.voters` takes precedence over the stored address, because
+    /// all addresses may have changed while the cluster was stopped.
     pub(crate) fn address_of(&self, member: &str) -> Option<String> {
         let member: VoterAddress = member.parse().ok()?;
         let in_settings = self

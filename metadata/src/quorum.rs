@@ -4,8 +4,8 @@
 //! earlier decisions (M-7). The commit fails if the leadership has changed since the decision. A
 //! request returns only after the requesting node's image contains the result (M-8).
 //!
-//! **Cancellation.** A request is still decided and committed if its caller cancels it or it times
-//! out. Later requests cannot overtake it (D-15).
+//! **Cancellation.** The leader still decides and commits a request after the caller cancels or
+//! times out. Later requests cannot overtake that request (D-15).
 
 mod brokers;
 mod calls;
@@ -216,8 +216,8 @@ impl Quorum {
                     Ok(reply)
                 }
                 decided => {
-                    // A commit would prove that the image was current. With nothing to commit,
-                    // confirm the leadership instead.
+                    // A deposed leader may have decided on a stale image. A commit would detect
+                    // that, but there is nothing to commit, so confirm the leadership explicitly.
                     quorum.node.confirm_leadership().await?;
                     decided.map(|(_, reply)| reply)
                 }

@@ -308,15 +308,15 @@ pub struct ProducerIdsRecord {
     pub next_producer_id: i64,
 }
 
-/// Records that an operator recovered the quorum from a surviving voter. This invalidates the older
-/// metadata in all other directories.
+/// Records that an operator recovered the quorum from a surviving voter, which starts a new
+/// generation. Other nodes must then stop using their metadata from older generations.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GenerationRecord {
     /// The number of recoveries so far.
     pub generation: u64,
 }
 
-/// Sets the bucket that all brokers share.
+/// Sets the object storage bucket that all brokers share.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BucketRecord {
     /// The id stored in the bucket's marker object.

@@ -265,8 +265,9 @@ pub(crate) struct UpdateFeatures {
     pub(crate) validate_only: bool,
 }
 
-/// Finalizes the initial features of a new cluster (D-61). A cluster with a registered broker is
-/// not new, so features that were removed do not come back.
+/// Finalizes the initial features of a new cluster (D-61). Every node sends this request at
+/// startup. It has no effect once a broker is registered, so a restart cannot restore features that
+/// an operator removed.
 fn bootstrap(image: &Image, features: &[(String, i16)]) -> Decision<()> {
     let is_new = image.features().is_empty() && image.cluster().brokers().next().is_none();
     let features = if is_new { features } else { &[] };

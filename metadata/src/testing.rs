@@ -11,10 +11,9 @@ use crate::raft::{
     apply_pull_response, decode_reply, decode_request, encode_reply, encode_request,
 };
 
-/// Marks a pull response. Only the fuzzer uses this, because responses have no type byte on the
-/// wire.
+/// The first byte of a fuzzer input that holds a pull response. Real responses have no type byte.
 const PULLED: u8 = 5;
-/// Marks a raft response.
+/// The first byte of a fuzzer input that holds a raft response.
 const RAFT_REPLY: u8 = 6;
 
 /// Decodes a message as the receiving node would. Returns `true` if it is valid.

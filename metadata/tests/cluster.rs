@@ -51,8 +51,8 @@ struct Cluster {
     voters: Vec<VoterAddress>,
     /// Listeners that keep the voters' ports reserved.
     reserved: BTreeMap<i32, std::net::TcpListener>,
-    /// A listener for all registered brokers. They have no processes, so the controller would
-    /// otherwise fence them.
+    /// Accepts the controller's probes on behalf of all registered brokers. The tests run no broker
+    /// processes, so the controller would otherwise fence the brokers.
     brokers: std::net::TcpListener,
 }
 
@@ -109,7 +109,7 @@ impl Cluster {
         options
     }
 
-    /// Starts a node in the background; only the first three vote.
+    /// Starts a node in the background. Nodes 1 to 3 are voters, and other nodes are observers.
     fn start(&mut self, id: i32) -> tokio::task::JoinHandle<Node> {
         let Some(voter) = self.voters.iter().find(|v| v.node_id.0 == id) else {
             return self.open(id, None);

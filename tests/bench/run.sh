@@ -1,5 +1,5 @@
 #!/bin/bash
-# Measures the broker that STRANDLINE_BIN names (target/release/strandline); `cargo xtask bench` builds it and calls this.
+# Measures the broker at STRANDLINE_BIN (default: target/release/strandline). `cargo xtask bench` builds the broker and runs this script.
 # Options: run.sh --help. How to read the result: docs/benchmarks/README.md.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)

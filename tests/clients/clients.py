@@ -1,4 +1,4 @@
-"""The client adapters by name, with their commands and limitations."""
+"""Lists the client adapters. Each adapter is a program that gives one Kafka client library a common command line."""
 
 import json
 import os
@@ -30,7 +30,7 @@ COMMANDS = {
 
 
 class Client:
-    """Runs one adapter; a failure shows what it wrote to stderr."""
+    """Runs one adapter. If the adapter fails, the error includes its stderr."""
 
     def __init__(self, name, bootstrap, timeout=120):
         self.name, self.bootstrap, self.timeout = name, bootstrap, timeout

@@ -2,8 +2,8 @@
 
     suite.py CLIENT [--bootstrap HOST:PORT [--http HOST:PORT]]
 
-Without --bootstrap a fresh broker is started (STRANDLINE_TEST_BROKER chooses which). A running broker without --http, or an Apache
-Kafka without tiered storage, has no cold data: the cold checks are then skipped.
+Without --bootstrap a fresh broker is started (STRANDLINE_TEST_BROKER chooses which). The checks that read tiered (cold) data are skipped for
+Apache Kafka without tiered storage, and if --bootstrap is given without --http.
 """
 
 import argparse
@@ -38,7 +38,7 @@ class Story:
         return ledger.scratch(self.folder, name)
 
     def create(self, topic, partitions, configs):
-        """Creates a topic with the client, or directly if the client cannot set configs."""
+        """Creates a topic with the client, or with a raw request if the client cannot set configs."""
         if self.client.plain:
             code, message = wire.create_topic(self.broker.bootstrap, topic, partitions, configs)
             equal(code, 0, f"create {topic} ({message})")
@@ -116,8 +116,10 @@ class Story:
         return sent
 
     def consume_once(self, topic, group, sizes):
-        """Consumes the topic. With run.py --restless, a group can lose its coordinator before it commits and read duplicates. In that case,
-        retries with a new group."""
+        """Consumes the topic, and retries with a new group if run.py --restless caused duplicates.
+
+        That option restarts nodes. A group that loses its coordinator before committing reads some records twice.
+        """
         for attempt in range(5 if os.environ.get("STRANDLINE_TEST_RESTLESS") else 1):
             got = self.consume(topic, f"{group}-{attempt}", REPLAY, sizes)
             if len({row["offset"] for row in got}) == len(got):

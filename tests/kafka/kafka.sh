@@ -1,7 +1,7 @@
 #!/bin/bash
 # Runs Apache Kafka from the jars that tests/install.sh downloads.
 #   kafka.sh CLASS ARGS...              run a Kafka tool by its simple name (TopicCommand, DumpLogSegments, ...)
-#   kafka.sh server PORT DIR [tiered]   format and run a one-node Kafka in the foreground on PORT and PORT2 (env CONTROLLER_PORT)
+#   kafka.sh server PORT DIR [tiered]   format and run a one-node Kafka in the foreground on PORT and $CONTROLLER_PORT
 # STRANDLINE_KAFKA_LIB names another folder of jars. Heap of a tool: KAFKA_TOOL_HEAP (256m), of the server: KAFKA_HEAP (512m).
 # KAFKA_JVM: overrides the server's JVM options. The defaults suit tests (a quick start, little memory) and not measurements.
 set -euo pipefail

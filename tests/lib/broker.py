@@ -47,7 +47,7 @@ def inherited():
 
 
 class Broker:
-    """A broker process on free loopback ports with a data directory that outlives restarts."""
+    """A broker process that listens on free loopback ports. Its data directory is kept across restarts."""
 
     kind = "broker"
 
@@ -77,7 +77,7 @@ class Broker:
         """Moves the leaderships to other brokers and back. A single broker does nothing."""
 
     def await_leadership(self, only=None):
-        """Waits until the broker leads all its partitions, or `only` these (topic, index) pairs. A single broker always does."""
+        """Waits until the broker leads all its partitions, or the (topic, index) pairs in `only`. Returns at once for a single broker."""
 
     def start_degraded(self):
         """Starts the broker without waiting for it to lead its partitions. Use it if a disk is full or missing."""

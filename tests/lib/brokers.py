@@ -21,7 +21,7 @@ def make(settings=None, env=None, data_dir=None, kind=None):
 
 
 def inspected(settings=None, env=None, data_dir=None):
-    """Returns a broker whose process and files a story can inspect. In a cluster, it is the leader of the story's topics."""
+    """Returns a broker whose process and files a test can inspect. In a cluster, this broker leads the test's topics."""
     return (LeadingNode if chosen() == "cluster" else make)(settings, env, data_dir)
 
 

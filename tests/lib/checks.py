@@ -13,7 +13,7 @@ class Failed(AssertionError):
 
 
 class Abandoned(BaseException):
-    """Skips the rest of a story after a `needed` check has failed."""
+    """Skips the rest of a `Suite.story` block after a `needed` check has failed."""
 
 
 class Suite:

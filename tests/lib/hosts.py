@@ -13,10 +13,10 @@ def ip(*arguments, may_fail=False):
 
 
 class Hosts:
-    """Hosts 1 to `count` on one bridge. The test process has the last address."""
+    """Hosts 1 to `count` on one network bridge. The test process uses the bridge's own address, which ends in .254."""
 
     def __init__(self, count):
-        # The process id keeps parallel suites apart.
+        # Derive the name and the subnet from the process id, so that parallel suites do not collide.
         self.name = f"sl{os.getpid() % 100000}"
         self.network = f"10.{64 + os.getpid() // 256 % 128}.{os.getpid() % 256}"
         self.numbers = range(1, count + 1)

@@ -19,8 +19,10 @@ class Kafka(Broker):
         return {"CONTROLLER_PORT": str(self.second_port), "KAFKA_EXTRA": "\n".join(f"{k}={v}" for k, v in names.items())}
 
     def ready(self):
-        """Returns whether all partitions have a leader. Kafka accepts requests earlier, and the tests' raw requests do not retry as clients
-        do."""
+        """Returns whether all partitions have a leader.
+
+        Kafka accepts requests before it has elected leaders. The tests' raw requests do not retry, so they would fail during that time.
+        """
         if 3 not in wire.api_versions(self.bootstrap):
             return False
         topics = AdminClient({"bootstrap.servers": self.bootstrap, "log_level": 0}).list_topics(timeout=5).topics

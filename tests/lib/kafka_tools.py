@@ -19,8 +19,8 @@ def tool(name, *arguments, input=None, timeout=90, may_fail=False):
     return output
 
 
-# DumpLogSegments exits with 0 even if it finds problems, so match its output. For a segment with a base offset above 0 it always prints "-1
-# is followed by" that offset. It does so for Kafka's own files too.
+# DumpLogSegments exits with 0 even if it finds problems, so search its output for them. One message is harmless: the tool prints "-1 is
+# followed by N" for every segment with a base offset N above 0, including Kafka's own segments.
 WRONG = re.compile(r"isvalid: false|Mismatches|is followed by|mismatch|out of order|invalid bytes|[Cc]orrupt|Exception|not equal|"
                    r"larger than|smaller than|Unexpected|Could not|Error", re.MULTILINE)
 
@@ -63,8 +63,8 @@ def dump_log_dir(log_dir, live=False, gaps=False, kafkas=False):
         elif line.startswith("| offset"):
             found[current] += 1
     for kind in ("index", "timeindex"):
-        # The tool throws on the index of an empty log, and prints nothing for an empty index. While the broker runs, an active segment's
-        # index may end in preallocated zeros.
+        # Skip the indexes that the tool cannot check. It throws on the index of an empty log, and prints nothing for an empty index. While
+        # the broker runs, an active segment's index may end in preallocated zeros.
         active = {max(folder.glob("*.log"), default=None) for folder in folders} if live else ()
         indexes = [path.with_suffix(f".{kind}") for path in logs if path not in active and path.stat().st_size]
         indexes = [path for path in indexes if path.stat().st_size]
@@ -86,9 +86,9 @@ def dump_log_dir(log_dir, live=False, gaps=False, kafkas=False):
 
 
 def check_small_files(folder):
-    """Checks that a partition's two text files have Kafka's formats."""
+    """Checks that leader-epoch-checkpoint and partition.metadata have Kafka's formats."""
     epochs = folder / "leader-epoch-checkpoint"
-    # a follower learns its first epoch from its first record
+    # An empty follower may have no checkpoint file, because it learns the leader epoch from its first record.
     is_unused = not epochs.exists() and not any(path.stat().st_size for path in folder.glob("*.log"))
     lines = ["0", "0"] if is_unused else epochs.read_text().splitlines()
     if lines[0] != "0" or int(lines[1]) != len(lines) - 2 or any(not re.fullmatch(r"\d+ \d+", line) for line in lines[2:]):

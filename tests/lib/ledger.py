@@ -11,7 +11,7 @@ from pathlib import Path
 
 from checks import Failed, equal
 
-FIRST_TIMESTAMP = 1_700_000_000_000  # long ago: topics with this data need retention.ms=-1
+FIRST_TIMESTAMP = 1_700_000_000_000  # older than the default retention, so topics need retention.ms=-1
 CODECS = ("none", "gzip", "snappy", "lz4", "zstd")
 # Fetch limits for the replay tests: (bytes per response, bytes per partition). None selects the client's default.
 FETCH_SIZES = {"4 KiB": (4096, 4096), "default": (None, None), "64 MiB": (64 << 20, 64 << 20)}

@@ -11,8 +11,8 @@ from strandline import DEFAULTS
 
 NODES = (1, 2, 3)
 
-# With run.py --restless: the delay before the first node failure, and between failures. A new coordinator restarts each member's session
-# timeout, so it must stay up longer than that to expire dead members.
+# With run.py --restless: the delay before the first node failure, and between failures. CALM_S must exceed the consumers' session timeout.
+# Each coordinator change restarts that timeout, so dead members would otherwise never expire.
 FIRST_CALM_S, CALM_S = 2, 14
 
 
@@ -78,7 +78,7 @@ class StrandlineCluster:
 
     def terminate(self, timeout=30):
         """Sends SIGTERM to each node in turn and returns the worst exit code."""
-        # the last node has no quorum to hand over to
+        # The last node cannot hand over its leaderships, because the quorum is gone by then.
         self.expected = ("could not move leadership before shutdown", "a heartbeat to the controller failed")
         with self.changing:
             return max((node.terminate(timeout) for node in self.nodes), key=abs)

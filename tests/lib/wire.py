@@ -352,7 +352,7 @@ def fetch(connection, topic, offset=0, partition=0, **options):
 
 
 def reassign(address, topic, partition, replicas, may_change_factor=True, timeout=10):
-    """AlterPartitionReassignments for one partition; None as `replicas` cancels. Returns the error code."""
+    """Sends AlterPartitionReassignments for one partition and returns the error code. `replicas=None` cancels the reassignment."""
     ids = uvarint(0) if replicas is None else uvarint(len(replicas) + 1) + struct.pack(f">{len(replicas)}i", *replicas)
     body = (struct.pack(">i?", 1000 * timeout, may_change_factor) + uvarint(2) + compact(topic) + uvarint(2) + struct.pack(">i", partition)
             + ids + b"\0\0\0")

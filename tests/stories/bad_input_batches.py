@@ -33,7 +33,7 @@ def compressed(codec, data):
 
 
 def cases():
-    """Yields (description, batch bytes, acceptable error codes). Runs against Kafka confirm that its code is among them."""
+    """Yields (description, batch bytes, acceptable error codes). Runs against Kafka confirm that Kafka returns one of these codes."""
     bad = {CORRUPT, INVALID}
     for magic in (0, 1, 3, 127, -1):
         yield f"magic {magic}", batch(GOOD, magic=magic), {CORRUPT, MAGIC, INVALID}
@@ -83,7 +83,7 @@ def cases():
 
 
 def bombs():
-    """Yields (description, batch bytes) for batches of at most 1 MB that expand to a huge record of zeros, or claim to."""
+    """Yields (description, batch bytes) for compression bombs. Each has at most 1 MB, but a huge real or declared uncompressed size."""
     def zeros(size):
         head = b"\0\0\0" + varint(-1) + varint(size)
         yield varint(len(head) + size + 1) + head
@@ -106,7 +106,8 @@ def bombs():
     yield "lz4 with a block of 2 GiB", batch(b"\x04\x22\x4d\x18\x60\x70\x73" + struct.pack("<I", 0x7FFFFFFF) + b"x", codec=LZ4)
 
 
-# Kafka 4.4 accepts these: it drops trailing bytes and does not check the other two. It returns -1 if decompression fails.
+# Kafka 4.4 accepts these batches: it drops trailing bytes and has no check for the other two cases. Kafka also differs by returning error
+# code -1 if decompression fails.
 KAFKA_TAKES = ("bytes after the batch", "LogAppendTime by the client", "a producer id without an epoch")
 
 
@@ -165,7 +166,8 @@ class Story:
             equal(self.end(), self.good, "end of the log")
             self.produce_good()
         with check("Kafka's DumpLogSegments reads the accepted batches"):
-            # Accepted bombs are valid records of about 1 GB, which the tool would load into memory. Kafka also accepts truncated records.
+            # Delete the topics that the tool cannot read. An accepted bomb is a record of about 1 GB, which the tool would load into
+            # memory. On Kafka, "mutated" can contain truncated records.
             gone = ["bombs", "mutated"] if self.jvm else ["bombs"]
             admin = AdminClient({"bootstrap.servers": self.broker.bootstrap, "log_level": 0})
             for future in admin.delete_topics(gone).values():

@@ -23,7 +23,7 @@ STORAGE_ERROR = 56
 
 
 def degraded_error(broker):
-    """Returns the error for a partition that cannot be written after a start. In a cluster, another replica leads it."""
+    """Returns the expected produce error after a start with a full or missing disk. In a cluster, another replica is the leader by then."""
     return wire.NOT_LEADER_OR_FOLLOWER if broker.followers else STORAGE_ERROR
 
 
@@ -64,7 +64,7 @@ def wait_for_space(broker, topic, n, partition=0):
 
 
 def verify(broker, topic, places, refused, partition=0):
-    """Asserts that offsets are contiguous and every acknowledged record is at its offset. Only rejected records may appear in addition."""
+    """Asserts that offsets are contiguous and every acknowledged record is at its offset. Any other record must be in `refused`."""
     rows = load.read_all(broker, topic, partitions=partition + 1, row=lambda m: (m.partition(), m.offset(), m.value()))
     found = [(offset, data) for of, offset, data in rows if of == partition]
     equal([offset for offset, _ in found], list(range(len(found))), "offsets")

@@ -152,7 +152,7 @@ class Story:
 
     def request_settles(self, key, version, body):
         """Asserts that the broker responds or closes the connection. A second request follows, because Produce with acks=0 has no response."""
-        # Kafka never responds to a Produce with null records.
+        # Some requests may get no response in time. For example, Kafka never responds to a Produce with null records.
         waits = key in (1, 11, 14) or key == 0 and self.jvm  # mutated requests can start a long poll or wait for a missing group member
         with Connection(self.address, timeout=1 if waits else 10) as connection:
             connection.send(key, version, body)
@@ -191,7 +191,7 @@ class Story:
             for each in waiting:
                 each.socket.sendall(struct.pack(">i", 104857600) + struct.pack(">hhi", 0, 9, 1) + bytes(1000))
             self.alive()
-            time.sleep(0.3)  # for a broker that allocates late
+            time.sleep(0.3)  # give the broker time to allocate
         for each in waiting:
             each.socket.close()
 

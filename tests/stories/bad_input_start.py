@@ -195,7 +195,7 @@ def snapshot(folder):
 
 
 def starts_without(suite, s3):
-    """Three brokers start while the store is frozen. One has lost a log, one has the wrong bucket, and one was rolled back."""
+    """Three brokers start while the store is frozen. One has lost a log, one has the wrong bucket, and one has stale local data."""
     sent = ledger.rows(0, 200)
     three = [Strandline(s3.settings(f"s3://strandline/{name}"), s3.environment()) for name in ("late", "wrong", "rolled-back")]
     with three[0] as broker, three[1] as wrong, three[2] as rolled_back, suite.story():

@@ -58,7 +58,7 @@ class Creator(threading.Thread):
                 except (OSError, wire.Closed):
                     self.done.wait(0.005)
                     continue
-                if code != 0:  # not acknowledged: it may exist or not
+                if code != 0:  # not acknowledged: the topic may or may not exist
                     continue
                 self.acknowledged.append((time.monotonic(), name))
                 # Roughly the pace of an admin script.

@@ -233,7 +233,7 @@ def main():
             topics = tool("TopicCommand", "--bootstrap-server", bootstrap, "--describe", "--topic", "first")
             equal(set(map(int, re.findall(r"Leader: (\d+)", topics))), set(BROKERS), f"leaders in {topics}")
         with suite.check("each broker's settings can be changed at runtime"):
-            # The controller validates the change, but has different settings itself.
+            # The controller must validate the change for the broker, although the controller's own settings are different.
             for node in BROKERS:
                 for threads in ("2", "4"):
                     change = ConfigEntry("log.cleaner.threads", threads, incremental_operation=AlterConfigOpType.SET)

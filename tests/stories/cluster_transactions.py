@@ -154,7 +154,7 @@ def offsets(suite, cluster):
 
 
 def other_clients(suite, cluster):
-    """franz-go speaks the second generation of the protocol, kafkajs the first."""
+    """franz-go uses version 2 of the transaction protocol (KIP-890), and kafkajs uses version 1."""
     for name in ("franz-go", "kafkajs"):
         with suite.check(f"{name} moves records exactly once, with the offsets of its group"):
             source, target, group = (f"{name}-{each}" for each in ("from", "to", "group"))
@@ -254,7 +254,7 @@ def kills(suite, cluster):
 
 
 def lost_coordinator(suite, cluster):
-    """Kills the coordinator while a marker is pending because its partition leader is down."""
+    """Kills the coordinator before it has written all markers. One marker is delayed because its partition's leader is down."""
     make(cluster, "lost", PARTITIONS)
     elsewhere = on_node(cluster, "lost", 3)
     expected = []

@@ -303,7 +303,7 @@ def main():
             require(any(value is None for _, _, value in table.check()), "the tombstones were not there")
 
             def no_tombstone():
-                table.update([f"other-{number}" for number in range(1100)])  # fills a segment, so that the one before is cleaned
+                table.update([f"other-{number}" for number in range(1100)])  # roll the segment, so that the tombstones can be compacted
                 return all(value is not None for _, _, value in table.check())
 
             wait_until(no_tombstone, "the tombstones to be deleted", 60, interval=0.5)

@@ -86,7 +86,7 @@ class Worker:
         wait_until(lambda: self.call_api("PUT", f"/connectors/{name}/config", config) is not None, f"connector {name}", 60, interval=0.5)
 
     def wait_connectors(self, *names):
-        """Waits for these connectors. A new worker responds before it has read its topics."""
+        """Waits until the worker lists exactly these connectors. A new worker's list is incomplete until it has read its topics."""
         wait_until(lambda: sorted(self.call_api("GET", "/connectors") or []) == sorted(names), f"the connectors {names}", 60, interval=0.3)
 
     def wait_running(self, name):
@@ -120,7 +120,7 @@ class Files:
     def wait_after_kill(self):
         """Waits until every line reaches the sink. Lines after the last commit may appear twice.
 
-        The source connector holds back lines after a full batch until the file grows, so this keeps appending lines.
+        After a full batch, the source connector sends no more lines until the file grows. This method therefore keeps appending lines.
         """
         count = len(self.lines)
 
@@ -163,7 +163,7 @@ def main():
                     files.wait()
             with suite.check("the worker's topics are compacted while it runs", needed=True):
                 def cleaned():
-                    files.add(1)  # an offset is committed, and the segment before it is rolled
+                    files.add(1)  # causes an offset commit, which rolls the segment of connect-offsets
                     files.wait()
                     end = sum(load.wire.list_offset(broker.bootstrap, "connect-offsets", p, load.wire.LATEST) for p in range(2))
                     return records(broker, "connect-offsets", 2) < end - 10

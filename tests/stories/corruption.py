@@ -40,7 +40,8 @@ class Story:
             wait_until(lambda: wire.list_offset(self.broker.bootstrap, topic, 0, wire.LATEST) >= 0, f"{topic} to be ready", 20)
 
     def never_wrong(self, topic, start=0, seconds=6):
-        """Reads as many records as possible with client CRC checks off, and asserts that each is correct. Returns their count."""
+        """Returns the number of readable records, and asserts that each is correct. Client CRC checks are off, so the broker must detect
+        the damage."""
         consumer = Consumer({"bootstrap.servers": self.broker.bootstrap, "group.id": "judge", "enable.auto.commit": False, "check.crcs": False,
                              "auto.offset.reset": "error", "log_level": 0})
         consumer.assign([TopicPartition(topic, 0, start)])

@@ -1,4 +1,4 @@
-"""Kafka's own DumpLogSegments reads every file of the data directory and finds nothing wrong: live, after a stop, after kill -9."""
+"""Checks the data directory with Kafka's DumpLogSegments while the broker runs, after a clean stop, and after kill -9."""
 
 import sys
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""Tests everyday behaviour: retention, empty partitions, log volume, object store request counts and listening ports."""
+"""Tests everyday behaviour: retention, empty partitions, logging, object store request counts and listening ports."""
 
 import os
 import re

@@ -39,7 +39,7 @@ from confluent_kafka import OFFSET_INVALID, Consumer, KafkaException, Producer, 
 from confluent_kafka.admin import AdminClient, NewTopic  # noqa: E402
 from hosts import Hosts  # noqa: E402
 
-# With STRANDLINE_TEST_DEBUG=cgrp,topic,fetch the mover's consumer prints librdkafka's debug log.
+# With STRANDLINE_TEST_DEBUG=cgrp,topic,fetch the consumer in `Mover` prints librdkafka's debug log.
 DEBUG = {"debug": contexts, "log_level": 7} if (contexts := os.environ.get("STRANDLINE_TEST_DEBUG")) else {}
 NODES = (1, 2, 3)
 SESSION_S = 3
@@ -134,9 +134,10 @@ class Committed(threading.Thread):
 
 
 class Mover(threading.Thread):
-    """Moves numbers from one topic to another in transactions, with the offsets of its group."""
+    """Copies numbers from one topic to another. Each transaction also commits the consumer group's offsets."""
 
-    # librdkafka's timeouts are shorter, so a call that takes this long is stuck. This happened once in about 50 coordinator failures.
+    # This limit is at least as long as the timeout of each librdkafka call, so a call that exceeds it is stuck. Calls got stuck in about
+    # one of 50 coordinator failures.
     STUCK_SECONDS = 30
 
     def __init__(self, cluster):
@@ -282,7 +283,7 @@ class Story:
         return pause
 
     def vanish(self, number):
-        """Removes a machine and its disk without closing its connections. An empty replacement takes its address immediately."""
+        """Simulates a machine that disappears without closing its connections. A broker with an empty disk then starts at the same address."""
         self.hosts.cut(number)
         self.empty(number)
         node = self.nodes[number]
@@ -353,7 +354,7 @@ def main():
     options.add_argument("--acks", choices=("all", "1"), default="all")
     chosen = options.parse_args()
     acks = {"acks": 1, "enable_idempotence": False} if chosen.acks == "1" else {}
-    # A collection over millions of acknowledgements would stop the producer, and look like a pause of the brokers.
+    # Garbage collection over millions of stored acknowledgements would pause the producer, which would look like a broker outage.
     gc.disable()
     suite = Suite("failover")
     hosts = Hosts(len(NODES))

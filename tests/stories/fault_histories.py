@@ -3,7 +3,8 @@
     fault_histories.py [--seed 0] [--count 3] [--lanes 3] [--keep FOLDER] [--no-shrink]
     fault_histories.py --history '[[0.5, 4.0, "freeze", 2, 0]]'
 
-A failure prints its seed and its history. The test then removes one fault at a time and prints the shortest history that failed.
+A history is a schedule of faults. On failure, the test prints the seed and the history.
+It then removes one fault at a time and prints the shortest history that still failed.
 """
 
 import argparse

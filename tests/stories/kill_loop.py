@@ -2,8 +2,8 @@
 
     kill_loop.py [--kills 100] [--seed N]
 
-One idempotent producer runs throughout, so its retries after each restart must be deduplicated by the producer state
-that the broker recovered. Segments are small and tiered at once: every other kill is aimed at the moment after a segment rolled, when
+One idempotent producer runs throughout, so the broker must recover its producer state to deduplicate retries.
+Segments are small and are tiered immediately. Every second kill happens just after a segment roll, while
 uploads and local deletions run.
 """
 

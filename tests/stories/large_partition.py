@@ -2,7 +2,7 @@
 
     large_partition.py [--gb 10] [--not-tiered]
 
-The log has ten segments, of which the first nine are tiered. It needs four times its size on the disk.
+The log has ten segments, of which the first nine are tiered. The test needs four times the log's size in free disk space.
 """
 
 import argparse

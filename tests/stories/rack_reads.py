@@ -1,4 +1,4 @@
-"""Consumers read from the replica in their own rack, hot and cold (KIP-392; F-25, F-26)."""
+"""Tests that consumers read local and tiered records from the replica in their own rack (KIP-392; F-25, F-26)."""
 
 import sys
 import time
@@ -16,7 +16,7 @@ from reassignment import create  # noqa: E402
 from replica_repairs import large  # noqa: E402
 from replicas import produce  # noqa: E402
 
-# A follower that learned the high watermark only at the end of this wait would serve its readers late.
+# The long replica fetch wait exposes a follower that learns the high watermark only when its fetch times out.
 SETTINGS = {**RACK_AWARE, "replica.fetch.wait.max.ms": "8000", "strandline.cache.memory.bytes": "0"}
 COLD = {"segment_bytes": "1048576", "local_retention_bytes": "1"}
 
@@ -69,7 +69,8 @@ def never_out_of_range(cluster):
 
 
 def cold(cluster):
-    """The second round needs objects, and an aborted transaction, that the follower's first manifest does not list."""
+    """Reads tiered records from a follower twice. The second read needs objects and an aborted transaction that were uploaded after the
+    first, so the follower must reload the manifest."""
     create(cluster, "cold", [1, 2, 3], **COLD)
     producer = load.producer(cluster.bootstrap, transactional_id="cold")
     producer.init_transactions(30)

@@ -108,7 +108,7 @@ def with_kafkas_tool(cluster):
         tool(*planned, "--execute", "--throttle", "1000")
         listed = tool(*command, "--list")
         require("tool-0: replicas: 3,4,1. adding: 3,4. removing: 1." in listed, listed)
-        # min.insync.replicas is 2, but the new replicas do not count yet
+        # This succeeds with one in-sync replica although min.insync.replicas is 2, because the replicas being added do not count yet.
         produce(cluster, "tool", 1, lambda _: large(10))
         tool(*planned, "--cancel")
         await_replicas(cluster, "tool", [1])

@@ -40,7 +40,7 @@ def member(bootstrap, topic, group, strategy, path):
             out.write(json.dumps({"partition": message.partition(), "offset": message.offset(), "value": message.value().decode()}) + "\n")
             try:
                 consumer.commit(message=message, asynchronous=False)
-            except Exception as error:  # in the middle of a rebalance the record is simply read again
+            except Exception as error:  # a commit can fail during a rebalance; the record is then read again
                 out.write(json.dumps({"commit": str(error)}) + "\n")
         consumer.close()
 

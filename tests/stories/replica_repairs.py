@@ -1,4 +1,4 @@
-"""Tests that a replica recovers from the other replicas after disk damage, or after records that it missed were deleted."""
+"""Tests that a replica recovers if its disk is damaged, or if records were deleted before it could fetch them."""
 
 import shutil
 import signal
@@ -27,12 +27,12 @@ EXPECTED = (
     "cannot apply the leader's fetch response",
     "truncated the log after its last valid batch",
     "the bucket is ahead of the disk",
-    "electing the replica with the longest log",  # the damaged disk may have held the last replica in sync of another topic
+    "electing the replica with the longest log",  # the damaged disk may also have held another topic's last in-sync replica
 )
 
 
 def follower(cluster, topic):
-    """Returns a follower other than node 1, which receives the tests' raw requests."""
+    """Returns a follower other than node 1. Node 1 must keep running, because the tests send their raw requests to it."""
     return next(node for node in reversed(NODES) if node != partition(cluster, topic).leader)
 
 
@@ -76,7 +76,7 @@ def copied_around_damage(cluster):
     create(cluster, "blocked", remote_storage_enable="false", segment_bytes="1048576")
     produce(cluster, "blocked", 10, large)
     leader, emptied = partition(cluster, "blocked").leader, follower(cluster, "blocked")
-    # after a restart the leader reads from its disk
+    # Restart the leader, so that it serves the batch from the damaged file instead of from memory.
     cluster.brokers[leader].terminate()
     damage(cluster, leader, "blocked")
     cluster.start(leader)
@@ -134,7 +134,7 @@ def deleted_while_down(cluster):
     away = follower(cluster, "shorter")
     cluster.kill(away)
     configure(cluster, "shorter", remote_log_copy_disable="true")
-    # Delete past the tiered end twice, so that the bucket does not record the log start.
+    # Move the log start past the last tiered offset twice, so that the bucket does not record the final log start.
     for end in (200, 350):
         produce(cluster, "shorter", 15, large)
         client = admin(cluster)

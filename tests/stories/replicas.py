@@ -99,7 +99,7 @@ def followers_get_new_defaults(cluster):
 
 
 def inherits_no_offsets(cluster):
-    """G-61, R-20"""
+    """G-61, R-20: a recreated topic does not inherit committed offsets, even if the coordinator missed the deletion."""
     create(cluster, "again")
     settings = {"group.id": "heir", "log_level": 0}
     consumer = Consumer({"bootstrap.servers": cluster.bootstrap, **settings})

@@ -124,7 +124,7 @@ def run(suite, broker, folder, kills, rng):
         how = ("an application is killed", "the broker is killed", "both are killed", "an application is stopped")[number % 4]
         with suite.check(f"{number + 1}: {how} during processing, and the output is exact"):
             feed(200)
-            time.sleep(rng.random() * 1.5)  # interrupt it at a random point
+            time.sleep(rng.random() * 1.5)  # vary the moment of the failure
             victim = first if number % 2 else second
             if number % 4 == 3:
                 victim.stop()

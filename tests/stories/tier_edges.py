@@ -99,11 +99,11 @@ class Story:
         if not while_running:
             self.broker.start()
         load.send(self.broker, topic, ledger.rows(COUNT, 3 * COUNT))
-        # The rollback would lose un-tiered records.
+        # Wait until all records are tiered, because the rollback would lose the others.
         tiered = lambda: wire.list_offset(self.broker.bootstrap, topic, 0, wire.LATEST_TIERED)
         wait_until(lambda: tiered() == 3 * COUNT - 1, "everything to be tiered", 60)
         self.broker.terminate()
-        # As in a real rollback, the directory and its marker file keep their inodes.
+        # As in a real rollback, the directory and meta.properties keep their inodes.
         for folder in ("log", "metadata"):
             for path in (data / folder).iterdir():
                 if path.name != marker:
@@ -201,12 +201,12 @@ def copy_bucket(source, target, settings=None, env=None):
 
 
 def copied_bucket(suite):
-    """A single node gets a copy of its bucket in another directory, then on S3, and serves every record from it."""
+    """Copies a single node's bucket to another directory, then to S3. The node must serve every record from each copy."""
     rows = ledger.rows(0, COUNT)
     with brokers.make(kind="strandline") as broker, SeaweedFS() as s3:
 
         def start_and_compare(**settings):
-            # without its local copy, the partition has only the bucket
+            # Delete the local log, so that all records must come from the bucket.
             shutil.rmtree(broker.log_dir() / "moved-0")
             broker.settings.update(settings)
             broker.start()

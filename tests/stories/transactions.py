@@ -1,4 +1,4 @@
-"""Tests transactions with librdkafka (first protocol generation): commits, aborts, fencing, timeouts, offsets and restarts. Also tests
+"""Tests transactions with librdkafka (transaction protocol version 1): commits, aborts, fencing, timeouts, offsets and restarts. Also tests
 franz-go and kafkajs."""
 
 import sys
@@ -103,7 +103,7 @@ def basics(suite, broker):
         first.commit_transaction(TIMEOUT)
         equal(read(broker, "basics", 3), ["a1", "a2", "c1"], "read_committed")
         equal(read(broker, "basics", 5, "read_uncommitted"), ["a1", "a2", "b1", "b2", "c1"], "read_uncommitted")
-        # markers take an offset each
+        # Five records and three transaction markers use eight offsets.
         equal(offsets(broker, "basics", "read_committed"), (0, 8), "the last stable offset")
     with suite.check("a reader that begins in the middle of an aborted transaction gets none of it"):
         equal(read(broker, "basics", 1, start=4), ["c1"], "from offset 4")
@@ -204,7 +204,7 @@ def send_offsets(suite, broker):
 
 
 def other_clients(suite, broker):
-    """franz-go (second generation) and kafkajs (first) move records from a topic to another, aborting every third transaction."""
+    """Copies records between topics with franz-go (transaction protocol version 2) and kafkajs (version 1). Every third transaction aborts."""
     for name in ("franz-go", "kafkajs"):
         with suite.check(f"{name} moves records exactly once, with the offsets of its group"):
             source, target, group = (f"{name}-{each}" for each in ("from", "to", "group"))

@@ -1,4 +1,4 @@
-//! Compares the speed of a cold replay with plain parallel ranged GETs on the same store.
+//! Compares the speed of reading a whole tiered partition with the speed of plain parallel GETs.
 //!
 //! `cargo run --release -p strandline-tiering --example measure -- URL [segments] [MiB each]
 //! [fetch KiB] [chunk KiB] [endpoint]`; the URL is `file:///path` or `s3://bucket/prefix`.

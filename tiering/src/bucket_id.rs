@@ -1,7 +1,8 @@
 //! The bucket id, with which the brokers of a cluster verify that they use the same bucket.
 //!
-//! A copy of a bucket has its own id and lists the ids of its originals. A cluster can therefore
-//! switch to the copy, and then detect a broker that still uses the original.
+//! A copy of a bucket gets a new id, and also lists the ids of the buckets that it descends from.
+//! The listed ids let a cluster accept the copy. The new id lets it detect a broker that still uses
+//! the original.
 
 use bytes::Bytes;
 use strandline_bucket::{Bucket, PutNew};
@@ -11,8 +12,8 @@ use crate::error::TieringError;
 use crate::key;
 use crate::tier::RemoteTier;
 
-/// Prefix of the id object in an unfinished copy. The original's id follows it. The result is not a
-/// valid id, so every version of the broker refuses to start with it.
+/// In an unfinished copy, the id object contains this text followed by the original's id. That
+/// content is not a valid id, so every version of the broker refuses to start with the copy.
 const UNFINISHED: &str = "unfinished copy of ";
 
 /// The id of a bucket and of the buckets that it was copied from.

@@ -1,9 +1,9 @@
 //! Copies the cold tier of stopped clusters from one bucket to another.
 //!
 //! **Consistency**: an object is copied before any object that references it, and the bucket id is
-//! written last. **Crash safety**: until then the id object marks the copy as unfinished, and
-//! brokers refuse to start with it. A later call resumes an unfinished copy. **Retries**: the
-//! buckets' retry policies apply.
+//! written last. **Crash safety**: the target is marked as an unfinished copy until its id is
+//! written, and brokers refuse to start with such a bucket. A later call resumes an unfinished
+//! copy. **Retries**: the buckets' retry policies apply.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -229,7 +229,8 @@ impl BucketCopy<'_> {
         self.is_finished.get(&object.cluster_id) == Some(&true)
     }
 
-    /// Checks that the target has every object. Removes objects that the source deleted between two calls.
+    /// Checks that the target has every object of the source. Removes objects that an earlier call
+    /// copied but that the source no longer has.
     async fn compare_listings(&self, source: &[Object]) -> Result<(), CopyError> {
         let listed = list(self.to).await?;
         let (wanted, target_sizes) = (sizes(source), sizes(&listed));

@@ -28,7 +28,7 @@ pub enum TieringError {
         "the bucket is an unfinished copy: repeat `strandline copy-bucket` until it succeeds, then start the broker"
     )]
     UnfinishedCopy,
-    /// The broker started while the bucket was unavailable, and has not verified its identity yet.
+    /// The broker started while the bucket was unavailable, and has not verified the bucket id yet.
     #[error("the object store has not passed its check since this broker started")]
     Locked,
     /// A segment object that a manifest lists is not in the bucket.
@@ -63,12 +63,12 @@ pub enum TieringError {
         /// Offset after the last record in the cold tier.
         end_offset: Offset,
     },
-    /// Another writer with a greater or equal epoch owns the chain.
+    /// Another writer with a greater or equal epoch has taken over the partition's manifests.
     #[error("leader epoch {epoch} is fenced by epoch {by_epoch} of writer {by_writer}")]
     Fenced {
         /// Our epoch.
         epoch: LeaderEpoch,
-        /// The epoch in the chain.
+        /// The epoch of the other writer.
         by_epoch: LeaderEpoch,
         /// The id of the other writer.
         by_writer: Uuid,
@@ -79,7 +79,7 @@ pub enum TieringError {
         /// The epoch.
         epoch: LeaderEpoch,
     },
-    /// The segment starts before the end of the chain, so at least part of it is already committed.
+    /// The segment starts before the end of the tiered log, so it is at least partly committed.
     #[error(
         "a segment at offset {base_offset} overlaps the committed segments, which end at {end_offset}"
     )]
@@ -89,7 +89,8 @@ pub enum TieringError {
         /// Offset after the last committed segment.
         end_offset: Offset,
     },
-    /// The segment starts after the end of the chain. The offsets in between were never uploaded.
+    /// The segment starts after the end of the tiered log. The offsets in between were never
+    /// uploaded.
     #[error(
         "a segment at offset {base_offset} leaves a gap after the committed segments, which end at {end_offset}"
     )]
@@ -185,7 +186,7 @@ impl TieringError {
     }
 
     /// Returns `true` if an expected object is missing or the offset is no longer in the tier. The
-    /// read may have raced with retention, so the caller should check a fresh view.
+    /// read may have raced with retention, so the caller should check the current manifest.
     pub fn is_gone(&self) -> bool {
         match self {
             Self::Bucket(error) => error.is_not_found(),

@@ -16,8 +16,8 @@ pub struct ExpireRequest {
     pub retention_bytes: i64,
     /// Bytes of the local log that are not in the cold tier yet.
     pub local_unuploaded_bytes: u64,
-    /// Whether to skip the grace period for objects that earlier calls removed from the manifest. Used when
-    /// the store is full. Reads in progress on these objects fail.
+    /// Whether to delete objects that earlier runs expired without waiting for their grace period.
+    /// This frees space in a full store, but reads in progress on these objects fail.
     pub without_grace: bool,
 }
 
@@ -30,7 +30,8 @@ pub struct Expired {
     pub segments: u64,
     /// Bytes of batches removed.
     pub bytes: u64,
-    /// Whether the limit on pending deletes stopped this run early. A later call continues.
+    /// Whether this run stopped early because too many objects are waiting for deletion. A later
+    /// run continues.
     pub has_more: bool,
 }
 
@@ -79,7 +80,8 @@ impl ExpirePlan {
             .cutoff_ms
             .is_some_and(|cutoff| entry.retention_timestamp() <= cutoff);
         let over_size_limit = if entry.is_gap() {
-            // A gap has no size, so it expires together with the preceding segments.
+            // A gap (an offset range without an object) has no size. It expires if the preceding
+            // segment expired or the log is still too large.
             self.segments > 0 || self.excess_bytes > 0
         } else {
             entry.log_bytes > 0 && self.excess_bytes >= entry.log_bytes

@@ -27,7 +27,7 @@ pub(crate) fn bucket_id(cluster_id: &str) -> String {
     format!("{:04x}/{cluster_id}/bucket-id", hash >> 16)
 }
 
-/// Returns the key under which a broker records its last run.
+/// Returns the key of the object that records a broker's latest start and clean stop.
 pub(crate) fn last_run(cluster_id: &str, node_id: BrokerId) -> String {
     let hash = crc32c::crc32c(&node_id.0.to_be_bytes());
     format!(

@@ -1,8 +1,8 @@
 //! Records a broker's last run in the bucket, to detect log directories restored from a snapshot.
 //!
-//! A run lasts from a broker's start to its stop. The local files do not show that a file system
-//! was rolled back, but the bucket keeps the newer state. The log directories may lack records in
-//! two cases:
+//! A run lasts from a broker's start to its stop. The local files alone do not show that a file
+//! system was rolled back, so the broker compares them with the run recorded in the bucket. The log
+//! directories may lack records in two cases:
 //!
 //! - The bucket shows a later run than the directories.
 //! - The bucket records a clean end of the run, but the directories have no clean-stop marker.

@@ -7,7 +7,7 @@ use strandline_types::LeaderEpoch;
 
 use crate::error::TieringError;
 
-/// This broker is not the leader.
+/// The value stored while this broker is not the leader.
 const NONE: i32 = -1;
 
 /// The current leadership of one partition. The broker sets it, and the cold tier only reads it.

@@ -1,5 +1,5 @@
 //! The manifest: an immutable, numbered object that describes one partition's state in the bucket.
-//! Each manifest supersedes the previous one.
+//! A partition's manifests form a chain, in which each manifest supersedes the previous one.
 //!
 //! The format is described in `docs/formats/manifest.md`.
 
@@ -66,7 +66,8 @@ pub struct Manifest {
     pub log_start_offset: Offset,
     /// Start offsets of the leader epochs in the tiered range, oldest first.
     pub epochs: Vec<EpochStart>,
-    /// Lists of older segments, oldest first.
+    /// References to sealed lists, oldest first. These are separate objects that list the older
+    /// segments.
     pub sealed: Vec<SealedPointer>,
     /// The newest segments, oldest first.
     pub inline: Vec<SegmentEntry>,
@@ -74,7 +75,7 @@ pub struct Manifest {
     pub pending_deletes: Vec<PendingDelete>,
     /// Older manifests that have not been pruned yet.
     pub superseded: Vec<Superseded>,
-    /// Oldest format version that can read the manifest. It never decreases along the chain.
+    /// Minimum format version that a reader must support. It never decreases along the chain.
     pub(crate) oldest_reader: u16,
     pub(crate) tagged: TaggedFields,
 }

@@ -110,7 +110,7 @@ impl RemotePartition {
         self.chain.manifest().log_bytes()
     }
 
-    /// Returns `true` if this process has changed the chain.
+    /// Returns `true` if this process has written a manifest for the partition.
     pub fn has_written(&self) -> bool {
         self.chain.has_written()
     }
@@ -129,7 +129,7 @@ impl RemotePartition {
         Ok(())
     }
 
-    /// Reads the chain again, as a follower does.
+    /// Loads the newest manifest from the bucket, to see changes made by other brokers.
     pub async fn refresh(&self) -> Result<(), TieringError> {
         self.chain.refresh().await?;
         self.count_bytes();

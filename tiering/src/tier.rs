@@ -54,19 +54,21 @@ pub struct RemoteTierOptions {
     pub read_ahead_budget_bytes: u64,
     /// Maximum bytes being downloaded at the same time.
     pub fill_budget_bytes: u64,
-    /// A response that holds a slice of a chunk keeps the whole chunk in memory. This limits the
-    /// total overhead in bytes. At the limit, responses copy their data unless the slice is large.
+    /// A response that holds a slice of a chunk keeps the whole chunk in memory. This setting
+    /// limits that overhead, in bytes. At the limit, responses copy their data unless the slice is
+    /// large.
     pub response_budget_bytes: u64,
     /// Delay between removing an object from the log and deleting it, in ms.
     pub delete_grace_ms: i64,
-    /// Maximum number of pending deletes per partition. Retention pauses at this limit, because
-    /// every manifest lists their names.
+    /// Maximum number of objects per partition that wait for deletion. Every manifest lists these
+    /// objects, so retention pauses at this limit to keep manifests small.
     pub max_pending_deletes: usize,
     /// Minimum time to keep an old manifest.
     pub manifest_grace: Duration,
     /// Minimum number of old manifests to keep.
     pub keep_manifests: u64,
-    /// A manifest's inline segments move to a sealed list when there are this many.
+    /// When a manifest lists this many segments directly, their entries move to a separate object
+    /// (a sealed list).
     pub seal_segments: usize,
     /// Size of a checksum block in segment objects, in bytes.
     pub block_bytes: u32,
@@ -121,7 +123,7 @@ impl RemoteTierOptions {
     fn disk_bytes(&self) -> u64 {
         let default = match self.bucket.kind() {
             StoreKind::S3 => 1 << 30,
-            // For local stores, the page cache works better.
+            // The page cache already caches a local store.
             StoreKind::LocalDirectory | StoreKind::Memory => 0,
         };
         self.cache_disk_bytes.unwrap_or(default)
@@ -219,8 +221,8 @@ impl RemoteTier {
         })
     }
 
-    /// Opens a partition by reading its chain: one LIST, plus one GET if a manifest exists. Writes
-    /// require an active `leadership`.
+    /// Opens a partition by reading its newest manifest. This takes one LIST, plus one GET if a
+    /// manifest exists. Writes require an active `leadership`.
     pub async fn open_partition(
         &self,
         id: RemotePartitionId,

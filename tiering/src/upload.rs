@@ -121,7 +121,8 @@ impl Uploader<'_> {
             summary: None,
         };
         let reading = Arc::new(Mutex::new(Some(reading)));
-        // `put_parts` reports a source error as a bucket error, so save the original here.
+        // `put_parts` turns an error of the local log into a bucket error. Save the original error,
+        // so that it can be returned instead.
         let failed = Arc::new(parking_lot::Mutex::new(None));
         let parts = stream::try_unfold((), |()| {
             let (reading, failed) = (Arc::clone(&reading), Arc::clone(&failed));

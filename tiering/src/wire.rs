@@ -7,8 +7,8 @@ use uuid::Uuid;
 /// The format version that this program writes.
 pub(crate) const VERSION: u16 = 2;
 
-/// Fields that newer versions added. This version skips them when it reads an object and writes them again
-/// when it replaces the object.
+/// Fields added by newer format versions. This program does not interpret them, but preserves them
+/// when it writes the object's successor.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct TaggedFields(Vec<(u16, Bytes)>);
 
@@ -39,7 +39,7 @@ impl TaggedFields {
     }
 }
 
-/// The version of an object, and the oldest version that can read it.
+/// The format version of an object, and the minimum version that a reader must support.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct FormatVersion {
     pub(crate) written_by: u16,
@@ -55,7 +55,7 @@ impl FormatVersion {
         Ok(self)
     }
 
-    /// Returns `false` for version 1, which has neither tagged fields nor an oldest reader.
+    /// Returns `false` for version 1, which has no tagged fields and no `oldest_reader` field.
     pub(crate) fn has_tagged_fields(self) -> bool {
         self.written_by > 1
     }
@@ -162,8 +162,8 @@ impl<'a> Reader<'a> {
 }
 
 pub(crate) fn put_string(out: &mut BytesMut, text: &str) {
-    // Names are far shorter than the limit. Truncate anyway, so that the length prefix is always
-    // correct.
+    // Names are far shorter than `u16::MAX` bytes. Truncate anyway, so that the length prefix is
+    // always correct.
     let len = text.len().min(usize::from(u16::MAX));
     out.put_u16(len as u16);
     out.put_slice(&text.as_bytes()[..len]);

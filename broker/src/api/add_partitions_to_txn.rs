@@ -105,8 +105,8 @@ async fn add(
     };
     let broker = &context.broker;
     let retry = match client_version {
-        // Do not retry for a broker: it retries itself, and its other transactions are waiting for
-        // this response.
+        // This request came from a broker, which does its own retries. Retrying here would delay
+        // the other transactions in the same request.
         TransactionVersion::V2 => RetryPolicy::default(),
         _ => broker.transaction_retry_policy(),
     };

@@ -1,5 +1,8 @@
 //! Verifies a partition with the transaction coordinator, or adds it to the transaction, before the
 //! transaction's first batch is appended. Rules: P-70 … P-75, T-22.
+//!
+//! The partition issues a token, the verification guard, before the coordinator is contacted. A
+//! transaction marker invalidates the guard, so the append can detect an outdated approval.
 
 use std::sync::Arc;
 
@@ -33,9 +36,9 @@ pub(super) struct WriteTarget {
     pub(super) base_sequence: i32,
 }
 
-/// Maximum number of retries if the guards are dropped while the coordinator decides. Ending a
-/// transaction drops them once. If they keep being dropped, the append is rejected and the client
-/// can retry.
+/// Maximum number of retries if markers invalidate the guards before the coordinator responds. The
+/// end of the previous transaction causes one retry. If the retries run out, the append is rejected
+/// and the client can retry.
 const MAX_GUARD_RETRIES: u32 = 3;
 
 type Guards = Vec<Option<VerificationGuard>>;
@@ -137,8 +140,8 @@ impl Admission<'_> {
             client_version: TransactionVersion::V2,
         };
         let mut guards = Guards::new();
-        // This request may wait for the markers of the previous transaction. The markers drop the
-        // guards and end the open transaction on each partition. Each attempt therefore checks
+        // This request may wait for the markers of the previous transaction. The markers invalidate
+        // the guards and end the open transaction on each partition. Each attempt therefore checks
         // again which partitions must be added.
         let before_each = |request: &mut AddPartitionsRequest| {
             guards = self.issue_guards();
@@ -155,8 +158,8 @@ impl Admission<'_> {
 
 /// Repeats `attempt` if its guards are no longer valid once the coordinator has agreed.
 ///
-/// This happens when the previous transaction ends in between. Its markers drop the guards, and the
-/// coordinator's approval applies to the next transaction.
+/// The previous transaction may end during an attempt. Its markers then invalidate the guards,
+/// although the coordinator has approved the next transaction.
 async fn retry_until_guards_valid<G, E, F: Future<Output = (Result<(), E>, G)>>(
     attempt: impl Fn() -> F,
     are_valid: impl Fn(&G) -> bool,
@@ -172,8 +175,8 @@ async fn retry_until_guards_valid<G, E, F: Future<Output = (Result<(), E>, G)>>(
     latest
 }
 
-/// Combines guards and verdicts. Only partitions with a guard have a verdict, and a missing verdict
-/// counts as approval.
+/// Combines the guards with the coordinator's results. `verdicts` only has entries for partitions
+/// with a guard. A missing entry counts as approval.
 fn apply_verdicts(
     guards: Guards,
     verdicts: Result<Vec<Result<(), TransactionError>>, TransactionError>,
@@ -198,8 +201,8 @@ mod tests {
 
     use super::*;
 
-    /// Each attempt issues the next number as its guard. Markers drop the guards below
-    /// `valid_from`.
+    /// Runs attempts that issue the guards 1, 2, 3 and so on. Guards below `valid_from` are
+    /// invalid.
     async fn attempt_with_valid_from(
         valid_from: u32,
         result: Result<(), ()>,
@@ -212,14 +215,14 @@ mod tests {
         retry_until_guards_valid(attempt, |guard| *guard >= valid_from).await
     }
 
-    // P-74: a marker that arrives between the guard and the approval is not the client's fault.
+    // P-74: a marker that arrives while the broker waits for approval must not fail the request.
     #[tokio::test]
     async fn guards_dropped_by_a_marker_are_issued_again() {
         assert_eq!(attempt_with_valid_from(1, Ok(())).await, (Ok(()), 1));
         assert_eq!(attempt_with_valid_from(2, Ok(())).await, (Ok(()), 2));
-        // Retries are limited. After that, the append decides.
+        // When the retries run out, the invalid guard is returned for the append to reject.
         assert_eq!(attempt_with_valid_from(9, Ok(())).await, (Ok(()), 4));
-        // A rejection is not retried, because it needs no guard.
+        // A rejection is not retried: no append follows, so the guard does not matter.
         assert_eq!(attempt_with_valid_from(9, Err(())).await, (Err(()), 1));
     }
 }

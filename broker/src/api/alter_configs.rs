@@ -111,8 +111,8 @@ fn resource(
     }
 }
 
-/// Validates a change to this broker's settings, because only this broker knows their current
-/// values. Drops entries that need not be stored because the value is already in effect (D-42).
+/// Validates a change to this broker's settings, whose current values the controller does not know.
+/// Drops entries that need not be stored because the value is already in effect (D-42).
 fn validate_locally(context: &RequestContext, change: Change) -> Change {
     let (resource, mut alteration) = change?;
     if resource.kind != ConfigResourceType::Broker || resource.name.is_empty() {

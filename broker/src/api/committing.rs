@@ -16,7 +16,7 @@ use crate::api::context::RequestContext;
 /// The coordinator's result for each partition that was passed to it.
 pub(super) type Errors = HashMap<(String, i32), Option<GroupError>>;
 
-/// The metadata image that decides which partitions exist for one request.
+/// A metadata snapshot, so that all steps of a request agree on which partitions exist.
 pub(super) struct ExistingPartitions(Arc<Image>);
 
 impl ExistingPartitions {

@@ -39,8 +39,8 @@ impl RequestContext {
     /// Returns the broker that sent the request, or `None` if a client sent it.
     ///
     /// # Errors
-    /// The sender is not a broker of this cluster, or its registration is not in the local metadata
-    /// yet. In the second case the sender retries.
+    /// Fails if the request claims to come from a broker that is not registered in this cluster.
+    /// The local metadata may only be lagging, in which case the sender's retry succeeds.
     pub(super) fn sender(
         &self,
         tagged: &BTreeMap<i32, Bytes>,

@@ -80,8 +80,8 @@ fn has_valid_cursor(request: &DescribeTopicPartitionsRequest) -> bool {
     is_requested && cursor.partition_index >= 0
 }
 
-/// Sets the error on each topic, because the response has no top-level error. Without topics the
-/// response is empty, as in Kafka.
+/// Sets the error on each topic, because the response has no top-level error. If the request lists
+/// no topics, the response is empty, as in Kafka.
 fn invalid_request(request: &DescribeTopicPartitionsRequest) -> DescribeTopicPartitionsResponse {
     let topics = once(&request.topics, |t| t.name.as_str()).map(|t| {
         DescribeTopicPartitionsResponseTopic::default()

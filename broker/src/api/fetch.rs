@@ -116,8 +116,8 @@ fn session_request(
     }
 }
 
-/// Returns the follower that sent the request, or `None` for a consumer. Fails if the sender cannot
-/// prove that it is a broker.
+/// Returns the follower that sent the request, or `None` for a consumer. Fails if the request has a
+/// replica id but does not come from a registered broker.
 fn follower(
     context: &RequestContext,
     request: &FetchRequest,
@@ -149,7 +149,7 @@ fn record_follower_position(follower: &Sender, wanted: &mut [RequestedPartition]
     }
 }
 
-/// Looks up the partitions. A topic id that is unknown now may be known at the next fetch (F-47).
+/// Looks up the partitions on every fetch, because an unknown topic id may become known (F-47).
 fn resolve(
     context: &RequestContext,
     fetch: &FetchContext,
@@ -206,7 +206,7 @@ async fn poll(
             return pass;
         }
         let Some(watched) = &notify else {
-            // Register for changes and then read again, so that no change in between is missed.
+            // Read again after subscribing, to catch changes made since the previous read.
             let fresh = Arc::new(Notify::new());
             watch(wanted, &fresh);
             notify = Some(fresh);

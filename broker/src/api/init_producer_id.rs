@@ -26,7 +26,7 @@ pub(super) async fn handle(
                 if let Some(suppressed) = UNAVAILABLE.pass(broker.clock.monotonic_ms()) {
                     tracing::warn!(%error, suppressed, "cannot allocate a producer id: the client will retry");
                 }
-                // Older clients treat every other suitable error code as fatal (T-1).
+                // Older clients retry after this code but treat the alternatives as fatal (T-1).
                 ErrorCode::CoordinatorLoadInProgress
             })
         }

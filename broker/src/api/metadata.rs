@@ -39,7 +39,7 @@ pub(super) async fn handle(context: &RequestContext, request: MetadataRequest) -
     let mut response = cluster(context, &image);
     response.topics = topics;
     if version >= 8 && request.include_topic_authorized_operations {
-        // As in Kafka, this includes unknown topic names but not unknown topic ids.
+        // As in Kafka, an unknown topic also gets this field, unless it was requested by id.
         for topic in response.topics.iter_mut().filter(|t| t.name.is_some()) {
             topic.topic_authorized_operations = authorized_operations::of_topic(true);
         }
@@ -49,8 +49,8 @@ pub(super) async fn handle(context: &RequestContext, request: MetadataRequest) -
     response
 }
 
-/// Checks that each topic has a name or an id, and that ids are not used before version 12.
-/// Otherwise the whole request fails.
+/// Checks that each topic has a name or an id, and that ids are not used before version 12. One
+/// malformed topic fails the whole request.
 fn is_well_formed(request: &MetadataRequest, version: i16) -> bool {
     request.topics.iter().flatten().all(|t| {
         let has_id = !t.topic_id.is_nil();

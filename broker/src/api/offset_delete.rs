@@ -24,8 +24,8 @@ pub(super) async fn handle(
         let partitions = partitions.filter(|p| existing.exists(&t.name, *p));
         (t.name.as_str().to_owned(), partitions.collect::<Vec<_>>())
     });
-    // As in Kafka, call the coordinator even if no partition is left, because a group error takes
-    // precedence.
+    // As in Kafka, call the coordinator even if all partitions are unknown, because a group error
+    // takes precedence over partition errors.
     let delete = Delete {
         group_id: request.group_id.as_str().to_owned(),
         topics: topics.filter(|(_, p)| !p.is_empty()).collect(),

@@ -95,8 +95,8 @@ fn code(error: Option<GroupError>) -> i16 {
         .code()
 }
 
-/// Builds an error response. Versions without a top-level error set it on every requested partition
-///
+/// Builds an error response. Before version 2 there is no top-level error, so every requested
+/// partition carries the code.
 fn single_group_error(
     version: i16,
     code: ErrorCode,

@@ -1,7 +1,7 @@
 //! Produce (0). Rules: P-1 … P-12, P-40 … P-74, P-80 … P-84.
 //!
 //! Batches are validated and appended as requests are read, which preserves their order on the
-//! connection (P-41). The returned slot waits for the acknowledgement.
+//! connection (P-41). The response is sent later, once the batches are acknowledged.
 
 mod job;
 mod response;
@@ -122,8 +122,8 @@ async fn validate_all(context: &RequestContext, request: ProduceRequest) -> Vec<
 
 /// Copies the batches out of the request frame if they make up less than half of it.
 ///
-/// A batch keeps its whole frame alive, but the tail's memory limit only counts the size of the
-/// batch.
+/// A batch keeps its whole frame alive, but only the batch's own size counts towards the memory
+/// limit for recently appended data.
 fn detach_from_frame(jobs: &mut [Job], frame_bytes: usize) {
     let kept = |job: &Job| match &job.state {
         Ok((_, Ok(batch))) => batch.size_in_bytes(),

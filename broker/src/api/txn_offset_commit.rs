@@ -43,8 +43,8 @@ pub(super) async fn handle(
     TxnOffsetCommitResponse::default().with_topics(topics.collect())
 }
 
-/// Returns the error code for this request version. The oldest clients do not retry while the
-/// coordinator is loading (T-21).
+/// Returns the error code for this request version. Clients below version 2 do not retry after
+/// COORDINATOR_LOAD_IN_PROGRESS, so they get a different code (T-21).
 fn for_version(version: i16, error: GroupError) -> ErrorCode {
     match error_codes::for_group(error) {
         // A marker arrived between the coordinator's approval and the append, so the client should

@@ -64,7 +64,7 @@ async fn write(
         },
         committed: marker.transaction_result,
         coordinator_epoch: marker.coordinator_epoch,
-        // Version 1 has no field for this, so Strandline brokers send their own tag.
+        // Version 1 cannot express an epoch bump, so Strandline brokers use a custom tagged field.
         raises_epoch: marker.unknown_tagged_fields.contains_key(&RAISES_EPOCH_TAG),
     };
     // A partition gets one marker, even if it is listed more than once.

@@ -48,8 +48,8 @@ pub(super) fn for_each(
     while at < end {
         let read = partition.log.read(at, CHUNK_BYTES, end, true)?;
         if read.end_offset <= at {
-            // Compaction replaced the remaining records below `end` with newer ones after it
-            // (L-47).
+            // Compaction removed the remaining records below `end` because newer records superseded
+            // them. Extend the read to include the newer records (L-47).
             let now = partition.log.log_end_offset();
             if now <= end {
                 return Err(LoadError::NoProgress(at));

@@ -59,7 +59,7 @@ impl GroupCoordinators {
     /// Starts loading a partition of `__consumer_offsets` in the background after this broker
     /// became its leader (G-71).
     pub(crate) fn on_elected(&self, partition: &Arc<Partition>, partition_count: i32) {
-        // If a topic is missing from this image, all loaded offsets for it are stale, even if it is
+        // Drop the loaded offsets of topics that are missing from this image, even if a topic is
         // recreated during the load (G-61). `on_topics_deleted` handles later deletions.
         let image = self.metadata.image();
         let start = move |shard: &Arc<Shard>, mut loader: Loader| {
@@ -127,8 +127,8 @@ impl GroupCoordinators {
     }
 
     /// Returns the error for a coordinator that is not running here. A newly elected broker reports
-    /// that it is loading. After `NotCoordinator`, other brokers would only send the client back
-    /// here.
+    /// that it is loading, because `NotCoordinator` would only make the client look up this same
+    /// broker again.
     fn missing_shard_error(&self, group_id: &str) -> GroupError {
         let image = self.metadata.image();
         let topic = image.topics().by_name(CONSUMER_OFFSETS_TOPIC);
@@ -161,9 +161,11 @@ impl GroupCoordinators {
     ) -> Result<Reply, GroupError> {
         let shard = self.shard(request.group_id())?;
         let reply = shard.submit(guard, |machine, id, now| {
-            // Check under the lock: a topic deletion is then either in the newest image or waits
-            // for this call. Also skip a recreated topic until the old topic's deletion is applied,
-            // which would remove the new offsets.
+            // This check runs under the coordinator's lock. A concurrent topic deletion is thus
+            // either visible in the newest image or applied after this commit.
+            //
+            // Also skip a recreated topic while the old topic's deletion is pending, because that
+            // deletion would remove the new offsets.
             let (newest, applied) = (self.metadata.image(), self.applied.load());
             let same = |name: &str| {
                 let id_in = |image: &Image| image.topics().by_name(name).map(|t| t.id());

@@ -168,8 +168,8 @@ impl<M: Machine> Runtime<M> {
         self.tick().await;
     }
 
-    /// Waits until the loaded transaction state is committed, even while too few replicas are in
-    /// sync, because other partitions act on that state.
+    /// Waits until the loaded transaction state is committed, because other partitions act on that
+    /// state. The wait continues even while too few replicas are in sync.
     ///
     /// Group coordinators need not wait. An offset commit that could still be lost was never
     /// acknowledged.
@@ -365,8 +365,8 @@ impl<M: Machine> Runtime<M> {
         Ok(batch)
     }
 
-    /// Reports each append to the state machine once it is committed, in log order. Passes `orders`
-    /// to the callback.
+    /// Reports each append to the state machine once it is committed, in log order. Passes
+    /// `orders`, the work that the state machine requests, to the `on_order` callback.
     ///
     /// The thread that commits an append also reports it, so a chain of dependent appends needs no
     /// task wake-ups.

@@ -112,8 +112,8 @@ impl TransactionCoordinators {
         });
     }
 
-    /// Returns the version of record values. They use the flexible format since transaction.version
-    /// 1.
+    /// Returns the format version of the values in `__transaction_state`. The flexible format
+    /// requires a `transaction.version` of at least 1.
     fn value_version(&self) -> i16 {
         let image = self.metadata.image();
         i16::from(image.features().level(TRANSACTION_VERSION) >= 1)
@@ -138,8 +138,8 @@ impl TransactionCoordinators {
         shard.ok_or(TransactionError::NotCoordinator)
     }
 
-    /// Returns the error for a broker without any transaction coordinator. Either the topic does
-    /// not exist, other brokers lead it, or this broker has not applied its creation yet.
+    /// Returns the error to report if this broker runs no transaction coordinator. This happens if
+    /// `__transaction_state` does not exist, is led by other brokers, or was only just created.
     fn missing_shard_error(&self, transactional_id: &str) -> TransactionError {
         let image = self.metadata.image();
         match image.topics().by_name(TRANSACTION_STATE_TOPIC) {

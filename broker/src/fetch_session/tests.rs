@@ -83,7 +83,7 @@ fn incremental_responses_include_only_changed_partitions() {
     assert_eq!(second.finish(&outcomes), [false, true, true]);
 }
 
-// S-20: otherwise a follower keeps its last segments until the next record arrives.
+// S-20: without this update, a follower keeps already tiered segments until a new record arrives.
 #[test]
 fn changed_tiered_end_is_reported_to_the_follower() {
     let sessions = FetchSessions::new(10);

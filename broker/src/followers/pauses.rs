@@ -29,8 +29,8 @@ impl Pauses {
         paused.is_some_and(|(paused, _)| Arc::ptr_eq(paused, partition))
     }
 
-    /// Returns `true` at most once per `SKIP_INTERVAL`. Otherwise a follower of a busy leader would
-    /// keep restarting its log.
+    /// Returns whether the follower may try to skip the tiered records. Allows one attempt per
+    /// `SKIP_INTERVAL`, or the follower of a busy leader would keep recreating its log.
     pub(super) fn may_try_skip(&mut self, partition: &Partition, now: Instant) -> bool {
         let is_due = !self.next_skips.contains_key(&key(partition));
         if is_due {

@@ -1,6 +1,6 @@
-//! Restarts a follower's log if it is damaged or if the next records are no longer on the leader's
-//! disk. The new log starts at the end of the tiered records or at the leader's local log start.
-//! Rules: R-11, S-31, S-33.
+//! Restarts a follower's log, which means replacing it with an empty one. This is needed if the log
+//! is damaged or the next records are no longer on the leader's disk. The new log starts at the end
+//! of the tiered records or at the leader's local log start. Rules: R-11, S-31, S-33.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -101,8 +101,8 @@ async fn restart(
     partition: &Arc<Partition>,
     position: FollowerPosition,
 ) -> Result<(), String> {
-    // Query the leader before the bucket, because the leader removes local records only after they
-    // are tiered. If the bucket still ends earlier, the records in between were deleted (S-20).
+    // Query the leader first, so that the bucket lookup sees all records that moved from the
+    // leader's disk to the bucket. Any gap between the two then consists of deleted records (S-20).
     let on_leader = leader_local_start(broker, partition, position.leader).await?;
     let in_bucket = broker.replicas.end_in_bucket(partition).await;
     let in_bucket = in_bucket.map_err(|error| error.to_string())?;

@@ -1,13 +1,15 @@
 //! A tagged field that identifies the sending broker and orders its requests. Other broker
 //! implementations ignore it.
 //!
-//! - **Proof**: the field contains a token that the sender chose when it registered. Only the
-//!   cluster's nodes can read it from the metadata, so a client cannot impersonate a broker.
-//! - **Other clusters**: a broker of another cluster may reuse the address of a stopped broker. It
-//!   rejects the request.
+//! - **Authentication**: the field contains a token that the sender chose when it registered. Only
+//!   the cluster's nodes can read the token from the metadata, so a client cannot impersonate a
+//!   broker.
+//! - **Other clusters**: a broker of another cluster may reuse the address of a stopped broker. The
+//!   field contains the cluster id, so that broker rejects the request.
 //! - **Delays**: a request that times out is resent on another connection. The original may still
 //!   arrive, and [`RequestOrder`] rejects it if the retry has already run. Otherwise a late marker
-//!   could end the next transaction, which has the same epoch in the first generation.
+//!   could end the next transaction, which has the same producer epoch before transaction version
+//!   2.
 
 use std::collections::HashMap;
 

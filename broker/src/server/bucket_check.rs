@@ -79,7 +79,8 @@ pub(super) async fn if_reachable<T>(
     Ok(None)
 }
 
-/// Checks the bucket of a broker that started without it. Returns only if the broker must stop.
+/// Retries the bucket check if the store was unreachable at startup. Returns only if the broker
+/// must stop.
 pub(super) async fn check_later(broker: &Broker) -> ServerError {
     let lines = Throttle::new(REPEATED_LINE_INTERVAL_MS);
     let url = broker.config.get().store_url.clone();
@@ -114,7 +115,8 @@ async fn try_unlock(
         url.to_owned(),
     );
     used.await?;
-    // Compare only once, because a later attempt may read the record of the current run.
+    // Compare the log directories with the bucket's record of the last run. Do so only once,
+    // because a failed `unlock` may already have replaced that record with the current run.
     if std::mem::take(must_compare)
         && let Some(run) = last_run
         && !vouching::confirm(&broker.host(), run).await
@@ -146,8 +148,8 @@ async fn identify_bucket(
     tier: &RemoteTier,
     url: &str,
 ) -> Result<BucketIdentity, ServerError> {
-    // Take the image first. Any identity in it was written to the bucket earlier, so the read below
-    // finds it.
+    // Read the metadata before the bucket. An identity is stored in the bucket before it appears in
+    // the metadata, so a concurrent initialization cannot cause a false `EmptyBucket` error.
     let image = metadata.image();
     if let Some(found) = tier.find_identity().await? {
         return Ok(found);

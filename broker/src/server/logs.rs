@@ -17,8 +17,9 @@ use crate::server::error::ServerError;
 /// checkpoints, the metadata log or a restart.
 const RESERVE_BYTES: u64 = 16 << 20;
 
-/// Fails if a log directory belongs to a cluster but the metadata is missing. A new cluster would
-/// treat its partitions as strays, so this check runs before anything is written.
+/// Fails if a log directory belongs to a cluster but the metadata is missing. The broker would
+/// otherwise create a new cluster and treat the existing partitions as strays. This check runs
+/// before anything is written.
 pub(super) fn reject_orphaned_logs(config: &BrokerConfig) -> Result<(), ServerError> {
     let is_there = |dir: &Path| dir.join("meta.properties").try_exists().unwrap_or(true);
     let orphan = config.log_dirs.iter().find(|dir| is_there(dir));
@@ -93,7 +94,7 @@ pub(super) async fn open_logs(
 }
 
 /// Returns how many files each log directory may keep open. Leaves most descriptors for
-/// connections, and caps the number where more would not help.
+/// connections. The upper bound exists because more open files bring no benefit.
 fn max_open_files(limit: u64, dirs: usize) -> usize {
     usize::try_from(limit / 4 / dirs.max(1) as u64)
         .unwrap_or(usize::MAX)

@@ -131,7 +131,7 @@ pub(crate) async fn open(
         cpu,
         slow_bucket: Throttle::new(REPEATED_LINE_INTERVAL_MS),
     });
-    // Opening the partitions may take longer than the broker's session timeout.
+    // Start heartbeats first, because opening the partitions may outlast the session timeout.
     heartbeat::start(&broker, shutdown);
     // Open the partitions before the first client is served.
     host_partitions(&broker, applied_sender, shutdown).await;
@@ -315,8 +315,8 @@ fn coordinators(
     (groups, markers, transactions)
 }
 
-/// Creates a set of connections to the other brokers. Markers and admission checks use separate
-/// sets, so that a marker waiting for a disk cannot block a producer.
+/// Creates a set of connections to the other brokers. WriteTxnMarkers and AddPartitionsToTxn use
+/// separate sets, so that a slow marker write cannot block a producer.
 fn peers(host: &Host, metadata: &Metadata) -> Peers {
     Peers::new(&host.config, &host.controller, metadata, &host.clock)
 }

@@ -11,7 +11,8 @@ use strandline_types::BrokerId;
 
 use crate::server::error::ServerError;
 
-/// Opens the cold tier without a request to the store. It stays locked until the bucket is checked.
+/// Opens the cold tier without contacting the store. The tier cannot be used until the bucket check
+/// unlocks it.
 pub(super) fn open_tier(
     config: &BrokerConfig,
     cluster_id: &str,
@@ -48,7 +49,7 @@ pub(crate) fn bucket_options(config: &BrokerConfig, clock: &Clock) -> BucketOpti
             endpoint: ours.store_s3_endpoint.clone(),
             region: ours.store_s3_region.clone(),
             path_style: ours.store_s3_path_style_access,
-            // The setting was already validated against the same values.
+            // Parsing cannot fail, because the value was validated when the settings were loaded.
             server_side_encryption: ours
                 .store_s3_server_side_encryption
                 .parse()

@@ -1,6 +1,6 @@
-//! Runs random histories on a whole broker and compares it with a simple model.
+//! Runs random sequences of operations (histories) on a broker and compares it with a simple model.
 //!
-//! Histories include all kinds of producers, both generations of transactions, fencing, timeouts,
+//! Histories include all kinds of producers, transaction versions 1 and 2, fencing, timeouts,
 //! restarts, kills, compaction, retention and tiering. After each step, every reader must see the
 //! model's records, from any tier.
 //!

@@ -27,7 +27,7 @@ fn all(broker: &Broker) -> Vec<String> {
 
 const COORDINATORS: [&str; 2] = ["__consumer_offsets", "__transaction_state"];
 
-// the setting also applies to the coordinators' topics. FindCoordinator still creates them.
+// Metadata does not create the coordinators' topics either, but FindCoordinator still does.
 #[test]
 fn disabled_auto_creation_returns_unknown_topic() {
     let broker = Broker::start(&["auto.create.topics.enable=false"]);
@@ -56,7 +56,7 @@ fn auto_creation_returns_leader_not_available() {
     assert_eq!(topic_errors(&broker, &["a_b", "a/b"]), [17, 17]);
 }
 
-// clients understand no other code for a missing topic.
+// clients expect UNKNOWN_TOPIC_OR_PARTITION, whatever the cause of the failure.
 #[test]
 fn failed_auto_creation_returns_unknown_topic() {
     let broker = Broker::start(&["default.replication.factor=3"]);

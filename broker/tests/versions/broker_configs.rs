@@ -56,8 +56,8 @@ fn set_for(id: &str, broker: &Broker, name: &str, value: &str) -> i16 {
     response.responses[0].error_code
 }
 
-// D-42: read-only settings that are written back are not stored, so they cannot conflict with later
-// changes to the file.
+// D-42: a tool may send read-only settings back unchanged. The broker does not store them, so they
+// cannot conflict with later changes to the properties file.
 #[test]
 fn writing_settings_back_does_not_block_later_changes() {
     let broker = Broker::start(&["num.partitions=3"]);

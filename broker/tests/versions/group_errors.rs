@@ -31,7 +31,7 @@ fn fetch_offsets(broker: &Broker, version: i16) -> i16 {
     }
 }
 
-// G-58: Java consumers before 3.9 treat any other code as fatal here.
+// G-58: Java consumers before 3.9 would treat COORDINATOR_NOT_AVAILABLE as fatal here.
 #[test]
 fn missing_offsets_topic_returns_not_coordinator() {
     let broker = Broker::start(&[]);

@@ -12,7 +12,7 @@ use crate::create_topic;
 const FRAMES: usize = 40;
 const JUNK_BYTES: usize = 10 << 20;
 
-// The log's tail holds batches, and a batch normally references its request frame.
+// The log keeps recent batches in memory, and a batch normally references its request frame.
 #[test]
 fn small_batch_does_not_retain_a_large_frame() {
     let broker = Broker::start(&["strandline.tail.memory.bytes=67108864"]);

@@ -302,7 +302,7 @@ fn topics_and_metadata() {
                 .with_timeout_ms(5000)
         };
         let response: m::DeleteTopicsResponse = broker.call(version, &request);
-        // Versions 1 and 2 delete the same topic.
+        // Version 2 fails because version 1 has already deleted the same topic.
         let expected = if version == 2 { 3 } else { 0 };
         assert_eq!(response.responses[0].error_code, expected, "{version}");
         if version < 6 {

@@ -71,7 +71,7 @@ fn write_abort_markers(
     topics.map(|t| t.partitions[0].error_code).collect()
 }
 
-// T-40: covers commit, abort and fencing in both generations.
+// T-40: covers commit, abort and fencing with transaction versions 1 and 2.
 #[test]
 fn deleted_topic_does_not_block_transaction_completion() {
     let broker = start("a");
@@ -147,8 +147,8 @@ fn transaction_completes_although_its_marker_has_a_stale_epoch() {
     assert_eq!(last_stable(&broker, "u"), (2, 2));
 }
 
-// T-40: a fenced coordinator writes no marker to that partition, and leaves the transaction to its
-// successor.
+// T-40: if a partition rejects a marker because it has seen a newer coordinator epoch, the
+// coordinator leaves the transaction to its successor.
 #[test]
 fn fenced_coordinator_leaves_the_transaction_prepared() {
     const NEWER: i32 = 1000;
@@ -168,7 +168,7 @@ fn fenced_coordinator_leaves_the_transaction_prepared() {
     assert_eq!(write_abort_markers(&broker, pid, NEWER, &["t"]), [0]);
     assert_eq!(write_abort_markers(&broker, pid, NEWER - 1, &["t"]), [52]);
     assert_eq!(end(&broker, 3, "deposed", pid, true).0, 0);
-    // The marker of the other partition shows that both were tried.
+    // Wait for the marker on `u`, which shows that the coordinator has also tried `t`.
     while last_stable(&broker, "u") != (2, 2) {
         std::thread::yield_now();
     }
@@ -209,7 +209,7 @@ fn sequences_wrap_and_duplicates_older_than_five_batches_are_rejected() {
     let send = |broker: &Broker, pid, sequence| {
         produce(broker, 9, "t", idempotent_batch(pid, sequence, 3))
     };
-    // i32::MAX - 1, i32::MAX, 0
+    // The first batch has the sequence numbers i32::MAX - 1, i32::MAX and 0.
     let first = i32::MAX - 1;
     assert_eq!(send(&broker, pid, first), (0, 0), "P-55");
     assert_eq!(send(&broker, pid, first), (0, 0), "P-50");

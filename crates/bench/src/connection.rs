@@ -13,7 +13,7 @@ const READ_BYTES: usize = 64 << 10;
 /// Upper bound for the size of any frame in these benchmarks.
 const MAX_FRAME_BYTES: usize = 2 << 20;
 
-/// A non-blocking connection, used by the drivers and by the minimal server.
+/// A non-blocking connection, used by the benchmark clients and by `bench-latency floor`.
 #[derive(Debug)]
 pub struct Connection {
     socket: TcpStream,

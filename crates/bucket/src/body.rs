@@ -37,11 +37,11 @@ pub(crate) async fn collect_pieces(
 struct Pieces<'a, F> {
     pool: &'a BufferPool,
     piece_bytes: usize,
-    /// Bytes after the current piece.
+    /// Number of body bytes that follow the current piece.
     remaining: usize,
     /// Size of the current piece.
     size: usize,
-    /// Buffer of the current piece, allocated on the first copy.
+    /// Buffer of the current piece. It is allocated only when bytes must be copied into it.
     current: Option<ReadBuffer>,
     filled: usize,
     /// Whether the requested range is empty. An empty range yields one empty piece.
@@ -110,7 +110,7 @@ impl<'a, F: FnMut(Bytes)> Pieces<'a, F> {
                 }
                 let size = part.len().min(self.size - self.filled);
                 let here = part.split_to(size);
-                // A part that covers a whole piece needs no copy.
+                // If the whole piece arrived at once, deliver it without copying.
                 has_more = if size == self.size {
                     self.next(here)
                 } else {
@@ -149,8 +149,8 @@ fn read_exact(file: &File, at: u64, into: &mut [u8]) -> Result<(), Error> {
         })
 }
 
-/// Creates the error for a body of the wrong length. It avoids `io::Error`, which would be
-/// classified as a local disk failure and not retried.
+/// Creates the error for a body of the wrong length. The request must be retried, so this is not an
+/// `io::Error`, which would be classified as a local disk failure.
 fn wrong_length(how: &str) -> Error {
     Error::Generic {
         store: "the store",

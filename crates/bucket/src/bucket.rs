@@ -62,7 +62,7 @@ pub struct RangeRead {
 /// The client for all access to the object store. Keys are relative to the prefix in its URL.
 pub struct Bucket {
     pub(crate) store: Arc<dyn ObjectStore>,
-    /// The same store, if it supports retrying single parts of a multipart upload.
+    /// The multipart API of `store`. `None` if the store cannot retry individual parts.
     pub(crate) parts: Option<Arc<dyn MultipartStore>>,
     pub(crate) prefix: Path,
     pub(crate) kind: StoreKind,
@@ -314,8 +314,7 @@ impl Bucket {
 
     /// Deletes objects. Missing objects count as deleted.
     ///
-    /// Returns the first error. Other objects may then still exist too, so retry with the same
-    /// keys.
+    /// Returns only the first error, but several objects may remain. Retry with all the keys.
     pub async fn delete_many(&self, keys: &[String]) -> Result<(), BucketError> {
         if self.kind == StoreKind::S3 {
             for some in keys.chunks(1000) {

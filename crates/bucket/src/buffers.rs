@@ -1,8 +1,8 @@
 //! A pool of reusable buffers for reads from the store.
 //!
-//! Getting fresh pages from the kernel costs more than copying data into them, and a replay needs a
-//! buffer for each chunk. A buffer therefore returns to the pool when its last reader drops it, and
-//! stays there briefly for the next read. The pool is bounded, and it is emptied when reads stop.
+//! Getting fresh pages from the kernel costs more than copying data into them, and a consumer of
+//! tiered data needs many large buffers. A buffer therefore returns to the pool when its last
+//! reader drops it. The pool is bounded, and it is emptied when reads stop.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -11,7 +11,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use strandline_env::{Clock, huge_pages};
 
-/// Smaller reads bypass the pool.
+/// Reads below this size bypass the pool.
 const MIN_POOLED_BYTES: usize = 256 << 10;
 /// Buffer sizes are rounded up to a multiple of this, so that similar reads can reuse a buffer.
 const STEP_BYTES: usize = 256 << 10;
@@ -36,7 +36,7 @@ struct Shared {
 struct Idle {
     buffers: Vec<Vec<u8>>,
     bytes: usize,
-    /// No buffer was taken or returned since the last check.
+    /// Whether the pool has been unused since the cleanup task last checked it.
     untouched: bool,
     has_cleanup_task: bool,
 }
@@ -44,7 +44,7 @@ struct Idle {
 /// A buffer being filled.
 #[derive(Debug, Default)]
 pub(crate) struct ReadBuffer {
-    /// At least `len` bytes.
+    /// The allocation. Only its first `len` bytes are used.
     bytes: Vec<u8>,
     len: usize,
     pool: Weak<Shared>,
@@ -97,8 +97,8 @@ impl BufferPool {
 impl Idle {
     fn take(&mut self, size: usize) -> Option<Vec<u8>> {
         self.untouched = false;
-        // Accept a slightly larger buffer. A much larger buffer would hold memory that no budget
-        // accounts for.
+        // Accept a buffer that is up to 25% larger than requested. No memory budget counts the
+        // excess, so it must stay small.
         let fits = |have: usize| have >= size && have - size <= size / 4;
         let at = self.buffers.iter().rposition(|buffer| fits(buffer.len()))?;
         let buffer = self.buffers.swap_remove(at);

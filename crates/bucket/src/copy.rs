@@ -1,7 +1,7 @@
 //! Copies single objects between buckets, and compares the copies.
 //!
-//! **Crash safety**: a copy is atomic, like every write. **Retries**: each piece is retried
-//! separately.
+//! **Crash safety**: a copy is atomic, like every write. **Retries**: an object is read in pieces,
+//! and each piece is retried separately.
 
 use bytes::Bytes;
 use futures::{Stream, TryStreamExt, stream};
@@ -10,7 +10,7 @@ use crate::bucket::{Bucket, ObjectInfo, PutBody};
 use crate::error::BucketError;
 use crate::multipart::{PART_BYTES, SINGLE_PUT_BYTES};
 
-/// Bytes at the end of two objects that [`Bucket::has_copy`] compares.
+/// Number of bytes that [`Bucket::has_copy`] compares at the end of an object and its copy.
 const COMPARED_BYTES: u64 = 64 * 1024;
 
 impl Bucket {
@@ -56,8 +56,8 @@ impl Bucket {
         Ok(theirs == self.size_and_suffix(object).await?)
     }
 
-    /// Returns the size and the last bytes. Uses HEAD for an empty object, because stores reject
-    /// range reads of it.
+    /// Returns the size and the last bytes of an object. Uses HEAD if the object is empty, because
+    /// stores reject range reads of empty objects.
     async fn size_and_suffix(&self, object: &ObjectInfo) -> Result<(u64, Bytes), BucketError> {
         if object.size == 0 {
             return Ok((self.head(&object.key).await?.size, Bytes::new()));

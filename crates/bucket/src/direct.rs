@@ -1,10 +1,10 @@
-//! A fast path for large reads without TLS, which reads from the socket directly into pooled
-//! buffers.
+//! A fast path that reads large responses from the socket directly into pooled buffers. It does not
+//! support TLS.
 //!
-//! The HTTP library reads into its own buffer, so every byte needs an extra copy. During a replay,
-//! that copy and its memory pages cost a tenth of the broker's CPU time. GETs of large ranges
-//! therefore use our own TCP connections. The library handles all other requests, and repeats any
-//! request that gets an unusual response.
+//! The HTTP library reads into its own buffer, so every byte needs an extra copy. While consumers
+//! read tiered data, copying and allocating cost a tenth of the broker's CPU time. GETs of large
+//! ranges therefore use our own TCP connections, and the library handles all other requests. If the
+//! fast path cannot handle a response, the request is sent again through the library.
 //!
 //! **Retries**: if a pooled connection fails before the response arrives, the request is retried
 //! once on a new connection. **Cancellation**: dropping a read closes its connection.
@@ -29,7 +29,7 @@ use crate::buffers::BufferPool;
 use body::DirectBody;
 use connection::Connections;
 
-/// Smaller ranges do not benefit from the fast path.
+/// Ranges below this size do not benefit from the fast path.
 const MIN_RANGE_BYTES: u64 = 256 << 10;
 /// Environment variables that configure a proxy. Only the HTTP library supports proxies.
 const PROXIES: [&str; 4] = ["HTTP_PROXY", "http_proxy", "ALL_PROXY", "all_proxy"];
@@ -65,8 +65,8 @@ struct DirectReads {
 }
 
 impl DirectReads {
-    /// Returns `None` if the response cannot be read directly. The caller then repeats the request
-    /// with the library.
+    /// Sends `request` on the fast path. Returns `None` if the fast path cannot handle the
+    /// response. The caller then repeats the request with the HTTP library.
     async fn read(&self, request: &HttpRequest) -> Result<Option<HttpResponse>, HttpError> {
         let Some(address) = head::address(request.uri()) else {
             return Ok(None);
@@ -92,7 +92,7 @@ impl DirectReads {
                     return Ok(Some(response.map(|()| HttpResponseBody::new(body))));
                 }
                 Ok(None) => return Ok(None),
-                // The store closed the pooled connection while it was idle, or just now.
+                // The store has closed the pooled connection. Retry on a new connection.
                 Err(_) if was_pooled => {}
                 Err(e) => return Err(HttpError::new(HttpErrorKind::Interrupted, e)),
             }

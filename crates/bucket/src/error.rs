@@ -34,12 +34,13 @@ pub enum BucketErrorKind {
     Unsupported,
     /// A local file, or the local-directory store, failed (no space, I/O error).
     Io,
-    /// The probe found that the store lacks a required guarantee.
+    /// The startup probe found that the store lacks a required guarantee.
     Unsuitable,
 }
 
 impl BucketErrorKind {
-    /// Classifies the HTTP response that an error message quotes, if it quotes one.
+    /// Classifies the HTTP response that is quoted in an error message. Returns `None` if the
+    /// message does not quote a response.
     pub fn from_response(message: &str) -> Option<Self> {
         // S3 reports clock skew as 403, but the request succeeds once the clock is corrected.
         if message.contains("<Code>RequestTimeTooSkewed</Code>") {

@@ -12,8 +12,8 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 
 /// The limit is never reduced below this, so that one hanging request cannot block all requests.
 const MIN_LIMIT: usize = 2;
-/// Smaller requests are fast on any link. It takes `SMALL_PER_INCREASE` of them to raise the limit
-/// by one.
+/// Requests below this size are fast even on a slow link, so they count for less. The limit rises
+/// by one only after `SMALL_PER_INCREASE` such requests.
 const LARGE_REQUEST_BYTES: u64 = 64 << 10;
 const SMALL_PER_INCREASE: u32 = 16;
 /// A request is fast if it takes at most its timeout divided by this.
@@ -106,8 +106,8 @@ impl Slot<'_> {
     /// Records that the request timed out or was throttled.
     pub(crate) fn overloaded(self) {
         let mut state = self.owner.state.lock();
-        // Concurrent requests fail together. Ignore requests that started before the last
-        // reduction.
+        // Concurrent requests tend to fail together, but should halve the limit only once. So
+        // ignore requests that started before the last reduction.
         if state.halved.is_some_and(|at| self.began < at) {
             return;
         }
@@ -217,8 +217,8 @@ mod tests {
         taken.remove(0).overloaded();
         assert_eq!(all.limit(), 3);
         assert_eq!(free_slots(&all).await, 0);
-        // Two of the five remaining slots are surplus. After a fast request raises the limit, only
-        // one is.
+        // Five slots are still in use, two more than the limit. A fast request then releases its
+        // slot and raises the limit to four.
         taken.remove(0).succeeded(LARGE, LIMIT);
         assert_eq!((all.limit(), free_slots(&all).await), (4, 0));
         drop(taken);

@@ -13,13 +13,13 @@ use prometheus_client::registry::{Registry, Unit};
 pub enum Op {
     /// Reads of an object or a range of it.
     Get,
-    /// Writes, conditional or not; the parts of a multipart upload count one each.
+    /// Writes, including conditional writes. Each part of a multipart upload counts as one request.
     Put,
     /// Listings.
     List,
     /// Deletions; a bulk request counts once.
     Delete,
-    /// Metadata of an object.
+    /// Reads of an object's metadata.
     Head,
 }
 

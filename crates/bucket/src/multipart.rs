@@ -4,7 +4,7 @@
 //! **Retries**: each part is retried separately, so a failed request does not restart the upload.
 //! The local-directory store cannot retry parts and does not need to. **Crash safety**: an
 //! incomplete upload leaves hidden parts in the store, so configure a lifecycle rule that aborts
-//! such uploads. In a local directory it leaves a file `<name>#<n>`.
+//! such uploads. In a local directory, an incomplete upload leaves a file `<name>#<n>`.
 
 use std::error::Error as StdError;
 
@@ -145,8 +145,8 @@ impl Bucket {
             .await;
         match completed {
             Ok(_) => Ok(()),
-            // An earlier attempt may have completed the upload and lost the response. The store
-            // then no longer knows the upload id.
+            // An earlier attempt may have completed the upload although its response was lost. The
+            // store then no longer knows the upload id, so check whether the object exists.
             Err(error) if error.is_not_found() && error.outcome() == Outcome::MaybeDone => {
                 self.head(key).await.map(|_| ()).map_err(|_| error)
             }

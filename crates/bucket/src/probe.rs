@@ -7,7 +7,7 @@ use crate::bucket::{Bucket, ObjectInfo};
 use crate::error::{BucketError, BucketErrorKind, Outcome};
 use crate::metrics::Op;
 
-/// Age in ms after which another probe's object counts as abandoned.
+/// Age in ms after which an object written by another probe counts as abandoned and is deleted.
 const ABANDONED_AFTER_MS: i64 = 3_600_000;
 
 impl Bucket {

@@ -1,5 +1,5 @@
-//! Reads static keys and the region from the AWS profile files. The store's client lacks this step
-//! of the credentials chain.
+//! Reads static keys and the region from the AWS profile files, which the `object_store` crate does
+//! not read.
 
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};

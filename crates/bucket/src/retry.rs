@@ -36,12 +36,12 @@ impl RetryPolicy {
 /// The policies of all classes of request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RetryPolicies {
-    /// GET and HEAD. A reader is waiting for these.
+    /// GET and HEAD. These are retried sooner, because a reader is waiting.
     pub read: RetryPolicy,
     /// PUT of data objects. These are large and run in the background.
     pub write: RetryPolicy,
-    /// Requests of a multipart upload. If one runs out of attempts, hundreds of uploaded parts may
-    /// be wasted.
+    /// Requests of a multipart upload. These get more attempts, because one failed request can
+    /// waste hundreds of uploaded parts.
     pub part: RetryPolicy,
     /// Conditional PUT of small objects.
     pub conditional: RetryPolicy,

@@ -27,11 +27,11 @@ pub enum Fault {
     Before,
     /// The request takes effect and then fails with a 500.
     After,
-    /// A 503 SlowDown without effect.
+    /// The request fails with a 503 SlowDown and has no effect.
     SlowDown,
     /// The request takes effect after this delay.
     Slow(Duration),
-    /// A 403 without effect.
+    /// The request fails with a 403 and has no effect.
     Denied,
     /// A GET returns its first byte with one bit flipped.
     Damage,
@@ -87,8 +87,8 @@ impl FaultyStore {
         })
     }
 
-    /// Injects one fault into each of the next requests of kind `on` whose key contains `key_part`.
-    /// `None` lets a request succeed.
+    /// Injects `faults` in order, one per request. Only requests of kind `on` whose key contains
+    /// `key_part` are affected. `None` lets a request succeed.
     pub fn plan(&self, on: On, key_part: &str, faults: impl IntoIterator<Item = Option<Fault>>) {
         let plan = Plan {
             on,
@@ -219,7 +219,7 @@ impl fmt::Display for FaultyStore {
 
 type Pending<'a, T> = Pin<Box<dyn Future<Output = Result<T>> + Send + 'a>>;
 
-// The trait's methods in the form that `async_trait` gives them.
+// These signatures are the hand-written expansion of `async_trait`.
 #[deny(clippy::missing_trait_methods)]
 impl ObjectStore for FaultyStore {
     fn put_opts<'a, 'b, 'c>(

@@ -56,7 +56,7 @@ async fn objects_are_written_read_listed_and_deleted() {
         let keys = |infos: Vec<crate::ObjectInfo>| -> Vec<String> {
             infos.into_iter().map(|info| info.key).collect()
         };
-        // Whole path segments only, sorted.
+        // A prefix matches only whole path segments, and the result is sorted.
         assert_eq!(
             keys(bucket.list("a/b", None).await.unwrap()),
             ["a/b/1", "a/b/2"]
@@ -117,7 +117,7 @@ async fn exactly_one_concurrent_put_new_wins() {
     }
 }
 
-// A PUT that took effect but returned 5xx.
+// A PUT can take effect and still return 5xx.
 #[tokio::test]
 async fn lost_response_is_not_mistaken_for_a_conflict() {
     let body = Bytes::from_static(b"body");
@@ -182,7 +182,7 @@ async fn only_transient_errors_are_retried() {
     assert_eq!(metrics.requests(Op::Get, "not_found"), 1);
 }
 
-// A long listing would always exceed a single overall timeout.
+// Each page needs its own timeout. With one overall timeout, a long listing could never finish.
 #[tokio::test]
 async fn long_listing_is_paged_and_each_page_is_retried_separately() {
     let (store, mut bucket) = faulty();
@@ -306,7 +306,7 @@ async fn probe_rejects_unsuitable_stores() {
     assert_eq!(bucket.list("", None).await.unwrap(), []);
 }
 
-// The names that dashboards and tests rely on.
+// Dashboards and tests rely on these names.
 #[tokio::test]
 async fn metric_names_are_stable() {
     let mut registry = Registry::default();

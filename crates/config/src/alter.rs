@@ -167,8 +167,8 @@ const PER_BROKER_ONLY: [&str; 3] = [
 /// Validates the new dynamic settings of one broker or of all brokers, and returns the values to
 /// store.
 ///
-/// A read-only setting is rejected unless it repeats the effective value, because tools write back
-/// everything they read (D-42). The client receives errors as INVALID_REQUEST (D-43).
+/// Tools write back every setting that they read, so a read-only setting is accepted if its value
+/// is unchanged (D-42). The client receives errors as INVALID_REQUEST (D-43).
 pub fn validate_broker_dynamic(
     wanted: &BTreeMap<String, String>,
     broker: &BrokerConfig,

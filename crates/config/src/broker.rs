@@ -1,5 +1,5 @@
-//! The resolved broker configuration: typed values, listeners and directories. It also keeps the
-//! underlying layers for DescribeConfigs and topic defaults.
+//! The resolved broker configuration: typed values, listeners and directories. The unparsed values
+//! of each layer (default, static, dynamic) are kept for DescribeConfigs and topic defaults.
 //!
 //! Rules: D-33.
 
@@ -127,7 +127,7 @@ impl BrokerConfig {
         warnings.extend(listeners.warnings);
         errors.0.extend(listeners.errors.0);
         let absolute = |path: &str| absolute(&machine.current_dir, path);
-        // An empty list was reported above.
+        // `check_broker` has already reported an error if the list is empty.
         let log_dirs = settings.log_dirs.as_ref().unwrap_or(&settings.log_dir);
         let data_dir = absolute(&strandline.data_dir);
         let config = Self {
@@ -194,8 +194,8 @@ impl BrokerConfig {
         }
     }
 
-    /// Returns how many brokers are expected to register, as a lower bound. If this broker is a
-    /// voter, it assumes that all voters are also brokers.
+    /// Returns the minimum number of brokers that are expected to register. A broker that is a
+    /// voter assumes that the other voters are brokers too.
     pub fn expected_brokers(&self) -> usize {
         match self.is_voter() {
             true => self.voters.len().max(1),
@@ -306,8 +306,8 @@ fn derive(layers: &mut Layers, machine: &Machine<'_>) {
     ]);
 }
 
-/// Makes a path absolute and removes `.` components. Keeps `..` because it may cross a symbolic
-/// link.
+/// Makes a path absolute and removes `.` components. Keeps `..`, because resolving it would give
+/// the wrong path after a symbolic link.
 fn absolute(current_dir: &Path, path: &str) -> PathBuf {
     current_dir
         .join(path)

@@ -7,7 +7,7 @@ use crate::def::{ConfigType, Setting};
 use crate::layers::ConfigSource;
 use crate::topic::{Overrides, TOPIC_SETTINGS, TopicConfig, TopicKind, given};
 
-/// The broker's layers, highest precedence first.
+/// The sources (layers) of a broker setting, highest precedence first.
 const BROKER_SOURCES: [ConfigSource; 4] = [
     ConfigSource::DynamicBroker,
     ConfigSource::DynamicDefaultBroker,

@@ -67,8 +67,8 @@ pub enum ConfigError {
         /// The most similar known variable.
         nearest: Option<String>,
     },
-    /// Kafka accepts the value but Strandline does not support it yet. Ignoring it would change
-    /// behaviour that the user relies on.
+    /// Kafka accepts the value but Strandline does not support it yet. The value is rejected
+    /// instead of ignored, because the user may rely on its effect.
     #[error("{name} = '{value}' is not supported yet: {allowed}")]
     Unsupported {
         /// Name of the setting.
@@ -220,8 +220,8 @@ pub enum ConfigWarning {
     /// A standalone node has a listener from `controller.listener.names`.
     #[error("{0} is a controller listener, but controller.quorum.voters is empty: ignored")]
     ControllerListener(String),
-    /// An authorizer is configured but not supported. This affects security, so it has its own
-    /// warning.
+    /// An authorizer is configured but not supported. Ignoring an authorizer affects security, so
+    /// this warning is separate from `Unsupported`.
     #[error(
         "{origin}: authorizer.class.name is not supported yet: every client has full access to this broker"
     )]

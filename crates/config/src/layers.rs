@@ -1,4 +1,4 @@
-//! The sources of broker settings and their precedence.
+//! The sources (layers) of broker settings and their precedence.
 //!
 //! From lowest to highest: built-in default, file, environment, `--set`, cluster-wide dynamic
 //! settings, per-broker dynamic settings.

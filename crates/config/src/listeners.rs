@@ -143,8 +143,8 @@ impl<'a> ListenerSettings<'a> {
         out
     }
 
-    /// Returns an advertised listener for each listener, in the same order. It defaults to the
-    /// listener's own address.
+    /// Returns an advertised listener for each listener, in the same order. A listener that is not
+    /// in `advertised.listeners` advertises the address that it listens on.
     fn advertise(&self, listening: &[Listener], out: &mut ResolvedListeners) -> Vec<Listener> {
         let given = self.read(
             "advertised.listeners",

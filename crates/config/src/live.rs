@@ -172,7 +172,8 @@ mod tests {
     use super::*;
     use crate::{Machine, Sources};
 
-    // D-42, D-43: an invalid stored setting must not count as a change in every metadata image.
+    // D-42, D-43: every metadata update passes in the stored settings again. Identical settings
+    // must not count as a change, even if one of them is invalid.
     #[test]
     fn dynamic_settings_are_applied_only_when_they_change() {
         let machine = Machine {

@@ -210,9 +210,10 @@ fn exceeds_total(local: i64, total: i64) -> bool {
     local != -2 && total != -1 && (local == -1 || local > total)
 }
 
-/// Rejects `compact` as the default policy if the cold tier is enabled. All topics that inherit the
-/// policy would stop being tiered, and their tiered records would become unreadable. Individual
-/// topics can still be compacted.
+/// Rejects `compact` as the default policy if tiered storage is enabled.
+///
+/// Compacted topics cannot be tiered, so every topic that inherits the policy would lose access to
+/// its tiered records. Users can still set `compact` on individual topics.
 pub(crate) fn check_default_policy(policy: &str, has_cold_tier: bool) -> Option<ConfigError> {
     let is_compact = policy.split(',').any(|word| word.trim() == "compact");
     (is_compact && has_cold_tier).then(|| {
@@ -266,7 +267,7 @@ fn check_supported(overrides: &Overrides) -> impl Iterator<Item = ConfigError> {
         .filter_map(|setting| {
             let text = overrides.get(setting.name)?;
             let default = setting.default_text().unwrap_or_default();
-            // The reader has already reported unparsable values.
+            // Skip an unparsable value: `Reader` has already reported it.
             let differs = setting.parse(text).ok()? != setting.parse(default).ok()?;
             let allowed = format!("only its default '{default}' is accepted");
             differs.then(|| unsupported(setting.name, text, &allowed))
@@ -304,9 +305,10 @@ fn check_may_be_tiered(
     errors
 }
 
-/// Checks that `local.retention.*` does not exceed `retention.*`. An inherited value is
-/// capped later instead of rejected, so users can lower `retention.ms` without also setting
-/// `local.retention.ms`.
+/// Checks that the topic's own `local.retention.*` does not exceed `retention.*`.
+///
+/// A value inherited from the broker is not checked, but capped later. Users can therefore lower
+/// `retention.ms` without also setting `local.retention.ms`.
 fn check_local_retention(
     config: &TopicConfig,
     overrides: &Overrides,
@@ -343,8 +345,8 @@ fn check_local_retention(
     errors
 }
 
-/// Returns `true` if the topic's override differs from the inherited value. Tools that write back
-/// everything they read create overrides that do not differ (D-42).
+/// Returns `true` if the topic's override differs from the inherited value. An equal override does
+/// not count, because tools create these when they write back every setting they read (D-42).
 fn is_overridden(name: &'static str, overrides: &Overrides, broker: &BrokerConfig) -> bool {
     let Some(own) = overrides.get(name) else {
         return false;

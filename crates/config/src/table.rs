@@ -1,5 +1,5 @@
-//! The `settings!` macro, which generates definitions and typed fields, and the reader that fills
-//! the fields.
+//! The `settings!` macro and `Reader`. The macro generates a table of settings and a struct with
+//! one typed field per setting. `Reader` fills in the fields.
 
 use crate::def::{DefaultValue, Setting};
 use crate::error::{ConfigError, ConfigErrors, Origin, quote};
@@ -76,8 +76,8 @@ impl<'a> Reader<'a> {
             None => self.default_value(setting),
         };
         T::from_value(value.as_ref()).unwrap_or_else(|| {
-            // The definition does not match the field's type. Tests rule this out, but report it
-            // anyway.
+            // The setting's type does not match the field's type. Tests should catch this bug, but
+            // report an error in case they miss it.
             let text = value.map_or_else(String::new, |value| value.to_string());
             self.errors.0.push(invalid(
                 setting,

@@ -177,8 +177,9 @@ impl TopicConfig {
 
     /// Resolves the overrides stored in the metadata.
     ///
-    /// A stored value can be invalid if the broker's file changed or a later version wrote it. Such
-    /// a value is reported and falls back to its default, so it cannot prevent a log from opening.
+    /// A stored value can be invalid if the broker's configuration file changed, or if a newer
+    /// version of Strandline stored the value. Such a value is reported and falls back to its
+    /// default, so it cannot prevent a log from opening.
     pub fn resolve_stored(
         overrides: &Overrides,
         broker: &BrokerConfig,

@@ -72,8 +72,8 @@ fn split_list(text: &str) -> Vec<String> {
     text.split(',').map(|item| item.trim().to_owned()).collect()
 }
 
-/// A Rust type that a validated value converts to. `None` means that the setting's definition does
-/// not match the field's type. Tests rule this out, and the reader reports it.
+/// A Rust type that can hold the value of a setting. `from_value` returns `None` if the setting is
+/// defined with a different type. That is a bug, which `Reader` reports as an error.
 pub(crate) trait Field: Default {
     fn from_value(value: Option<&Value>) -> Option<Self>;
 }

@@ -10,7 +10,8 @@ use strandline_types::{ProducerEpoch, ProducerId};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct RequestId(pub u64);
 
-/// Identifies an append. Appends must reach the log in ascending token order.
+/// Identifies an append to the coordinator's partition. Appends must reach the log in ascending
+/// token order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct AppendToken(pub u64);
 
@@ -120,7 +121,8 @@ pub enum AppendError {
     Unknown,
 }
 
-/// The effects of one call into a shard. The caller must carry out all of them.
+/// The effects of one call into a shard (the coordinator of one partition). The caller must carry
+/// out all of them.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Effects<R> {
     /// Responses that are ready to send. Each request gets exactly one response.

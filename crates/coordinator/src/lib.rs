@@ -4,10 +4,11 @@
 //! Each instance is called a *shard* and stores its state in one partition of an internal topic.
 //! Both coordinators share:
 //!
-//! - The way a change becomes durable. Each append has a token, results may arrive in any order,
-//!   and the response is sent after the result.
+//! - The way a change becomes durable. The shard returns an append with a token, and the caller
+//!   later reports the result for that token. Results may arrive in any order. The shard responds
+//!   to the client after it has the result.
 //! - The mapping from a key to its coordinating partition.
-//! - The two encodings of internal records.
+//! - The flexible and non-flexible encodings of internal records.
 //!
 //! Rules: A-30, G-70.
 

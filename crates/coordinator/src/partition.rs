@@ -36,12 +36,13 @@ mod tests {
         assert_eq!(partition_for_key("hello", 50), 22);
         // hashCode("test-group") = 627841412.
         assert_eq!(partition_for_key("test-group", 50), 12);
-        // hashCode("my-group") = -1906497762: negated, not masked (which would give 36).
+        // hashCode("my-group") = -1906497762. Kafka negates a negative hash. Clearing the sign bit
+        // instead would give partition 36.
         assert_eq!(partition_for_key("my-group", 50), 12);
         assert_eq!(partition_for_key("connect-cluster", 50), 13);
     }
 
-    // characters outside the basic plane count as two units.
+    // a character outside the Basic Multilingual Plane is hashed as two UTF-16 units.
     #[test]
     fn surrogates_are_hashed_one_by_one() {
         let expected = 0xD83D * 31 + 0xDE00;

@@ -40,7 +40,7 @@ impl<K: Ord + Clone> Timers<K> {
     }
 
     /// Sets or replaces the key's deadline, `delay_ms` from now. The delay is at least 1 ms, so a
-    /// tick terminates even if it sets new timers.
+    /// new timer is never due immediately. Otherwise a loop over due timers might never end.
     pub fn set(&mut self, key: K, delay_ms: i64) {
         let deadline = self.now_ms.saturating_add(delay_ms.max(1));
         if let Some(old) = self.by_key.insert(key.clone(), deadline) {

@@ -2,7 +2,7 @@
 
 /// Maximum tombstones per batch.
 const MAX_COUNT: usize = 1_000;
-/// Maximum key bytes per batch: half of the smallest default of `max.message.bytes`, which leaves
+/// Maximum key bytes per batch. This is about half of the default `max.message.bytes`, which leaves
 /// room for record overhead.
 const MAX_BYTES: usize = 512 * 1024;
 

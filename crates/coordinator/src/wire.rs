@@ -10,7 +10,7 @@ pub enum RecordError {
     /// The input ends in the middle of a field.
     #[error("record ends inside field {0}")]
     Truncated(&'static str),
-    /// A length is negative or does not fit.
+    /// A length is negative or too large for its encoding.
     #[error("record has an illegal length in field {0}")]
     Length(&'static str),
     /// A string is not valid UTF-8.

@@ -14,7 +14,7 @@ use futures::{FutureExt as _, TryFutureExt as _};
 use parking_lot::{Condvar, MutexGuard};
 use tokio::sync::watch;
 
-/// Replaces a wait that is too long for an [`Instant`].
+/// The duration to wait instead if a deadline would overflow an [`Instant`].
 const FAR_FUTURE: Duration = Duration::from_secs(30 * 365 * 24 * 3600);
 /// How often a blocked thread polls a manual clock.
 const MANUAL_POLL_INTERVAL: Duration = Duration::from_millis(1);
@@ -48,8 +48,8 @@ struct ManualState {
 }
 
 impl Clock {
-    /// Returns the system clock, with monotonic time starting now. It follows tokio's time if a
-    /// test has paused that.
+    /// Returns the system clock, with monotonic time starting now. If a test pauses tokio's time,
+    /// the monotonic time pauses too.
     pub fn system() -> Self {
         Self {
             start: system_instant(),
@@ -148,7 +148,7 @@ impl Clock {
             let Some(manual) = &clock.manual else { return };
             let is_over = |passed: &Duration| clock.start + *passed >= deadline;
             let mut moves = manual.monotonic.subscribe();
-            // The sender lives as long as `clock`, so this cannot end early.
+            // `wait_for` cannot fail, because `clock` keeps the sender alive.
             let moved = moves.wait_for(is_over).map(drop);
             if manual.has_real_waits {
                 tokio::select! {

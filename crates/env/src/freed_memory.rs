@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use crate::huge_pages;
 
 /// The process counts as idle if it transfers fewer than this many bytes between two checks.
-/// Allocating that much again is cheap.
+/// At such a low rate, getting the memory back from the operating system is cheap.
 const IDLE_THRESHOLD_BYTES: u64 = 1 << 20;
 
 static GIVE_BACK: OnceLock<fn()> = OnceLock::new();
@@ -20,7 +20,7 @@ static IDLE_CHECK: Mutex<IdleCheck> = Mutex::new(IdleCheck::new());
 /// Sets the function that makes the allocator release memory. Without it, [`give_back`] does
 /// nothing.
 pub fn give_back_with(how: fn()) {
-    // A second call would refer to the same allocator.
+    // Ignore a second call, because the process has only one allocator.
     let _ = GIVE_BACK.set(how);
 }
 
@@ -51,8 +51,9 @@ impl IdleCheck {
         }
     }
 
-    /// Returns `true` if there was little traffic since the last check, and once more after traffic
-    /// has stopped. The last request, such as a topic deletion, may free memory after its response.
+    /// Returns `true` if there was light traffic since the last check, or if this is the first
+    /// check without traffic. The second case is needed because a request, such as a topic
+    /// deletion, may free memory after its response was sent.
     fn is_due(&mut self, moved: u64) -> bool {
         let since = moved.wrapping_sub(self.moved);
         self.moved = moved;

@@ -1,10 +1,11 @@
 //! Enables transparent huge pages only while throughput is high.
 //!
 //! Memory is cheaper to get from the kernel in 2 MiB pages, which cuts the cost of producing by a
-//! tenth. But every region that an idle process touches then takes 2 MiB too: 33 MiB are resident
-//! instead of 16. While huge pages are enabled, the kernel also builds them in the background
-//! (`khugepaged`). That occupies a core for tens of milliseconds and delays requests that normally
-//! take 0.1 ms.
+//! tenth. Huge pages have two drawbacks:
+//!
+//! - Every touched region takes 2 MiB, so an idle process uses 33 MiB instead of 16 MiB.
+//! - The kernel builds huge pages in the background (`khugepaged`). This occupies a core for tens
+//!   of milliseconds and delays requests that normally take 0.1 ms.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -15,10 +16,11 @@ use crate::clock::system_instant;
 
 /// Throughput is measured over windows of this many bytes.
 const WINDOW_BYTES: u64 = 4 << 20;
-/// A window of at most this duration is fast: 512 MiB/s, half the throughput of one core.
+/// A window counts as fast if it takes at most this long. This corresponds to 512 MiB/s, half the
+/// throughput of one core.
 const FAST: Duration = Duration::from_micros(7_800);
-/// A window of at least this duration is slow: 256 MiB/s. Windows between fast and slow leave the
-/// setting unchanged.
+/// A window counts as slow if it takes at least this long (256 MiB/s). A window that is neither
+/// fast nor slow does not switch huge pages on or off.
 const SLOW: Duration = Duration::from_micros(15_600);
 /// Consecutive fast windows needed to enable huge pages. A single window may be just a burst.
 const FAST_WINDOWS: u32 = 3;
@@ -83,8 +85,8 @@ impl ThroughputMonitor {
         }
     }
 
-    /// Returns whether to enable huge pages after a window of duration `took`. `None`, as for the
-    /// first window, counts as slow.
+    /// Returns whether to enable huge pages after a window of duration `took`. A window of unknown
+    /// duration, such as the first, counts as slow.
     fn decide(&mut self, took: Option<Duration>) -> bool {
         match took {
             Some(took) if took <= FAST => {

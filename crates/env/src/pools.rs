@@ -50,8 +50,8 @@ type Job = Box<dyn FnOnce() + Send>;
 #[derive(Clone)]
 pub struct Pool(Arc<Owner>);
 
-/// State shared by the handles. The threads hold only `shared`, so dropping the last handle stops
-/// them.
+/// State shared by the clones of a [`Pool`]. Dropping it stops the threads, so the threads
+/// themselves hold only `shared`.
 struct Owner {
     name: &'static str,
     room: Arc<Semaphore>,

@@ -1,5 +1,5 @@
-//! The only source of random values. Callers pass the values to decision logic as parameters, so
-//! that tests are reproducible.
+//! The only source of random values. Code that makes decisions receives random values as
+//! parameters, so that its tests are reproducible.
 
 use rand::distr::{Distribution, StandardUniform};
 use uuid::Uuid;

@@ -33,7 +33,7 @@ impl Shutdown {
     /// Waits until the signal is set. This method is cancel safe, so it can be used in `select!`.
     pub async fn cancelled(&self) {
         let mut receiver = self.0.subscribe();
-        // The sender lives as long as `self`, so this cannot end without the signal.
+        // `wait_for` cannot fail, because `self` keeps the sender alive.
         let _ = receiver.wait_for(|is_cancelled| *is_cancelled).await;
     }
 

@@ -20,7 +20,7 @@ pub struct TaskPanic {
     pub message: String,
 }
 
-/// A task with a result. Dropping it leaves the task running.
+/// A handle to a task and its result. Dropping the handle leaves the task running.
 #[derive(Debug)]
 pub struct Task<T> {
     name: &'static str,
@@ -103,7 +103,7 @@ impl Tasks {
         }));
     }
 
-    /// Reports a panic from work that ran outside this set on behalf of one of its tasks.
+    /// Reports a panic to the owner of this set. Use this for work that a task ran outside the set.
     pub fn note_panic(&self, panic: TaskPanic) {
         self.0.send_modify(|state| {
             state.first_panic.get_or_insert(panic);
@@ -118,7 +118,7 @@ impl Tasks {
     /// Waits until no task is running.
     pub async fn wait(&self) {
         let mut state = self.0.subscribe();
-        // The sender lives as long as `self`.
+        // `wait_for` cannot fail, because `self` keeps the sender alive.
         let _ = state.wait_for(|state| state.running == 0).await;
     }
 
@@ -137,8 +137,8 @@ impl Tasks {
     }
 }
 
-/// Catches and logs panics. An `async fn` would store the future twice, which matters with one task
-/// per connection.
+/// Catches and logs panics. This is not an `async fn`, which would store `future` twice and so
+/// waste memory for every connection.
 fn guarded<F: Future>(
     name: &'static str,
     future: F,

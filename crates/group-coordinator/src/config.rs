@@ -13,7 +13,7 @@ pub struct GroupConfig {
     pub initial_rebalance_delay_ms: i64,
     /// `group.max.size`.
     pub max_size: usize,
-    /// `offset.metadata.max.bytes`; more than 32767 cannot be stored.
+    /// `offset.metadata.max.bytes`. The record format limits metadata to 32767 bytes.
     pub offset_metadata_max_bytes: usize,
     /// `offsets.retention.minutes`, in ms.
     pub offsets_retention_ms: i64,

@@ -14,7 +14,7 @@ use crate::staged::{Change, Staged};
 use crate::timers::{TimerKey, Timers};
 use strandline_coordinator::{AppendToken, CoordinatorRecord, RequestId};
 
-/// The parts of the shard that a call borrows separately from the groups.
+/// Borrows the shard's state except for its groups, so that a handler can also borrow a group.
 pub(crate) struct Context<'a> {
     /// Wall-clock time for stored timestamps. The timers use monotonic time instead.
     pub(crate) now_ms: i64,
@@ -34,7 +34,7 @@ impl Context<'_> {
         self.effects.reply(id, Reply::Sync(reply));
     }
 
-    /// Fails the member's parked requests.
+    /// Fails the member's waiting JoinGroup and SyncGroup requests.
     pub(crate) fn fail_parked(&mut self, member: &mut Member, error: GroupError) {
         if let Some(id) = member.parked_join.take() {
             self.reply_join(id, JoinReply::failed(&*member.id, error));
@@ -64,7 +64,7 @@ impl Context<'_> {
         ));
     }
 
-    /// Stages an append. `change` is applied after the append commits.
+    /// Queues an append of `records`. `change` is applied after the append commits.
     pub(crate) fn stage(&mut self, records: Vec<CoordinatorRecord>, change: Change) -> AppendToken {
         self.staged.push(self.effects, records, change)
     }

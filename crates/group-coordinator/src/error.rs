@@ -1,6 +1,6 @@
 //! The errors of the group coordinator, named after Kafka's error codes.
 //!
-//! Rules: G-1, G-9, G-51, G-59, G-70. Only the broker's error_codes.rs maps them to numbers.
+//! Rules: G-1, G-9, G-51, G-59, G-70. The broker's error_codes.rs maps each error to its number.
 
 use strandline_coordinator::AppendError;
 

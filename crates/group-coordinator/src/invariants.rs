@@ -140,7 +140,7 @@ fn parked_requests_match_state(group: &ClassicGroup, _: &Timers) -> bool {
     group.members.values().all(|member| match group.state() {
         GroupState::PreparingRebalance => member.parked_sync.is_none(),
         GroupState::CompletingRebalance => member.parked_join.is_none(),
-        // The JoinGroup of a returning static member waits for its append.
+        // A static member that rejoins a Stable group waits until its new member id is stored.
         GroupState::Stable => {
             member.parked_sync.is_none() && (member.parked_join.is_none() || member.is_static())
         }

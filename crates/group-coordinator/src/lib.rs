@@ -1,5 +1,5 @@
-//! The coordinator of consumer groups: classic groups and committed offsets of one partition of
-//! `__consumer_offsets`, as a state machine without I/O, clock or randomness.
+//! The group coordinator, which manages the classic groups and committed offsets of one partition
+//! of `__consumer_offsets`. It is a state machine without I/O, clock or randomness.
 //!
 //! A [`GroupShard`] takes requests and the current time. It returns [`Effects`]: responses to send,
 //! records to append and the next deadline. The caller appends the records and reports the result

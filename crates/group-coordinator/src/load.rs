@@ -22,7 +22,7 @@ struct LoadedGroup {
 #[derive(Debug, Default)]
 pub struct Loader {
     groups: BTreeMap<String, LoadedGroup>,
-    /// For each producer, the groups with offset commits that may still be waiting for its marker.
+    /// For each producer, the groups to which its open transaction has written offsets.
     open: HashMap<ProducerId, HashSet<String>>,
     ignored_count: u64,
     /// Position of the current record in log order.
@@ -66,7 +66,8 @@ impl Loader {
         Ok(())
     }
 
-    /// Replays one transactional record. It stays pending until the producer's marker (G-62).
+    /// Replays one transactional record. Its offset stays pending until the producer's transaction
+    /// marker is replayed (G-62).
     ///
     /// # Errors
     /// Same as [`Loader::feed`].
@@ -128,8 +129,8 @@ impl Loader {
         self.ignored_count
     }
 
-    /// Returns all topics that have an offset in any group. If a topic no longer existed when
-    /// loading began, pass it to
+    /// Returns all topics that have an offset in any group. Some of them may have been deleted
+    /// before loading began. The caller must pass the deleted topics to
     /// [`GroupShard::on_topics_deleted`](crate::GroupShard::on_topics_deleted) before starting the
     /// shard.
     pub fn topics_with_offsets(&self) -> BTreeSet<String> {

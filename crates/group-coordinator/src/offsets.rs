@@ -71,7 +71,7 @@ impl GroupOffsets {
         (name, slots.entry(partition).or_default())
     }
 
-    /// Registers an in-flight commit for the partition. Returns the shared topic name.
+    /// Registers an in-flight commit for the partition. Returns the topic name as a shared `Arc`.
     pub(crate) fn begin(&mut self, topic: &str, partition: i32) -> Arc<str> {
         let (name, slot) = self.slot_mut(topic, partition);
         slot.in_flight += 1;
@@ -95,8 +95,8 @@ impl GroupOffsets {
         });
     }
 
-    /// Registers a transactional commit that is in flight or already in the log. Returns the shared
-    /// topic name.
+    /// Registers a transactional commit that is in flight or already in the log. Returns the topic
+    /// name as a shared `Arc`.
     pub(crate) fn begin_pending(
         &mut self,
         topic: &str,
@@ -123,8 +123,9 @@ impl GroupOffsets {
         });
     }
 
-    /// Applies the producer's marker at log position `end` to the offsets written before it. A
-    /// commit applies them in log order, and an abort drops them (G-62).
+    /// Ends the producer's transaction, whose marker is at log position `end`. If the transaction
+    /// committed, the offsets before the marker are applied in log order. Otherwise they are
+    /// dropped (G-62).
     pub(crate) fn end_transaction(
         &mut self,
         producer_id: ProducerId,

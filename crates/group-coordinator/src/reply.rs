@@ -38,8 +38,8 @@ pub enum Reply {
 pub struct JoinReply {
     /// `None` for success.
     pub error: Option<GroupError>,
-    /// The generation. It is -1 on errors, unless a static member's new id could not be written
-    /// (G-20).
+    /// The generation, or -1 in an error response. As an exception, the generation is set if the
+    /// join failed because a static member's new id could not be stored (G-20).
     pub generation_id: i32,
     /// The group's protocol type (v7+).
     pub protocol_type: Option<String>,
@@ -107,7 +107,8 @@ impl SyncReply {
     }
 }
 
-/// A LeaveGroup response. Before v3, the only member's error becomes the top-level error.
+/// A LeaveGroup response. Before v3, a request has exactly one member, and that member's error
+/// becomes the top-level error.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LeaveReply {
     /// The error if the whole request failed. In that case `members` is empty.

@@ -161,7 +161,8 @@ pub struct OffsetCommitRequest {
     pub member_id: String,
     /// Set for a static member.
     pub group_instance_id: Option<String>,
-    /// Explicit retention time in ms (v2-4). `None` for -1 and for other versions (G-54).
+    /// Explicit retention time in ms. `None` if the client sent -1 or the request version is not 2
+    /// to 4 (G-54).
     pub retention_time_ms: Option<i64>,
     /// True from v9: an unknown group returns GROUP_ID_NOT_FOUND instead of ILLEGAL_GENERATION
     /// (G-51).
@@ -187,7 +188,8 @@ pub struct TxnOffsetCommitRequest {
     pub topics: Vec<OffsetCommitTopic>,
 }
 
-/// Sets the same error on every partition, because these APIs have no top-level error.
+/// Sets the same error on every partition, because OffsetCommit and TxnOffsetCommit responses have
+/// no top-level error.
 fn refusal(topics: &[OffsetCommitTopic], error: GroupError) -> OffsetCommitReply {
     let topics = topics.iter().map(|topic| PartitionErrors {
         name: topic.name.clone(),
@@ -218,7 +220,7 @@ pub struct OffsetCommitTopic {
 pub struct OffsetCommitPartition {
     /// Partition index.
     pub partition: i32,
-    /// Next offset that the consumer will read; the sign is not checked.
+    /// Next offset that the consumer will read. Negative values are accepted.
     pub offset: Offset,
     /// Leader epoch of the last consumed record, -1 if unknown.
     pub leader_epoch: LeaderEpoch,

@@ -52,7 +52,7 @@ pub struct GroupShard {
     timers: Timers,
     staged: Staged,
     ids: Box<dyn IdSource>,
-    /// For each producer, the groups with offsets that are waiting for its marker.
+    /// For each producer, the groups to which its open transaction has written offsets.
     open_transactions: BTreeMap<ProducerId, BTreeSet<Arc<str>>>,
     /// Topics that were deleted during loading. The loaded state may still contain their offsets
     /// (G-61).
@@ -181,8 +181,8 @@ impl GroupShard {
             self.apply(token, change, result, now_ms, &mut effects);
         }
         if let Err(error) = result {
-            // The change may wait a long time for earlier appends, but the error response can be
-            // sent now.
+            // Changes are applied in log order, so this one may wait a long time for earlier
+            // appends. The error response does not need to wait.
             self.fail_early(token, error, now_ms, &mut effects);
         }
         self.finish(effects)
@@ -237,7 +237,8 @@ impl GroupShard {
     /// Returns a response if the group id is invalid or the shard is not active.
     fn precheck(&self, request: &Request) -> Option<Reply> {
         let group_id = request.group_id();
-        // Old simple consumers commit offsets for the group "", and that group can also be deleted.
+        // Old simple consumers commit offsets with an empty group id. DeleteGroups accepts the
+        // empty id too, so that their group can be deleted.
         let may_be_empty = matches!(request, Request::OffsetCommit(_) | Request::DeleteGroup(_));
         if (group_id.is_empty() && !may_be_empty) || group_id.len() > MAX_TEXT_BYTES {
             return Some(request.refusal(GroupError::InvalidGroupId));

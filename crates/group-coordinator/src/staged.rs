@@ -36,7 +36,7 @@ pub(crate) enum Change {
         group: Arc<str>,
         commit: Box<StagedCommit>,
     },
-    /// A transactional offset commit: pending until its marker (G-62).
+    /// A transactional offset commit. The offsets stay pending until the transaction ends (G-62).
     PendingCommit {
         group: Arc<str>,
         producer_id: ProducerId,
@@ -103,8 +103,9 @@ pub(crate) struct StagedCommit {
 }
 
 impl Change {
-    /// Takes the request that this change owns, if any, and returns it with an error response.
-    /// Later calls return `None`.
+    /// Takes the request that is waiting for this change and returns its id with an error response.
+    /// Returns `None` if there is no such request, or if the group's member holds the request
+    /// (JoinGroup and SyncGroup).
     pub(crate) fn refuse(&mut self, error: AppendError) -> Option<(RequestId, Reply)> {
         match self {
             Self::Commit { commit, .. } => {
@@ -221,8 +222,8 @@ impl Staged {
         self.pending.insert(token, pending);
     }
 
-    /// Removes the first change if its result is known. This applies changes in log order even if
-    /// results arrive out of order.
+    /// Removes and returns the oldest change if its append has a result. The caller therefore
+    /// applies changes in log order, even if results arrive out of order.
     pub(crate) fn pop_resolved(
         &mut self,
     ) -> Option<(AppendToken, Change, Result<(), AppendError>)> {

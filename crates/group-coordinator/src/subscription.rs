@@ -1,5 +1,5 @@
-//! Parses the subscribed topics from `consumer` protocol metadata. They are used only to decide
-//! whether an offset may be deleted.
+//! Parses the subscribed topics from `consumer` protocol metadata. The coordinator needs the topics
+//! only to decide whether an offset may be deleted.
 //!
 //! Rules: G-33, G-59, G-60.
 
@@ -30,7 +30,7 @@ pub(crate) fn subscribed_topics(metadata: &[u8]) -> Option<BTreeSet<String>> {
 mod tests {
     use super::*;
 
-    // G-59: version, topics, user data.
+    // G-59: a subscription starts with a version, followed by the topics and the user data.
     #[test]
     fn topics_are_read() {
         let metadata =
@@ -39,7 +39,7 @@ mod tests {
         assert_eq!(topics.into_iter().collect::<Vec<_>>(), ["a", "b"]);
     }
 
-    // G-33: opaque bytes may be anything.
+    // G-33: clients may send arbitrary bytes as metadata.
     #[test]
     fn malformed_metadata_returns_none() {
         assert_eq!(subscribed_topics(b""), None);

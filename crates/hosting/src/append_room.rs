@@ -4,18 +4,19 @@
 //! Without a limit, a slow disk makes all in-flight batches pile up in memory. One librdkafka
 //! producer reached 123 MiB, and with acks=0 the growth is unbounded.
 //!
-//! The partitions of a log directory share its limit equally, so a light producer never waits for a
-//! heavy producer on another partition. Connections queue for a partition in arrival order, with
-//! one batch each.
+//! Each log directory has a limit, which its partitions share equally. A light producer therefore
+//! never waits for a heavy producer on another partition. Connections queue for a partition in
+//! arrival order, with one batch each.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use strandline_log::Log;
 use tokio::sync::{Mutex, Notify};
 
-/// Approximate limit of pending bytes per log directory: about 30 ms of disk or page cache
-/// throughput. These bytes count towards the in-memory tail, so the limit is half of the tail's
-/// largest default size.
+/// Approximate limit of pending bytes per log directory. Writing this much takes about 30 ms.
+///
+/// Pending batches take space in the cache of recent batches (`strandline.tail.memory.bytes`). This
+/// limit is half of that cache's largest default size.
 const DIRECTORY_BYTES: usize = 32 << 20;
 /// Limit of pending bytes per partition: a few ms of writing. This keeps the writer busy but adds
 /// little latency for the next batch.
@@ -25,7 +26,7 @@ const PARTITION_BYTES: usize = 8 << 20;
 #[derive(Debug, Default)]
 pub(crate) struct AppendRoom {
     queue: Mutex<()>,
-    /// Number of queued requests, including the first.
+    /// Number of queued requests, including the request that holds the `queue` lock.
     waiting: AtomicUsize,
     progress: Notify,
 }

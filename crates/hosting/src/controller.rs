@@ -25,7 +25,7 @@ pub struct Controller {
     node_id: BrokerId,
     broker_epoch: i64,
     token: Uuid,
-    /// Offset of the newest image applied to this broker's partitions.
+    /// Offset of the newest metadata image applied to this broker's partitions.
     applied: watch::Receiver<i64>,
     clock: Clock,
 }
@@ -50,7 +50,7 @@ impl Controller {
         }
     }
 
-    /// Returns the epoch that identifies this run of the broker.
+    /// Returns the broker epoch, which changes with every restart.
     pub fn broker_epoch(&self) -> i64 {
         self.broker_epoch
     }

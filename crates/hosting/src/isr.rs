@@ -40,9 +40,11 @@ pub fn start(host: &Host, shutdown: &Shutdown) {
     });
 }
 
-/// Reports the log ends of leaderless partitions to the controller. Once all replicas have
-/// reported, the longest log is elected. `waits` counts the consecutive attempts in which reports
-/// from other brokers were missing.
+/// Reports the log end offsets of leaderless partitions to the controller. Once all replicas have
+/// reported, the controller elects the replica with the longest log.
+///
+/// `waits` counts the consecutive calls in which the controller was still waiting for other
+/// brokers.
 async fn report_ends(host: &Host, waits: &mut u32) {
     let ends = host.replicas.leaderless_log_ends();
     let partitions = ends.len();
@@ -67,7 +69,7 @@ async fn report_ends(host: &Host, waits: &mut u32) {
     }
 }
 
-/// Tells the operator about partitions that stay without a leader, and how to end the wait.
+/// Logs a warning while partitions have no leader. The warning tells the operator what to do.
 async fn log_absent_leaders(host: &Host) {
     let (lines, mut has_waited) = (Throttle::new(NO_LEADER_WARNING_INTERVAL_MS), false);
     loop {
@@ -104,8 +106,10 @@ pub async fn report_failed(host: &Host) {
     }
 }
 
-/// Raises the leader epochs if outdated metadata made this broker leader with an epoch below the
-/// latest epoch in its log. Followers reject records from a later epoch than the leader's.
+/// Raises the leader epochs if a log that this broker leads has a newer epoch than the metadata.
+///
+/// This happens when the metadata is restored from a backup. Replication would then stall, because
+/// followers reject records whose epoch is above the current leader epoch.
 pub async fn raise_missing_epochs(host: &Host) {
     let missing = &host.replicas.neighbours().missing_epochs;
     let by = missing.swap(0, Ordering::Relaxed);

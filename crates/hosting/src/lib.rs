@@ -1,10 +1,10 @@
 //! The partitions that a broker hosts: their logs, leadership and tiered data.
 //!
-//! A [`Partition`] combines a local log with its manifest chain in the bucket, and wakes the
-//! requests that wait for it. The [`ReplicaManager`] keeps the partitions in line with the
-//! metadata. Background tasks handle uploads ([`tier_scheduler`]), compaction ([`CleanerThreads`])
-//! and recovery from the bucket ([`restore`]). Callers map this crate's errors to Kafka error
-//! codes.
+//! A [`Partition`] combines a local log with its tiered records in the bucket (object storage). It
+//! also tracks the pending Produce and Fetch requests. The [`ReplicaManager`] applies metadata
+//! changes to the partitions. Background tasks handle uploads ([`tier_scheduler`]), compaction
+//! ([`CleanerThreads`]) and recovery from the bucket ([`restore`]). Callers map this crate's errors
+//! to Kafka error codes.
 #![cfg_attr(
     test,
     allow(clippy::disallowed_methods, reason = "tests may use the real time")

@@ -101,8 +101,8 @@ impl CleanerThreads {
         while !self.cleaner.is_stopped() {
             if number >= self.wanted() {
                 is_running.store(false, Ordering::Release);
-                // `start` may have re-enabled this thread since the check and seen it as still
-                // running.
+                // Check again, because the thread count may just have been raised. If `start` saw
+                // `is_running` still set, it relies on this task to continue.
                 if number >= self.wanted() || is_running.swap(true, Ordering::AcqRel) {
                     return;
                 }
@@ -121,8 +121,8 @@ impl CleanerThreads {
                     self.metrics
                         .cleaned(&report, clock.monotonic_ms() - began_ms);
                 }
-                // Another log may be due. This log is not picked again immediately: it is closed,
-                // was modified concurrently, or is waiting for a retry.
+                // Skip the backoff, because another log may be due. The interrupted log causes no
+                // busy loop: it is closed, was modified concurrently, or is waiting for a retry.
                 Cleaning::Interrupted => {}
                 Cleaning::NothingDue => {
                     let backoff = self.host.config.get().settings.log_cleaner_backoff_ms;

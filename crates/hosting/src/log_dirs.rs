@@ -18,8 +18,8 @@ use tokio::sync::Notify;
 /// An error that prevents the broker from using its log directories.
 #[derive(Debug, thiserror::Error)]
 pub enum LogDirsError {
-    /// A directory is in use or belongs to another broker. If all directories failed, this is the
-    /// first error.
+    /// A directory is in use or belongs to another broker, or all directories failed. In the last
+    /// case, this holds the first directory's error.
     #[error(transparent)]
     Log(#[from] LogError),
     #[error("partition {partition} exists in two log directories, {} and {}: move one of them away", .one.display(), .other.display())]
@@ -122,8 +122,8 @@ impl LogDirs {
         self.lost.len() + self.open.iter().filter(|dir| dir.is_offline()).count()
     }
 
-    /// Removes stray partitions of deleted topics and counts the remaining strays; see
-    /// [`LogDir::remove_strays`].
+    /// Removes the strays of deleted topics and counts the remaining strays. A stray is a partition
+    /// directory that the metadata does not list. See [`LogDir::remove_strays`].
     pub fn remove_strays(&self, was_deleted: &dyn Fn(TopicId) -> bool) {
         for dir in self.open.iter().filter(|dir| !dir.is_offline()) {
             if let Err(error) = dir.remove_strays(was_deleted) {
@@ -188,8 +188,9 @@ impl LogDirs {
         partition: &TopicPartition,
         topic_id: TopicId,
     ) -> Result<&Arc<LogDir>, LogError> {
-        // An older topic's log blocks the name until it is deleted. Ignore such a log in a failed
-        // directory, where it cannot be deleted.
+        // If an older topic with the same name still has a log, choose that log's directory. The
+        // new log can then be created only after the old log is deleted. Make an exception for a
+        // failed directory, because the old log cannot be deleted there.
         let holds = |dir: &LogDir| {
             let log = dir.log(partition);
             log.is_some_and(|log| log.topic_id() == topic_id || !dir.is_offline())
@@ -205,7 +206,7 @@ impl LogDirs {
         })
     }
 
-    /// Deletes the files of a partition that is not loaded from all online directories.
+    /// Deletes an unloaded partition's files in every online directory.
     pub(crate) fn delete_unloaded(&self, partition: &TopicPartition) -> Result<(), LogError> {
         let mut online = self.open.iter().filter(|dir| !dir.is_offline());
         online.try_for_each(|dir| dir.delete_unloaded(partition))
@@ -230,7 +231,7 @@ impl LogDirs {
         epochs.max().unwrap_or(-1)
     }
 
-    /// Returns the first producer id that no directory has seen in use.
+    /// Returns a producer id above all ids that the directories know to be in use.
     pub fn next_producer_id(&self, known: i64) -> i64 {
         let ids = self.open.iter().map(|dir| dir.next_producer_id(known));
         ids.max().unwrap_or(known)
@@ -357,7 +358,7 @@ mod tests {
         let paths = ["a", "b"].map(|name| folder.path().join(name));
         let dirs = LogDirs::open(&paths, &options()).unwrap();
         let (old, new) = (create(&dirs, 0), TopicId::random());
-        // While its directory is online, the old log blocks the name until it is deleted.
+        // While the old log's directory is online, the new topic must use that directory.
         assert_eq!(dirs.dir_for(&id(0), new).unwrap().path(), old);
         let obstacle = old.join("recovery-point-offset-checkpoint.tmp");
         std::fs::create_dir(&obstacle).unwrap();
@@ -374,7 +375,7 @@ mod tests {
         dirs.close();
         drop(dirs);
         std::fs::remove_dir(obstacle).unwrap();
-        // The old log is a stray at the next start.
+        // At the next start, the old log is reported as a stray because its topic id is unknown.
         let mut dirs = LogDirs::open(&paths, &options()).unwrap();
         let known = |_: &TopicPartition, id: TopicId| (id == new).then(LogConfig::default);
         let loaded = dirs.load(&known).unwrap();

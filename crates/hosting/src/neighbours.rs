@@ -1,4 +1,4 @@
-//! The view of the cluster that all partitions of this broker share, and their signals to the ISR
+//! State that all partitions of this broker share: a view of the cluster, and signals to the ISR
 //! task.
 
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use strandline_metadata::ClusterImage;
 use strandline_types::BrokerId;
 use tokio::sync::Notify;
 
-/// The state of the cluster in the metadata that was last applied to the partitions.
+/// The brokers of the cluster, as of the last applied metadata, and the signals to the ISR task.
 #[derive(Debug)]
 pub(crate) struct Neighbours {
     /// This broker.

@@ -79,15 +79,15 @@ pub struct Partition {
     replicas: ArcSwap<Replicas>,
     /// Progress of the followers, while this broker leads.
     leader: Mutex<Option<LeaderState>>,
-    /// The leader epoch in which this broker found damaged local records that other replicas have,
-    /// or -1.
+    /// The leader epoch in which this broker found damage in its log, or -1. Only set if another
+    /// replica has the affected records.
     damaged_in: AtomicI32,
     /// Whether damage prevents this replica from truncating its log to follow the leader.
     cannot_truncate: AtomicBool,
     /// The leader that this broker follows. Every follower operation holds this lock.
     following: Mutex<FollowedLeader>,
-    /// The leader epoch in which a fetch response confirmed that this follower's log does not
-    /// diverge, or -1.
+    /// The leader epoch in which a successful fetch showed that this follower's log matches the
+    /// leader's log, or -1.
     confirmed_in: AtomicI32,
     neighbours: Arc<Neighbours>,
     waiters: Waiters,
@@ -264,8 +264,8 @@ impl Partition {
         let is_new = target > self.log.log_start_offset();
         self.log
             .delete_records_to(target)
-            // The deletion must survive a crash. Persist even if the log start did not move: the
-            // earlier request may have failed or may still be running.
+            // The deletion must survive a crash. Persist the log start even if this call did not
+            // move it: an earlier request may have moved it without persisting it yet.
             .and_then(|_| self.log.persist_log_start())?;
         if is_new {
             self.waiters.wake_readers();

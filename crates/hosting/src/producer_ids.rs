@@ -17,7 +17,8 @@ use crate::log_dirs::LogDirs;
 pub struct ProducerIds {
     broker_epoch: i64,
     node_id: BrokerId,
-    /// The log directories record the allocated ids, in case older metadata is restored.
+    /// The log directories also record which ids are allocated. This prevents reuse if the metadata
+    /// is restored from an old backup.
     log_dirs: Arc<LogDirs>,
     /// Lower bound for new blocks.
     lowest: AtomicI64,
@@ -49,12 +50,12 @@ impl ProducerIds {
         }
     }
 
-    /// Skips all ids that earlier runs may have allocated but that are missing from restored
-    /// metadata.
+    /// Skips all ids that may have been allocated before this restart. Metadata restored from a
+    /// backup may not know about them.
     ///
-    /// Otherwise a new producer could reuse an id that only the bucket knows, and its first batches
-    /// could be dropped as duplicates. This relies on the broker epoch being higher than in all
-    /// earlier runs.
+    /// The bucket can still hold producer state for such an id. If a new producer reused the id,
+    /// its first batches could be dropped as duplicates. The new ids are derived from the broker
+    /// epoch, which must therefore be higher than ever before.
     pub fn skip_lost(&self) {
         let lowest = self.broker_epoch.saturating_mul(IDS_PER_RUN);
         self.lowest.store(lowest, Ordering::Relaxed);

@@ -76,11 +76,11 @@ pub struct Stopped {
     pub remote: Arc<RemoteState>,
 }
 
-/// Partitions that must be compared with the bucket before they accept appends. Their log is
-/// missing, their log directory may lack records, or their election was unclean.
+/// Partitions that must be compared with the bucket before they accept appends. The bucket can be
+/// ahead if a log is missing or may have lost records, or after an unclean election.
 #[derive(Debug, Default)]
 struct Restoring {
-    /// Whether this is the first image, whose partitions all existed before this run.
+    /// Whether this is the first metadata image since startup. Its partitions are not new.
     is_first_time: bool,
     doubtful_dirs: Vec<PathBuf>,
     waiting: HashSet<TopicPartition>,
@@ -469,8 +469,8 @@ impl ReplicaManager {
         Ok(partition)
     }
 
-    /// Returns `true` if a log that is missing at startup may be in an offline directory.
-    /// Recreating it would leave two logs once that directory is back.
+    /// Returns `true` if a log that is missing at startup may be in an offline directory. If the
+    /// broker recreated the log, there would be two copies once that directory is back.
     fn may_be_in_lost_dir(&self) -> bool {
         self.restoring.lock().is_first_time && self.log_dirs.lost().next().is_some()
     }

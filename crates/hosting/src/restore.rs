@@ -66,13 +66,14 @@ pub async fn restore_waiting(
                 .entry(id.clone())
                 .or_insert_with(|| Backoff::new(BACKOFF));
             wait = wait.max(backoff.next_delay());
-            // The logs are closed because this node is stopping. The next start restores the partition.
+            // `Closed` needs no warning: the broker is stopping and retries at its next start.
             if !matches!(error, RestoreError::Local(LogError::Closed)) {
                 tracing::warn!(partition = %id, %error, "the partition is not restored from the bucket yet, will try again");
             }
         }
     }
-    // Another broker may lead some of these partitions by now.
+    // A newer epoch in the bucket can also mean that another broker leads by now. Catch up with the
+    // controller, and keep only the partitions that this broker still leads.
     if !missing_epochs.is_empty() && host.controller.has_newest_metadata().await {
         let still_here = host.replicas.to_restore();
         missing_epochs.retain(|(id, _)| still_here.contains(id));

@@ -1,4 +1,5 @@
-//! Compares a partition's local log with the bucket, and recreates it at the tiered end if needed.
+//! Compares a partition's local log with the bucket and replaces a log that lacks tiered records.
+//! The new log starts at the *tiered end*: the offset after the last record in the bucket.
 
 use std::sync::Arc;
 
@@ -36,8 +37,8 @@ pub enum RestoreError {
     Panicked(#[from] PoolError),
 }
 
-/// Fences earlier leaders so that they cannot upload after the bucket was compared with the log. A
-/// replica that was paused may still believe it is the leader.
+/// Fences earlier leaders. A paused broker may still believe that it leads, and could otherwise
+/// upload more records after this broker has compared its log with the bucket.
 pub(crate) async fn take_over(
     remote: &RemoteState,
     image: &PartitionImage,
@@ -46,7 +47,7 @@ pub(crate) async fn take_over(
     let (chain, ours) = (remote.open().await?, image.leader_epoch);
     let bucket = chain.view().manifest().leader_epoch;
     if !image.had_other_replicas() {
-        // No other broker has led this partition.
+        // No other broker has led this partition, so there is no leader to fence.
         return match bucket < ours {
             true => Ok(()),
             false => Err(RestoreError::OlderMetadata { bucket, ours }),
@@ -60,7 +61,7 @@ pub(crate) async fn take_over(
             bucket: by_epoch,
             ours,
         }),
-        // The tombstone already stops all writers.
+        // A tombstone already stops all writers.
         Err(TieringError::Deleted) => Ok(()),
         taken => Ok(taken?),
     }
@@ -97,8 +98,8 @@ pub(crate) async fn remote_start(
     }))
 }
 
-/// Removes the local log so that a new log can start at the tiered end. If it has records that are
-/// not in the bucket, it is set aside instead of deleted.
+/// Removes the local log so that a new log can start at the tiered end. If the old log has records
+/// that are not in the bucket, its directory is renamed instead of deleted.
 fn discard_local_log(log: &Log, start: &RemoteStart) -> Result<(), LogError> {
     let (partition, local, tiered) = (log.partition(), log.log_end_offset(), start.next_offset);
     let is_in_bucket = |epoch| {
@@ -159,7 +160,7 @@ pub(crate) fn open_log(
                 log.restore_log_start_offset(log_start)?;
             }
             if start.next_offset >= log.local_log_start_offset() {
-                // L-23: the bucket may begin below the log start.
+                // L-23: skip epochs below the log start, which the bucket may still have.
                 let known = start
                     .leader_epochs
                     .between(log.log_start_offset(), Offset::MAX);
@@ -311,7 +312,8 @@ mod tests {
         }
     }
 
-    // Records were appended to a restored backup, so its length is misleading.
+    // The log was restored from a backup and then received new records. It can be long enough and
+    // still differ from the bucket.
     #[test]
     fn a_diverging_log_is_set_aside_and_recreated_at_the_tiered_end() {
         for (epochs, end) in [

@@ -26,8 +26,8 @@ const PAUSE_TO_SCAN_RATIO: u32 = 1000;
 /// Maximum pause between scans, equal to Kafka's default interval. Scanning 10,000 partitions takes
 /// 2 ms, or 40 ms if a hypervisor has paged out their memory.
 const MAX_PAUSE: Duration = Duration::from_secs(30);
-/// Maximum pause per partition. A slow scan of a few partitions only means that the thread was
-/// stalled.
+/// Caps the pause at this duration times the number of partitions. With few partitions, a slow scan
+/// means that the thread was stalled, which should not delay the next scan.
 const MAX_PAUSE_PER_PARTITION: Duration = Duration::from_millis(3);
 /// Backoff after a partition fails (S-5, `remote.log.manager.task.retry.backoff.*`).
 const BACKOFF: BackoffOptions = BackoffOptions {
@@ -141,7 +141,7 @@ fn start_work(
     let (permits, shutdown) = (Arc::clone(permits), shutdown.clone());
     // A panic is logged, and the partition is scheduled again.
     strandline_env::spawn("tier a partition", async move {
-        // Shutdown cancels an upload. As after a crash, nothing is partially committed.
+        // Cancelling an upload at shutdown is safe, because uploads commit atomically.
         tokio::select! {
             () = shutdown.cancelled() => {}
             () = work(&host, &partition, &guard, &permits) => {}
@@ -184,8 +184,8 @@ async fn work(host: &Host, partition: &Arc<Partition>, guard: &JobGuard, permits
 ///
 /// - The metadata is older than the bucket, for example after restoring a backup. The broker raises
 ///   its leader epochs.
-/// - Another cluster writes to the same location. The broker stops uploading, because two histories
-///   cannot share a chain.
+/// - Another cluster writes to the same location. The broker stops uploading, so that the records
+///   of the two clusters are not mixed.
 pub async fn on_fenced(host: &Host, partition: &Arc<Partition>, by_epoch: LeaderEpoch) {
     let (id, epoch) = (&partition.id, partition.leader_epoch());
     let has_written = partition.remote.get().is_some_and(|r| r.has_written());

@@ -71,9 +71,11 @@ pub fn begin_run(
     doubtful
 }
 
-/// After a start without the bucket, compares the log directories with the last run recorded in the
-/// bucket. Returns `false` if a directory was rolled back to a snapshot. That directory no longer
-/// vouches for its records.
+/// Checks the log directories after the broker had to start without access to the bucket. `run` is
+/// the broker's last run as recorded in the bucket.
+///
+/// Returns `false` if a directory was rolled back to a snapshot. That directory no longer vouches
+/// for its records.
 pub async fn confirm(host: &Host, run: LastRun) -> bool {
     let (dirs, broker_epoch) = (Arc::clone(&host.log_dirs), host.controller.broker_epoch());
     let compare = move || {
@@ -125,9 +127,9 @@ pub async fn raise_epochs_above_logs(
 
 /// Raises the leader epochs by a random amount when a standalone node starts without its bucket.
 ///
-/// The file system may have been rolled back, including the metadata. With consecutive epochs, new
-/// records could be mistaken for records that the lost run uploaded, and their local copies would
-/// be deleted.
+/// The file system may have been rolled back, including the metadata. The bucket may then already
+/// have records with the next few epochs. If the broker reused those epochs, it could mistake its
+/// new records for uploaded records and delete them from the disk.
 pub async fn skip_lost_epochs(
     metadata: &Metadata,
     node_id: BrokerId,
@@ -141,8 +143,8 @@ pub async fn skip_lost_epochs(
 
 /// Marks all log directories as complete after their logs were compared with the bucket.
 pub(super) async fn vouch_again(host: &Host) {
-    // In a cluster, the controller knows which replicas may lack records. It does not elect them
-    // until they have caught up.
+    // A cluster is safe even without a bucket to compare with. The controller knows which replicas
+    // may lack records, and does not elect them until they have caught up.
     let is_settled = host.replicas.tier().is_some() || host.config.get().is_in_cluster();
     // A partition that cannot be opened was not compared with the bucket.
     if !is_settled || host.replicas.has_broken() {

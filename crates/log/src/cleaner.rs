@@ -36,7 +36,8 @@ const MAX_RETRY_MS: i64 = 3_600_000;
 /// Cleaner options, from Kafka's `log.cleaner.…` settings.
 #[derive(Debug, Clone)]
 pub struct CleanerOptions {
-    /// Number of threads that call [`LogCleaner::clean_dirtiest`]. They share the memory below.
+    /// Number of threads that call [`LogCleaner::clean_dirtiest`]. They share `dedupe_buffer_bytes`
+    /// and `io_buffer_bytes` equally.
     pub threads: usize,
     /// Memory for the offset maps, in bytes (`dedupe.buffer.size`).
     pub dedupe_buffer_bytes: usize,
@@ -46,8 +47,9 @@ pub struct CleanerOptions {
     pub io_buffer_bytes: usize,
     /// Bytes that all threads together read and write in a second (`io.max.bytes.per.second`).
     pub max_bytes_per_second: f64,
-    /// Maximum decompressed size of a batch, in bytes. The cleaner keeps a larger batch unchanged.
-    /// Such a batch supersedes no older records, and all tombstones after it are kept.
+    /// Maximum decompressed size of a batch, in bytes. The cleaner keeps a larger batch unchanged
+    /// and cannot see its keys. It therefore removes no older records because of that batch, and
+    /// does not expire tombstones after it.
     pub max_decompressed_bytes: usize,
     /// Clock for throttling. [`LogCleaner::set_options`] does not change it.
     pub clock: Clock,
@@ -114,7 +116,7 @@ pub struct CleanerStatus {
     pub max_compaction_delay_ms: i64,
     /// Number of logs whose last cleaning round failed.
     pub uncleanable_partitions: usize,
-    /// Dirty bytes in those logs.
+    /// Dirty bytes in the logs whose last cleaning round failed.
     pub uncleanable_bytes: u64,
 }
 
@@ -170,9 +172,10 @@ impl LogCleaner {
         *self.options.lock() = options;
     }
 
-    /// Cleans the dirtiest of `logs` that is due and not being cleaned by another thread.
+    /// Cleans the dirtiest log that is due for cleaning. Skips logs that another thread is
+    /// cleaning. May block for a long time.
     ///
-    /// A failure is logged, and that log is skipped during a backoff. May block for a long time.
+    /// If the round fails, logs the error and skips that partition until its backoff ends.
     pub fn clean_dirtiest(&self, logs: &[Arc<Log>], now_ms: i64) -> Cleaning {
         let Some(Candidate { log, plan }) = self.take_dirtiest(logs, now_ms) else {
             return Cleaning::NothingDue;

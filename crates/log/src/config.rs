@@ -18,15 +18,16 @@ pub struct LogConfig {
     pub retention_ms: i64,
     /// Total retention in bytes, or -1 for unlimited.
     pub retention_bytes: i64,
-    /// Local retention in ms, or -1 for unlimited. Kafka's -2 is already resolved. Only used with
-    /// `remote`.
+    /// Local retention in ms, or -1 for unlimited. Only used with `remote`. The caller must replace
+    /// Kafka's value -2 with the total retention.
     pub local_retention_ms: i64,
-    /// Local retention in bytes, resolved likewise, or -1 for unlimited. Only used with `remote`.
+    /// Like `local_retention_ms`, but in bytes.
     pub local_retention_bytes: i64,
     /// The log is tiered. Local deletion waits for the upload and moves only the local log start
     /// offset (S-20).
     pub remote: bool,
-    /// `remote.log.copy.disable`: total retention applies locally, without waiting (S-23).
+    /// Uploads are disabled (`remote.log.copy.disable`). The total retention then applies to the
+    /// local disk, and deletion does not wait for an upload (S-23).
     pub remote_copy_disabled: bool,
     /// `cleanup.policy` contains delete.
     pub delete: bool,

@@ -67,7 +67,7 @@ pub(crate) struct DirShared {
     /// The file system supports preallocation.
     pub(crate) can_preallocate: AtomicBool,
     pub(crate) logs: RwLock<HashMap<TopicPartition, Arc<Log>>>,
-    /// Partitions that could not be loaded: their checkpointed offsets must stay.
+    /// Partitions that could not be loaded. New checkpoints must preserve their offsets.
     pub(crate) unloaded: Mutex<UnloadedOffsets>,
     checkpoints: Mutex<LastWritten>,
     /// The checkpoint files may be out of date.
@@ -269,8 +269,8 @@ impl DirShared {
     /// Stops the threads and wakes all waiters.
     pub(crate) fn stop(&self) {
         {
-            // No checkpoint may be written after this. It would be empty, and the clean shutdown
-            // marker would make the next startup trust it.
+            // No checkpoint may be written once the logs are removed below. It would list no logs,
+            // and after a clean shutdown the next startup would trust it.
             let _guard = self.checkpoints.lock();
             self.is_stopped.store(true, Ordering::Release);
         }

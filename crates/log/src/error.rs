@@ -202,7 +202,7 @@ pub enum AppendError {
         producer_id: ProducerId,
         /// Epoch in the batch.
         producer_epoch: ProducerEpoch,
-        /// Newest epoch seen here.
+        /// The producer's newest epoch in this partition.
         current: ProducerEpoch,
     },
     /// A producer with an open transaction sent a non-transactional batch (P-57):
@@ -212,8 +212,8 @@ pub enum AppendError {
         /// The producer.
         producer_id: ProducerId,
     },
-    /// The batch's transaction is not open on this partition, and its verification is missing or
-    /// predates the last marker (P-70, P-74): INVALID_TXN_STATE.
+    /// The batch's transaction is not open on this partition, and has not been verified with the
+    /// coordinator since the producer's last marker (P-70, P-74): INVALID_TXN_STATE.
     #[error("a batch of producer {producer_id} is not part of an ongoing transaction")]
     NotVerified {
         /// The producer.
@@ -229,7 +229,7 @@ pub enum AppendError {
         producer_id: ProducerId,
         /// Epoch in the marker.
         coordinator_epoch: i32,
-        /// Newest epoch seen here.
+        /// Newest coordinator epoch that this partition has seen for the producer.
         current: i32,
     },
     /// The batch is larger than `segment.bytes` (P-23): RECORD_LIST_TOO_LARGE.

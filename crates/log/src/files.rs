@@ -16,7 +16,7 @@ const EVICTION_RETRIES: usize = 8;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct FileKey {
-    /// The log's file generation, unique within the process.
+    /// Identifies the log's current set of files. Unique within the process.
     pub(crate) log: u64,
     pub(crate) segment: SegmentId,
     pub(crate) kind: SegmentFile,
@@ -82,8 +82,8 @@ impl FileCache {
 
     /// Runs `work`. If it runs out of file handles, evicts cached handles and retries.
     ///
-    /// Retries several times, because other threads may take the freed handles. Returns the error
-    /// of `work`, including [`LogError::is_out_of_handles`] if nothing is left to evict.
+    /// Retries several times, because other threads may take the freed handles. If nothing is left
+    /// to evict, returns the error, for which [`LogError::is_out_of_handles`] is true.
     pub(crate) fn with_eviction<T>(
         &self,
         work: impl Fn() -> Result<T, LogError>,

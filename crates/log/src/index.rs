@@ -9,11 +9,12 @@ pub(crate) trait IndexEntry: Copy {
     /// Size of an entry in bytes.
     const BYTES: usize;
     fn encode(&self, out: &mut Vec<u8>);
-    /// Reads an entry; `bytes` has the right length.
+    /// Decodes an entry. `bytes` must be `BYTES` long.
     fn decode(bytes: &[u8]) -> Self;
 }
 
-/// An index whose newest entries are still in memory. It costs no memory once written out.
+/// An index that buffers its newest entries in memory. The buffer is freed once they are written to
+/// the file.
 #[derive(Debug, Clone)]
 pub(crate) struct Index<E> {
     /// Number of entries in the file.
@@ -84,7 +85,8 @@ impl<E: IndexEntry> Index<E> {
         }
     }
 
-    /// Encodes the leading buffered entries that match `ready`, with their file position.
+    /// Encodes buffered entries, stopping at the first that is not `ready`. The result includes the
+    /// file position at which to write them.
     pub(crate) fn encode_buffered(&self, ready: impl Fn(&E) -> bool) -> IndexBytes {
         let count = self.buffer.partition_point(ready);
         let mut bytes = Vec::with_capacity(count * E::BYTES);

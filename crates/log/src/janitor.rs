@@ -87,7 +87,7 @@ impl Janitor {
 
     /// Schedules a task for `delay_ms` from now.
     pub(crate) fn add(&self, task: Task, delay_ms: i64) {
-        // If the task is never due, the next startup removes the files.
+        // Drop the task if the delay overflows. The next startup removes any leftover files.
         if let Some(at) = self.due(delay_ms) {
             self.add_at(task, at);
         }

@@ -61,10 +61,10 @@ impl LeaderEpochs {
         true
     }
 
-    /// Prepends the earlier entries of `older`. Returns true if anything changed.
+    /// Prepends the entries of `older` that precede this cache. Returns true if anything changed.
     ///
-    /// The start of the first epoch may also move back, because a cache rebuilt from local batches
-    /// only knows that epoch from the first remaining batch (O-22).
+    /// The start offset of the first epoch may also decrease. If the cache was rebuilt from local
+    /// batches, that epoch may have started before the first local batch (O-22).
     pub(crate) fn complete_with(&mut self, older: &Self) -> bool {
         let mut is_changed = false;
         if let Some(first) = self.entries.first_mut() {
@@ -150,8 +150,8 @@ impl LeaderEpochs {
         before != self.entries.len()
     }
 
-    /// Removes epochs that ended at or before `start`, and moves the start of the epoch that
-    /// contains it to `start`. Returns true if anything changed.
+    /// Removes epochs that ended at or before `start`. The epoch that contains `start` then begins
+    /// at that offset. Returns true if anything changed.
     pub(crate) fn truncate_from_start(&mut self, start: Offset) -> bool {
         let after = self.entries.partition_point(|e| e.start_offset <= start);
         let Some(holder) = after.checked_sub(1) else {

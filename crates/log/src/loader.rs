@@ -69,10 +69,11 @@ impl LoadRequest<'_> {
         let was_cleaned = self.cleaned_to.is_some_and(|to| base <= to);
         let is_unflushed =
             !self.is_clean && end >= self.recovery_point && base > self.recovery_point;
-        // A gap after a segment below the log start is left by an interrupted retention pass. It
-        // must not cause the removal of later segments.
+        // If the previous segment is below the log start, it is a leftover of an interrupted
+        // retention pass. The gap after it is no reason to remove later segments.
         let is_remnant = self.log_start.is_some_and(|start| end <= start);
-        // The cleaner checkpoints the recovery point before it replaces any segment.
+        // Compaction cannot explain a gap above the checkpointed recovery point, because the
+        // cleaner writes that checkpoint before it replaces any segment.
         let may_be_cleaned = self.config.compact && !(is_unflushed && self.is_recovery_point_known);
         if was_cleaned || may_be_cleaned {
             Gap::Cleaned
@@ -337,7 +338,8 @@ fn load_epochs(
 ) -> Result<LeaderEpochs, LogError> {
     let folder = &request.folder;
     let mut stored = LeaderEpochs::read(folder)?;
-    // The file may reflect a log start offset that a power loss rolled back.
+    // A power loss may have undone an increase of the log start offset. The file then lacks the
+    // oldest epochs and must be rebuilt.
     let first = log_start.max(loaded.segments.first_base());
     let begins_late = |epochs: &LeaderEpochs| {
         let begins = epochs.entries().first().map(|entry| entry.start_offset);
@@ -361,7 +363,8 @@ fn load_epochs(
         );
         Ok(())
     })?;
-    // Without its checkpoint the start of a tiered log is not known yet (L-26, S-13).
+    // If a tiered log has no checkpointed start offset, older records may be in the bucket. Keep
+    // their epochs (L-26, S-13).
     if !request.config.remote || request.log_start.is_some() {
         changed |= epochs.truncate_from_start(log_start);
     }

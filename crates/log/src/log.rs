@@ -48,7 +48,7 @@ pub use time_lookup::TimestampedOffset;
 pub use upkeep::{RetentionOutcome, waits_too_long};
 
 /// Callback that receives the new written end offset (exclusive), or the error that prevents
-/// writing. After an error, batches below `written_end_offset()` are still written.
+/// writing. An error does not affect the batches below `written_end_offset()`.
 pub type OnWritten = Box<dyn Fn(Result<Offset, LogError>) + Send + Sync>;
 
 static NEXT_NUMBER: AtomicU64 = AtomicU64::new(0);
@@ -61,8 +61,8 @@ fn next_number() -> u64 {
 /// no method holds the lock during disk I/O.
 pub struct Log {
     number: u64,
-    /// Identifies this log's files in the file cache. It changes on truncation, because a
-    /// concurrent reader may still open a replaced file.
+    /// Identifies this log's files in the file cache. A truncation changes it, so that later reads
+    /// never use an outdated file that a concurrent reader has put into the cache.
     file_generation: AtomicU64,
     partition: TopicPartition,
     topic_id: TopicId,
@@ -216,8 +216,8 @@ impl Log {
         self.offsets.recovery_point()
     }
 
-    /// Raises the high watermark, at most to the log end offset, and updates the last stable
-    /// offset. Never lowers it. Returns the new high watermark.
+    /// Raises the high watermark, at most to the log end offset, and returns its new value. Ignores
+    /// an `offset` below the current high watermark. Also updates the last stable offset.
     pub fn set_high_watermark(&self, offset: Offset) -> Offset {
         if offset <= self.high_watermark() {
             return self.high_watermark();

@@ -40,8 +40,8 @@ use crate::{meta_properties, partition_metadata, sys, writer};
 pub use restore::RemoteStart;
 pub use strays::Strays;
 
-/// How far a valid producer id can be above the ids known to restored metadata. A thousand new
-/// producers per second would use this many ids in two years.
+/// How many producer ids may have been allocated since the backup from which the metadata was
+/// restored. A thousand new producers per second would use this many ids in two years.
 const MAX_LOST_PRODUCER_IDS: i64 = 1 << 36;
 
 /// Maximum number of changed logs that a clean shutdown flushes file by file. Above this it flushes
@@ -235,8 +235,8 @@ impl LogDir {
     /// in the metadata.
     pub fn next_producer_id(&self, known: i64) -> i64 {
         let noted = known.max(vouching::next_producer_id(self.path()));
-        // Clients can send any id. Ignore ids far above the allocated range, which would exhaust
-        // the id space.
+        // Clients can send any id. Ignore ids far above the allocated range, because continuing
+        // from such an id could exhaust the id space.
         let limit = noted.saturating_add(MAX_LOST_PRODUCER_IDS);
         let logs = self.logs();
         let ids = logs.iter().filter_map(|log| log.highest_producer_id(limit));
@@ -418,8 +418,8 @@ impl LogDir {
     fn put_clean_marker(&self) -> Result<(), LogError> {
         let unloaded = self.shared.unloaded.lock().partitions.len();
         if unloaded > 0 {
-            // If the operator repairs these partitions, they will need recovery. The other logs end
-            // at their recovery points, so they skip it.
+            // Without the marker, these partitions are recovered once the operator repairs them.
+            // The other logs are fully flushed, so they need no recovery either way.
             tracing::warn!(
                 dir = %self.path().display(), unloaded,
                 "skipping the clean shutdown marker because some partitions failed to load"
@@ -462,7 +462,7 @@ impl LogDir {
         self.shared.stop();
         let me = std::thread::current().id();
         for thread in std::mem::take(&mut *self.threads.lock()) {
-            // The last handle may be dropped by a callback on one of the threads themselves.
+            // A thread cannot join itself, and one of its callbacks may be dropping the directory.
             if thread.thread().id() != me && thread.join().is_err() {
                 tracing::error!(dir = %self.path().display(), "a log directory thread panicked");
             }

@@ -151,7 +151,8 @@ impl LogRange {
             };
             let reason = match found {
                 Ok(None) => return Ok(None),
-                // The checksum does not cover the offset.
+                // The checksum does not cover the offset, so either this batch or the previous one
+                // has a corrupt offset. Blame the previous batch if a gap preceded it.
                 Ok(Some(header)) if header.base_offset < from => {
                     if let Some(from) = before_gap {
                         let (to, reason) = (header.base_offset, OUT_OF_ORDER.to_owned());

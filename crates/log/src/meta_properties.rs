@@ -104,7 +104,7 @@ pub(crate) fn note_boot(dir: &Path, was_clean: bool) -> Result<bool, LogError> {
     let is_same = before.is_some() && before == now;
     let lost = dir.join(POWER_LOST);
     if !is_same && before.is_some() && !was_clean {
-        // Write this first, because updating the boot id erases the evidence.
+        // Record the power loss first. It cannot be detected once the boot id is updated.
         sys::replace_file(&lost, &[], true)?;
     }
     if !is_same {

@@ -75,8 +75,8 @@ impl Offsets {
     }
 
     /// Returns a consistent view without locking. Offsets normally only grow, so reading the
-    /// smaller ones first preserves their order. A follower's truncation lowers them, so each is
-    /// also clamped to the next larger one.
+    /// smaller ones first preserves their order. A concurrent truncation can break that order, so
+    /// each end offset is also capped, for example the high watermark at the log end.
     pub(crate) fn view(&self) -> LogOffsets {
         let (log_start, local_log_start) = (self.log_start(), self.local_log_start());
         let last_stable = get(&self.last_stable);

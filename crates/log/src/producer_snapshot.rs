@@ -79,7 +79,7 @@ mod tests {
     use super::*;
     use crate::tests::batches::{BatchSpec, marker_batch};
 
-    // L-42, T-22: as in Kafka, the snapshot stores the offset of such a batch but no sequence.
+    // L-42, T-22: coordinators write batches without a sequence. Kafka stores them the same way.
     #[test]
     fn batch_without_a_sequence_keeps_only_its_offset() {
         let mut state = ProducerState::default();

@@ -140,7 +140,7 @@ impl ProducerEntry {
 pub struct OpenTransactions {
     /// Number of open transactions.
     pub count: u64,
-    /// Timestamp of the last batch of the longest-idle transaction, in ms.
+    /// Timestamp of the last batch in the transaction that has been idle longest, in ms.
     pub oldest_append_ms: i64,
 }
 
@@ -253,7 +253,7 @@ impl ProducerState {
         }
         let Some(entry) = known else {
             if h.base_sequence > 0 && self.verifications.begins_at_zero(id, epoch) {
-                return Err(out_of_order(0)); // P-55, second generation
+                return Err(out_of_order(0)); // P-55, with KIP-890
             }
             return Ok(Verdict::Append(None)); // P-55
         };
@@ -289,8 +289,8 @@ impl ProducerState {
         let marker = EndTransactionMarker::of_batch(batch)?
             .ok_or_else(|| AppendError::InvalidBatch("not a transaction marker".into()))?;
         if let Some(entry) = self.entries.get(&h.producer_id) {
-            // T-42: with KIP-890, ending a transaction bumps the epoch. A retried marker is
-            // accepted because no transaction is open.
+            // T-42: with KIP-890, the marker that ends an open transaction must bump the epoch. A
+            // retried marker may repeat the epoch, because the transaction is no longer open.
             let must_rise = checks.marker_epoch_must_rise && entry.current_txn_first_offset >= 0;
             if h.producer_epoch < entry.epoch || (must_rise && h.producer_epoch == entry.epoch) {
                 return Err(AppendError::InvalidProducerEpoch {
@@ -519,7 +519,7 @@ mod tests {
         log.append(spec(1, 0, 0, 1).build()).unwrap();
     }
 
-    // P-53: known only from a marker that bumped the epoch
+    // P-53: the new epoch has a marker but no data batch yet.
     #[test]
     fn after_a_marker_with_a_new_epoch_the_sequence_is_zero() {
         let mut log = Log::new();

@@ -69,7 +69,7 @@ pub(crate) fn walk_from(
 }
 
 /// Returns the position of an indexed batch before `from`, at which a scan can start. Returns 0 if
-/// the index is missing or wrong, which is only slower.
+/// the index is missing or wrong. The scan is then slower but still correct.
 pub(crate) fn index_position(folder: &Path, extent: &Extent, from: Offset, log: &File) -> u64 {
     if from <= extent.base {
         return 0;

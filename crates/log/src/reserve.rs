@@ -1,12 +1,12 @@
 //! Detects a full disk and reserves the space needed to recover from it.
 //!
 //! A deletion must write a manifest, a metadata log entry or a checkpoint before it frees any
-//! space. A placeholder file reserves space for these writes. Most of it is released when the disk
-//! fills up, and reserved again once twice its size is free. Until then, only writes that help to
-//! free space are allowed.
+//! space. A placeholder file reserves space for these writes. When the disk fills up, the file is
+//! shrunk, and only writes that help to free space are allowed. Normal operation resumes once the
+//! free space is twice the size of the full reserve.
 //!
-//! The rest is kept for the next startup, which must write even if another program has used all
-//! other space.
+//! A small part of the file is kept for the next startup, which must write even if another program
+//! has used all other space.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -62,8 +62,8 @@ impl DiskReserve {
         reserve
     }
 
-    /// Removes the remaining reserve if the disk is full. Startup calls this because it must write
-    /// before it can open the reserve.
+    /// Removes the placeholder file if the disk is full. The broker calls this at startup, because
+    /// it must write other files before it can open the reserve.
     pub fn make_room(folder: &Path) {
         let path = folder.join(FILE_NAME);
         let Ok(found) = std::fs::metadata(&path) else {

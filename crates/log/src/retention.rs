@@ -30,7 +30,7 @@ pub(crate) struct LogFacts {
 pub(crate) struct RetentionPlan {
     /// Number of oldest segments to delete. May include the active segment.
     pub(crate) delete: usize,
-    /// The active segment is due but must be rolled first, for its upload (L-5).
+    /// The active segment is due for deletion, but must be rolled and uploaded first (L-5).
     pub(crate) roll_active: bool,
 }
 

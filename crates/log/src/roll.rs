@@ -130,7 +130,7 @@ mod tests {
         config.segment_index_bytes = 24;
         let mut segment = active(0);
         assert_eq!(should_roll(&segment, &header(11, 0), &config, 0), None);
-        segment.index_max_timestamp(); // 1 of 2 entries, one is kept free for the last
+        segment.index_max_timestamp(); // fills 1 of 2 entries; the other is kept for the roll
         assert_eq!(
             should_roll(&segment, &header(11, 0), &config, 0),
             Some(RollReason::IndexFull)

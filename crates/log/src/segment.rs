@@ -62,8 +62,8 @@ impl SegmentFile {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct SegmentId {
     pub(crate) base_offset: Offset,
-    /// 0 for an appended or loaded segment. For a cleaned segment, the number of the swap that
-    /// installed it.
+    /// The version: 0 for an appended or loaded segment. A cleaned segment gets the next value of
+    /// the log's swap counter.
     pub(crate) incarnation: u32,
 }
 
@@ -131,7 +131,8 @@ impl Segment {
         }
     }
 
-    /// Accounts for an appended batch, and indexes it if the index interval has passed.
+    /// Accounts for an appended batch. Indexes it if more than `index_interval_bytes` were appended
+    /// since the last index entry.
     pub(crate) fn append(&mut self, h: &BatchHeader, index_interval_bytes: u32, now_ms: i64) {
         if self.size == 0 {
             self.first_timestamp = h.max_timestamp;

@@ -1,8 +1,8 @@
 //! The `segments-at-stop` file, which saves segment metadata at a clean shutdown so that startup
 //! reads no batches (L-20).
 //!
-//! Each entry includes the size and modification time of its file. If the file has changed, the
-//! entry is ignored. See docs/formats/segments-at-stop.md for the format.
+//! Each entry includes the size and modification time of the segment's log file. Startup ignores
+//! the entry if either has changed. See docs/formats/segments-at-stop.md for the format.
 
 use std::collections::HashMap;
 use std::fs::{self, Metadata};

@@ -91,8 +91,8 @@ pub(crate) fn sync_data(file: &File) -> io::Result<()> {
     Ok(())
 }
 
-/// Hides the kind of a flush error. The kernel may drop data that it failed to flush, even on a
-/// full disk, so the error must not look retriable.
+/// Hides the kind of a flush error, so that callers do not retry it as they would on a full disk.
+/// The kernel may have dropped the data that it failed to flush.
 fn flush_failed(error: io::Error) -> io::Error {
     io::Error::other(error)
 }

@@ -29,7 +29,7 @@ pub struct TailBudget {
 #[derive(Debug)]
 struct Arrival {
     tail: Arc<Tail>,
-    /// Number of the last batch of the group in its tail.
+    /// The group's last batch, numbered like `Inner::first`.
     last: u64,
     bytes: usize,
 }
@@ -69,8 +69,9 @@ impl TailBudget {
     /// Evicts the oldest written batches until the budget is met. Call this without holding a log's
     /// lock.
     ///
-    /// Unwritten batches leave the eviction queue until [`Tail::set_written_end`] requeues them. A
-    /// stalled directory therefore blocks no other, and its batches are not scanned repeatedly.
+    /// Unwritten batches cannot be evicted, so they leave the eviction queue until
+    /// [`Tail::set_written_end`] requeues them. A stalled disk therefore does not block eviction
+    /// for other directories, and its batches are not scanned repeatedly.
     pub(crate) fn enforce(&self) {
         loop {
             let excess = self.used_bytes().saturating_sub(self.capacity);
@@ -108,7 +109,7 @@ pub(crate) struct Tail {
 #[derive(Debug, Default)]
 struct Inner {
     batches: VecDeque<Arc<Batch>>,
-    /// Number of the first batch here; numbers count all batches that ever arrived.
+    /// Number of the oldest cached batch. A log's batches are numbered from 0 as they arrive.
     first: u64,
     /// Mirror of the log's written end.
     written_end: Offset,
@@ -193,7 +194,8 @@ impl Tail {
         let first = inner.first;
         inner.due = inner.due.filter(|due| *due >= first);
         drop(inner);
-        // Remove their queue entries, which would accumulate on a broker that never needs to evict.
+        // Also remove the dropped batches from the eviction queue. Otherwise the queue would grow
+        // forever on a broker that never exceeds its budget.
         let is_left =
             |arrival: &Arrival| !Arc::ptr_eq(&arrival.tail, self) || arrival.last >= first;
         budget.arrivals.lock().retain(is_left);

@@ -69,8 +69,8 @@ pub(crate) fn read(path: &Path) -> Result<Vec<AbortedTransaction>, LogError> {
         .ok_or_else(|| LogError::corrupt(path, "an entry cannot be read"))
 }
 
-/// Like [`read`], but for an open file that may be growing. Ignores a partial last entry, which is
-/// still in the log's `unwritten_aborts`. `path` is only used in errors.
+/// Like [`read`], but for an open file that may be growing. Ignores a partly written last entry,
+/// because the caller finds that entry in `unwritten_aborts`. `path` is only used in errors.
 pub(crate) fn read_file(
     file: &File,
     path: impl Fn() -> PathBuf,

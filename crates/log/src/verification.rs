@@ -15,8 +15,8 @@ pub struct VerificationGuard(u64);
 /// Additional checks for an append. The default enables none.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct AppendChecks {
-    /// A transactional batch must belong to a transaction that is open here, or come with the guard
-    /// (P-70, P-74).
+    /// Reject a transactional batch unless its transaction is open on this partition or `guard` is
+    /// valid (P-70, P-74).
     pub must_be_verified: bool,
     /// The guard from [`crate::Log::begin_verification`], once the coordinator has agreed.
     pub guard: Option<VerificationGuard>,
@@ -33,7 +33,8 @@ pub struct VerificationRequest {
     pub producer_epoch: ProducerEpoch,
     /// First sequence, -1 for a coordinator's own batch.
     pub base_sequence: i32,
-    /// The client's epoch rises with each transaction, so its sequence begins at 0 (P-55).
+    /// The client bumps its epoch for each transaction (KIP-890), so each transaction starts at
+    /// sequence 0 (P-55).
     pub epoch_rises: bool,
 }
 
@@ -113,7 +114,7 @@ impl Verifications {
         entry.filter(|e| e.epoch == epoch)
     }
 
-    /// Drops the guard because the transaction has started or the previous one has ended.
+    /// Drops the producer's guard. Called when a transactional batch or a marker is appended.
     pub(crate) fn end(&mut self, producer_id: ProducerId) {
         self.entries.remove(&producer_id);
     }

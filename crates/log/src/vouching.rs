@@ -1,8 +1,9 @@
 //! Detects a log directory that was copied or restored and may therefore lack acknowledged records.
 //!
-//! A directory *vouches* for its records if none of them can be missing. This requires that the
-//! broker used it in its last run. A restored backup or a copied disk looks cleanly closed, but
-//! lacks the records acknowledged since the copy. To detect this, the file `last-run` stores:
+//! A directory *vouches* for its records if none of them can be missing. Only the directory that
+//! the broker used in its last run can vouch. A restored backup or a copied disk looks cleanly
+//! closed, but lacks the records acknowledged since the copy. To detect a copy, the file `last-run`
+//! stores:
 //! - the broker epoch of the last run,
 //! - the machine's boot id,
 //! - the inode and change time of `meta.properties`, which a copy cannot preserve.

@@ -1,8 +1,8 @@
 //! The queue that decides which log a directory's writer serves next (L-27).
 //!
-//! A newly active log has priority over logs that already had a turn, so a small producer does not
-//! wait for a large one. To prevent starvation, one of the other logs is served after
-//! [`MAX_NEW_IN_A_ROW`] new logs.
+//! A log that was idle (a *new* log) has priority over logs that already had a turn, so a small
+//! producer does not wait for a large one. To prevent starvation, at most [`MAX_NEW_IN_A_ROW`] new
+//! logs are served in a row while other logs wait.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

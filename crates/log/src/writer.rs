@@ -1,8 +1,8 @@
 //! The writer thread of a log directory: grouped writes, indexes, rolls and flushes (L-1, L-27).
 //!
-//! **Retries**: on a full disk, a log keeps its pending items in order and the writer retries until
-//! there is space. A retry starts at the same file position, so it overwrites a partial write with
-//! the same bytes. Until then, these batches are not acknowledged and new batches are rejected. A
+//! **Retries**: on a full disk, the writer retries a log's pending items in order until there is
+//! space. In the meantime, pending batches are not acknowledged and new batches are rejected. A
+//! retry starts at the same file position, so it overwrites a partial write with the same bytes. A
 //! flush error or any other write error takes the directory offline.
 
 use std::fs::File;
@@ -33,7 +33,7 @@ const KEPT_ITEMS: usize = 16;
 /// Index entries that may wait in memory.
 const INDEX_BUFFER: usize = 128;
 /// Minimum segment size for preallocation, so that a quiet partition wastes no disk space. Each
-/// step then preallocates the current segment size, up to a limit.
+/// preallocation about doubles the segment's space, adding up to `PREALLOCATE_MAX_BYTES`.
 ///
 /// Preallocation saves a tenth of the CPU in a bulk load. But the file system may have to read its
 /// free block maps, and those reads wait for pending writeback. That can delay single records by
@@ -157,7 +157,7 @@ fn retry_later(dir: &Arc<DirShared>, log: &Arc<Log>, rest: impl Iterator<Item = 
     log.notify_written(Err(LogError::DiskFull(Arc::clone(&dir.path))));
 }
 
-/// Bytes that the writer is processing. They leave the backlog on success and on failure.
+/// Bytes that the writer is processing. Dropping this removes them from the directory's backlog.
 struct Backlog<'d> {
     dir: &'d Arc<DirShared>,
     bytes: usize,
@@ -389,7 +389,7 @@ fn publish_write(
         return Ok(());
     }
     match dir.with_handles(|| write_indexes(log, target.base, end)) {
-        // The entries stay in memory. Returning the error would write the batches twice.
+        // The entries stay in memory. An error would make the caller write the batches again.
         Err(error) if error.is_disk_full() => {
             dir.release_reserve_if_full(&error);
             Ok(())

@@ -164,7 +164,8 @@ impl Replicas {
         self.all.swap(0, 1);
         self.epoch += 1;
         self.leader().begin_leadership(self.epoch).unwrap();
-        // F-23: the follower asks where its last epoch ended at the leader, until both agree.
+        // F-23: the follower truncates to where its last epoch ends on the leader, and repeats this
+        // until the logs agree.
         while let Some(epoch) = self.follower().latest_epoch() {
             let end = self.leader().end_offset_for_epoch(epoch);
             let from = if end.epoch == epoch {

@@ -111,7 +111,7 @@ struct ModelBatch {
     is_fresh: bool,
 }
 
-/// The whole history of the log, and where it begins now.
+/// A real log and its model: all appended batches and the expected log start offset.
 struct World {
     fixture: Fixture,
     history: Vec<ModelBatch>,
@@ -180,7 +180,7 @@ impl World {
                         let offsets = (again.base_offset, again.last_offset + 1);
                         assert_eq!(offsets, (original.base, original.end));
                     }
-                    // Only the last batch of a producer survives a restart.
+                    // After a restart, the log may know only a producer's last batch.
                     Err(AppendError::OutOfOrderSequence { .. }) => {
                         assert!(k > 0 && !original.is_fresh);
                     }

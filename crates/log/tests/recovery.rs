@@ -205,7 +205,7 @@ fn clean_shutdown_leaves_complete_files() {
     assert!(!fixture.dir().was_closed_cleanly());
 }
 
-// L-20: a clean shutdown does not cover a partition that failed to load.
+// L-20: a partition that failed to load still needs recovery after a clean shutdown.
 #[test]
 fn failed_partition_is_recovered_after_repair() {
     let mut fixture = filled(30);

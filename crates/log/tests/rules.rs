@@ -219,7 +219,7 @@ fn max_timestamp_of_an_empty_log_is_none() {
     assert_eq!(fixture.log().offset_for_timestamp(0, 100).unwrap(), None);
 }
 
-// F-30, F-31, T-42: over segments and restarts
+// F-30, F-31, T-42: the lookup works across segments and after restarts.
 #[test]
 fn aborted_transactions_are_found_where_they_overlap() {
     let mut fixture = Fixture::new(
@@ -325,7 +325,7 @@ fn failing_device_takes_the_directory_offline() {
     }));
     let file = fixture.file(0, "log");
     std::fs::remove_file(&file).unwrap();
-    // Nothing is mapped at 0, so a write there fails with an I/O error.
+    // Writing to `/proc/self/mem` at position 0 fails with an I/O error: the address is unmapped.
     std::os::unix::fs::symlink("/proc/self/mem", &file).unwrap();
     fixture.append(Spec::count(2).build()).unwrap();
     let _ = fixture.append(Spec::count(2).build());

@@ -169,7 +169,7 @@ impl Fixture {
         self.log().append_as_leader(batch, 0, 0)
     }
 
-    /// Appends and waits until it is written and below the high watermark.
+    /// Appends a batch, waits until it is written, and advances the high watermark past it.
     pub(crate) fn put(&self, batch: Batch) -> Appended {
         let appended = self.append(batch).unwrap();
         self.written();

@@ -214,8 +214,8 @@ fn ranges_without_aborts_are_known_without_io() {
     assert!(!fixture.log().may_have_aborted_from(end));
 }
 
-// The index entry is written before its marker, so a power loss may keep only the entry. The
-// next marker then reuses its offset.
+// A power loss may keep a transaction index entry but lose its marker. A later marker can then get
+// the same offset as the lost one.
 #[test]
 fn index_entry_without_its_marker_is_removed() {
     let mut fixture = Fixture::new(small(), 0);
@@ -226,8 +226,8 @@ fn index_entry_without_its_marker_is_removed() {
     assert_eq!(before.len(), 1);
     fixture.put(data(1, 0, 2));
     fixture.close();
-    // Add an entry with the offsets of the next marker. Layout: version, producer, first, last,
-    // stable.
+    // Add an entry with the offsets of the next marker. Its fields are the version, producer id,
+    // first offset, last offset and last stable offset.
     let path = fixture.file(base, "txnindex");
     let mut entries = std::fs::read(&path).unwrap();
     let mut lost = entries.clone();

@@ -171,15 +171,15 @@ fn tiered_log_keeps_its_start_offset_and_untiered_segments() {
     assert_eq!(some.local_log_start_offset, bases[1]);
     let highest = bases.last().unwrap() - 1;
     let most = fixture.log().apply_retention(0, Some(highest)).unwrap();
-    assert!(most.rolled); // the active one is due, so it is sealed for its upload
+    assert!(most.rolled); // the active segment must be rolled before it can be deleted
     assert_eq!(most.local_log_start_offset, *bases.last().unwrap());
-    fixture.put(Spec::default().build()); // the writer has rolled
+    fixture.put(Spec::default().build()); // also waits for the roll to complete
     let sealed = fixture.log().range_from(highest + 1, Offset::MAX);
     let sealed = sealed.unwrap().unwrap();
     assert!(sealed.ends_segment && sealed.next_offset == 60);
     let all = fixture.log().apply_retention(0, Some(59)).unwrap();
     assert_eq!((all.deleted_segments, all.local_log_start_offset), (1, 60));
-    // the remote tier's retention moves the start
+    // Remote retention moves only the log start offset.
     assert_eq!(fixture.log().set_log_start_offset(7).unwrap(), 7);
     assert_eq!(fixture.log().local_log_start_offset(), 60);
 }

@@ -1,11 +1,12 @@
 //! Calls another broker over the Kafka protocol. Rules: W-1, W-2, W-5.
 //!
-//! All calls to one address share a connection. It opens when it is first needed, and again after a failure.
-//! **Retries**: a request that was never written is retried once on a new connection, because the
-//! other broker closes idle connections. All other retries are up to the caller. **Cancellation**:
-//! dropping a call does not cancel the request. **Delays**: a timeout closes the connection,
-//! because the overdue response would block later responses. The request may still be executed
-//! afterwards.
+//! All calls to one address share a connection, which is opened on first use and after a failure.
+//!
+//! **Retries**: the other broker may have closed an idle connection, so a request that was never
+//! written is retried once on a new connection. All other retries are up to the caller.
+//! **Cancellation**: dropping a call does not cancel the request. **Delays**: a timeout closes the
+//! connection, because the overdue response would block later responses. The request may still be
+//! executed afterwards.
 
 mod connection;
 mod error;
@@ -36,7 +37,7 @@ pub struct BrokerClient {
     client_id: String,
     clock: Clock,
     last_id: AtomicI32,
-    /// The latest connection. It may have ended. Locked while a new one opens.
+    /// The latest connection, which may have ended. The lock is held while reconnecting.
     connection: Mutex<Option<Arc<Connection>>>,
 }
 
@@ -123,8 +124,8 @@ impl BrokerClient {
     async fn open(&self) -> std::io::Result<(TcpStream, SocketAddr)> {
         let socket = TcpStream::connect((self.host.as_str(), self.port)).await?;
         let peer = socket.peer_addr()?;
-        // If the system picks the destination port as the source port, the socket connects to
-        // itself.
+        // When connecting to a local port without a listener, the system may pick that same port as
+        // the source port. The socket is then connected to itself.
         if socket.local_addr()? == peer {
             return Err(std::io::ErrorKind::ConnectionRefused.into());
         }

@@ -46,8 +46,8 @@ impl InFlight {
         self.requests.fetch_sub(requests, Ordering::Relaxed);
     }
 
-    /// Returns `true` if the requests exceed [`FREE_BYTES`] and so need a share of the broker's
-    /// request memory.
+    /// Returns `true` if the in-flight requests use more than [`FREE_BYTES`]. The connection must
+    /// then reserve a share of the broker's request memory.
     pub(crate) fn needs_share(&self) -> bool {
         MAX_BYTES - self.room.available_permits() > FREE_BYTES
     }

@@ -29,7 +29,8 @@ use crate::writer::PartQueue;
 /// Maximum number of in-flight requests per connection. At this limit the broker stops reading the
 /// socket. Java producers send up to 5, and librdkafka with acks=0 has no limit.
 const MAX_IN_FLIGHT: usize = 128;
-/// Maximum factor by which a request grows when it is decoded. Records are not decoded.
+/// Maximum factor by which decoding increases the size of a request. It does not apply to produce
+/// requests, whose records stay encoded.
 const DECODE_GROWTH_FACTOR: usize = 16;
 /// Buffer size for the first read of an idle connection, in bytes.
 const READ_BYTES: usize = 64 << 10;
@@ -116,19 +117,19 @@ fn other_protocol(error: &WireError) -> Option<&'static str> {
     }
 }
 
-/// How long responses may drain after an unparsable request. The client may be gone, and a fetch
-/// can wait for days.
+/// How long the broker keeps sending earlier responses after an unparsable request. A limit is
+/// needed because the client may be gone, and its fetch could wait for days.
 const DRAIN: Duration = Duration::from_secs(30);
 
 /// Polls the read half and the write half in one task.
 ///
 /// Reading stops when the client closes its side or sends an unsupported request. Responses to
-/// earlier requests are still sent, so that an appended batch does not appear lost. A client that
-/// does not read them is disconnected as usual.
+/// earlier requests are still sent, so that a producer learns that its batches were appended. The
+/// usual timeouts apply if the client does not read these responses.
 ///
-/// After the client closes its side, responses may drain for `idle` or [`DRAIN`], whichever is
-/// longer. The limit is needed because the client may be gone and a fetch can wait for weeks
-/// (W-10).
+/// After the client closes its side, the broker keeps sending for at most `idle` or [`DRAIN`],
+/// whichever is longer. A limit is needed because the client may be gone, and its fetch could wait
+/// for weeks (W-10).
 async fn run_both(
     read: impl Future<Output = CloseReason>,
     write: impl Future<Output = Result<(), CloseReason>>,
@@ -234,8 +235,9 @@ impl<S: Service> RequestReader<'_, S> {
                     progress.record(n);
                     yields.record(n).await;
                 }
-                // The first wait after a frame returns immediately, because the socket is still
-                // marked readable. Free the buffer before the next wait, which may be long.
+                // No further request has arrived, so free the buffer before what may be a long
+                // wait. This read was attempted because the socket stays marked readable after a
+                // frame.
                 Err(e) if e.kind() == io::ErrorKind::WouldBlock && buffer.is_empty() => {
                     buffer = BytesMut::new();
                 }
@@ -263,8 +265,8 @@ impl<S: Service> RequestReader<'_, S> {
         let Ok(permit) = self.slots.reserve().await else {
             return Err(CloseReason::ClosedByClient);
         };
-        // Also reserve memory first, so that nothing is decoded for a client that does not read its
-        // responses.
+        // Reserve memory before decoding. If the client does not read its responses, the connection
+        // then waits here instead of decoding more requests.
         let Some(room) = self.in_flight.begin(weight(api, length)).await else {
             return Err(CloseReason::ClosedByClient);
         };
@@ -347,7 +349,7 @@ async fn write_responses(
             }
         }
         drop(weight);
-        // A client that reads slowly is not idle. A client that reads nothing is idle.
+        // The idle timeout fires only if the client reads nothing, not if it reads slowly.
         queue.flush(socket, timeouts).await?;
         in_flight.complete(completed);
     }

@@ -15,8 +15,9 @@ pub(crate) struct ConnectionCount {
 }
 
 impl ConnectionCount {
-    /// `handles` is the process's open file limit. A quarter is reserved for the log and an eighth
-    /// for other uses, so that clients cannot prevent the broker from opening its files.
+    /// Creates the counter. `handles` is the process's open file limit. A quarter of that limit is
+    /// reserved for log files and an eighth for other uses, so that connections cannot take all
+    /// file descriptors.
     pub(crate) fn new(handles: u64) -> Self {
         let capacity = handles - handles / 4 - handles / 8;
         Self {

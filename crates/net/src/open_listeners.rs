@@ -94,8 +94,8 @@ impl OpenListeners {
     }
 
     /// Opens and closes listeners to match the settings. `bound` holds sockets that are already
-    /// bound. A listener that cannot be opened is logged and skipped, because a stored setting must
-    /// not stop the broker.
+    /// bound. A listener that cannot be opened is logged and skipped, because a bad dynamic setting
+    /// must not keep the broker from running.
     pub async fn follow_settings<S: Service>(
         &self,
         service: &Arc<S>,
@@ -109,8 +109,8 @@ impl OpenListeners {
         };
         for (name, open) in gone {
             open.stop.cancel();
-            // Wait until the task has dropped the socket. It never sends, so the result is always
-            // an error.
+            // Wait until the accept task has dropped the socket. The task signals this by dropping
+            // the sender, so the result is always an error.
             let _ = open.accepting.await;
             tracing::info!(%name, address = %open.bound, "listener closed");
         }

@@ -7,9 +7,9 @@
 //! metadata, most fetches and many produce requests. Very large requests have their own budget and
 //! queue, so a few requests of 100 MB do not delay normal requests.
 //!
-//! The holder of a share never waits for a second share without a timeout. Every share is therefore
-//! released eventually, unless the client stalls: it stops sending its request or reading its
-//! responses. A stalled connection is closed if other requests are waiting for memory.
+//! A request that already holds a share uses a timeout when it waits for another, so requests
+//! cannot deadlock. A share is held indefinitely only if the client stalls, meaning that it stops
+//! sending or reading. A stalled connection is closed if other requests are waiting for memory.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
@@ -82,9 +82,10 @@ impl RequestMemory {
 
     /// Reserves memory for a request, waiting if necessary.
     pub(crate) async fn for_request(&self, api: Option<Api>, bytes: usize) -> Share {
-        // Requests between brokers have their own budget to avoid deadlock. For example, a produce
-        // request with acks=all holds its memory until the followers fetch. Fetch and
-        // AddPartitionsToTxn requests from clients also use this budget, but they are small.
+        // Requests between brokers have their own budget to avoid deadlock. For example, produce
+        // requests with acks=all hold their memory until the followers fetch, so those fetches must
+        // not wait for the same memory. Fetch and AddPartitionsToTxn requests from clients also use
+        // the brokers' budget, but they are small.
         let is_between_brokers = bytes <= LARGE_BYTES
             && matches!(
                 api,

@@ -17,8 +17,8 @@ use crate::response::Outcome;
 pub struct ClientConnection {
     /// Address of the client.
     pub peer: SocketAddr,
-    /// Name of the listener that accepted the connection. The client gets this listener's
-    /// advertised address.
+    /// Name of the listener that accepted the connection. It determines which broker addresses are
+    /// advertised to the client.
     pub listener: Arc<str>,
     /// The client's identity.
     pub principal: Principal,

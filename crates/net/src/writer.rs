@@ -35,7 +35,8 @@ fn part_len(part: &Part) -> usize {
 }
 
 impl PartQueue {
-    /// Appends a response. A large response without a share is charged to `memory` here.
+    /// Appends a response. If the response is large and no memory was reserved for it, charges its
+    /// size to `memory`.
     pub(crate) fn push(&mut self, parts: Vec<Part>, shares: Vec<Share>, memory: &RequestMemory) {
         let mut own_bytes = 0;
         for part in parts {
@@ -66,7 +67,7 @@ impl PartQueue {
         socket: &TcpStream,
         timeouts: &ClientTimeouts<'_>,
     ) -> io::Result<()> {
-        // Tracking starts when the socket first blocks.
+        // The client's progress is tracked only from the first write that would block.
         let mut progress: Option<Progress> = None;
         let mut yields = YieldCounter::default();
         while let Some(first) = self.parts.front() {

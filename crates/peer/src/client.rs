@@ -44,7 +44,7 @@ struct State {
     attempt: Option<Attempt>,
 }
 
-/// A connection attempt shared by all waiting calls. It continues even if they are cancelled.
+/// A connection attempt shared by all waiting calls. Cancelling the calls does not stop it.
 type Attempt = Shared<BoxFuture<'static, Result<Arc<Calls>, PeerError>>>;
 
 impl PeerClient {
@@ -120,7 +120,7 @@ impl PeerClient {
             {
                 return Ok(Arc::clone(calls));
             }
-            // An attempt that panicked did not remove itself from the state.
+            // Discard a finished attempt. It is only still in the state if its task panicked.
             let current = state.attempt.take();
             let current = current.filter(|attempt| attempt.peek().is_none());
             let attempt = current.unwrap_or_else(|| attempt(Arc::clone(&self.0)));
@@ -175,8 +175,8 @@ impl Client {
         }
     }
 
-    /// Converts a handshake error for the callers. Logs rejections, because retrying does not fix
-    /// them.
+    /// Converts a handshake error to a [`PeerError`]. Logs rejections, because retrying does not
+    /// fix them.
     fn failure(&self, error: HandshakeError) -> PeerError {
         let reason = error.to_string();
         if !error.is_refusal() {

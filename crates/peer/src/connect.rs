@@ -64,8 +64,8 @@ pub(crate) async fn probe(address: &str, timeout: Duration, clock: &Clock) -> Re
 }
 
 fn check(socket: TcpStream) -> io::Result<TcpStream> {
-    // The operating system may pick the destination port as the source port, which connects the
-    // socket to itself.
+    // If nothing listens at a local port, the operating system may pick that port as the source
+    // port. The socket then connects to itself.
     if socket.local_addr()? == socket.peer_addr()? {
         return Err(io::ErrorKind::ConnectionRefused.into());
     }

@@ -24,7 +24,7 @@ pub enum PeerError {
         /// The smaller limit of the two nodes, in bytes.
         limit: usize,
     },
-    /// The call timed out before the request was sent. A later timeout is reported as
+    /// The call timed out before the request was sent. A timeout after sending is reported as
     /// [`PeerError::Lost`].
     #[error("timed out before the request could be sent")]
     Timeout,

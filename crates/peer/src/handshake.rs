@@ -87,8 +87,8 @@ pub(crate) async fn initiate<S: AsyncRead + AsyncWrite + Unpin>(
 /// Runs the server side of a handshake.
 ///
 /// `is_private` is `true` if the client has a loopback or private address. `admit` decides whether
-/// to accept an authenticated client. Its result is returned to the caller, which keeps it while
-/// the connection is open.
+/// to accept an authenticated client. This function returns the guard that `admit` creates, and the
+/// caller keeps the guard while the connection is open.
 pub(crate) async fn accept<S: AsyncRead + AsyncWrite + Unpin, T>(
     socket: &mut S,
     options: &PeerOptions,

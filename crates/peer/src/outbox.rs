@@ -1,7 +1,7 @@
 //! The send queue of a peer connection.
 //!
 //! Messages are sent round-robin, one chunk at a time, so large messages do not block small
-//! messages. The queue needs no limit because callers hold an in-flight permit for each message.
+//! messages. The queue needs no size limit, because the number of requests in flight is limited.
 
 use std::collections::VecDeque;
 
@@ -39,7 +39,7 @@ pub(crate) struct Outgoing {
     pub(crate) id: u64,
     pub(crate) kind: Kind,
     pub(crate) body: Bytes,
-    /// Released before the last chunk is written.
+    /// For a response, the request's in-flight permit. Released before the last chunk is written.
     pub(crate) permit: Option<OwnedSemaphorePermit>,
 }
 

@@ -118,7 +118,8 @@ impl Server {
             server.shutdown.run_until(serving).await;
         };
         self.tasks.spawn("watch a peer connection", async move {
-            // A panic in `tasks` ends the process. Another node must not be able to cause that.
+            // A panic in `tasks` ends the process. Serve the connection outside `tasks`, so that
+            // input from another node cannot crash this node.
             strandline_env::spawn("serve a peer connection", serving)
                 .join()
                 .await;

@@ -27,8 +27,8 @@ impl Throttle {
         }
     }
 
-    /// Returns the number of lines suppressed since the last logged line, or `None` if this line
-    /// must be suppressed too.
+    /// Returns `None` if the caller must not log now. Otherwise returns the number of lines that
+    /// were suppressed since the last logged line.
     pub(crate) fn pass(&self) -> Option<u64> {
         let now_ms = self.clock.monotonic_ms();
         let mut lines = self.lines.lock();

@@ -1,4 +1,5 @@
-//! Measures `validate_produce` on batches of 1 MiB and of 16 KiB with records of 1 KiB, per codec and path.
+//! Measures the speed of `validate_produce` for each codec and validation mode. The batches have 1
+//! MiB or 16 KiB, and each record has 1 KiB.
 //! Run with `cargo run --release -p strandline-records --example validate_speed`.
 #![allow(
     clippy::disallowed_methods,

@@ -153,7 +153,7 @@ pub struct BatchHeader {
     pub producer_epoch: ProducerEpoch,
     /// Sequence of the first record, -1 for none.
     pub base_sequence: i32,
-    /// Number of records; 0 only after compaction.
+    /// Number of records. It can be 0 only if compaction has emptied the batch.
     pub record_count: i32,
 }
 
@@ -235,8 +235,8 @@ impl BatchHeader {
     }
 }
 
-/// A complete record batch. It owns a copy of the header, which the broker updates, and shares the
-/// record bytes as they were received.
+/// A complete record batch. The header is a copy, so that the broker can update it. The record
+/// bytes are not copied and may still point into the receive buffer.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Batch {
     head: [u8; BATCH_HEAD_BYTES],
@@ -339,8 +339,8 @@ impl Batch {
         self.head[CRC..CRC + 4].copy_from_slice(&crc.to_be_bytes());
     }
 
-    /// Builds a batch from a header and encoded records. It computes the length and checksum and
-    /// ignores those in `header`.
+    /// Builds a batch from a header and encoded records. The length and checksum in `header` are
+    /// ignored and recomputed.
     pub fn build(header: &BatchHeader, body: Bytes) -> Self {
         let mut head = [0; BATCH_HEAD_BYTES];
         let mut put = |at: usize, bytes: &[u8]| head[at..at + bytes.len()].copy_from_slice(bytes);

@@ -1,7 +1,8 @@
 //! Compacts one batch: filters its records, sets its delete horizon, or empties it (L-41…L-44).
 //!
-//! Offsets, sequences and epochs do not change. Records are copied byte for byte, unless the base
-//! timestamp becomes a delete horizon. In that case their timestamp deltas are recomputed.
+//! Offsets, sequences and epochs do not change. Records are normally copied byte for byte. A delete
+//! horizon is stored in the base timestamp field, so setting a horizon also recomputes the records'
+//! timestamp deltas.
 #![cfg_attr(not(test), deny(clippy::indexing_slicing))]
 
 use bytes::Bytes;
@@ -117,8 +118,9 @@ impl DecompressedBatch {
 
     /// Keeps only the records for which `keep` returns true.
     ///
-    /// Pass `horizon` only if the batch has no delete horizon yet. It is applied if a tombstone
-    /// remains or `is_for_marker` is set. Fails like [`DecompressedBatch::each`], or if compression fails.
+    /// Pass `horizon` only if the batch has no delete horizon yet. The horizon is stored if a
+    /// tombstone remains or `is_for_marker` is set. Fails like [`DecompressedBatch::each`], or if
+    /// compression fails.
     pub fn compact(
         &self,
         mut keep: impl FnMut(&KeyedRecord<'_>) -> bool,
@@ -226,8 +228,8 @@ impl Kept {
         self.has_tombstone |= !record.keyed.has_value;
     }
 
-    /// Returns true if the horizon should be set. If a timestamp delta would overflow, the batch
-    /// stays without a horizon.
+    /// Returns true if the horizon should be set. The horizon replaces the base timestamp, so it is
+    /// not set if a record's timestamp delta would then overflow.
     fn needs_horizon(&self, horizon: &DeleteHorizon) -> bool {
         let delta_fits = |time: i64| time.checked_sub(horizon.at_ms).is_some();
         (self.has_tombstone || horizon.is_for_marker)

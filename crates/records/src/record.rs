@@ -96,7 +96,8 @@ impl Records {
         }
         let bytes = self.rest.slice(begin..begin + size);
         let record = read_record(&self.header, &bytes).map_err(|fault| match fault {
-            // All `length` bytes are present, so the record's length field is too small.
+            // All `length` bytes are present. If a field still runs past the end, the record's
+            // length field is too small.
             RecordFault::Truncated => RecordFault::LengthMismatch(length),
             other => other,
         })?;
@@ -117,7 +118,7 @@ fn read_record(header: &BatchHeader, bytes: &Bytes) -> Result<Record, RecordFaul
     let value = field(&mut cursor, bytes)?;
     let count = cursor.varint()?;
     let count = usize::try_from(count).map_err(|_| RecordFault::HeaderCount(count))?;
-    // A header has at least two bytes.
+    // The count is untrusted. A header has at least two bytes, which bounds the allocation.
     let mut headers = Vec::with_capacity(count.min(cursor.remaining() / 2));
     for _ in 0..count {
         let key = field(&mut cursor, bytes)?.ok_or(RecordFault::HeaderKey(-1))?;

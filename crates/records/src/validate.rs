@@ -24,8 +24,8 @@ pub use reject::{RejectKind, RejectedBatch};
 /// The topic and broker settings that control how a batch is validated and stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ValidateOptions {
-    /// `max.message.bytes`: the maximum batch size including the header. It applies both as sent
-    /// and as stored.
+    /// `max.message.bytes`: the maximum batch size including the header. The size is checked when
+    /// the batch arrives and again if the broker rewrites it.
     pub max_message_bytes: usize,
     /// `cleanup.policy` contains `compact`: every record needs a key.
     pub compacted: bool,
@@ -178,8 +178,9 @@ impl From<BatchError> for RejectedBatch {
             | BatchError::Decompress { .. } => RejectKind::CorruptMessage,
             BatchError::Codec(_) => RejectKind::UnsupportedCompression,
             BatchError::TooLarge { .. } => RejectKind::MessageTooLarge,
-            // P-32, P-33, P-5: resending the same bytes would fail again. Compression errors are
-            // also listed here, because no input is known to cause them.
+            // P-32, P-33, P-5: INVALID_RECORD is not retriable, and resending the same bytes would
+            // fail again. No input is known to cause `Compress`, so it needs no error code of its
+            // own.
             BatchError::Magic(_)
             | BatchError::DecompressedTooLarge { .. }
             | BatchError::Record { .. }

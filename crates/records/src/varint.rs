@@ -27,8 +27,8 @@ pub fn read_varlong(bytes: &[u8]) -> Result<(i64, usize), RecordFault> {
 
 #[inline]
 fn read_unsigned(bytes: &[u8], longest: usize) -> Result<(u64, usize), RecordFault> {
-    // Fast path: most values have one to three bytes. A trailing zero byte means an overlong
-    // encoding.
+    // Fast path: most values have one to three bytes. A multi-byte value that ends in zero is
+    // overlong, so it is left for the slow path to reject.
     let bits = |byte: u8, at: u32| u64::from(byte & 0x7f) << (7 * at);
     match *bytes {
         [only, ..] if only < 0x80 => Ok((u64::from(only), 1)),

@@ -45,8 +45,8 @@ pub struct RecordHead {
     pub header_count: i32,
 }
 
-/// Calls `visit` for each record of `batch` until it returns `Break`. Later records are not
-/// checked.
+/// Calls `visit` for each record of `batch`. If `visit` returns `Break`, the walk stops without
+/// checking the remaining records.
 ///
 /// Fails if decompression fails or would exceed `max_decompressed_bytes`. Also fails for a
 /// malformed record, an offset outside the batch, or bytes after the last record.
@@ -191,8 +191,8 @@ impl From<BatchError> for WalkError {
     }
 }
 
-/// Reads a record on the fast path. Returns `None` without consuming input if it needs the slow
-/// path.
+/// Reads a record on the fast path. If the record needs the slow path, returns `None` without
+/// consuming input.
 #[inline]
 fn quick_record(header: &BatchHeader, source: &mut impl Source, index: i32) -> Option<RecordHead> {
     let quick = quick::read(source.buffered())?;

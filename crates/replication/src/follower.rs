@@ -27,11 +27,12 @@ pub fn truncation_offset(leader: EpochPosition, local: EpochPosition) -> Offset 
     }
 }
 
-/// Returns `true` if a follower should drop its log and continue at `tiered_end` (S-33, KIP-1023).
-/// This pays off if it skips more records than it drops, so a new replica always skips. `local` is
-/// the range of offsets on its disk.
+/// Returns `true` if a follower should drop its log and continue after the last tiered record
+/// (S-33, KIP-1023). `local` is the range of offsets on the follower's disk.
 ///
-/// A replica that may be elected never skips: it has all committed records, and only those are tiered.
+/// Skipping pays off if the follower skips more records than it drops, so a new replica always
+/// skips. An electable replica never skips. It has all committed records, which include all tiered
+/// records.
 pub fn should_skip_tiered(local: Range<Offset>, tiered_end: Offset) -> bool {
     tiered_end - local.end > local.end - local.start
 }

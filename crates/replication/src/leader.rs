@@ -34,8 +34,8 @@ pub struct ReplicaFetch {
 pub struct IsrProposal {
     /// The new ISR in assignment order. Each member has the broker epoch that the leader last saw.
     pub members: Vec<(BrokerId, i64)>,
-    /// Whether the leader will commit records with this ISR. If not, removed replicas stay
-    /// eligible.
+    /// Whether this ISR is large enough to commit records. If not, the removed replicas stay
+    /// eligible for election (KIP-966).
     pub commits: bool,
     /// The partition epoch that the proposal is based on.
     pub partition_epoch: i32,
@@ -78,8 +78,8 @@ struct Follower {
     /// The follower is stuck if it fetches the same records again after this time.
     stuck_after_ms: i64,
     last_fetch_ms: i64,
-    /// The time of an earlier fetch and the leader's log end at that time. Kept until the follower
-    /// reaches that offset.
+    /// The time of an earlier fetch and the leader's log end at that time. Once the follower
+    /// reaches that offset, it counts as caught up as of that time.
     goal: (i64, Offset),
 }
 
@@ -174,8 +174,9 @@ impl LeaderState {
         let Some(follower) = follower.filter(|f| f.broker_epoch <= fetch.broker_epoch) else {
             return false;
         };
-        // R-2, but the follower may take several fetches to reach an earlier log end. Produce
-        // requests are pipelined, so a lag of a fraction of a second can span many fetches.
+        // a follower catches up by reaching the log end that the leader had at an earlier
+        // fetch. Allow several fetches for this: with pipelined Produce requests, even a lag of
+        // under a second can span many fetches.
         let (goal_ms, goal_end) = follower.goal;
         if fetch.offset >= goal_end {
             let is_at_end = fetch.offset >= fetch.leader_end;
@@ -207,8 +208,8 @@ impl LeaderState {
             return current;
         }
         let counts = |follower: &&Follower| {
-            // Also wait for a follower that has almost caught up. Otherwise it would never reach
-            // the high watermark.
+            // Also wait for a follower that has almost caught up. Otherwise the high watermark
+            // could keep moving ahead, and the follower would never rejoin the ISR.
             let is_close = context.now_ms - follower.caught_up_ms <= context.max_lag_ms
                 && follower.written_end >= current
                 && (context.may_join)(follower.id, follower.broker_epoch);
@@ -290,8 +291,8 @@ impl LeaderState {
         let is_same = isr.len() == self.partition.isr.len()
             && isr.iter().all(|id| self.partition.isr.contains(id));
         let must_release = commits && !self.partition.eligible.is_empty();
-        // Propose even an unchanged ISR while earlier proposals are unresolved. The new partition
-        // epoch invalidates them.
+        // If an earlier proposal may still be accepted, propose even an unchanged ISR. The
+        // controller then raises the partition epoch, which invalidates the earlier proposal.
         if is_same && !must_release && self.maybe_in_sync.is_empty() {
             return None;
         }
@@ -315,8 +316,10 @@ impl LeaderState {
         follower.map_or(-1, |follower| follower.broker_epoch)
     }
 
-    /// Records that the controller rejected the proposal or did not respond. A duplicate may still
-    /// be accepted, so its members count as in sync until the partition epoch changes.
+    /// Records that the controller rejected the proposal or did not respond.
+    ///
+    /// The controller may still accept a delayed copy of the request. The high watermark therefore
+    /// waits for the proposed members until the partition epoch changes.
     pub fn refused(&mut self) {
         self.proposed = None;
     }

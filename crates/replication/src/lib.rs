@@ -9,8 +9,8 @@
 //! They maintain one invariant: **a replica that can be elected has every committed record**.
 //!
 //! - A record is committed once every in-sync replica has written it.
-//! - A replica becomes *eligible* if the ISR is too small after it leaves. Nothing is committed
-//!   while any replica is eligible.
+//! - If a replica leaves the ISR and too few replicas remain in sync, that replica stays *eligible*
+//!   for election (KIP-966). Nothing is committed while any replica is eligible.
 //! - A replica that may have lost records is neither in sync nor eligible until it catches up.
 //!
 //! `crates/simulation` runs the three roles together and injects faults.

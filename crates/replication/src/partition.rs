@@ -17,9 +17,9 @@ pub struct PartitionState {
     pub replicas: BrokerList,
     /// The in-sync replicas. A record is committed once they all have it.
     pub isr: BrokerList,
-    /// Eligible leader replicas (KIP-966). A replica is added if the ISR is too small after it
-    /// leaves. These replicas have all committed records, because nothing is committed until this
-    /// list is empty.
+    /// Eligible leader replicas (KIP-966): former ISR members that can still be elected. A replica
+    /// is added when it leaves the ISR and too few replicas remain in sync. It misses no committed
+    /// records, because nothing is committed until this list is empty.
     pub eligible: BrokerList,
     /// The leader. This can be an offline broker if no other replica has all committed records.
     pub leader: Option<BrokerId>,
@@ -175,7 +175,7 @@ impl PartitionState {
         if self.leader.is_some_and(&may_lead) {
             return None;
         }
-        // Replicas that are being added may still be empty.
+        // Prefer the original replicas. Replicas that a reassignment adds may still be empty.
         let candidates = self.original_replicas().iter().chain(self.replicas.iter());
         let leader = candidates.copied().find(|id| may_lead(*id))?;
         Some(self.only(leader))
@@ -193,9 +193,10 @@ impl PartitionState {
 
     /// Applies the leader's ISR proposal. The caller must check the partition's epochs.
     ///
-    /// `members` lists the new ISR with broker epochs. `commits` is whether the leader will commit
-    /// records with this ISR. `may_join` returns whether a broker is alive with the given epoch. A
-    /// restarted broker may have lost records that the leader saw on it.
+    /// - `members` lists the new ISR with broker epochs.
+    /// - `commits` is whether this ISR is large enough for the leader to commit records.
+    /// - `may_join` returns whether a broker is alive with the given epoch. The epoch must match,
+    ///   because a broker that restarted since its last fetch may have lost records.
     pub fn altered(
         &self,
         leader: BrokerId,

@@ -3,14 +3,14 @@
 /// A rate limiter for replication. A rate change takes effect immediately.
 #[derive(Debug, Default)]
 pub struct CopyQuota {
-    /// The amount copied in excess of the rate, or a negative credit after a pause. The unit is
-    /// 1/1000 byte, so one ms counts even at a low rate.
+    /// The amount copied in excess of the rate. A negative value is credit earned while idle. The
+    /// unit is 1/1000 byte, so that the allowance for one ms is never rounded down to zero.
     ahead: i64,
     updated_ms: i64,
 }
 
-/// Maximum idle time that earns credit, in ms. Without credit, each late wake-up would lower the
-/// rate.
+/// Maximum idle time that earns credit, in ms. The credit lets a caller that wakes up late still
+/// reach the configured rate.
 const CREDIT_MS: i64 = 100;
 
 impl CopyQuota {

@@ -240,8 +240,8 @@ impl Broker {
         let leader_end = offset(self.log.len());
         let end = self.end_of(fetch.last_epoch);
         let leadership = self.leadership.as_mut()?;
-        // Also serve earlier epochs of this leader. This simulates a new epoch that begins between
-        // the epoch check and the read.
+        // Also accept fetches with this leader's earlier epochs. In a real broker, a new epoch can
+        // begin between the epoch check and the read.
         if !(leadership.since..=leadership.epoch).contains(&fetch.leader_epoch) {
             return None;
         }

@@ -20,8 +20,8 @@ pub(crate) struct Checker {
 }
 
 impl Checker {
-    /// Accepts a data loss after all complete replicas have lost records. Only the committed
-    /// records that the new leader `at` still has stay committed.
+    /// Accepts an unavoidable data loss: every electable replica has lost records. From now on, a
+    /// record counts as committed only if the new leader (`at`) still has it.
     pub(crate) fn accept_loss(&mut self, at: &Broker, image: &Image) {
         let both = self.committed.iter().zip(&at.log[..at.written]);
         let kept = both.take_while(|(old, new)| old == new).count();
@@ -106,7 +106,7 @@ impl Checker {
         let partition = &image.partition;
         for id in partition.isr.iter().chain(partition.eligible.iter()) {
             let broker = &brokers[index(*id)];
-            // This broker reports its loss to the controller before it can lead again.
+            // Skip a broker that lost records. It must report the loss before it can lead again.
             if broker.has_doubts {
                 continue;
             }

@@ -1,4 +1,4 @@
-//! The events that connect the simulation to the real code for disks and startup.
+//! Simulated log operations and startup faults, which tests replay against the real code.
 
 /// A record. Its offset is its index in the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

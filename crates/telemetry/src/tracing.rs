@@ -9,8 +9,9 @@ use tracing_subscriber::{Layer, fmt, registry};
 
 /// Default log levels for noisy dependencies. The user's filter can override them by name.
 ///
-/// `raft_inner` logs an error when another voter's message arrives during shutdown. It is safe to
-/// disable, because it also returns its errors and the caller logs the relevant ones.
+/// openraft's `raft_inner` module is silenced, because it logs an error when another voter's
+/// message arrives during shutdown. The module also returns its errors to our code, which logs the
+/// relevant errors itself.
 const DEPENDENCY_LEVELS: &str = "openraft=error,openraft::raft::raft_inner=off,object_store=warn,hyper=warn,hyper_util=warn,reqwest=warn,\
                      rustls=warn,h2=warn,foyer=warn,foyer_storage=warn,foyer_memory=warn";
 

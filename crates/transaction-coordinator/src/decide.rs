@@ -1,7 +1,7 @@
 //! Pure functions that compute a transaction's next state from a request.
 //!
-//! The caller must write the next state to the log before applying it. It must also ensure that no
-//! other change is in progress.
+//! The caller must write the next state to the log before applying it, and must allow only one
+//! change at a time for each transactional id.
 //!
 //! Rules: T-3, T-4, T-10…T-12, T-30…T-33, T-50.
 

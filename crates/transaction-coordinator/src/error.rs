@@ -1,7 +1,7 @@
 //! The errors of the transaction coordinator, named after Kafka's error codes.
 //!
-//! Rules: T-1…T-4, T-10…T-12, T-30…T-33. Only the broker's error_codes.rs maps them to numbers and
-//! chooses substitutes for older API versions.
+//! Rules: T-1…T-4, T-10…T-12, T-30…T-33. The broker's error_codes.rs maps each error to its number
+//! and chooses substitutes for older API versions.
 
 use strandline_coordinator::AppendError;
 

@@ -1,5 +1,5 @@
-//! The coordinator of transactions: the transactional ids of one partition of
-//! `__transaction_state`, as a state machine without I/O, clock or randomness.
+//! The transaction coordinator, which manages the transactional ids of one partition of
+//! `__transaction_state`. It is a state machine without I/O, clock or randomness.
 //!
 //! A [`TransactionShard`] takes requests and the current time. It returns [`Effects`]: responses to
 //! send, records to append and the next deadline. The caller appends the records and reports the
@@ -10,9 +10,9 @@
 //! [`TransactionShard::on_marker_written`]. After a failover, a [`Loader`] rebuilds the state from
 //! the partition, and the shard requests the markers of prepared transactions again.
 //!
-//! Both generations of the protocol are supported. In the first, the client adds partitions before
-//! writing to them and keeps its epoch. In the second (KIP-890), the broker adds the partitions,
-//! and each commit or abort bumps the epoch.
+//! Both transaction protocols are supported. In the original protocol, the client adds partitions
+//! before writing to them and keeps its epoch. With KIP-890, the broker adds the partitions, and
+//! each commit or abort bumps the epoch.
 //!
 //! Rules: T-1…T-6, T-10…T-12, T-30…T-33, T-50…T-52.
 

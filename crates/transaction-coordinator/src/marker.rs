@@ -17,11 +17,11 @@ pub enum Order {
     WakeWaiters(Arc<str>),
 }
 
-/// The markers to write for a transaction that has ended. A partition that no longer exists counts
-/// as written (T-40).
+/// The markers to write for a transaction that has ended. If a partition no longer exists, the
+/// caller reports its marker as written (T-40).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Markers {
-    /// The id to pass back with each result.
+    /// The transactional id, which the caller passes back when it reports a written marker.
     pub transactional_id: Arc<str>,
     /// The content of the markers.
     pub end: TransactionEnd,

@@ -15,8 +15,9 @@ const KEY_VERSION: i16 = 0;
 const TAG_PREVIOUS_PRODUCER_ID: u32 = 0;
 const TAG_NEXT_PRODUCER_ID: u32 = 1;
 const TAG_CLIENT_VERSION: u32 = 2;
-/// A Strandline-specific tag that Kafka ignores. Without it, a producer that retries InitProducerId
-/// after a coordinator failover would be fenced.
+/// The tag of the producer's previous epoch. It is specific to Strandline, and Kafka ignores it.
+/// Without this field, a producer that retries InitProducerId after a coordinator failover would be
+/// fenced.
 const TAG_LAST_EPOCH: u32 = 21_335;
 
 /// Key of a record.
@@ -94,7 +95,8 @@ pub fn encode_value(transaction: &Transaction, version: i16) -> Result<Bytes, Re
         tags.push((TAG_CLIENT_VERSION, &client));
     }
     let last_epoch = transaction.last_producer_epoch.to_be_bytes();
-    // InitProducerId can be retried only until the producer starts its next transaction.
+    // The previous epoch identifies a retried InitProducerId. Such a retry can arrive only before
+    // the producer starts a transaction, so only the Empty state stores that epoch.
     if transaction.state == TransactionState::Empty
         && transaction.last_producer_epoch != NO_PRODUCER_EPOCH
     {

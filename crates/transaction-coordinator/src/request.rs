@@ -75,6 +75,6 @@ pub struct EndTxnRequest {
     pub producer: Producer,
     /// True to commit, false to abort.
     pub committed: bool,
-    /// The client's transaction version, which is 2 from EndTxn v5.
+    /// The client's transaction version. EndTxn v5 and later imply transaction version 2.
     pub client_version: TransactionVersion,
 }

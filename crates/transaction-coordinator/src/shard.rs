@@ -62,7 +62,7 @@ impl Entry {
 /// The change to apply when an append completes.
 #[derive(Debug)]
 enum Change {
-    /// Sets the id's state to `next` and sends `response`.
+    /// Sets the state of the transactional id to `next` and sends `response`.
     Update {
         id: Arc<str>,
         next: Box<Transaction>,
@@ -106,8 +106,8 @@ impl TransactionShard {
     }
 
     /// Activates the shard with the loaded state and resumes prepared transactions (T-32).
-    /// `coordinator_epoch` is the partition's leader epoch. Every marker carries it, which fences
-    /// earlier coordinators.
+    /// `coordinator_epoch` is the partition's leader epoch. Every marker carries this epoch, so
+    /// that partitions can reject markers from earlier coordinators.
     pub fn start(&mut self, loader: Loader, coordinator_epoch: i32, now: Now) -> Effects {
         let now_ms = self.begin(now);
         let mut effects = self.unload();
@@ -207,8 +207,8 @@ impl TransactionShard {
     /// Handles a request. Its response appears exactly once, in the effects of this call or a later
     /// one.
     ///
-    /// Pass an unused producer id as `fresh` if [`Self::wants_producer_id`] returned true. If a
-    /// required id is missing, the request fails with a retriable error.
+    /// Pass an unused producer id as `fresh` if [`Self::wants_producer_id`] returned true. If the
+    /// request needs that id but `fresh` is `None`, it fails with a retriable error.
     pub fn handle(
         &mut self,
         id: RequestId,
@@ -357,7 +357,8 @@ impl TransactionShard {
 
     fn entry(&self, id: &str) -> Result<&Entry, TransactionError> {
         let entry = self.entries.get(id);
-        // An id whose first state is still being written is not known yet.
+        // A negative epoch means that the id's first record is still being written. Treat such an
+        // id as unknown.
         entry
             .filter(|entry| entry.transaction.producer.epoch >= 0)
             .ok_or(TransactionError::InvalidProducerIdMapping)

@@ -82,8 +82,8 @@ impl TransactionState {
         matches!(self, Self::CompleteCommit | Self::CompleteAbort)
     }
 
-    /// Returns true if this state may be stored after `previous`. Fencing is
-    /// stored as PrepareAbort.
+    /// Returns true if this state may follow `previous` in the log. PrepareEpochFence never does,
+    /// because fencing is stored as PrepareAbort.
     pub fn may_follow(self, previous: Self) -> bool {
         match self {
             Self::Empty | Self::Dead => previous == Self::Empty || previous.is_complete(),

@@ -35,13 +35,13 @@ impl TransactionVersion {
 /// The metadata of a transactional id.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Transaction {
-    /// The current producer id and epoch. In a prepared transaction, this is the epoch of its
-    /// markers.
+    /// The current producer id and epoch. In PrepareCommit and PrepareAbort, the transaction
+    /// markers carry this id and epoch.
     pub producer: Producer,
     /// The previous epoch of the same producer, or -1 after fencing. It is written to the log only
     /// in the Empty state.
     pub last_producer_epoch: ProducerEpoch,
-    /// The previous producer id, whose epochs were exhausted, or -1 for none.
+    /// The previous producer id, which was replaced when it ran out of epochs, or -1 for none.
     pub previous_producer_id: ProducerId,
     /// The producer id to use after the prepared transaction completes, or -1 if it does not
     /// change.

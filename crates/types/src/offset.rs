@@ -1,8 +1,8 @@
 //! Offsets, epochs and the sentinels that Kafka uses for "none".
 //!
-//! Offsets and epochs are plain integers: they are added, compared and stored in bulk on the hot
-//! path, and Kafka's names (`base_offset`, `high_watermark`, …) carry the meaning. `base_`, `last_`
-//! and `highest_` are inclusive; `end_`, `next_`, `high_watermark` and `last_stable` are exclusive.
+//! Offsets and epochs are plain integers, because the hot path adds, compares and stores them in
+//! bulk. The name of an offset shows whether it is inclusive, as in Kafka. `base_`, `last_` and
+//! `highest_` are inclusive; `end_`, `next_`, `high_watermark` and `last_stable` are exclusive.
 
 /// Position of a record in a partition; the first is 0.
 pub type Offset = i64;

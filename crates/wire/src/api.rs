@@ -21,7 +21,8 @@ macro_rules! apis {
     };
 }
 
-// `min` is the oldest version that current clients need. The maximum is the codec's newest version.
+// `min` is the oldest version that current clients need. The maximum is the newest version that
+// `kafka-protocol` supports.
 apis! {
     Produce = 0, ProduceRequest, min 3, flexible 9;
     Fetch = 1, FetchRequest, min 4, flexible 12;

@@ -28,8 +28,8 @@ const BASE_BYTES: usize = 1 << 20;
 const BYTES_PER_BYTE: usize = 16;
 /// Upper limit of the allowance. It is enough for a fetch of about three million partitions.
 const MAX_BYTES: usize = 256 << 20;
-/// Base memory allowance for the response. It is enough for about 25,000 groups, even with very
-/// short ids.
+/// Base memory allowance for the response. It covers roughly 25,000 consumer groups, even if their
+/// short ids make the request too small to earn much extra allowance.
 const RESPONSE_BASE_BYTES: usize = 8 << 20;
 
 /// Validates a request body and returns an upper bound of the bytes that the decoder will allocate.

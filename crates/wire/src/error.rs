@@ -99,7 +99,7 @@ pub enum BodyFault {
     /// The decoded form would be far larger than the body.
     #[error("decoding needs at least {needed} bytes of memory, but the limit is {limit}")]
     Memory {
-        /// Bytes that were counted before the walk stopped.
+        /// Memory needed for the fields checked so far, in bytes.
         needed: usize,
         /// Bytes that a body of this size may take.
         limit: usize,
@@ -107,7 +107,7 @@ pub enum BodyFault {
     /// The response would be far larger than the body.
     #[error("the response needs at least {needed} bytes of memory, but the limit is {limit}")]
     ResponseMemory {
-        /// Bytes that were counted before the walk stopped.
+        /// Response memory needed for the fields checked so far, in bytes.
         needed: usize,
         /// Response memory allowed for a body of this size, in bytes.
         limit: usize,

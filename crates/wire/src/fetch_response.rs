@@ -66,7 +66,7 @@ pub struct FetchPartitionHead {
     pub diverging_epoch: Option<EpochEndOffset>,
     /// Leader hint, from version 12.
     pub current_leader: Option<LeaderIdAndEpoch>,
-    /// `None` for read_uncommitted (F-31).
+    /// The aborted transactions in the returned range, or `None` for read_uncommitted (F-31).
     pub aborted_transactions: Option<Vec<AbortedTransaction>>,
     /// Broker to read from instead, -1 for none; from version 11.
     pub preferred_read_replica: i32,

@@ -99,7 +99,8 @@ fn small_elements_stay_within_the_estimate() {
     );
 }
 
-/// Short names can produce large response structs, so the response counts too.
+/// A short name in the request can add a large struct to the response, so the response has its own
+/// memory limit.
 #[test]
 fn a_request_with_an_oversized_response_is_rejected() {
     let names = |count: u32, length: usize| {
@@ -136,8 +137,8 @@ fn a_request_with_an_oversized_response_is_rejected() {
     }
 }
 
-/// Empty partitions take only six bytes each. A request for 100,000 partitions must still be
-/// accepted.
+/// An empty partition takes six bytes in the request but far more in the response. Millions of them
+/// are rejected, but 100,000 must still be accepted.
 #[test]
 fn a_produce_of_very_many_empty_partitions_is_rejected() {
     for (count, is_valid) in [(100_000, true), (3_000_000, false)] {
@@ -155,8 +156,8 @@ fn a_produce_of_very_many_empty_partitions_is_rejected() {
     }
 }
 
-/// Partition indexes take only four bytes each. A request for 100,000 partitions must still be
-/// accepted.
+/// A partition index takes four bytes in the request but far more in the response. Millions of them
+/// are rejected, but 100,000 must still be accepted.
 #[test]
 fn partitions_with_an_oversized_response_are_rejected() {
     let partitions = |count: u32| {

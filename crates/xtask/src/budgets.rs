@@ -1,8 +1,8 @@
 //! Checks the instruction counts of hot functions against budgets, which should only decrease.
 //!
-//! Callgrind's counts do not depend on the machine's load. They depend on the compiler, and
-//! slightly on the processor, because the C library selects a copy routine for it. If either
-//! changes, write new budgets with `--update` and explain why in the commit message.
+//! Callgrind's counts do not depend on the machine's load. They depend on the compiler. They also
+//! depend slightly on the CPU model, which determines the `memcpy` that the C library uses. After
+//! changing the compiler or the CPU, run `--update` and explain why in the commit message.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -56,7 +56,7 @@ fn install() -> Result<(), Failure> {
 fn count_all(binary: &Path) -> Result<Vec<Count>, Failure> {
     let names = Command::new(binary).output();
     let names = names.map_err(|e| Failure(format!("{}: {e}", binary.display())))?;
-    // Each name comes with the number of calls.
+    // Without arguments, the binary prints each case's name and number of calls.
     pairs(&String::from_utf8_lossy(&names.stdout))?
         .into_iter()
         .map(|(name, calls)| Ok((name.clone(), count(binary, &name)? / calls)))

@@ -1,7 +1,7 @@
 //! Builds and runs the fuzz targets, which cover the parsers of untrusted input.
 //!
 //! Each target is a libFuzzer program with coverage instrumentation. `cargo fuzz` can run the same
-//! targets with all dependencies instrumented too, but it must be built first.
+//! targets and also instruments their dependencies, but that tool must be installed separately.
 
 use std::path::Path;
 use std::process::{Child, Command};

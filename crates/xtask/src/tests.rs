@@ -44,7 +44,7 @@ pub(crate) fn run_system_tests(arguments: &[String]) -> Result<(), Failure> {
     if !arguments.is_empty() {
         return Ok(());
     }
-    // Running every suite against a cluster as well would take too long for each change.
+    // Run only the quick suites against a cluster. All suites would take too long.
     let in_a_cluster = ["--broker", "cluster", "--quick"].map(str::to_owned);
     step("whole-system tests with three brokers", || {
         suites(&in_a_cluster)

@@ -1,8 +1,8 @@
 //! The subset of the `base2histogram` crate that openraft uses, without the lookup tables.
 //!
-//! The original crate computes lookup tables for sixteen widths when the first histogram is
-//! created. openraft uses only one width. The tables take 26 MiB that is never freed, and add 40 to
-//! 70 ms to every startup of a release build.
+//! The original crate computes lookup tables for sixteen precision levels when the first histogram
+//! is created. openraft uses only one level. The tables take 26 MiB that is never freed, and add 40
+//! to 70 ms to every startup of a release build.
 //!
 //! openraft always records into its histograms, but shows them only with the `runtime-stats`
 //! feature. Strandline does not enable that feature, so 65 buckets are enough, one per power of

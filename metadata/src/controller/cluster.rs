@@ -31,7 +31,8 @@ pub struct BrokerRegistration {
     pub log_dirs: Vec<Uuid>,
     /// The feature levels that the broker supports.
     pub features: Vec<SupportedFeature>,
-    /// Whether the broker starts fenced. It then calls `unfence_broker` when it is ready to serve.
+    /// Whether the broker starts fenced. If so, it calls `unfence_broker` when it is ready to
+    /// serve.
     pub fenced: bool,
     /// The highest broker epoch stored in the log directories, or -1. The new epoch is always
     /// higher, even after older metadata was restored.
@@ -46,9 +47,9 @@ pub struct BrokerRegistration {
 
 /// Registers a broker and returns its epoch.
 ///
-/// A new incarnation gets a new epoch, which fences the previous incarnation. A single record then
-/// bumps the leader epoch of every partition that the broker leads. An incarnation that registers
-/// again keeps its epoch.
+/// An incarnation is one run of the broker process. A new incarnation gets a new epoch, which
+/// fences the previous incarnation. A single record then bumps the leader epoch of every partition
+/// that the broker leads. An incarnation that registers again keeps its epoch.
 pub(crate) fn register(
     image: &Image,
     request: &BrokerRegistration,
@@ -201,8 +202,8 @@ const MAX_EPOCH_INCREASE: u32 = 100_000;
 
 /// Adds `times` to the leader epoch of every partition that the broker leads.
 ///
-/// After older metadata was restored, this raises the epochs above the epochs stored in the logs
-/// and the bucket.
+/// If the metadata was restored from a backup, the logs and the bucket may contain higher leader
+/// epochs than the metadata. The broker uses this request to move past those epochs.
 pub(crate) fn raise_leader_epochs(
     image: &Image,
     broker_id: BrokerId,
@@ -233,8 +234,8 @@ pub(crate) fn unfence(
     Ok((records, ()))
 }
 
-/// Checks a broker's bucket and records it as the cluster's bucket. `originals` lists the buckets
-/// that it was copied from.
+/// Checks a broker's object storage bucket (`given`) and records it as the cluster's bucket.
+/// `originals` lists the buckets that `given` was copied from.
 ///
 /// The first broker sets the cluster's bucket. Once the cluster has topics or other live brokers,
 /// only a copy can replace that bucket. Switching back to the original is rejected, because the

@@ -151,8 +151,8 @@ fn alter(
         .collect())
 }
 
-/// Checks that the resource exists (D-43). A broker's name must be its id, or empty for all
-/// brokers.
+/// Checks that the resource exists (D-43). The name of a broker resource is a broker id, or empty
+/// for the cluster-wide defaults.
 fn check_resource(image: &Image, resource: &ConfigResource) -> Result<(), RequestError> {
     let name = resource.name.as_str();
     match resource.kind {

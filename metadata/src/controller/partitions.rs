@@ -18,8 +18,8 @@ use crate::record::{PartitionChangeRecord, Record};
 const MIN_IN_SYNC: &str = "min.insync.replicas";
 pub(crate) const UNCLEAN: &str = "unclean.leader.election.enable";
 
-/// Returns the record that moves a partition to the state `next`. The record also completes a
-/// reassignment that is ready.
+/// Returns the record that moves a partition to the state `next`. If a reassignment can complete in
+/// that state, the record completes it too.
 pub(super) fn record(
     topic_id: TopicId,
     index: i32,
@@ -36,8 +36,8 @@ fn change(
     next: PartitionState,
 ) -> PartitionChangeRecord {
     let before = old.state();
-    // Check this first. Completing a reassignment may choose a leader that joins the ISR in this
-    // same change.
+    // Compute this before completing the reassignment. Completion may choose a leader that only now
+    // joins the ISR, which would look like an unclean election.
     let is_unclean = next
         .leader
         .is_some_and(|id| !before.isr.contains(&id) && !before.eligible.contains(&id));
@@ -81,10 +81,12 @@ pub(crate) fn change_all(
     records
 }
 
-/// Returns the replica rules of a topic. If the partition leader uses a different
-/// `min.insync.replicas`, the leader corrects the eligible replicas with its next ISR proposal.
+/// Returns the replica rules of a topic.
+///
+/// The partition leader may have a different `min.insync.replicas` than the controller. The
+/// leader's next ISR proposal then corrects the list of eligible leader replicas.
 fn rules_of(image: &Image, topic: &TopicImage, default: ReplicaRules) -> ReplicaRules {
-    // The cluster defaults in the image may be newer than the defaults that this node has applied.
+    // Prefer the cluster defaults in the image to `default`, which may not reflect them yet.
     let layers = [
         image.configs().topic(topic.name()),
         image.configs().default_broker(),
@@ -141,8 +143,8 @@ pub struct AlterPartition {
     pub partition_epoch: i32,
     /// All members of the proposed ISR, each with its broker epoch.
     pub members: Vec<(BrokerId, i64)>,
-    /// Whether the leader will commit records with this ISR. If not, removed replicas stay
-    /// eligible.
+    /// Whether the leader will commit records with this ISR. If not, replicas that leave the ISR
+    /// still have all committed records, so they stay eligible for leadership.
     pub commits: bool,
 }
 
@@ -208,8 +210,8 @@ pub(crate) fn give_up(
             .unwrap_or(state)
             .finish_reassignment();
         let leader = next.leader.filter(|leader| *leader != broker)?;
-        // A new leader epoch invalidates the replica's earlier fetches, so the replica may now
-        // delete its log.
+        // Always bump the leader epoch, so that the failed replica cannot rejoin the ISR based on
+        // its earlier fetches. The replica can then safely delete its log.
         Some(Record::PartitionChange(PartitionChangeRecord {
             leader: Some(Some(leader)),
             ..change(*topic_id, *index, partition, next)

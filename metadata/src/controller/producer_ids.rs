@@ -22,8 +22,8 @@ pub struct ProducerIdBlock {
 
 /// Allocates the next block to a registered broker.
 ///
-/// The block starts at or above `at_least`. After older metadata was restored, the broker may have
-/// seen ids that the image does not record.
+/// The block starts at or above `at_least`. This prevents id reuse after the metadata is restored
+/// from a backup, when the broker has seen higher ids than the metadata records.
 pub(crate) fn allocate(
     image: &Image,
     broker_id: BrokerId,
@@ -33,7 +33,7 @@ pub(crate) fn allocate(
     cluster::check_epoch(image, broker_id, broker_epoch)?;
     let next = image.producer_ids().next_producer_id();
     let first = if at_least > next {
-        // Skip to the next block, because the rest of this block may also be in use.
+        // Skip the block that contains `at_least`, because its other ids may also be in use.
         let blocks = at_least / PRODUCER_ID_BLOCK_SIZE;
         blocks
             .saturating_add(1)

@@ -1,8 +1,8 @@
 //! Removes the throttles of a partition when its reassignment ends. Rules: R-19.
 //!
-//! A leftover throttle would slow down every later recovery of these replicas. The brokers'
-//! throttle rates are kept. They only apply to replicas that a topic lists, and a tool may have
-//! just set them for its next reassignment.
+//! A leftover throttle would slow down every later recovery of these replicas. Only the topic's
+//! lists of throttled replicas change. The brokers' throttle rates are kept, because a tool may
+//! have just set them for its next reassignment. The rates do not affect unlisted replicas.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -32,8 +32,8 @@ pub struct NewTopic {
     pub assignments: Vec<(i32, Vec<BrokerId>)>,
     /// Config overrides. A null value is rejected (D-4).
     pub configs: Vec<(String, Option<String>)>,
-    /// The topic id to use, or zero to generate an id. A retry with the same id finds the topic
-    /// that it created and succeeds again.
+    /// The topic id to use, or zero to generate an id. If a topic with this name and id already
+    /// exists, the request counts as a retry and succeeds.
     #[serde(default)]
     pub id: TopicId,
 }

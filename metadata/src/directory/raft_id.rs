@@ -1,8 +1,8 @@
 //! The `raft-id` file, which identifies a metadata directory in the quorum.
 //!
-//! A voter is identified by its directory and not by its `node.id`. An emptied or rolled-back disk
-//! has lost entries that it acknowledged, so it must not vote under the old id. Each directory
-//! therefore gets a random id when it is created.
+//! A voter is identified by its directory and not by its `node.id`. A voter whose disk was wiped or
+//! rolled back has lost entries that it acknowledged, so it must not vote under its old id. Each
+//! directory therefore gets a random id when it is created.
 //!
 //! The file also stores a fingerprint of `meta.properties` to detect copies and restored backups.
 //! Changing the owner or the permissions does not change the fingerprint.
@@ -23,8 +23,8 @@ const FILE: &str = "raft-id";
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct RaftId {
     pub(crate) id: u64,
-    /// Whether the directory was copied or restored. A copy may lack entries that it acknowledged,
-    /// so it must not vote with this id if there are other voters.
+    /// Whether the directory was copied or restored. A copy may lack entries that the node has
+    /// acknowledged, so the node must not vote with this id if there are other voters.
     pub(crate) is_copy: bool,
 }
 
@@ -35,7 +35,7 @@ impl RaftId {
         let text = match fs::read_to_string(&path) {
             Ok(text) => text,
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                // Version 0.1 had no such file, and voted with its `node.id`.
+                // Strandline 0.1 had no `raft-id` file and used the `node.id` as the raft id.
                 let has_log = dir.join("log").try_exists();
                 let has_log = has_log.map_err(OpenError::io("look for", &dir.join("log")))?;
                 let legacy = u64::try_from(node_id.0).unwrap_or_default();
@@ -117,7 +117,7 @@ impl RaftId {
         Ok(())
     }
 
-    /// Moves the log and the snapshots of the id `old` aside, then removes that id from the file.
+    /// Moves the log and the snapshots to `replaced-<old>`, then removes `old` from `raft-id`.
     fn set_aside(self, dir: &Path, old: u64) -> Result<(), OpenError> {
         let aside = dir.join(format!("replaced-{old}"));
         fs::create_dir_all(&aside).map_err(OpenError::io("create", &aside))?;

@@ -53,14 +53,15 @@ impl PartitionImage {
 
     /// Returns the brokers that a reassignment removed from this partition.
     ///
-    /// Only these brokers may delete their logs. Absence from `replicas` is not enough, because the
-    /// metadata may come from an old backup.
+    /// Only these brokers may delete their logs. A broker that is merely absent from `replicas`
+    /// must keep its log, because the metadata may come from a backup that predates its assignment.
     pub fn former_replicas(&self) -> &[BrokerId] {
         self.rare.as_ref().map_or(&[], |rare| &rare.former)
     }
 
-    /// Returns the leader epoch of an unclean election, in which the leader was neither in sync nor
-    /// eligible. Returns `None` after the next ISR change.
+    /// Returns the leader epoch of the last unclean election, or `None` if there was none or the
+    /// ISR has changed since. An election is unclean if the winner was neither in sync nor
+    /// eligible.
     pub fn unclean_epoch(&self) -> Option<LeaderEpoch> {
         self.rare.as_ref()?.unclean_epoch
     }

@@ -173,8 +173,8 @@ impl<K: Ord + Clone, V: Clone> SortedMap<K, V> {
     }
 }
 
-/// Returns the entries in the chunks that `map` does not share with `other`. Keys are unique within
-/// a map, so these keys cannot also be in a shared chunk.
+/// Returns the entries in the chunks that `map` does not share with `other`. Only these entries can
+/// differ between the two maps.
 fn own_entries<'a, K, V>(
     map: &'a SortedMap<K, V>,
     other: &SortedMap<K, V>,

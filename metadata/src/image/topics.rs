@@ -78,8 +78,8 @@ impl TopicsImage {
 
     /// Returns `true` if this topic is among the 10,000 most recently deleted topics.
     ///
-    /// When an offline log directory returns, this distinguishes deleted topics from topics whose
-    /// metadata was lost.
+    /// A log directory that comes back online may hold logs of unknown topics. The broker uses this
+    /// method to tell deleted topics from topics whose metadata was lost.
     pub fn was_removed(&self, id: TopicId) -> bool {
         self.removed.contains(&id)
     }
@@ -229,8 +229,9 @@ impl TopicsImage {
     }
 
     pub(crate) fn records(&self, each: &mut impl FnMut(Record)) {
-        // Encode each deleted id as a creation and a removal, which every version can replay. Emit
-        // them first so that the placeholder name cannot collide with a real topic.
+        // Store each deleted id as the creation and removal of a placeholder topic, because every
+        // Strandline version can replay those records. Emit them before the real topics, so that
+        // the placeholder name cannot collide.
         if let Ok(name) = TopicName::new("removed") {
             for topic_id in self.removed.iter().copied() {
                 let name = name.clone();

@@ -48,21 +48,21 @@ struct LastContact {
 #[derive(Debug, Default)]
 pub(crate) struct Sessions {
     contacts: Mutex<HashMap<BrokerId, LastContact>>,
-    /// The previous controller and the time of its last message. Its session timeout runs from that
-    /// time and not from the election.
+    /// The previous controller and the time of its last message. That node's broker session timeout
+    /// runs from this time and not from the election.
     predecessor: Mutex<Option<(BrokerId, Instant)>>,
     /// Nodes whose last connection ended.
     disconnected: Mutex<Vec<BrokerId>>,
     on_disconnect: Notify,
-    /// The adjusted start of each session that was extended.
+    /// The new start time of each session timeout that [`Sessions::extend`] has postponed.
     extended: Mutex<HashMap<BrokerId, Instant>>,
     /// Each broker's epoch and the log ends that it reported for leaderless partitions.
     ends: Mutex<HashMap<BrokerId, (i64, Vec<ReplicaEnd>)>>,
 }
 
 impl Sessions {
-    /// Updates the sessions from a heartbeat or registration. Stores a log end report and adds the
-    /// reports of all brokers to the request.
+    /// Records a heartbeat or registration as contact with the broker. For a [`ReportLogEnds`]
+    /// request, stores the log ends and attaches the log ends of all brokers to the request.
     pub(crate) fn observe_request(&self, request: &mut dyn Any, image: &Image, now: Instant) {
         if let Some(Heartbeat { id, epoch }) = request.downcast_ref() {
             match image.cluster().broker(*id) {
@@ -111,8 +111,8 @@ impl Sessions {
 
     /// Records that a node's last connection ended.
     ///
-    /// If another node with the same id is still connected, the session stays connected. Either
-    /// node may have sent the last heartbeat.
+    /// If another node with the same id is still connected, the session stays connected, because
+    /// that node may be the sender of the heartbeats.
     pub(crate) fn record_disconnect(&self, id: BrokerId, has_duplicate_id: bool) {
         if let Some(heard) = self.contacts.lock().get_mut(&id) {
             heard.is_connected &= has_duplicate_id;
@@ -137,10 +137,12 @@ impl Sessions {
         latest.unwrap_or(began).max(began)
     }
 
-    /// Extends a session if `gap`, the time between two confirmations of the leadership, is long.
+    /// Postpones a broker's session timeout if the controller itself was frozen or cut off, and so
+    /// could not receive heartbeats.
     ///
-    /// The controller was frozen or cut off during such a gap, so healthy brokers look silent. A
-    /// part of each gap still counts, so that even a slow controller fences dead brokers.
+    /// `gap` is the time between two confirmations of the controller's leadership. At most two
+    /// check intervals of it count towards the timeout. Some time always counts, so that even a
+    /// slow controller eventually fences dead brokers.
     fn extend(&self, id: BrokerId, since: Instant, gap: Range<Instant>) {
         if let Some(excess) = (gap.end - gap.start).checked_sub(2 * CHECK_INTERVAL) {
             let start = gap.end.min(self.last_heard(id, since) + excess);

@@ -1,8 +1,8 @@
 //! Rejects a broker registration if a running broker has the same `node.id`. Rules: R-16.
 //!
-//! A killed broker may restart before the controller notices, and its old registration must not
-//! block it. The controller therefore rejects the new process only if the old process sends a
-//! heartbeat after the registration request.
+//! A killed broker may restart before the controller notices the crash. The old registration must
+//! not block the new process in that case. The controller therefore rejects the new process only if
+//! the old process sends a heartbeat after the registration request.
 
 use std::time::Duration;
 
@@ -56,8 +56,8 @@ impl Quorum {
             return false;
         }
         let shares_log_dir = || other.log_dirs.iter().any(|dir| new.log_dirs.contains(dir));
-        // A new controller has no heartbeats yet. It treats a broker with the same log directories
-        // as a restart.
+        // A new controller may not have heard from the old process yet. If the two processes share
+        // a log directory, assume that the broker has restarted.
         let is_connected = self.sessions.is_connected(other.id);
         is_connected.unwrap_or_else(|| !shares_log_dir())
     }

@@ -44,8 +44,8 @@ impl Joiner<'_> {
         let mut wait_logger = WaitLogger::new(self.peers.clock.clone());
         let mut quorum = None;
         loop {
-            // Open the raft node as soon as the cluster id is known. It must be ready for a leader
-            // even if its log is empty.
+            // Open the raft node as soon as the cluster id is known, even with an empty log, so
+            // that it can receive entries from a leader.
             if quorum.is_none() && self.options.directory.cluster_id().is_some() {
                 quorum = Some(self.options.open_node(&self.peers).await?);
                 self.service.set_quorum(quorum.clone());
@@ -121,8 +121,9 @@ impl Joiner<'_> {
             RejoinStep::Renew => Ok(Next::Renew),
             RejoinStep::Wait(why) => Ok(Next::Retry(why)),
             RejoinStep::Join(leaders) => {
-                // Skip the check for lost entries once replication has started. The log end is no
-                // longer a reliable sign of them.
+                // The leader uses `last_entry` to detect that this node has lost entries. That
+                // value may be stale once replication has started, so send `u64::MAX` to skip the
+                // check.
                 let last_entry = match self.service.is_raft_enabled() {
                     true => Some(u64::MAX),
                     false => last_entry,
@@ -244,7 +245,7 @@ impl Joiner<'_> {
 enum Next {
     /// The node may vote or replicate the log.
     Enter,
-    /// The directory must no longer vote with its id. It gets a new id and an empty log.
+    /// The node must no longer vote with its raft id. It gets a new id and an empty log.
     Renew,
     /// The node must retry later for the given reason.
     Retry(String),

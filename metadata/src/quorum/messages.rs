@@ -13,7 +13,7 @@ use crate::requests::AnyRequest;
 pub(crate) enum Call {
     /// Requests the node's identity and its known leader. Response: [`Status`].
     Status,
-    /// Announces that the first voter is forming the cluster. Response: `Result<(), String>`.
+    /// Announces that the sender is forming a new cluster. Response: `Result<(), String>`.
     Form {
         /// Id of the new cluster.
         cluster_id: String,
@@ -27,7 +27,7 @@ pub(crate) enum Call {
         /// The index of the last entry in the joining node's log.
         last_entry: Option<u64>,
     },
-    /// Removes a voter for an operator. Response: [`Answer`] with an empty reply.
+    /// Removes a voter at an operator's request. Response: [`Answer`] with an empty reply.
     RemoveVoter {
         /// The voter's `node.id`.
         node_id: i32,

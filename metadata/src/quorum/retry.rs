@@ -1,5 +1,5 @@
-//! Retries the controller requests that a node needs at startup. The controller may fail or change
-//! during any of them.
+//! Retries the controller requests that a node sends at startup, so that startup survives a
+//! controller failover.
 
 use std::time::Duration;
 

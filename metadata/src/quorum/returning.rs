@@ -22,7 +22,7 @@ pub(super) struct OwnLog {
     pub(super) last_entry: i64,
     /// Whether the directory was copied or restored.
     pub(super) is_copy: bool,
-    /// Whether this node is the only voter in its log.
+    /// Whether the membership in the log lists this node as the only voter.
     pub(super) votes_alone: bool,
 }
 
@@ -71,7 +71,8 @@ pub(super) fn rejoin_step(own: &OwnLog, statuses: &[(VoterAddress, Option<Status
         }
         return RejoinStep::Join(leaders().map(|(voter, _)| voter.address.clone()).collect());
     }
-    // An outdated log may list fewer voters than the quorum now has.
+    // The log may date from when this node was the only voter, although the quorum has since grown.
+    // A member with newer entries reveals that case.
     let is_outdated = own.votes_alone && members().any(|(_, s)| s.offset > own.last_entry);
     let is_only_copy = own.votes_alone && responses().count() == statuses.len();
     if is_outdated || own.is_copy && !is_only_copy {

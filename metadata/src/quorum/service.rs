@@ -33,8 +33,8 @@ struct Inner {
     directory: Arc<Directory>,
     peers: Peers,
     quorum: watch::Sender<Option<Arc<Quorum>>>,
-    /// Whether raft messages are handled. They are rejected until this node is known to be allowed
-    /// to vote.
+    /// Whether raft messages are handled. They are rejected until startup has confirmed that this
+    /// node may vote.
     is_raft_enabled: AtomicBool,
 }
 
@@ -134,7 +134,8 @@ impl ControllerService {
 
     async fn control(self, call: Call) -> Vec<u8> {
         match call {
-            // Report no status while the log is being opened. The node would appear to have no log.
+            // Send no status while the log is being opened, or the caller would conclude that this
+            // node has no log.
             Call::Status if self.is_opening() => Vec::new(),
             Call::Status => encode_response(&self.status()),
             Call::Form { cluster_id } => encode_response(&self.form(cluster_id).await),
@@ -168,7 +169,7 @@ impl ControllerService {
         }
     }
 
-    /// Joins the cluster that the first voter is forming. Returns once this node is ready to
+    /// Joins the new cluster that another voter is forming. Returns once this node is ready to
     /// replicate the log.
     async fn form(&self, cluster_id: String) -> Result<(), String> {
         let directory = Arc::clone(&self.0.directory);

@@ -15,8 +15,8 @@ const GENERATION_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Stops this node if another voter leads a newer generation of the quorum.
 ///
-/// This happens if `strandline metadata recover` ran on a node that was unreachable when this node
-/// started. This node joins the newer generation at its next startup.
+/// `strandline metadata recover` creates a new generation. This node misses it at startup if the
+/// recovered node is unreachable then. This node joins the new generation when it is restarted.
 pub(super) async fn stop_if_superseded(quorum: &Quorum, others: &[VoterAddress]) {
     loop {
         quorum.peers.clock.sleep(GENERATION_CHECK_INTERVAL).await;
@@ -38,9 +38,8 @@ pub(super) async fn stop_if_superseded(quorum: &Quorum, others: &[VoterAddress])
     }
 }
 
-/// Updates this node's address in the quorum membership if it has changed. A formerly standalone
-/// voter has no stored address. Other nodes need the address to reach this node when it is the
-/// leader.
+/// Stores this node's address in the quorum membership, so that other nodes can reach it when it is
+/// the leader. The stored address may be outdated, or missing if the node used to run standalone.
 pub(super) async fn correct_address(quorum: &Quorum, raft_id: u64, address: String) {
     loop {
         let members = quorum.node.voters();

@@ -38,7 +38,7 @@ impl RaftNode {
                 match self.leader_of(&metrics) {
                     Some(client) => self.follow(&client, &metrics).await,
                     None if metrics.current_leader.is_none() => {
-                        // Another voter is a candidate. If it does not win soon, this node tries.
+                        // An election is in progress. Start another if no leader emerges soon.
                         let elected = self.leader_or_members_changed(&metrics);
                         if self
                             .peers
@@ -119,7 +119,8 @@ impl RaftNode {
             .await;
     }
 
-    /// Waits for this node's turn, then tries to replace the leader in `known`.
+    /// Waits for this node's [`ELECTION_STAGGER`] delay, then tries to replace the leader in
+    /// `known`.
     async fn take_over(&self, known: &RaftMetrics<TypeConfig>) {
         let turn = ELECTION_STAGGER * self.rank(known);
         if self
@@ -131,7 +132,7 @@ impl RaftNode {
         {
             return;
         }
-        // Present this to openraft as a leadership transfer, so the other voters do not wait for
+        // Start the election as a leadership transfer, so that the other voters do not wait for
         // the old leader's lease to expire.
         let request = TransferLeaderRequest::new(known.vote, known.id, None);
         match self.raft.handle_transfer_leader(request).await {

@@ -6,8 +6,8 @@
 //! therefore return exactly the data that will become durable, and frames are written in call
 //! order.
 //!
-//! **Crash safety.** Entries and votes are acknowledged after `fdatasync`. `committed` is not
-//! synced, because it only saves work after a restart.
+//! **Crash safety.** Entries and votes are acknowledged after `fdatasync`. The commit position does
+//! not trigger a sync, because raft can determine it again after a restart.
 
 mod index;
 mod recovery;
@@ -127,7 +127,7 @@ impl LogStore {
         self.shared.state.lock().appended_bytes
     }
 
-    /// Queues a state frame and waits until it is durable.
+    /// Applies `change`, queues the frame that it returns, and waits until that frame is durable.
     async fn write_synced(&self, change: impl FnOnce(&mut State) -> (u8, Bytes)) -> io::Result<()> {
         let (sent, received) = oneshot::channel();
         {
@@ -160,8 +160,8 @@ impl LogStore {
         range: impl RangeBounds<u64>,
         max_bytes: usize,
     ) -> io::Result<Vec<Entry>> {
-        // Collect the entries under the lock and decode them outside it. An open file stays
-        // readable after it is deleted.
+        // Locate the entries under the lock, then read and decode them outside it. A concurrent
+        // purge is harmless, because an open file stays readable after it is deleted.
         let slots = {
             let mut state = self.shared.state.lock();
             let start = match range.start_bound() {
@@ -204,7 +204,8 @@ impl State {
                 number: self.file,
                 first_seq: self.next_seq,
             });
-            // Repeat the current state in the new file so that older files can be deleted.
+            // Write the vote and the commit and purge positions again in the new file, so that
+            // older files can be deleted.
             for (kind, body) in self.state_frames() {
                 self.push_frame(kind, body, None, jobs);
             }

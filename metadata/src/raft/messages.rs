@@ -1,7 +1,7 @@
 //! Encodes and decodes the raft messages between voters. See `docs/formats/controller-protocol.md`.
 //!
-//! Each request carries the raft id of its target. After a disk replacement, a different voter may
-//! listen at the same address.
+//! Each request carries the raft id of its target. A node gets a new raft id when its disk is
+//! replaced, and can then reject requests that were meant for its old id.
 
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, TransferLeaderError, TransferLeaderRequest,
@@ -36,7 +36,7 @@ pub(crate) enum RaftRequest {
 /// A part of a snapshot file. Parts arrive in order; the last one installs the snapshot.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct SnapshotPart {
-    /// Vote of the leader.
+    /// The sender's vote, which identifies the leader and its term.
     pub(crate) vote: Vote,
     /// The last log id and the membership in the snapshot.
     pub(crate) meta: SnapshotMeta,

@@ -23,8 +23,8 @@ use crate::raft::messages::{RaftReply, RaftRequest, SnapshotPart, decode_reply, 
 use crate::raft::snapshot::SnapshotFile;
 use crate::raft::types::{TypeConfig, Vote};
 
-/// Timeout for writing entries to another voter's disk. openraft's own timeout is only one
-/// heartbeat interval, which would keep resending the same entries to a slow disk.
+/// Timeout for writing entries to another voter's disk. openraft suggests one heartbeat interval,
+/// but the leader would then keep timing out and resending entries to a voter with a slow disk.
 const APPEND_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Timeout for one part of a snapshot. For the last part, it includes installing the snapshot.

@@ -280,8 +280,8 @@ impl RaftNode {
         }
     }
 
-    /// Confirms that a majority still accepts this node as the leader. Contacts the voters unless
-    /// they have acknowledged it recently.
+    /// Confirms that a majority still accepts this node as the leader. Contacts the voters unless a
+    /// majority has responded recently.
     pub(crate) fn confirm_leadership(&self) -> BoxFuture<'_, Result<(), RequestError>> {
         Box::pin(async {
             let option = LinearizerOption::new(None, true);
@@ -357,8 +357,9 @@ fn config(snapshot_entries: u64) -> Result<Arc<Config>, OpenError> {
         enable_pre_vote: Some(true),
         // `RaftNode::enable_timers` enables the ticks.
         enable_tick: false,
-        // A restarted leader must be elected again. It sends entries before they are on its own
-        // disk, so it could otherwise send different entries with the same index and term.
+        // A restarted leader must win a new election. A leader replicates entries before syncing
+        // them, so a crash can erase entries that its followers have. If it kept its term, it could
+        // then write different entries with the same index and term.
         enable_leader_restore: Some(false),
         snapshot_policy: SnapshotPolicy::LogsSinceLast(snapshot_entries),
         max_in_snapshot_log_to_keep: 1000.min(snapshot_entries),

@@ -41,7 +41,7 @@ pub(crate) fn pull_request(image: &Image) -> Bytes {
 /// A leader reported by a voter. Newer leaders compare as greater.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct KnownLeader {
-    /// The quorum generation.
+    /// How many times the quorum was recovered from a surviving voter.
     generation: u64,
     /// The leader's raft term.
     term: u64,
@@ -58,8 +58,8 @@ pub(crate) struct Pulled {
     pub(crate) image: Option<Image>,
 }
 
-/// Decodes the response to a [`pull_request`] and applies it to the `image` that the request was
-/// made for.
+/// Decodes a pull response and applies it to `image`, which must be the image that was passed to
+/// [`pull_request`].
 pub(crate) fn apply_pull_response(response: &[u8], image: &Image) -> Result<Pulled, OpenError> {
     let bad = |error: DecodeError| OpenError::Raft(error.to_string());
     let mut from = Reader::new(response);

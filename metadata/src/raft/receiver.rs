@@ -1,7 +1,7 @@
 //! Receives the votes, entries and snapshots that other voters send. openraft decides whether to grant or accept them.
 //!
-//! **Crash safety.** An incoming snapshot is written to a `.tmp` file. The next startup removes
-//! that file.
+//! **Crash safety.** An incoming snapshot is written to a `.tmp` file. If the node crashes during
+//! the transfer, the next startup removes that file.
 
 use std::fs::File;
 use std::io::{self, Write};
@@ -181,7 +181,8 @@ impl Incoming {
         if part.position > 0 && self.current.as_ref() != Some(&key) {
             return Err(io::Error::other("its parts arrived out of order"));
         }
-        // If the write fails, the sender restarts the transfer.
+        // Forget the progress until the write succeeds. After a failed write, the sender must start
+        // again from the first part.
         self.current = None;
         let (path, len) = (self.path.clone(), part.bytes.len() as u64);
         let write = move || write_at_end(&path, part.position == 0, &part.bytes);

@@ -1,7 +1,7 @@
 //! Builds the first snapshot of a new quorum from the snapshot and log of a surviving voter.
 //!
-//! **Crash safety.** The new snapshot is written first and is newer than the log. An interrupted
-//! recovery can simply be run again. The old log is kept as `replaced-…`.
+//! **Crash safety.** The new snapshot is written before the old log is moved to `replaced-…`, and
+//! it contains all entries of that log. An interrupted recovery can therefore be run again.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -80,7 +80,8 @@ pub(crate) async fn recover(
     })
 }
 
-/// Creates an empty log whose vote is at least as new as the snapshot.
+/// Creates an empty log with a vote for `leader_id`, so that the node's term is not older than the
+/// snapshot's term.
 async fn begin_log(log: &Path, leader_id: LeaderId) -> Result<(), OpenError> {
     fs::create_dir_all(log).map_err(OpenError::io("create", log))?;
     let mut store = LogStore::open(log, LogStoreOptions::default(), None)?;

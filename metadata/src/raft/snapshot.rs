@@ -85,8 +85,7 @@ impl SnapshotStore {
                 _ => {}
             }
         }
-        // File names sort by offset. An older snapshot remains if the node crashed before removing
-        // it.
+        // A crash may have left an older snapshot. File names sort by offset, so use the last file.
         paths.sort();
         let found = match paths.last() {
             None => None,

@@ -188,8 +188,8 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
 
 /// Applies the records of an entry, or skips the entry if it is inconsistent with the image.
 ///
-/// All nodes have the same image, so they all skip the same entries. A fatal error would stop every
-/// voter, and would do so again after each restart.
+/// All nodes have the same image, so they all skip the same entries. Treating such an entry as
+/// fatal would stop every voter, and would stop it again when it replays the log after a restart.
 fn apply_batch(delta: &mut Delta, batch: &RecordBatch, log_id: LogId) -> Applied {
     delta.replay_all(&batch.0).map_err(|error| {
         tracing::error!(%log_id, %error, "skipped a metadata entry that is inconsistent with the current metadata");
@@ -209,8 +209,8 @@ pub(crate) struct SnapshotBuilder {
 impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuilder {
     type SnapshotData = SnapshotFile;
 
-    /// Retries until the snapshot is written. An error would stop the node, although the log works
-    /// without a new snapshot.
+    /// Retries until the snapshot is written. Returning an error would make openraft stop the node,
+    /// although the node can keep running without a new snapshot.
     async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
         let mut wait = FIRST_SNAPSHOT_WAIT;
         loop {
@@ -236,7 +236,7 @@ impl SnapshotBuilder {
         let image = Arc::clone(&self.image);
         let snapshots = Arc::clone(&self.snapshots);
         blocking(move || {
-            // A broken image must not replace the log, which still has the correct data.
+            // Never snapshot a broken image, because the log with the correct data is purged next.
             invariants::check(&image).map_err(io::Error::other)?;
             let bytes = snapshot::encode(&meta, &image);
             let snapshot = snapshots.put(&meta, &bytes)?;

@@ -1,9 +1,9 @@
 //! Quorum membership changes: nodes join as learners and become voters once they have caught up.
 //!
-//! **Consistency.** An even-sized quorum tolerates no more failures than a quorum with one voter
-//! fewer, and it has more voters that can fail. A new node therefore stays a learner until a second
-//! learner is ready. After a disk replacement, a single change swaps the node's old raft id for the
-//! new id.
+//! **Consistency.** The quorum only grows to an odd size. Four voters tolerate no more failures
+//! than three, and have one more node that can fail. A new node therefore stays a learner until a
+//! second learner is ready. After a disk replacement, a single membership change swaps the node's
+//! old raft id for the new id.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -24,7 +24,7 @@ const MAX_LEARNER_LAG: u64 = 100;
 /// How often the leader checks whether learners have caught up.
 const LEARNER_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Timeout for probing a possible successor.
+/// Timeout for checking that a voter is running before transferring the leadership to it.
 const SUCCESSOR_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// How long a leader waits for the leadership transfer during shutdown.

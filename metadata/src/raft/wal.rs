@@ -3,12 +3,14 @@
 //! This module is independent of raft. The owner of the [`Wal`] assigns positions in call order, so
 //! a frame's position is known before the frame is written.
 //!
-//! **Crash safety.** A frame is durable once `fdatasync` has returned. Each frame stores the number
-//! of the last frame that was synced when it was written. Recovery uses this to classify a damaged
+//! **Crash safety.** A frame is durable once `fdatasync` has returned. Each frame records how far
+//! the log was synced at the time of writing. Recovery uses that position to classify a damaged
 //! frame:
 //!
-//! - If a later frame shows that it was synced, durable data is corrupt and recovery fails.
-//! - Otherwise it is a torn write in the last group, and recovery truncates the log there.
+//! - If a later frame shows that the damaged frame was synced, durable data is corrupt and recovery
+//!   fails.
+//! - Otherwise a crash interrupted the last group commit, and recovery truncates the log at the
+//!   damaged frame.
 //!
 //! Each file is fully synced before the next file is created.
 

@@ -2,8 +2,8 @@
 //! `docs/formats/metadata-log.md`.
 //!
 //! Records that exist in Kafka use Kafka's API key as their type id. Strandline's own types start
-//! at 1000. A record that is too new for this version is an error. Skipping it would make this
-//! node's image differ from the rest of the cluster.
+//! at 1000. Decoding fails on an unknown record type or version, because skipping the record would
+//! make this node's image differ from the rest of the cluster.
 
 mod partition;
 

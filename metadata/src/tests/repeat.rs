@@ -1,8 +1,8 @@
 //! Tests that the controller is deterministic: the same requests produce identical records and
 //! replies.
 //!
-//! Each hash map has its own iteration order, even within one process. Two runs differ if any
-//! output depends on that order.
+//! The test runs the same requests twice. Each hash map has its own iteration order, so the two
+//! runs differ if any output depends on that order.
 
 use std::fmt::{Debug, Write as _};
 

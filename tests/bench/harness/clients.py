@@ -19,7 +19,7 @@ def limit_for(payload_bytes):
 
 
 def program(role):
-    """Returns the command for a load generator: a C program, or a driver from crates/bench."""
+    """Returns the command for a load generator: a C program, or a Rust program from crates/bench."""
     if role not in ("latency", "transactions"):
         return [str(TOOLS / "bin/bench-load"), role]
     name = f"bench-{role}"
@@ -78,7 +78,7 @@ class Floor:
         return self
 
     def __exit__(self, *_):
-        """Waits for the server, which exits when the driver has closed its connections."""
+        """Waits for the server, which exits when the load generator has closed its connections."""
         try:
             self.process.communicate(timeout=10)
         except subprocess.TimeoutExpired:
@@ -88,7 +88,7 @@ class Floor:
 
 
 def produce_at_fixed_times(broker, topic, seconds, warm_seconds, **options):
-    """Starts the open-loop driver: `seconds` are measured, after `warm_seconds` at the same rate."""
+    """Starts the open-loop load generator. It warms up for `warm_seconds`, then measures for `seconds` at the same rate."""
     return Load("latency", broker, topic, seconds + warm_seconds + 60, seconds=seconds, warm_seconds=warm_seconds, **options)
 
 
@@ -111,7 +111,7 @@ def checked(broker, topic, partitions, before, load):
 
 
 def consume(broker, topic, payload_bytes, **options):
-    """Reads from the beginning to the present end; the program checks that no offset is missing."""
+    """Reads a topic from the beginning to its current end. The load generator checks that no offset is missing."""
     return Load("consume", broker, topic, limit_for(payload_bytes * int(options.get("consumers", 1))), **options).result()
 
 
@@ -153,7 +153,7 @@ def create_hot(broker, topic, partitions):
 
 
 def delete(broker, topic, timeout=20):
-    """Deletes a topic and waits until its files are gone, so that its pages do not affect the next measurement."""
+    """Deletes a topic and waits until its files are gone, so that their cached pages do not affect the next measurement."""
     body = wire.uvarint(2) + wire.compact(topic) + struct.pack(">i", 20000) + b"\0"
     with wire.Connection(broker.bootstrap, timeout=30) as connection:
         reader = connection.ask(20, 4, body)

@@ -46,7 +46,10 @@ def sizes_of(args):
 
 
 def prime_mib_of(args):
-    """Returns how many MiB to touch before a measurement. This takes seconds, and only helps in a VM that returns free pages to its host."""
+    """Returns how many MiB of free memory to touch before a measurement.
+
+    If a VM returns free pages to its host, the next access to them is slow. Other machines skip this step, because it takes seconds.
+    """
     if args.prime_mib is not None:
         return args.prime_mib
     return 3000 if machine.gives_memory_back() and not args.smoke else 0

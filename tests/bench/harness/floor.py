@@ -6,7 +6,7 @@ import subprocess
 from broker import TOOLS, die_with_parent
 from checks import Failed
 
-# Arguments by mode name. Modes that need a file get one on the brokers' device.
+# The arguments of each mode. Modes that need a file create it on the same device as the brokers' data.
 MODES = {
     "receive": ("receive", "--prealloc", "1"),
     "receive-growing": ("receive",),

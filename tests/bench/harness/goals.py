@@ -37,7 +37,7 @@ GOALS = (
     *_hot("produce-100b", 0.35),
     *_hot("produce-lz4", 0.40),
     *_hot("produce-zstd", 0.40),
-    # Goal: at most 5 % slower with 1,000 partitions than with 6. Equal batch sizes exclude the effect of smaller batches.
+    # Goal: 1,000 partitions cost at most 5 % more CPU than 6. The baseline uses the same batch size, so only the partition count differs.
     Goal("produce-100p", "cpu_s_per_gb", "≤", 1.05, "scenario:produce-6p-64k"),
     Goal("produce-1000p", "cpu_s_per_gb", "≤", 1.05, "scenario:produce-6p-64k"),
     Goal("produce-1000p-paced", "cpu_s_per_gb", "≤", 1.05, "scenario:produce-6p-paced"),

@@ -1,8 +1,8 @@
 """Explains latency outliers from the kernel's scheduler trace.
 
-The open-loop driver marks every slow response in the trace. The trace shows what the broker's and the driver's threads did while the record
-was in flight. The longest interval is reported as the cause. If it covers less than half of the delay, the next longest intervals are
-reported too.
+The load generator (the driver) writes a marker to the trace for every slow response. The trace shows when the broker's and the driver's
+threads ran or waited while the record was in flight. The longest of these intervals is reported as the cause. If that interval covers less
+than half of the delay, the next longest intervals are reported too.
 """
 
 import bisect
@@ -20,7 +20,7 @@ LINE = re.compile(r"^\s*(.+?)-(\d+)\s+\[(\d+)\]\s+\S+\s+(\d+\.\d+): (\w+): (.*)$
 SWITCH = re.compile(r"prev_comm=(.*?) prev_pid=(\d+) .*prev_state=(\S+) ==> next_comm=(.*?) next_pid=(\d+)")
 WAKING = re.compile(r"pid=(\d+) ")
 MARK = re.compile(r"late us=(\d+)")
-# At 250 Hz a busy processor ticks every 4 ms. A longer gap on a busy processor means that the host was not running it.
+# At 250 Hz a busy processor ticks every 4 ms. A longer gap means that the VM's host had paused the processor.
 SILENT_S = 0.0055
 SHORT_S = 0.0003
 NAMED = 4
@@ -147,15 +147,18 @@ def delays(events, times, begin, end, names):
             if are_idle and all_idle_since is None:
                 all_idle_since = at
             elif not are_idle and all_idle_since is not None:
-                # The driver sends every 0.1 ms. Unless all its connections were blocked, its timer must have fired late.
+                # The driver sends every 0.1 ms. A longer idle period means that its timer fired late, or that all its connections were
+                # blocked.
                 if (took := overlap(all_idle_since, at, begin, end)) > SHORT_S:
                     yield took, "all processors were idle: a timer or a packet was late"
                 all_idle_since = None
 
 
 def weight(stretch):
-    """Returns the sort key of a delay. Host stalls weigh more, because the waits that they cause are slightly longer than the stalls
-    themselves."""
+    """Returns the sort key of a delay.
+
+    A host stall makes threads wait slightly longer than the stall itself. Host stalls get extra weight so that they rank above those waits.
+    """
     took, cause = stretch
     return took * (1.5 if cause.startswith("the host") else 1)
 

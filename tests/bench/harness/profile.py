@@ -32,7 +32,7 @@ class Sampling:
         handles = []
         for fifo in (commands, responses):
             os.mkfifo(fifo)
-            # Opening read-write means that neither side blocks until the other opens the FIFO.
+            # Open the FIFO read-write, so that open() does not block until the other process has opened it.
             handles.append(os.open(fifo, os.O_RDWR | os.O_CLOEXEC))
             self.stack.callback(os.close, handles[-1])
         self.commands, self.responses = handles

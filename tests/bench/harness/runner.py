@@ -1,4 +1,8 @@
-"""Runs the benchmark rounds. Each round measures the floor, then warms up each broker in turn and runs the selected scenarios."""
+"""Runs the benchmark rounds.
+
+Each round first measures the floor, which is the cost of moving bytes without a broker. It then warms up each broker in turn and runs the
+selected scenarios.
+"""
 
 import contextlib
 import shutil
@@ -63,7 +67,7 @@ class Bench:
             self.results.append({"round": number, "subject": "floor", "scenario": mode, "metrics": metrics})
 
     def _shared(self, number, kind, scenarios):
-        """Runs the hot scenarios on one broker, and replaces the broker if a scenario fails."""
+        """Runs the scenarios that share a broker. Replaces the broker if a scenario fails."""
         broker = None
         try:
             for each in scenarios:
@@ -112,7 +116,7 @@ class Bench:
 
 
 def prime(mib):
-    """Touches free memory, so that a virtual machine's host has it ready (see load/prime.c)."""
+    """Touches free memory, so that a VM's host maps the pages before the measurement starts (see load/prime.c)."""
     done = subprocess.run([str(TOOLS / "bin/bench-prime"), str(mib)], capture_output=True, text=True, timeout=120, stdin=subprocess.DEVNULL)
     if done.returncode:
         raise Failed(f"prime: {done.stderr.strip()}")

@@ -10,7 +10,7 @@ class Sizes:
     warm: int = 1_000_000_000      # produced and read before measuring: a cold JVM needs three times the CPU
     hot: int = 1_000_000_000       # produced or read in one measurement
     small: int = 400_000_000       # like `hot`, for 100-byte records
-    tail: int = 500_000_000        # produced while consumers follow
+    tail: int = 500_000_000        # produced while consumers read at the log end
     tail_rate: int = 100_000_000   # per second
     cold: int = 1_200_000_000      # tiered, then replayed
     cold_segment: int = 16 << 20
@@ -18,7 +18,7 @@ class Sizes:
     floor: int = 1_000_000_000
     starts: int = 5
     idle_s: float = 3.0
-    latency_s: int = 15            # measured time; the warm-up adds a third
+    latency_s: int = 15            # measured time; the warm-up before it lasts a third as long
     latency_rate: int = 10_000_000
     mixed_rate: int = 200_000_000  # background bytes per second, about half of Kafka's limit on two cores
     partitions_scale: int = 1      # divides the numbers of idle partitions and connections

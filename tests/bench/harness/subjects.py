@@ -44,7 +44,7 @@ class KafkaSubject(Kafka):
 
 
 class ThreeBrokers(Cluster):
-    """Three brokers of one kind with the defaults of a cluster: they share a quorum, and keep each topic on all of them."""
+    """A cluster of three Strandline or three Kafka brokers. Each broker is a quorum voter and has a replica of every topic."""
 
     def __init__(self, kind, folder):
         shutil.rmtree(folder, ignore_errors=True)

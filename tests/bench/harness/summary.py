@@ -57,8 +57,10 @@ def floor_rows(results):
 
 
 def implausible(results):
-    """Returns Strandline runs whose CPU per GB is high enough to indicate a bug. Kafka is exempt: a cold JVM reaches the limit in a smoke
-    run."""
+    """Returns Strandline runs whose CPU per GB is high enough to indicate a bug.
+
+    Kafka is not checked, because its cold JVM would reach the limit in a smoke run.
+    """
     return [f"{each['subject']} {each['scenario']}: {value:.1f} CPU s/GB" for each in results
             if each["subject"] == "strandline" and (value := each["metrics"].get("cpu_s_per_gb", 0)) > MAX_PLAUSIBLE_CPU_S_PER_GB]
 

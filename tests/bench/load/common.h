@@ -6,11 +6,11 @@
 
 void die(const char *format, ...) __attribute__((noreturn, format(printf, 1, 2)));
 
-/* Options are looked up in argv each time; there are few. */
+/* Stores argv. Every lookup scans it, which is fast enough for a few options. */
 void options_init(int argc, char **argv);
 const char *option(const char *name, const char *otherwise);
 int64_t option_number(const char *name, int64_t otherwise);
-/* The next `--property key=value` after *at (start with 0), or NULL. */
+/* Returns the next `--property key=value`, or NULL, and advances *at. Set *at to 0 before the first call. */
 const char *option_property(int *at);
 
 double now_s(void);      /* monotonic seconds */

@@ -1,5 +1,5 @@
 /* load consume: reads a topic without a group, from the beginning to its current end, or `--messages` new records at the tail.
- *   --partitions N --from beginning|end --messages N --consumers N (each its own client, each reads everything) --size BYTES (to check) */
+ *   --partitions N --from beginning|end --messages N --consumers N (separate clients that each read all records) --size BYTES (expected) */
 #include "client.h"
 
 #include "common.h"

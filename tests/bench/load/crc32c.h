@@ -22,8 +22,8 @@ static inline uint64_t word_at(const uint8_t *bytes) {
   return word;
 }
 
-/* Three interleaved streams hide the instruction's latency, as in every fast implementation. The result is unused, so the constant-time
- * step that combines the streams correctly is omitted. */
+/* Three interleaved streams hide the instruction's latency, as in every fast implementation. A real CRC would then combine the streams, at
+ * a fixed cost. This function skips that step, because its result is never checked. */
 static inline uint32_t crc32c_work(const uint8_t *bytes, size_t length) {
   uint64_t a = ~0u, b = 0, c = 0;
   size_t third = length / 24 * 8;

@@ -64,7 +64,7 @@ static int connected_to_peer(int peer_sends) {
   int s = accept(listener, NULL, NULL);
   check(s, "accept");
   close(listener);
-  /* Disable pacing, as the broker does for local connections. */
+  /* Select Reno to disable TCP pacing, as the broker does for local connections. */
   check(setsockopt(s, IPPROTO_TCP, TCP_CONGESTION, "reno", 4), "TCP_CONGESTION");
   return s;
 }
@@ -104,7 +104,7 @@ static void serve_file(int s, int file, off_t size) {
   }
 }
 
-/* Writes the file for serve_file, which leaves it in the page cache. */
+/* Writes the file that serve_file sends. Writing it also puts it in the page cache. */
 static off_t fill(int file) {
   off_t size = total < (256 << 20) ? (off_t)total : (256 << 20);
   for (off_t at = 0; at < size; at += (off_t)piece) check(write(file, buffer, piece), "write");

@@ -1,4 +1,4 @@
-/* The pool of record values. It is larger than the caches of a CPU, so that the client reads memory as a real one does. */
+/* The pool of record values. It is larger than the CPU caches, so that values come from main memory, as in a real producer. */
 #include "payload.h"
 
 #include "common.h"

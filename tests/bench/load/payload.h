@@ -5,7 +5,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* kind `random` (does not compress) or `json` (text of records with few distinct words, compresses about four times). */
+/* Fills the pool. `kind` is `random` (incompressible) or `json` (compresses to about a quarter of its size). */
 void payload_init(const char *kind, size_t record_size);
 /* The value of record `number`; valid for the life of the program. */
 void *payload_of(uint64_t number);

@@ -13,7 +13,7 @@ int main(int argc, char **argv) {
   size_t length = (size_t)mib << 20;
   char *memory = mmap(NULL, length, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
   if (memory == MAP_FAILED) die("out of memory");
-  /* Huge pages make this more effective: they come from the large free blocks that the VM returns to the host. */
+  /* Request huge pages, because they come from the large free blocks that the VM returns to the host. */
   madvise(memory, length, MADV_HUGEPAGE);
   double cpu = cpu_s();
   for (size_t at = 0; at < length; at += 4096) memory[at] = 1;

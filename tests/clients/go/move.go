@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// move copies records from one topic to another in transactions that carry the group's offsets; every third is aborted.
+// move copies records between topics in transactions that also commit the group's offsets. It aborts every third transaction.
 func move(ctx context.Context, bootstrap, from, to, group string, count int) {
 	session, err := kgo.NewGroupTransactSession(kgo.SeedBrokers(strings.Split(bootstrap, ",")...), kgo.TransactionalID("franz-go-"+group), kgo.ConsumerGroup(group),
 		kgo.ConsumeTopics(from), kgo.DefaultProduceTopic(to), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.RequireStableFetchOffsets(),
@@ -27,7 +27,7 @@ func move(ctx context.Context, bootstrap, from, to, group string, count int) {
 		}
 		must(session.Begin())
 		records := fetches.Records()
-		// An abort can overtake records that are still in flight.
+		// Wait for the produce responses, or an abort could overtake records that are still in flight.
 		sent := kgo.AbortingFirstErrPromise(session.Client())
 		for _, record := range records {
 			session.Produce(ctx, &kgo.Record{Partition: record.Partition, Value: record.Value}, sent.Promise())

@@ -271,7 +271,7 @@ public final class AdminSuite {
     }
 
     private static void logDirs() throws Exception {
-        // The broker that has the partition.
+        // Query the partition's leader.
         int id = Checks.get(admin.describeTopics(List.of("offsets")).allTopicNames()).get("offsets").partitions().get(0).leader().id();
         var dirs = Checks.get(admin.describeLogDirs(List.of(id)).allDescriptions()).get(id);
         Checks.equal(1, dirs.size(), "directories");

@@ -36,7 +36,8 @@ import org.apache.kafka.common.errors.TransactionalIdNotFoundException;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
-/** Tests Kafka 4.4's transactional producer (second generation of the protocol) and the transaction APIs of its AdminClient. Usage: TransactionSuite BOOTSTRAP. */
+/** Tests Kafka 4.4's transactional producer (transaction.version 2) and the transaction APIs of its AdminClient. Usage: TransactionSuite
+ * BOOTSTRAP. */
 public final class TransactionSuite {
     private static final Checks CHECKS = new Checks("java-transactions");
     private static final int PARTITIONS = 3;
@@ -174,7 +175,8 @@ public final class TransactionSuite {
         var plain = new KafkaProducer<>(Map.<String, Object>of("bootstrap.servers", bootstrap), new StringSerializer(), new StringSerializer());
         List<String> expected = new ArrayList<>();
         for (int round = 0; round < 25; round++) {
-            // Producer 0 always commits, 1 aborts every third transaction, and 2 every second. Producer 3 keeps each open for five rounds.
+            // Producer 0 always commits. Producer 1 aborts one transaction in three, and producer 2 aborts one in two. Producer 3 keeps
+            // each transaction open for five rounds.
             for (int i = 0; i < 4; i++) {
                 if (i < 3 || round % 5 == 0) {
                     producers.get(i).beginTransaction();
@@ -202,7 +204,7 @@ public final class TransactionSuite {
         Checks.equal(125, read("interleaved", "read_uncommitted").size(), "read_uncommitted");
     }
 
-    /** Asserts that the body fails because its producer is fenced. The exception depends on which component detects it. */
+    /** Asserts that the body fails because its producer is fenced. Accepts either of Kafka's two fencing exceptions. */
     private static void fenced(Checks.Body body) throws Exception {
         try {
             Checks.fails(ProducerFencedException.class, body);
@@ -242,7 +244,7 @@ public final class TransactionSuite {
         make("timeout");
         try (var slow = producer("timeout", "transaction.timeout.ms", 1000)) {
             letTimeOut(slow);
-            // Like every transaction end, the abort has bumped the epoch. The client's commit is too late.
+            // The coordinator has aborted the transaction and bumped the epoch, so the commit fails.
             Checks.fails(InvalidTxnStateException.class, slow::commitTransaction);
         }
         try (var slow = producer("timeout", "transaction.timeout.ms", 1000)) {
@@ -269,7 +271,7 @@ public final class TransactionSuite {
             }
         }
         int moved = 0;
-        // every third batch is aborted, and then a new consumer begins at the group's offsets
+        // Abort every third batch. A new consumer then resumes from the group's committed offsets.
         for (int attempt = 0; moved < 300; attempt++) {
             Checks.require(attempt < 40, "only " + moved + " records were moved");
             try (var from = consumer("movers", "read_committed"); var to = producer("mover")) {

@@ -1,4 +1,4 @@
-"""Kafka's command-line tools run unchanged against the broker."""
+"""Checks that Kafka's unmodified command-line tools work with the broker."""
 
 import argparse
 import re

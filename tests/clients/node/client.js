@@ -63,7 +63,7 @@ async function produce(topic, codec, path) {
 
 async function consume(topic, group, path, count, fetchBytes, partitionBytes) {
   const sizes = Number(fetchBytes) ? { maxBytes: Number(fetchBytes), maxBytesPerPartition: Number(partitionBytes) } : {}
-  // the default wait of 5 s would only delay the end
+  // The default fetch wait of 5 s would delay the consumer's shutdown.
   const consumer = kafka.consumer({ groupId: group, maxWaitTimeInMs: 500, ...sizes })
   const rows = []
   const next = new Map()
@@ -123,7 +123,7 @@ async function offsets(topic, partition, ...timestamps) {
   })
 }
 
-// copies records in transactions that carry the group's offsets; every third is aborted
+// Copies records in transactions that also commit the group's offsets. Aborts every third transaction.
 async function move(from, to, group, count) {
   const producer = kafka.producer({ transactionalId: `kafkajs-${group}`, idempotent: true, maxInFlightRequests: 1 })
   const consumer = kafka.consumer({ groupId: group, maxWaitTimeInMs: 500, maxBytesPerPartition: 1000, readUncommitted: false })

@@ -1,11 +1,11 @@
-"""Shared code of the Python adapters: the commands that tests/clients/suite.py calls, and rows as JSON lines.
+"""Shared code of the Python adapters: the commands that tests/clients/suite.py calls. ROWS is a file with one JSON record per line.
 
     ADAPTER BOOTSTRAP create TOPIC PARTITIONS [NAME=VALUE...]
     ADAPTER BOOTSTRAP produce TOPIC CODEC ROWS
     ADAPTER BOOTSTRAP consume TOPIC GROUP ROWS COUNT FETCH_BYTES PARTITION_BYTES   (0 = the client's default)
     ADAPTER BOOTSTRAP offsets TOPIC PARTITION TIMESTAMP...                         (prints a JSON list; null = none)
 
-`consume` joins the group, starts at its commits (else at the beginning), writes exactly COUNT rows, commits exactly these, and leaves.
+`consume` starts at the group's committed offsets, or at the beginning. It writes COUNT records to ROWS, commits their offsets and exits.
 """
 
 import json

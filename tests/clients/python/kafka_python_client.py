@@ -11,10 +11,10 @@ from adapter import main, to_bytes, next_offsets, text
 
 
 def messages(consumer):
-    """Iterates over a consumer. kafka-python raises an error if a broker restarts while it looks for its coordinator."""
+    """Yields a consumer's records. Retries connection errors, which kafka-python raises if a broker restarts during coordinator lookup."""
     for _ in range(10):
         with contextlib.suppress(KafkaConnectionError):
-            for message in consumer:  # `yield from` would close the consumer with the generator
+            for message in consumer:  # with `yield from`, closing this generator would also close the consumer
                 yield message
             return
     raise SystemExit("the consumer lost its connection ten times")

@@ -1,4 +1,4 @@
-// Preloaded into a broker: shifts its wall clock by the seconds in the file that CLOCK_SHIFT_FILE names (one int64).
+// An LD_PRELOAD library that shifts a broker's wall clock. The file at CLOCK_SHIFT_FILE holds the shift in seconds, as one int64.
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <fcntl.h>

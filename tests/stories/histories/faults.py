@@ -1,6 +1,6 @@
 """Defines the faults, and generates a history (a schedule of faults) from a seed.
 
-A fault is a generator: it breaks something, yields, and repairs it. It gets the world, a node, and its own random number generator.
+A fault is a generator: it breaks something, yields, and repairs it. Its arguments are the `World`, a node id and a random number generator.
 """
 
 import collections
@@ -161,7 +161,7 @@ def emptied_disk(world, node, _):
 def cut_power(world, nodes):
     machines = [world.machines[node] for node in nodes]
     with contextlib.ExitStack() as stack:
-        # a machine without power closes no connection
+        # Drop outgoing packets during the kill, because a machine that loses power cannot close its connections.
         with together(firewall(world, node, "OUTPUT -o eth0 -j DROP") for node in nodes):
             stack.enter_context(together(machine.off() for machine in machines))
             for machine in machines:
@@ -203,12 +203,13 @@ def reassign(world, node, chance):
         yield
 
 
-# With min.insync.replicas=2 a cluster survives the loss of one copy, so a history applies all these faults to the same node.
+# These faults can destroy a replica's data. With min.insync.replicas=2 a cluster may lose only one replica safely, so a history applies
+# them all to the same node.
 DESTROY_A_COPY = ("io_error", "emptied_disk", "power_cut")
 
 
 def draw(seed):
-    """Generates three rounds of one to three overlapping faults. Each fault lasts longer than a session."""
+    """Generates three rounds of one to three overlapping faults. Each fault lasts longer than the broker session timeout."""
     chance = random.Random(seed)
     fragile, history, start = chance.choice(NODES), [], 0
     for _ in range(3):

@@ -80,7 +80,7 @@ class Machine:
         self.clock.write_bytes(bytes(8))
         node.inside = [*node.inside, "sh", "-c", 'mount --bind "$0" /proc/sys/kernel/random/boot_id && exec "$@"', str(self.boot_id),
                        "env", f"LD_PRELOAD={TOOLS}/bin/shifted-clock.so", f"CLOCK_SHIFT_FILE={self.clock}"]
-        # the number of faults that keep the broker from running
+        # Number of active faults that keep the broker stopped.
         self.holds = 0
         # Set after a disk fault or a full disk, when the broker is allowed to exit.
         self.may_end = False

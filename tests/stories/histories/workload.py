@@ -13,7 +13,7 @@ from failover import Committed, JavaPipeline, Mover, Source
 
 TOPIC, PARTITIONS = kill_loop.TOPIC, kill_loop.PARTITIONS
 UNFLUSHED = "unflushed"
-# Records reach the bucket and leave the disks within seconds.
+# Topic configs that tier records and delete them locally within seconds.
 QUICKLY_COLD = {"segment_ms": 4000, "strandline_tier_max_delay_ms": 4000, "local_retention_ms": 3000}
 STEP_S = 0.15
 # Log lines that no fault may cause.
@@ -31,7 +31,7 @@ class Writer(kill_loop.Writer):
 
 
 class Tail(threading.Thread):
-    """Reads the writer's records as they arrive, from the replicas of one rack where it can."""
+    """Reads the writer's records as they arrive. Prefers replicas in `rack`."""
 
     def __init__(self, cluster, rack):
         super().__init__(daemon=True)
@@ -56,7 +56,7 @@ class Tail(threading.Thread):
 
 
 class Unflushed(threading.Thread):
-    """Writes to a topic that no broker flushes. Idempotence is off, so that it can continue after a power cut of all brokers."""
+    """Writes to a topic that no broker flushes. Idempotence is off, so the producer can continue after a power cut has lost its records."""
 
     def __init__(self, cluster):
         super().__init__(daemon=True)
@@ -105,7 +105,7 @@ class Workload:
         wait_until(lambda: self.committed.highest > 0 and self.tail.seen, "the clients to work", 60)
 
     def verify(self, all_lost_power_at):
-        """Verifies all clients and returns the record count. Unflushed records from before a power cut of all brokers may be lost."""
+        """Verifies all clients and returns the record count. If all brokers lost power, earlier unflushed records may be missing."""
         cluster, mover = self.cluster, self.mover
         self.unflushed.done.set()
         self.writer.finish()

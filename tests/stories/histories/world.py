@@ -53,7 +53,7 @@ class World:
     """The cluster and its machines. Closing `stack` cleans them up. The process must have its own mount namespace."""
 
     def __init__(self, stack, store_settings, settings):
-        # The brokers run in copies of this namespace, and unmounts must propagate to them.
+        # Each broker runs in a copy of this mount namespace. Shared mounts make an unmount here apply to the brokers too.
         run("mount", "--make-rshared", "/")
         self.hosts = stack.enter_context(contextlib.closing(Hosts(len(NODES))))
         endpoint = "strandline.store.s3.endpoint"
@@ -99,7 +99,7 @@ class World:
             print(f"{time.strftime('%T', time.gmtime())} {each.kind} {what} (node {each.node})", flush=True)
             fault.__enter__() if what == "begins" else fault.__exit__(None, None, None)
         self.counts["faults"] += len(history)
-        # A reboot may have restored the file that filled a disk.
+        # Delete the full_disk fault's filler file again, because a reboot may have undone its deletion.
         for machine in self.machines.values():
             machine.disk.free()
 

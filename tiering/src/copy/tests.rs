@@ -143,7 +143,8 @@ async fn damaged_copy_is_noticed_and_repaired_by_the_next_call() {
 async fn target_with_other_data_is_not_changed() {
     let from = source().await;
     let (_, to) = bucket();
-    // Another broker's bucket, with and without an id.
+    // The target holds another broker's data. The first round runs without a bucket id, and the
+    // second round with one.
     to.put(MANIFEST, Bytes::from("another truth"))
         .await
         .unwrap();

@@ -11,7 +11,7 @@ use crate::wire::{
     DecodeError, Reader, TaggedFields, VERSION, append_checksum, put_string, verify_checksum,
 };
 
-/// Oldest format version that can read the manifests that this program writes.
+/// Minimum format version that a reader must support to read newly written manifests.
 pub(super) const OLDEST_READER: u16 = 2;
 const MAGIC: &[u8; 8] = b"SLMANIFS";
 const DELETED: u16 = 1;

@@ -34,11 +34,12 @@ impl Encoding {
 /// One committed segment.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SegmentEntry {
-    /// First offset of the range (inclusive); a batch may begin later.
+    /// First offset of the segment's range (inclusive). The first batch may start at a later
+    /// offset.
     pub base_offset: Offset,
     /// Last offset of the range (inclusive).
     pub last_offset: Offset,
-    /// Epoch of the leader that uploaded it; a part of the object's name.
+    /// Epoch of the leader that uploaded the segment. Part of the object's name.
     pub leader_epoch: LeaderEpoch,
     /// Unique id of the upload; a part of the object's name.
     pub uuid: Uuid,
@@ -56,19 +57,19 @@ pub struct SegmentEntry {
     pub min_timestamp: i64,
     /// Greatest timestamp in ms, -1 for none.
     pub max_timestamp: i64,
-    /// When it was committed, ms since the Unix epoch.
+    /// When the segment was committed, in ms since the Unix epoch.
     pub created_ms: i64,
     /// Whether the segment contains abort markers. The object lists the aborted transactions.
     pub has_aborted: bool,
-    /// No offset of the range is missing.
+    /// Whether the offsets from `base_offset` to `last_offset` have no gaps.
     pub contiguous: bool,
     /// Leader epochs that intersect the range.
     pub epochs: Vec<EpochStart>,
     /// How the records are stored.
     pub encoding: Encoding,
-    /// Bytes of the range as record batches, whatever the encoding.
+    /// Size that the range has as record batches, regardless of how it is stored.
     pub logical_bytes: u64,
-    /// Number of records; `None` if version 1 wrote the segment, which did not count them.
+    /// Number of records. `None` for format version 1, which did not store the count.
     pub records: Option<u64>,
     /// Location of the object. 0 is the partition's prefix in this bucket. Other values are
     /// reserved for later versions.
@@ -227,8 +228,8 @@ pub(super) fn decode_epoch(r: &mut Reader<'_>) -> Result<EpochStart, DecodeError
     })
 }
 
-/// A reference to a sealed list, which is an immutable object that lists older segments. The
-/// pointer tracks how many of them have expired.
+/// A reference to a sealed list, which is an immutable object that lists older segments. Expired
+/// segments stay in the list, so the pointer counts them. The other segments are called live.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SealedPointer {
     /// Base offset of the first live segment.
@@ -251,7 +252,7 @@ pub struct SealedPointer {
     pub object_bytes: u64,
     /// CRC-32C of the object.
     pub crc: u32,
-    /// A part of the object's name.
+    /// Unique id of the list. Part of the object's name.
     pub uuid: Uuid,
     /// The object's name relative to the partition's prefix.
     pub relative: String,

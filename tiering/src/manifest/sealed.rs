@@ -153,8 +153,8 @@ impl Slots {
 }
 
 impl SealedLists {
-    /// Creates a cache of `max_bytes`. A replay fetches each list once, provided the current lists
-    /// of all replayed partitions fit.
+    /// Creates a cache of `max_bytes`. If it can hold one list for every partition that is being
+    /// read, a sequential reader fetches each list only once.
     pub(crate) fn new(bucket: Arc<Bucket>, max_bytes: usize) -> Self {
         Self {
             bucket,
@@ -164,8 +164,8 @@ impl SealedLists {
 
     /// Returns all segments of a list, including segments that are no longer in the log.
     ///
-    /// The fetch continues even if the request that started it is cancelled. A retry with the same
-    /// short timeout then finds the list cached.
+    /// The fetch continues even if the request that started it times out, so that a retry finds the
+    /// list cached. Otherwise a client with a short timeout might never succeed.
     pub(crate) async fn get(
         self: &Arc<Self>,
         keys: &Arc<PartitionKeys>,

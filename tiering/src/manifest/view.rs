@@ -65,8 +65,8 @@ impl ManifestView {
         self.manifest.segment_count()
     }
 
-    /// Returns `true` if a segment may be older than `cutoff_ms`. Uses only the manifest and sends
-    /// no request, so false positives are possible.
+    /// Returns `true` if a segment may be older than `cutoff_ms`. False positives are possible,
+    /// because this does not fetch sealed lists.
     pub fn may_hold_older_than(&self, cutoff_ms: i64) -> bool {
         let first = self.manifest.inline.first();
         self.manifest
@@ -175,7 +175,8 @@ impl ManifestView {
     }
 
     /// Returns the sealed lists that may have aborted transactions at or after `from`, oldest
-    /// first. A final `None` stands for the manifest's inline segments.
+    /// first. The last item is always `None`, which stands for the segments that the manifest lists
+    /// directly.
     pub(crate) fn sources_of_aborted(
         &self,
         from: Offset,

@@ -70,8 +70,8 @@ impl RemotePartition {
         Ok((found, complete))
     }
 
-    /// Returns the producer snapshot and the leader epochs at `next_offset`, from which a new
-    /// replica starts (S-31). Returns `None` if no segment object ends there.
+    /// Returns the producer snapshot and the leader epochs that a new replica needs to start at
+    /// `next_offset` (S-31). Returns `None` if no segment object ends at that offset.
     pub async fn state_at(
         &self,
         next_offset: Offset,

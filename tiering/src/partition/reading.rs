@@ -10,8 +10,8 @@ use crate::read::fill::SegmentRef;
 use crate::read::read_ahead::{ReadEnd, Stream};
 use crate::read::reader::SegmentReader;
 
-/// A read of at least this size indicates a replay. By default, consumers fetch 1 MiB per
-/// partition.
+/// A read of at least this size is assumed to be sequential, so it starts read-ahead immediately.
+/// By default, consumers fetch 1 MiB per partition.
 const LARGE_READ_BYTES: usize = 512 << 10;
 
 impl RemotePartition {
@@ -19,8 +19,8 @@ impl RemotePartition {
     /// With `min_one`, the first batch is returned even if it is larger. The result is empty if the
     /// first batch does not fit or no batch follows `offset`.
     ///
-    /// Returns [`TieringError::OutOfRange`] if `offset` is outside the tier. Other errors are
-    /// returned only if no batch was read before them.
+    /// Returns [`TieringError::OutOfRange`] if `offset` is outside the tier. If a download fails
+    /// after some batches were read, returns those batches instead of the error.
     pub async fn read(
         &self,
         offset: Offset,

@@ -1,8 +1,8 @@
 //! The disk cache's admission policy: a chunk is stored when it is fetched for the second time.
 //!
-//! A replay reads each chunk once. Writing all chunks to disk would cost more CPU than the rest of
-//! a cold read. It would also wear the disk and evict chunks that several readers share. The first
-//! fetch of a chunk therefore only records its hash.
+//! A consumer that replays a topic reads each chunk only once. Writing these chunks to disk would
+//! cost more CPU than the rest of the read. It would also wear the disk and evict chunks that
+//! several readers share. The first fetch of a chunk therefore only records its hash.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -10,8 +10,8 @@ use std::sync::Arc;
 use foyer::{Statistics, StorageFilterCondition, StorageFilterResult};
 use parking_lot::Mutex;
 
-/// Hashes per generation; two generations are kept. With 4 MiB chunks, 1 MiB of memory covers 128
-/// to 256 GiB of fetches.
+/// Number of hashes per generation. The two generations take 1 MiB of memory. With 4 MiB chunks,
+/// they remember the last 128 to 256 GiB of fetched data.
 const GENERATION_SIZE: usize = 32_768;
 
 /// Admits an entry when its hash was seen before.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// One permit stands for 1 KiB, because permit counts have 32 bits.
+/// Bytes per semaphore permit. Permit counts have only 32 bits, too few to count single bytes.
 const UNIT: u64 = 1024;
 
 /// A shared memory budget in bytes.

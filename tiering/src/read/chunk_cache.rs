@@ -87,9 +87,10 @@ impl std::fmt::Debug for ChunkCache {
     }
 }
 
-/// Entries must fit into a block; larger blocks also mean fewer files.
+/// Maximum block size of the disk cache. A chunk must fit into one block, and larger blocks mean
+/// fewer files.
 const DISK_BLOCK_BYTES: usize = 64 << 20;
-/// foyer silently drops writes that exceed its queue or its buffers.
+/// The write queue and buffers are large, because foyer silently drops writes that do not fit.
 const SUBMIT_QUEUE_BYTES: usize = 256 << 20;
 const BUFFER_POOL_BYTES: usize = 64 << 20;
 
@@ -210,7 +211,8 @@ impl Drop for InFlight<'_> {
     }
 }
 
-/// Creates the directory before building the cache, because foyer panics if it cannot create it.
+/// Builds the cache with its disk level. Creates the directory first, because foyer would panic if
+/// creating the directory failed.
 async fn build_on_disk(options: &ChunkCacheOptions) -> Result<Hybrid, String> {
     let dir = options.dir.clone();
     let made = tokio::task::spawn_blocking(move || std::fs::create_dir_all(dir)).await;
@@ -221,7 +223,8 @@ async fn build_on_disk(options: &ChunkCacheOptions) -> Result<Hybrid, String> {
         .map_err(|error| error.to_string())
 }
 
-/// Returns `None` if the cache is disabled or cannot be opened. Reads then work without it.
+/// Opens the cache. Returns `None` if it is disabled or cannot be opened. Reads then go directly to
+/// the bucket.
 async fn open(options: &ChunkCacheOptions) -> Option<Hybrid> {
     if options.memory_bytes == 0 && options.disk_bytes == 0 {
         return None;
@@ -247,9 +250,10 @@ async fn build(options: &ChunkCacheOptions, on_disk: bool) -> foyer::Result<Hybr
         .with_flush_on_close(true)
         .memory(memory)
         .with_shards(1)
-        // A scan passes through the small queue and does not evict frequently read chunks.
+        // S3-FIFO keeps new chunks in a separate, small queue, so a scan does not evict frequently
+        // read chunks.
         .with_eviction_config(S3FifoConfig {
-            // Large enough that a reader closely following another still finds its chunks.
+            // Keep new chunks long enough for a second reader that closely follows the first.
             small_queue_capacity_ratio: 0.25,
             ..S3FifoConfig::default()
         })

@@ -16,7 +16,7 @@ pub struct RemoteRead {
     pub end_offset: Offset,
 }
 
-/// Collects batches until the budget is used up.
+/// Collects batches until `max_bytes` is reached.
 #[derive(Debug)]
 pub(crate) struct Collector {
     pub(crate) read: RemoteRead,

@@ -33,7 +33,8 @@ pub(crate) struct Fetcher {
     pub(crate) tails: Arc<TailCache>,
     /// Limits the bytes being downloaded.
     pub(crate) fill_budget: ByteBudget,
-    /// Limits the extra chunk bytes that responses keep alive by holding slices.
+    /// A response that holds a slice of a chunk keeps the whole chunk in memory. This budget limits
+    /// that overhead.
     pub(crate) response_budget: ByteBudget,
     pub(crate) chunk_bytes: u64,
     /// Maximum size of a request for several chunks.
@@ -84,7 +85,7 @@ impl Fetcher {
             })
     }
 
-    /// Returns the indexes of a segment.
+    /// Returns the tail of a segment object: the indexes, checksums and footer after the batches.
     pub(crate) async fn tail(
         &self,
         segment: &SegmentRef,
@@ -163,8 +164,8 @@ impl Fetcher {
         }
     }
 
-    /// Returns the bytes from `piece`. Falls back to a separate request if there is no piece or its
-    /// run failed.
+    /// Returns the unverified bytes of `part`. Takes them from the multi-chunk request that
+    /// delivers `piece`. If there is no such request or it failed, sends a separate request.
     async fn bytes(
         &self,
         segment: &SegmentRef,
@@ -177,8 +178,8 @@ impl Fetcher {
             return Ok(Ok(read));
         }
         let range = segment.layout.range(part);
-        // TailCache bypass the budget to avoid deadlock: chunks hold their permits while they wait for
-        // tails.
+        // The tail does not wait for the budget, because chunks cannot be verified without its
+        // checksums.
         let _share = match part {
             Part::Tail => None,
             _ => Some(
@@ -200,7 +201,8 @@ impl Fetcher {
         let want = range.end.saturating_sub(range.start);
         let read = self.bytes(segment, part, piece);
         let (read, tail) = match part {
-            // Fetch both concurrently, so that the first read of a segment waits only once.
+            // Fetch the chunk and the tail concurrently, so that the first read of a segment waits
+            // for only one round trip.
             Part::Chunk(_) => {
                 let (read, tail) = futures::join!(read, self.tail(segment));
                 (read?, Some(tail?))

@@ -57,7 +57,8 @@ pub(crate) async fn offset_for_timestamp(
                 return Ok(found);
             }
         }
-        // A batch's maximum timestamp was wrong, or the matching records are before `from`.
+        // Try the next segment. In this segment, a batch header overstated its maximum timestamp or
+        // all matching records are before `from`.
         from = next;
     }
     Ok(None)
@@ -126,8 +127,8 @@ async fn max_timestamp_in_segment(
     }
 }
 
-/// Returns the found record. If the records cannot be decoded, derives a result from the batch
-/// header, as the local log does.
+/// Returns the result of a search within `batch`. If the records could not be decoded, derives a
+/// result from the batch header instead, as the local log does.
 fn or_from_header(
     batch: &Batch,
     found: Result<Option<RecordPosition>, BatchError>,
@@ -140,8 +141,8 @@ fn or_from_header(
     })
 }
 
-/// Larger batches and compressed batches are searched on a blocking thread, so that they do not
-/// delay connections.
+/// Maximum size of a batch that is searched on the async worker. Larger or compressed batches are
+/// searched on a blocking thread, so that they do not delay connections.
 const INLINE_BYTES: usize = 16 << 10;
 
 /// Searches one batch with `find`.

@@ -1,12 +1,12 @@
 //! Decides whether a response gets a slice of a chunk or a copy.
 //!
 //! A slice keeps its whole chunk in memory until the response is sent. The choice depends on the
-//! size of the piece:
+//! size of the piece that the response needs:
 //!
-//! - A large piece is a slice, because it keeps little extra memory alive.
-//! - A medium piece is a slice if the response budget has room for the rest of the chunk. This is
-//!   the usual case with the default `max.partition.fetch.bytes`, where a copy would cost more than
-//!   the rest of the fetch.
+//! - A large piece is sliced, because it keeps little extra memory alive.
+//! - A medium piece is sliced if the response budget has room for the rest of the chunk. Copying it
+//!   would cost more than the rest of the fetch. With the default `max.partition.fetch.bytes`, most
+//!   pieces are medium.
 //! - A small piece is copied.
 
 use std::ops::Range;
@@ -20,7 +20,7 @@ const LARGE_DIVISOR: usize = 4;
 /// A piece is small if it has less than `1 / SMALL_DIVISOR` of the chunk's bytes.
 const SMALL_DIVISOR: usize = 64;
 
-/// A slice with a permit for the rest of its chunk.
+/// A slice, and the memory reservation for the rest of its chunk.
 struct BudgetedSlice {
     bytes: Bytes,
     _permit: BytePermit,

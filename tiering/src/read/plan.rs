@@ -23,7 +23,7 @@ pub(crate) enum Part {
 pub(crate) struct ChunkKey {
     pub(crate) uuid: Uuid,
     pub(crate) part: Part,
-    /// Included because a different chunk size gives different chunks.
+    /// The chunk size is part of the key, because it determines which bytes a chunk number covers.
     pub(crate) chunk_bytes: u32,
 }
 

@@ -1,10 +1,12 @@
 //! Prefetches chunks for the sequential readers of a partition.
 //!
-//! A reader is identified by the offset at which its last read ended. Its window starts at two
-//! chunks, doubles whenever the reader has to wait, and crosses segment boundaries. The window
-//! holds its own chunks, so read-ahead also works with a small cache or without one. All windows of
-//! the broker share one budget. A background task releases the chunks of idle readers, and exits
-//! when no reader is left.
+//! A reader is identified by the offset at which its last read ended. Its window is the data that
+//! is prefetched for it, which may span several segments. The window starts at two chunks and
+//! doubles whenever the reader has to wait.
+//!
+//! Each reader keeps its prefetched chunks in memory, so read-ahead does not depend on the cache.
+//! All readers on the broker share one memory budget. A background task releases the chunks of idle
+//! readers, and exits when no reader is left.
 
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
@@ -24,8 +26,8 @@ use crate::manifest::ManifestView;
 
 /// Maximum number of readers tracked per partition.
 const MAX_STREAMS: usize = 16;
-/// Maximum number of parts per reader. Many small segments fit into a window, and each costs a
-/// request.
+/// Maximum number of prefetched parts per reader. Without this limit, a window of many small
+/// segments would cause too many requests at once.
 const MAX_PARTS: usize = 64;
 /// Number of consecutive small reads after which read-ahead starts.
 const MIN_SEQUENTIAL_READS: u32 = 2;
@@ -200,8 +202,8 @@ impl ReadAhead {
         let (missing, has_more) = missing(stream, fetcher, keys, view, read, reach).await?;
         let bytes: u64 = missing.iter().map(|missing| missing.bytes).sum();
         let is_urgent = missing.first().is_some_and(|m| m.ahead < stream.window / 2);
-        // Delay the prefetch until it fills a whole run, unless the reader needs the chunks soon or
-        // the tiered data ends.
+        // Wait until enough chunks are missing to fill a run. Fetch now if the reader needs them
+        // soon or no more tiered data follows.
         if run > chunk && bytes < run && has_more && !is_urgent {
             return Ok(());
         }
@@ -281,7 +283,7 @@ impl ReadAhead {
         }
         streams.idle.push(stream);
         if !streams.reaping {
-            // A read may be dropped after the runtime has ended.
+            // This may be called from `drop` after the runtime has shut down.
             if tokio::runtime::Handle::try_current().is_ok() {
                 streams.reaping = true;
                 let reap = reap(Arc::downgrade(self), self.clock.clone());
@@ -308,7 +310,7 @@ pub(crate) struct ActiveRead {
 }
 
 impl ActiveRead {
-    /// Takes the reader out, for [`ReadAhead::end`].
+    /// Moves the reader's state out and leaves a placeholder.
     fn take(&mut self) -> Stream {
         let offset = self.stream.next_offset;
         let fresh = Stream::new(offset, self.stream.used);
@@ -327,7 +329,8 @@ impl std::ops::Deref for ActiveRead {
 impl Drop for ActiveRead {
     fn drop(&mut self) {
         let mut stream = self.take();
-        // After `end`, only a placeholder with no reads is left here.
+        // A completed read leaves a placeholder with zero reads. Any other count means that this
+        // read did not complete.
         if stream.reads > 0 {
             stream.was_cancelled = true;
             stream.used = self.readers.clock.instant();
@@ -422,7 +425,7 @@ pub(crate) struct ReadEnd<'a> {
     pub(crate) next_offset: Offset,
     pub(crate) segment: &'a SegmentRef,
     pub(crate) position: u64,
-    /// Whether the read was large enough to indicate a replay.
+    /// Whether the read was large enough to start read-ahead immediately.
     pub(crate) is_large: bool,
     /// Whether the read had to wait for a chunk.
     pub(crate) waited: bool,

@@ -69,8 +69,8 @@ impl<'a> SegmentReader<'a> {
         first.is_none_or(|(_, handle, _)| handle.is_ready())
     }
 
-    /// Reads until the collector is full or the segment ends. After an error the collector holds the whole batches
-    /// before [`SegmentReader::position`].
+    /// Reads until the collector is full or the segment ends. After an error, the collector keeps
+    /// the complete batches that were read up to [`SegmentReader::position`].
     pub(crate) async fn collect(&mut self, into: &mut Collector) -> Result<(), TieringError> {
         self.begin(into);
         while self.position < self.segment.layout.log_bytes && !into.full {
@@ -163,7 +163,7 @@ impl<'a> SegmentReader<'a> {
             Err(_) if held => self.fetcher.part(self.segment, part).get().await?,
             Err(error) => return Err(error),
         };
-        // Exclude the indexes, which follow the batches in a whole object.
+        // A small object is fetched whole, so cut off the indexes that follow its batches.
         let log = self.segment.layout.log_bytes - start;
         let end = usize::try_from(log).unwrap_or(usize::MAX).min(whole.len());
         let bytes = whole.slice(..end);

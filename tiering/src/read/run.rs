@@ -53,8 +53,8 @@ impl Fetcher {
         let (fetcher, key) = (self.clone(), Arc::clone(&segment.key));
         let piece_bytes = segment.layout.chunk_bytes;
         strandline_env::spawn("fetch a run of chunks", async move {
-            // Take one permit for the whole run. Chunks with their own permits could exhaust the
-            // budget while they wait for the run.
+            // Reserve memory once for the whole run. If each chunk reserved its own, the waiting
+            // chunks could exhaust the budget before their run starts.
             let _share = fetcher.fill_budget.acquire(end - start).await;
             let senders = Mutex::new(senders.into_iter());
             let deliver = |read: RangeRead| {

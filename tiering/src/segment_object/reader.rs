@@ -110,8 +110,8 @@ impl SegmentTail {
             + 256
     }
 
-    /// Verifies `bytes`, which start at `position`, against the block checksums. They must start at
-    /// a block boundary, and end at a block boundary or at the end of the batches.
+    /// Verifies `bytes` against the block checksums. `position` is where the bytes start, and must
+    /// be a block boundary. The bytes must end at a block boundary or at the end of the batches.
     pub(crate) fn verify(&self, position: u64, bytes: &[u8]) -> Result<(), DecodeError> {
         let block_bytes = self.footer.block_bytes;
         let first = (position / u64::from(block_bytes)) as usize;
@@ -132,8 +132,8 @@ impl SegmentTail {
     }
 }
 
-/// Returns the position in the last entry whose key satisfies `passes`, or 0. The keys are sorted,
-/// so matching entries come first.
+/// Returns the position stored in the last index entry whose key satisfies `passes`, or 0. This is
+/// a binary search, so all matching entries must come first.
 fn last_position(index: &[u8], passes: impl Fn(u64) -> bool) -> u64 {
     let (entries, _) = index.as_chunks::<INDEX_ENTRY_BYTES>();
     let word = |entry: &[u8; INDEX_ENTRY_BYTES], at: usize| {

@@ -1,5 +1,5 @@
-//! Validates the length, offsets and checksum of each batch in a byte stream. This repeats P-22
-//! before the upload. The input may be split anywhere.
+//! Validates the length, offsets and checksum of each batch before it is uploaded. This repeats the
+//! check at produce time (P-22). The input may arrive in pieces of any size.
 
 use strandline_records::{BATCH_HEAD_BYTES, BatchHeader};
 use strandline_types::Offset;

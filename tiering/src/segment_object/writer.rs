@@ -39,7 +39,7 @@ pub(crate) struct SegmentSummary {
     pub(crate) footer_bytes: u64,
 }
 
-/// Consumes the batches in pieces of any size, then produces the tail.
+/// Consumes the batches in pieces of any size, then produces the tail (the indexes and footer).
 #[derive(Debug)]
 pub(crate) struct SegmentObjectWriter {
     options: WriterOptions,
@@ -206,8 +206,8 @@ impl IndexBuilder {
         self.records += u64::try_from(header.record_count).unwrap_or(0);
         self.max_timestamp = self.max_timestamp.max(header.max_timestamp);
         if !header.attributes.has_delete_horizon() {
-            // With LogAppendTime, the base timestamp still comes from the client, whose clock may
-            // be ahead.
+            // The base timestamp can exceed the maximum. With LogAppendTime, the broker sets only
+            // the maximum, and the client's clock may be ahead.
             let base = header.base_timestamp.min(header.max_timestamp);
             self.min_timestamp = Some(self.min_timestamp.map_or(base, |min| min.min(base)));
         }

@@ -22,7 +22,7 @@ async fn committed_segments_are_visible_to_the_next_process() {
         let second = open(&bucket, 1).await;
         assert_eq!(second.highest_offset(), Some(log.next - 1));
         let view = second.view();
-        // Every four segments form a sealed list.
+        // The entries of every four segments move from the manifest to a sealed list.
         assert_eq!(
             (view.manifest().sealed.len(), view.manifest().inline.len()),
             (2, 3)

@@ -47,7 +47,8 @@ async fn disk_cache_survives_a_restart_and_treats_corruption_as_a_miss() {
         missing <= all - again,
         "{missing} of {all}, {again} were fetched twice"
     );
-    // The cache writes in the background: a chunk that left the memory just now may not be on the disk yet.
+    // Repeat until all chunks are cached. Disk writes run in the background, so a chunk may be
+    // evicted from memory before it reaches the disk.
     let mut replays = 0;
     while replay(&store, &first, &log).await > 0 {
         replays += 1;

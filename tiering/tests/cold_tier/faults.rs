@@ -81,7 +81,8 @@ async fn upload_recovers_from_a_crash_at_any_request() {
                 .await
                 .unwrap();
         }
-        // The fourth upload also seals a list. In each round, a different PUT of this upload hangs.
+        // The fourth upload also writes a sealed list. To simulate a crash, each round makes a
+        // different PUT of this upload hang.
         let let_through = std::iter::repeat_n(None, dies_at);
         let never = Some(Fault::Slow(std::time::Duration::from_secs(3600)));
         store.plan(On::Put, "", let_through.clone().chain([never]));
@@ -110,7 +111,7 @@ async fn upload_recovers_from_a_crash_at_any_request() {
     assert!(survived);
 }
 
-// A failed verification or commit must not upload the range again.
+// If the verification or the commit fails, the retry must not upload the range again.
 #[tokio::test]
 async fn an_object_that_was_written_is_committed_by_a_later_call() {
     for (on, part) in [(On::Put, "/manifest/"), (On::Get, "/00000000000000000000-")] {
@@ -138,7 +139,7 @@ async fn an_object_that_was_written_is_committed_by_a_later_call() {
     }
 }
 
-// A manifest must not replace its segments with an unreadable list.
+// Segment entries may move out of the manifest only if the new sealed list is readable.
 #[tokio::test]
 async fn a_sealed_list_that_arrives_damaged_is_not_committed() {
     let (store, bucket) = faulty();
@@ -256,7 +257,7 @@ async fn corrupt_segment_object_is_detected() {
             let mut bad = good.to_vec();
             bad[at] ^= 0x10;
             store.overwrite(&key, bad).await.unwrap();
-            // A fresh process, nothing cached.
+            // Open a new tier, so that nothing is cached.
             let mut options = small(&bucket);
             options.chunk_bytes = chunk_bytes;
             let reader = lead(&tier(options), id(0), 0).await;

@@ -42,7 +42,8 @@ async fn uploaded_ranges_read_back_unchanged() {
     }
     for (bucket, _dir) in stores() {
         let partition = lead(&tier(small(&bucket)), id(0), 3).await;
-        // Use ranges that end inside segments, as a previous leader's ranges may.
+        // Use ranges that end inside local segments. This happens after a leader change, because
+        // replicas have different segment boundaries.
         let (mut from, mut ranges) = (0, 0);
         while from < end {
             let limit = (from + 7 * (1 + ranges % 9)).min(end);

@@ -137,7 +137,8 @@ async fn a_small_read_does_not_keep_its_chunk() {
         assert!(!whole.parts[0].is_unique());
         let small = partition.read(10, 1, true).await.unwrap();
         assert_eq!(small.parts.len(), 1);
-        // A budgeted slice has its own owner object, so compare addresses to detect sharing.
+        // A slice may have its own reference count, so `is_unique` cannot show whether it shares
+        // the chunk's memory. Compare addresses instead.
         let start = small.parts[0].as_ptr();
         let is_within = whole
             .parts
@@ -147,7 +148,7 @@ async fn a_small_read_does_not_keep_its_chunk() {
     }
 }
 
-// F-66: offsets that compaction removed, within a segment and at its end.
+// F-66: reads skip offsets that compaction removed, both within a segment and at its end.
 #[tokio::test]
 async fn read_at_a_missing_offset_returns_the_next_batch() {
     let (_, bucket) = faulty();
@@ -179,7 +180,7 @@ async fn read_at_a_missing_offset_returns_the_next_batch() {
     assert_eq!((read.size_in_bytes, read.end_offset), (0, 120));
 }
 
-// Concurrent readers share one fill.
+// Concurrent readers share one download.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn two_hundred_readers_fetch_each_chunk_once() {
     for memory in [0, 1 << 20] {
@@ -212,7 +213,7 @@ async fn two_hundred_readers_fetch_each_chunk_once() {
     }
 }
 
-// Other readers may be waiting for the same fill.
+// The download (fill) must continue, because other readers may be waiting for it.
 #[tokio::test]
 async fn fill_continues_after_its_reader_is_cancelled() {
     let (store, bucket) = faulty();
@@ -232,7 +233,7 @@ async fn fill_continues_after_its_reader_is_cancelled() {
     assert_eq!(store.gets() - before, 1);
 }
 
-// A sequential reader finds the next segments' chunks already there.
+// Read-ahead fetches the next segment's chunks before a sequential reader reaches them.
 #[tokio::test]
 async fn read_ahead_crosses_segments() {
     let (store, bucket) = faulty();
@@ -295,8 +296,8 @@ async fn replay(
     store.gets() - before
 }
 
-// F-60: a read over many small objects returns the data that has arrived, instead of waiting until
-// it is full.
+// F-60: a read over many small objects returns the data that has arrived, instead of waiting for
+// `max_bytes`.
 #[tokio::test(start_paused = true)]
 async fn small_segments_are_fetched_concurrently() {
     let (store, bucket) = faulty();
@@ -406,7 +407,7 @@ async fn replay_fetches_several_chunks_per_request() {
     assert!(gets[2] < gets[1] * 2 / 3, "{gets:?}");
 }
 
-// Readers do not notice the failure.
+// If a request for several chunks (a run) fails, reads still succeed.
 #[tokio::test]
 async fn failed_run_falls_back_to_single_chunks() {
     for fault in [Fault::Before, Fault::Cut, Fault::Damage] {

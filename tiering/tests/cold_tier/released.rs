@@ -117,7 +117,7 @@ async fn buckets_of_released_versions_can_be_read_and_continued() {
         again.expire(8000, request).await.unwrap();
         again.expire(1 << 40, request).await.unwrap();
         let left = bucket.list("", None).await.unwrap();
-        // Ignore sealed lists, because a live list may start with expired segments.
+        // Ignore sealed lists. A list that is still in use may be named after an expired offset.
         let is_old = |key: &str| {
             let mut bases = (0..200).step_by(20);
             !key.contains("/sealed/") && bases.any(|base| key.contains(&format!("/{base:020}-")))

@@ -52,7 +52,7 @@ async fn expired_objects_are_deleted_after_the_grace_period() {
         for offset in [105, 119, 120, 199] {
             assert_reads(&partition, &log, offset, 10_000, true).await;
         }
-        // Nothing more is due, so nothing is written.
+        // The grace period has not ended, so no new manifest is written.
         let number = partition.view().manifest().number;
         partition.expire(5999, request).await.unwrap();
         assert_eq!(partition.view().manifest().number, number);
@@ -158,7 +158,7 @@ async fn expiry_pauses_at_the_limit_of_pending_deletes() {
     assert_eq!(expire(at(105), 999).await, (0, true, Some(60)));
     assert_reads(&partition, &log, 105, 10_000, true).await;
     assert_eq!(expire(at(105), 1000).await, (2, false, Some(100)));
-    // The limit does not apply once the log start reaches the tiered end.
+    // The limit does not apply once the log start offset is past all tiered records.
     assert_eq!(expire(at(log.next), 1001).await, (5, false, None));
 }
 

@@ -206,7 +206,8 @@ pub(crate) fn bucket(url: &str) -> Arc<Bucket> {
     Bucket::open(url, options(), &mut Registry::default()).unwrap()
 }
 
-/// Returns options with tiny sizes, so that a small log crosses every kind of boundary.
+/// Returns options with tiny sizes, so that even a small log has several chunks, checksum blocks,
+/// index entries and sealed lists.
 pub(crate) fn small(bucket: &Arc<Bucket>) -> RemoteTierOptions {
     let mut options = RemoteTierOptions::new(
         Arc::clone(bucket),

@@ -20,7 +20,7 @@ pub(super) struct Limits {
     pub(super) has_rack: bool,
     /// Consumers may fetch from followers (F-25).
     pub(super) selects_replicas: bool,
-    /// Batches may stay in memory until they are sent.
+    /// Whether the response may keep in-memory batches alive. If not, it is sent from the files.
     pub(super) may_hold_batches: bool,
     /// The replication rate limit is exceeded, so throttled partitions return no records.
     pub(super) is_over_rate: bool,

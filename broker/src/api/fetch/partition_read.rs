@@ -18,7 +18,7 @@ pub(super) struct RequestedPartition {
     pub(super) fetch: PartitionFetch,
     /// The follower catches up at a limited rate.
     pub(super) is_throttled: bool,
-    /// The follower that the consumer is redirected to instead of getting records (F-25).
+    /// The preferred read replica. If set, the consumer is redirected and gets no records (F-25).
     pub(super) read_replica: Option<BrokerId>,
 }
 
@@ -108,7 +108,7 @@ pub(super) enum Remaining {
     Nothing,
     /// Read from this offset if the other partitions leave room in the budget.
     NeedsBudget(Offset),
-    /// Read this share from the bucket, starting at this offset.
+    /// Read from the bucket, starting at this offset and using at most the reserved bytes.
     Bucket(Offset, RemoteShare),
     /// The remote read has finished or timed out.
     RemoteDone,

@@ -47,9 +47,8 @@ impl Pass {
         held.sum()
     }
 
-    /// Returns whether the follower needs an immediate update. DeleteRecords waits until the
-    /// follower knows the log start offset. The follower's consumers wait until it knows the high
-    /// watermark.
+    /// Returns whether the follower needs a new log start offset or high watermark now. A delay
+    /// would block DeleteRecords requests or consumers that read from the follower.
     pub(super) fn has_offset_update(&self, reported: &[Reported], limits: &Limits) -> bool {
         reported.iter().zip(&self.reads).any(|(known, read)| {
             read.visible.is_some_and(|now| {
@@ -100,8 +99,8 @@ pub(super) async fn read(
     if limits.is_follower {
         for (w, read) in wanted.iter().zip(&mut pass.reads) {
             let partition = w.partition.as_ref().ok();
-            // A broker that lost leadership during the read may have truncated its log and read a
-            // later leader's records.
+            // Check the epoch again. If this broker lost leadership during the read, it may have
+            // truncated its log, and the records may come from the new leader.
             if let Some(Err(error)) = partition.map(|p| p.check_epoch(w.fetch.current_leader_epoch))
             {
                 (*read, pass.must_respond) = (PartitionRead::from_error(error), true);
@@ -114,8 +113,8 @@ pub(super) async fn read(
     if held > FREE_BYTES {
         pass.memory = context.broker.network.memory.try_for_response(held);
         if pass.memory.is_none() {
-            // Send the records from the files instead. That needs no memory, even for a slow
-            // client.
+            // The memory limit is reached. Send the records from the files instead, which needs no
+            // memory even if the client is slow.
             let limits = Limits {
                 may_hold_batches: false,
                 ..*limits
@@ -163,8 +162,8 @@ async fn list_aborted_of(
             return 0;
         }
         Some(Err(error)) => PartitionRead::from_error(error),
-        // The bucket's part of the list is still loading. Treat this like a slow remote read
-        // (F-60).
+        // The aborted transactions are still loading from the bucket. Return no records and no
+        // error, as for a slow remote read (F-60).
         None => PartitionRead {
             visible: read.visible,
             ..PartitionRead::error(ErrorCode::None)
@@ -197,8 +196,8 @@ async fn read_tiers(
         Ok(reads) => return total(wanted, reads),
         Err(stopped) => stopped,
     };
-    // This partition needs the disk or the bucket. Pass it and all later ones to the I/O pool as
-    // one job.
+    // The partition at index `rest` needs the disk or the bucket. Read it and all later partitions
+    // in one job on the I/O pool.
     let (tail, limits) = (wanted[rest..].to_vec(), *limits);
     let on_disk = context
         .broker
@@ -237,8 +236,9 @@ async fn read_tiers(
 /// Gives the budget that remote reads left unused to partitions without records, in request order:
 ///
 /// - Local partitions, which must not starve while the object store is unavailable (F-62).
-/// - Remote partitions, if another remote read failed and could otherwise block them forever.
-/// - Partitions that found no records up to the end of the bucket and continue locally (F-66).
+/// - Remote partitions, if another remote read failed. The failing partition could otherwise take
+///   the whole budget in every fetch.
+/// - Partitions that have no more records in the bucket and continue in the local log (F-66).
 async fn read_again(
     context: &RequestContext,
     wanted: &[RequestedPartition],

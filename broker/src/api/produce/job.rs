@@ -47,6 +47,6 @@ pub(super) struct Job {
     pub(super) topic: usize,
     pub(super) index: i32,
     pub(super) state: Result<ValidatedBatch, PartitionResult>,
-    /// The guard needed to append the first batch of a transaction (P-74).
+    /// Proof of the coordinator's approval, which a transaction's first batch needs (P-74).
     pub(super) guard: Option<VerificationGuard>,
 }

@@ -25,7 +25,7 @@ pub(super) type Topics = Vec<(WireTopicName, Uuid)>;
 /// Each partition's result, with the topic's position in the request and the partition index.
 pub(super) type Results = Vec<(usize, i32, PartitionResult)>;
 
-/// Returns a slot that responds once every appended batch is acknowledged.
+/// Returns a pending response that completes once every appended batch is acknowledged.
 pub(super) fn finish(
     context: RequestContext,
     acks: RequiredAcks,

@@ -50,8 +50,8 @@ pub(super) fn of_request(request: &ProduceRequest) -> Result<Option<Transaction>
     }))
 }
 
-/// Asks the coordinator to admit the partitions on which the transaction is not open yet. Stores an
-/// error in each rejected job.
+/// Verifies or adds, through the coordinator, each partition on which the transaction is not open
+/// yet. Stores an error in each rejected job.
 pub(super) async fn admit(context: &RequestContext, transaction: Transaction, jobs: &mut [Job]) {
     let generation = match context.version() {
         v if v >= MIN_SECOND_GENERATION_VERSION => Generation::Second,
@@ -84,8 +84,8 @@ pub(super) async fn admit(context: &RequestContext, transaction: Transaction, jo
 /// Returns the error code for a batch that the log rejected.
 pub(super) fn code(version: i16, error: &AppendError) -> ErrorCode {
     match error {
-        // A marker arrived between the coordinator's approval and the append. A retry shows whether
-        // it ended the previous transaction or this one (P-74).
+        // A marker arrived between the coordinator's approval and the append. The marker may only
+        // have ended the previous transaction, so the client should retry (P-74).
         AppendError::NotVerified { .. } if version >= MIN_SECOND_GENERATION_VERSION => {
             ErrorCode::ConcurrentTransactions
         }

@@ -20,8 +20,9 @@ pub(super) fn load(partition: &Partition) -> Result<Loader, LoadError> {
 
 /// The state loaded so far, and the keys whose newest record is unreadable.
 ///
-/// Skipping such a record would restore the previous state, which could abort an acknowledged
-/// commit (T-32). An unreadable record is harmless once a later record replaces it.
+/// Skipping an unreadable record would restore the transaction's previous state. The coordinator
+/// could then abort a transaction whose commit was acknowledged (T-32). An unreadable record is
+/// harmless once a later record replaces it.
 #[derive(Default)]
 struct Loading {
     loader: Loader,

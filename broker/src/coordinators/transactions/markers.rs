@@ -3,12 +3,13 @@
 //! Rules: T-31, T-32, T-40…T-44.
 //!
 //! **Crash safety**: the outcome is stored in `__transaction_state` before the first marker is
-//! written. The next coordinator that loads that partition sends all markers again. A duplicate
-//! marker finds no open transaction.
+//! written. The next coordinator that loads the outcome sends all markers again. A duplicate marker
+//! is harmless, because the transaction is no longer open.
 //!
-//! **Stale metadata**: each attempt looks up the leader in the newest local metadata. That metadata
-//! is never older than the transaction, because the broker looked up each partition when it was
-//! added. After a restart, the broker first waits until its metadata includes its new registration.
+//! **Stale metadata**: each attempt looks up the leader in the newest local metadata. A partition
+//! that is missing there must have been deleted, because it existed when it was added to the
+//! transaction. After a restart, the broker first waits until its metadata includes its new
+//! registration.
 
 use std::future::poll_fn;
 use std::pin::pin;
@@ -125,8 +126,7 @@ impl MarkerWriter {
     }
 
     /// Tries to append a marker immediately, and later calls `then` with the commit result. Returns
-    /// `false` if the marker was not appended, in which case the caller must use the background
-    /// path.
+    /// `false` if the marker was not appended. The caller must then retry in a background task.
     fn write_now(
         &self,
         partition: &TopicPartition,
@@ -150,8 +150,8 @@ impl MarkerWriter {
         true
     }
 
-    /// Returns the error for a failed partition lookup. Local partitions lag the metadata slightly,
-    /// so a missing one may still appear.
+    /// Returns the error for a failed partition lookup. The error is retriable if the partition is
+    /// in the metadata, because the broker may not have created its replica yet.
     fn lookup_error(&self, partition: &TopicPartition, error: PartitionError) -> MarkerError {
         let image = self.metadata.image();
         let topic = image.topics().by_name(&partition.topic);

@@ -2,9 +2,9 @@
 //! T-12.
 //!
 //! - **Repeated requests**: verification changes nothing, and adding a partition is idempotent.
-//! - **Delays**: a late request adds a partition only while the transaction is open. In the second
-//!   generation, each transaction has its own epoch. A partition added late just gets a marker that
-//!   has no effect.
+//! - **Delays**: a late request adds a partition only while the transaction is open. With
+//!   transaction version 2, the epoch prevents the request from affecting the next transaction. A
+//!   partition added late just gets a marker that has no effect.
 //! - **Crash safety**: without a response nothing is appended, and the client retries (P-72).
 //! - **Stale peers**: a former coordinator returns an error. If the coordinator's metadata lacks
 //!   the partition, the request is retried later.

@@ -1,9 +1,9 @@
 //! Sends WriteTxnMarkers for partitions that other brokers lead. Rules: T-40 … T-43.
 //!
-//! Only version 2 can say whether ending the transaction bumped the producer epoch (T-42), and the
-//! codec lacks that version. A tagged field carries the flag instead, and other broker
-//! implementations ignore it. Without the flag, a late second-generation marker could end the
-//! producer's next transaction.
+//! The leader must know whether ending the transaction bumped the producer epoch (T-42). Otherwise
+//! a delayed marker could end the producer's next transaction. WriteTxnMarkers v2 has a field for
+//! this, but the codec only supports v1. A custom tagged field carries the flag instead, and other
+//! broker implementations ignore it.
 //!
 //! - **Crash safety**: either broker may crash at any point. The caller resends the marker until it
 //!   is written, even after a restart (see `markers.rs`).

@@ -82,7 +82,7 @@ impl Attempts<'_> {
         let notified = watched.notified();
         let is_free = |machine: &TransactionShard| machine.is_free(self.transactional_id);
         if !self.shard.read(is_free) && clock.timeout(self.backoff, notified).await.is_err() {
-            // Other requests that wait for this id retry after their own backoff.
+            // Other waiters for this id now miss the wake-up, but still retry after their backoff.
             self.waiters.waiting.lock().remove(self.transactional_id);
         }
         true

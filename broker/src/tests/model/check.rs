@@ -140,7 +140,8 @@ impl Reader<'_> {
             let reported = fetched.aborted.clone().unwrap_or_default();
             let listed = self.model.aborted_in(offset, end);
             if self.topic == COMPACTED {
-                // Compaction drops a transaction from the list once at most its marker is left.
+                // An aborted transaction may be unlisted once compaction has removed its data
+                // records.
                 let aborted = &self.model.aborted;
                 let is_known = |(producer, first): &(i64, Offset)| {
                     let mut of_it = aborted.iter().filter(|a| a.producer_id == *producer);

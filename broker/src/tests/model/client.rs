@@ -231,7 +231,7 @@ impl World {
         pid
     }
 
-    /// Sends a first-generation AddPartitionsToTxn.
+    /// Sends AddPartitionsToTxn, as clients do before transaction version 2.
     pub(super) async fn add(&self, which: usize, pid: Pid, topic: usize) -> Code {
         let topic = m::add_partitions_to_txn_request::AddPartitionsToTxnTopic::default()
             .with_name(name(topic))

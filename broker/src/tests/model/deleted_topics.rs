@@ -54,7 +54,7 @@ fn image(world: &World) -> Arc<Image> {
     world.broker().metadata.image()
 }
 
-/// Commits an offset as a request that saw `image`. Returns whether the commit was accepted.
+/// Commits an offset, using `image` as the request's metadata. Returns whether it was accepted.
 async fn commit(world: &World, image: &Image, offset: i64) -> bool {
     let request = OffsetCommitRequest {
         group_id: GROUP.to_owned(),
@@ -164,7 +164,7 @@ async fn deletion_fails_pending_requests_with_unknown_topic() {
         .with_max_bytes(1000)
         .with_topics(vec![topic]);
     let fetch = world.call::<_, m::FetchResponse>(11, &request);
-    // A produce with acks=all waits for this.
+    // Simulate a produce request with acks=all that is waiting for its acknowledgement.
     let never = appended_at(&partition, 0);
     let commit = partition.acknowledged(&never, RequiredAcks::All, Duration::from_secs(60));
     let (fetched, committed, ()) = tokio::join!(fetch, commit, delete(&world));

@@ -5,7 +5,7 @@ use crate::tests::model::history::History;
 use crate::tests::model::plan::{TRANSACTION_TIMEOUT_MS, TRANSACTIONAL, Writer};
 use crate::tests::model::producing::plain_spec;
 
-/// The EndTxn version of each generation.
+/// The EndTxn versions for transaction versions 1 and 2.
 const END: [i16; 2] = [3, 5];
 
 impl History {
@@ -30,7 +30,8 @@ impl History {
         Some(number)
     }
 
-    /// Kills the broker so that it finds the transaction prepared and writes its markers again.
+    /// Kills the broker before the transaction's completion is recorded. After the restart, the
+    /// broker writes the markers again.
     pub(super) async fn kill_before_complete(&mut self, number: usize) {
         self.settle().await;
         self.coverage.kills += 1;

@@ -31,7 +31,7 @@ pub(super) struct Producer {
     pub(super) last: HashMap<usize, Sent>,
     /// The producer id and epoch from before it was fenced.
     pub(super) zombie: Option<Pid>,
-    /// The last EndTxn: the request's producer, its commit flag, and the response's producer.
+    /// The last EndTxn: the id and epoch sent, the commit flag, and the id and epoch returned.
     pub(super) last_end: Option<(Pid, bool, Pid)>,
 }
 

@@ -86,7 +86,7 @@ async fn a_partition_is_served_again_when_its_leader_comes_back() {
     assert_eq!(write(&world, TIERED, 2).await, 3);
     let fetched = world.fetch(TIERED, false, 0, 1 << 20).await;
     assert_eq!((fetched.code, fetched.high_watermark), (0, 5));
-    // Records from an earlier leadership may have been replaced by another leader's.
+    // The old append still fails, because another leader may have overwritten its records.
     let late = partition.acknowledged(&never, RequiredAcks::All, Duration::from_secs(3600));
     assert_eq!(late.await, Err(CommitError::NotLeader));
 }
@@ -108,8 +108,8 @@ async fn only_the_leader_uploads() {
     assert!(!matches!(partition.tier(io, clock).await, Ok(true)));
     let chain = partition.remote.open().await.unwrap();
     assert_eq!(chain.highest_offset(), Some(1));
-    // A follower frees disk space based on its leader's tiered offset, not on a manifest that it
-    // read earlier.
+    // The former leader no longer reports a tiered offset. As a follower, it must get that offset
+    // from the new leader before it deletes local segments.
     assert_eq!(partition.remote.highest_offset(), None);
 
     let node = world.broker().node_id;

@@ -24,7 +24,7 @@ async fn metadata_waits_briefly_for_an_unreachable_leader_to_be_fenced() {
     mark_unreachable();
     let mut response = std::pin::pin!(metadata(&world));
     assert!(futures::poll!(response.as_mut()).is_pending());
-    // The leader may only have lost a connection, so the wait is short.
+    // The wait times out quickly, because the leader may be healthy and never get fenced.
     world.advance(300);
     assert_eq!(response.await, 1);
     assert_eq!(metadata(&world).await, 1);

@@ -29,7 +29,7 @@ pub(super) enum Writer {
     Plain,
     /// An idempotent producer without transactions.
     Idempotent(usize),
-    /// A transactional producer. Number 0 uses the first generation of the protocol.
+    /// A transactional producer. Producer 0 uses transaction version 1, the others version 2.
     Transactional(usize),
 }
 

@@ -9,7 +9,7 @@ use crate::tests::model::expected::{ModelBatch, ModelRecord, Transaction};
 use crate::tests::model::history::{History, Sent};
 use crate::tests::model::plan::{APPEND_TIME, RecordSpec, Writer};
 
-/// The Produce version of each generation.
+/// The Produce versions for transaction versions 1 and 2.
 const PRODUCE: [i16; 2] = [11, 12];
 
 impl History {

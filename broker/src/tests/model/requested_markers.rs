@@ -74,7 +74,7 @@ async fn request_marker(world: &World, sender: Sender, raises_epoch: bool) -> Op
     ErrorCode::from_code(response.markers[0].topics[0].partitions[0].error_code)
 }
 
-// T-41: in the first generation the next transaction has the same epoch
+// T-41: before transaction version 2, consecutive transactions share a producer epoch.
 #[tokio::test]
 async fn delayed_marker_does_not_end_the_next_transaction() {
     let world = world_of(SETUP).await;

@@ -119,8 +119,8 @@ async fn the_epoch_of_the_finalized_features_grows_with_each_change() {
     }
 }
 
-// P-71, T-53: a client mixes both generations and writes while its previous transaction is
-// completing.
+// P-71, T-53: a client mixes transaction versions 1 and 2, and writes while its previous
+// transaction is completing.
 #[tokio::test]
 async fn partitions_closed_by_concurrent_markers_are_added_to_the_next_transaction() {
     let world = world().await;
@@ -286,8 +286,8 @@ async fn failing_cold_partition_does_not_block_later_partitions() {
         std::fs::remove_file(object).unwrap();
     }
     let topics = [(TIERED, 0), (APPEND_TIME, 0), (PLAIN, 0)];
-    // Either the first partition's share is the whole budget, or the second partition's first batch
-    // exceeds its share.
+    // In the first two cases, the unreadable partition reserves the whole byte budget. In the
+    // third, the second partition's first batch exceeds the per-partition limit.
     for limits in [(1 << 20, 1 << 20), (100, 100), (1, 1 << 20)] {
         let read = world.fetch_of(&topics, false, limits).await;
         // The objects did not expire, so their absence is a storage error.
@@ -309,7 +309,7 @@ async fn failing_cold_partition_does_not_block_later_partitions() {
     }
 }
 
-// L-30: records must not reappear after their deletion was confirmed, even if a retry confirmed it.
+// L-30: deleted records must not reappear, so even a retry must write the checkpoint to succeed.
 #[tokio::test]
 async fn delete_records_succeeds_only_after_the_checkpoint_is_written() {
     let world = world().await;

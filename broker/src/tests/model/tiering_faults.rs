@@ -129,7 +129,8 @@ async fn uploads_stop_only_for_a_writer_of_another_cluster() {
     assert_eq!(partition.leader_epoch(), epoch + 6);
     assert_eq!(tier_all(&world, TIERED).await, Some(0));
 
-    // This run has written to the chain, so only another cluster can have taken it over.
+    // The broker has written a manifest since it started, so restored metadata cannot explain a
+    // higher epoch. The other writer must belong to another cluster.
     take_over(epoch + 9).await;
     write(&world, TIERED, 1).await;
     tier_scheduler::on_fenced(&world.broker().host(), &partition, fenced_by().await).await;

@@ -59,7 +59,7 @@ async fn backward_clock_jump_does_not_delay_uploads() {
     assert!(!partition.needs_tiering(world.now_ms()));
 }
 
-// S-21: a log at its size limit usually exceeds it by less than one segment.
+// S-21: retention deletes whole segments, so a log may stay slightly above its size limit.
 #[tokio::test]
 async fn log_at_its_size_limit_needs_no_tiering_until_retention_is_due() {
     let world = world_of(Setup {
@@ -82,7 +82,7 @@ async fn log_at_its_size_limit_needs_no_tiering_until_retention_is_due() {
     assert!(partition.needs_tiering(world.now_ms()));
 }
 
-// S-5, S-21: a failed expiry must not stop uploads and keep the disk full.
+// S-5, S-21: uploads must continue after a failed expiry, or the local disk would fill up.
 #[tokio::test]
 async fn failed_expiry_does_not_block_uploads() {
     let world = world_of(Setup {
@@ -150,7 +150,7 @@ async fn log_append_time_segment_ignores_future_client_timestamps() {
     assert_eq!(segment.min_timestamp, world.now_ms());
 }
 
-// F-60: opening continues after the fetch that started it has timed out.
+// F-60: the manifests keep loading after the fetch that needed them has timed out.
 #[tokio::test]
 async fn chain_is_opened_even_if_the_caller_is_cancelled() {
     let world = world_of(SETUP).await;

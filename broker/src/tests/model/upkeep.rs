@@ -204,7 +204,7 @@ impl History {
             }
         }
         let cleaning = self.world.broker().io.run(move || {
-            // The broker's own cleaner would also compact other logs.
+            // Use a separate cleaner, because the broker's cleaner would also compact other logs.
             let cleaner = LogCleaner::new(CleanerOptions::default());
             let logs = [partition.log.clone()];
             while cleaner.clean_dirtiest(&logs, now_ms).report().is_some() {}
@@ -275,7 +275,8 @@ impl History {
         }
     }
 
-    /// Returns the timestamps of sampled records, each also increased by 1 ms.
+    /// Returns timestamps to look up: 0, and `t` and `t + 1` for each sampled record's timestamp
+    /// `t`.
     fn times(&self, topic: usize) -> Vec<i64> {
         let records = self.model[topic].records(0, Offset::MAX);
         let some = records.iter().step_by(records.len() / LOOKUPS + 1);

@@ -119,7 +119,7 @@ impl World {
     /// Restarts the broker after a clean shutdown.
     pub(super) async fn restart(&mut self) {
         self.restart_with(|_| ()).await;
-        // A copied log directory does not vouch for its records.
+        // The broker does not trust a copied log directory until it is compared with the bucket.
         self.restore().await;
     }
 
@@ -134,7 +134,7 @@ impl World {
         self.stop().await;
         fs::remove_dir_all(from).unwrap();
         self.start().await;
-        // A copied log directory does not vouch for its records.
+        // The broker does not trust a copied log directory until it is compared with the bucket.
         self.restore().await;
     }
 
@@ -148,7 +148,7 @@ impl World {
         let states = self.data_dir().join("log");
         cut_last_batch(&states.join(format!("{TRANSACTION_STATE_TOPIC}-0")));
         self.start().await;
-        // A copied log directory does not vouch for its records.
+        // The broker does not trust a copied log directory until it is compared with the bucket.
         self.restore().await;
     }
 

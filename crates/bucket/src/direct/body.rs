@@ -12,7 +12,8 @@ use object_store::client::{HttpError, HttpErrorKind};
 use super::connection::{Connection, Connections};
 use crate::buffers::{BufferPool, ReadBuffer};
 
-/// Size of a piece. It equals the cold tier's chunk size, so chunks need no copy.
+/// The body is yielded in pieces of this size. The cold tier reads chunks of the same size, so it
+/// can use each piece without copying.
 const PIECE_BYTES: u64 = 4 << 20;
 
 /// An HTTP body that yields pooled buffers.
@@ -20,7 +21,7 @@ const PIECE_BYTES: u64 = 4 << 20;
 pub(super) struct DirectBody {
     /// `None` once the body has ended or failed.
     connection: Option<Connection>,
-    /// Bytes after the current piece.
+    /// Number of body bytes that follow the current piece.
     left: u64,
     piece: Option<ReadBuffer>,
     filled: usize,

@@ -91,7 +91,7 @@ impl Connections {
     pub(super) fn take(&self, address: &Address) -> Option<Connection> {
         let mut idle = self.idle.lock();
         let connections = idle.by_address.get_mut(address)?;
-        // The newest is the least likely to be closed.
+        // Try the most recently used connection first, because it is most likely still open.
         while let Some((connection, _)) = connections.pop() {
             let mut byte = [0];
             // No response is pending, so any data or EOF makes the connection unusable.

@@ -1,8 +1,7 @@
 //! Names of current and former Kafka settings that Strandline does not support.
 //!
-//! They only cause a warning, so users can keep their `server.properties`. The names come from
-//! Kafka 4.4. A test compares them with `tests/config/kafka_4_4_settings.tsv`, which also lists
-//! types and defaults.
+//! These settings only cause a warning, so users can keep their `server.properties`. A test
+//! compares the names with those of Kafka 4.4 in `tests/config/kafka_4_4_settings.tsv`.
 
 /// Kafka 4.x settings that are not supported yet, sorted.
 pub(crate) const KNOWN_TO_KAFKA: &[&str] = &[
@@ -309,7 +308,7 @@ pub(crate) const KNOWN_PREFIXES: &[&str] = &[
 /// Prefixes of settings that only existed before Kafka 4.0.
 pub(crate) const REMOVED_PREFIXES: &[&str] = &["password.encoder.", "zookeeper."];
 
-/// The status of an unsupported setting in Kafka.
+/// Whether Kafka has a setting that Strandline does not support.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum KafkaStatus {
     /// The setting exists in Kafka 4.x.

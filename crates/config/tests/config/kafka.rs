@@ -119,7 +119,7 @@ fn broker_settings_match_kafka() {
                 );
                 assert_eq!(kafka_default(setting), kafka.default, "{}", setting.name);
             }
-            // Kafka defines these only as dynamic settings, so they are not in the file.
+            // Kafka defines these only as dynamic settings, so they are not in the `.tsv` file.
             None if setting.name.ends_with(".replication.throttled.rate") => {}
             None => assert!(
                 setting.is_strandline_only(),

@@ -110,7 +110,7 @@ fn unknown_names_and_invalid_values_are_reported_together() {
     }
 }
 
-/// Any other value would be silently ignored.
+/// If the broker accepted any other value, that value would silently have no effect.
 #[test]
 fn unsupported_settings_only_accept_their_default() {
     assert_eq!(rejections("", &[("remote.copy.lag.ms", "0")]), [""; 0]);
@@ -136,7 +136,8 @@ fn a_compacted_topic_works_and_is_not_tiered() {
     assert_eq!(topic.min_cleanable_dirty_ratio.to_string(), "0.1");
     let lags = (topic.min_compaction_lag_ms, topic.max_compaction_lag_ms);
     assert_eq!((lags, topic.delete_retention_ms), ((5, 6), 7));
-    // Setting both explicitly is a conflict. So is a change that would disable tiering implicitly.
+    // A topic cannot enable both compaction and tiering. Switching a tiered topic to compaction
+    // fails too, unless the user agrees to delete the tiered data.
     let both = [
         ("cleanup.policy", "compact"),
         ("remote.storage.enable", "true"),
@@ -163,7 +164,8 @@ fn a_compacted_topic_works_and_is_not_tiered() {
     assert!(internal.cleanup_policy.compact && !internal.remote_storage_enable);
 }
 
-// With a cold tier, this default would disable tiering for all topics at once.
+// Compacted topics are not tiered, so `compact` as the default would turn off tiering for every
+// topic that inherits it.
 #[test]
 fn the_default_policy_is_compact_only_without_a_cold_tier() {
     let file = "log.cleanup.policy=compact\nremote.log.storage.system.enable=false";

@@ -16,7 +16,7 @@ use strandline_coordinator::AppendToken;
 pub(crate) struct InitialDelay {
     /// Length of the current delay.
     pub(crate) delay_ms: i64,
-    /// Time left for extending the delay.
+    /// Total time by which the delay can still be extended.
     pub(crate) remaining_ms: i64,
     /// True if a member joined during the current delay, which allows an extension.
     pub(crate) has_new_member: bool,
@@ -42,8 +42,8 @@ pub(crate) struct ClassicGroup {
     pub(crate) initial_delay: Option<InitialDelay>,
     /// The append of the leader's assignment, while it is in progress.
     pub(crate) assignment_append: Option<AppendToken>,
-    /// Topics that the current generation subscribes to. `None` means unknown, so possibly all
-    /// topics (G-59).
+    /// Topics that the current generation subscribes to. `None` means that the subscriptions are
+    /// unknown and may include any topic (G-59).
     pub(super) subscribed: Option<BTreeSet<String>>,
     /// True if the log may contain a metadata record for this group.
     pub(crate) has_record: bool,
@@ -106,7 +106,8 @@ impl ClassicGroup {
         self.state_since_ms = Some(now_ms);
     }
 
-    /// Sets the state to Dead while the group's tombstones are written, or back to Empty.
+    /// Sets the state to Dead if `is_dead`, and to Empty otherwise. A group is Dead while its
+    /// tombstones are being written.
     pub(crate) fn set_dead(&mut self, is_dead: bool) {
         self.state = if is_dead {
             GroupState::Dead

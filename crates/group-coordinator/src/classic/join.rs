@@ -140,7 +140,8 @@ fn rejoin(
     let is_retry = match group.state() {
         // G-11: the member retries because the response was lost.
         GroupState::CompletingRebalance => is_unchanged,
-        // G-12: a leader rejoins because it wants a rebalance.
+        // G-12: an unchanged join is a retry only for a follower. The leader rejoins to request a
+        // rebalance.
         GroupState::Stable => is_unchanged && !is_leader,
         GroupState::Empty | GroupState::PreparingRebalance | GroupState::Dead => false,
     };
@@ -153,7 +154,8 @@ fn rejoin(
     }
 }
 
-/// Updates a known member from its request and parks the request until the join phase ends (G-10).
+/// Updates a known member from its request and delays the response until the join phase ends
+/// (G-10).
 fn park(group: &mut ClassicGroup, context: &mut Context<'_>, id: RequestId, request: JoinRequest) {
     let Some(member) = group.members.get_mut(&*request.member_id) else {
         return;

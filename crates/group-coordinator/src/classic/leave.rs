@@ -43,7 +43,8 @@ pub(crate) fn leave(
     if group.members.len() < size {
         rebalance(group, context);
     } else {
-        // The join phase may have been waiting only for a pending id that was just removed.
+        // No member left, but a pending member id may have been removed. If the join phase was
+        // waiting only for that id, it can end now.
         complete_if_all_joined(group, context);
     }
     LeaveReply {

@@ -106,7 +106,7 @@ impl Member {
         self.protocols.iter().any(|(name, _)| name == protocol)
     }
 
-    /// Returns the member's metadata for `protocol`, or empty bytes if it does not support it.
+    /// Returns the member's metadata for `protocol`, or empty bytes for an unsupported protocol.
     pub(crate) fn metadata(&self, protocol: &str) -> Bytes {
         let found = self.protocols.iter().find(|(name, _)| name == protocol);
         found
@@ -127,8 +127,8 @@ impl Member {
         }
     }
 
-    /// Describes the member. Metadata and assignment are included only if `protocol` is set, which
-    /// means that the group is Stable (G-80).
+    /// Describes the member. Metadata and assignment are included only if `protocol` is set. The
+    /// caller sets it only for a Stable group (G-80).
     pub(crate) fn describe(&self, protocol: Option<&str>) -> MemberDescription {
         MemberDescription {
             member_id: self.id.to_string(),

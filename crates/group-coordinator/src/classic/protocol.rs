@@ -27,8 +27,8 @@ impl ClassicGroup {
             .all(|member| member.supports(protocol))
     }
 
-    /// Selects the protocol with the most votes (G-7). The older member's vote breaks a tie.
-    /// Returns `None` if the group has no members.
+    /// Selects the protocol with the most votes (G-7). In a tie, the protocol with the oldest voter
+    /// wins. Returns `None` if the group has no members.
     pub(crate) fn select_protocol(&self) -> Option<String> {
         let first = self.members.values().next()?;
         let candidates: BTreeSet<&str> = first.protocols.iter().map(|(name, _)| &**name).collect();

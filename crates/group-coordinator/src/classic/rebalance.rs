@@ -12,8 +12,8 @@ use crate::reply::SyncReply;
 use crate::staged::Change;
 use crate::timers::TimerKey;
 
-/// Minimum extension of a join phase in which no member has rejoined. It prevents a busy loop if
-/// the rebalance timeout is zero.
+/// Minimum time by which the join phase is extended if no member has rejoined. Without it, a
+/// rebalance timeout of zero would cause a busy loop.
 const MIN_JOIN_EXTENSION_MS: i64 = 100;
 
 /// Starts a rebalance or advances the current one. Called after the membership or a member's
@@ -155,7 +155,7 @@ fn reply_to_joins(group: &mut ClassicGroup, context: &mut Context<'_>) {
     context.set_timer(TimerKey::Sync(Arc::clone(&group.id)), timeout_ms);
 }
 
-/// Fails all parked SyncGroup requests and clears all assignments.
+/// Fails all waiting SyncGroup requests and clears all assignments.
 pub(super) fn fail_syncs(group: &mut ClassicGroup, context: &mut Context<'_>, error: GroupError) {
     for member in group.members.values_mut() {
         member.assignment = bytes::Bytes::new();
@@ -206,14 +206,14 @@ pub(crate) fn on_member_timer(
     }
     tracing::debug!(group = %group.id, member = member_id, "session expired");
     evict(group, context, member_id);
-    // In PreparingRebalance this only checks whether all remaining members have joined.
+    // In PreparingRebalance, `rebalance` only checks whether all remaining members have joined.
     if group.state() != GroupState::Empty {
         rebalance(group, context);
     }
 }
 
-/// Removes a member and fails its parked requests, or removes a pending member id (G-3). The caller
-/// decides whether to rebalance.
+/// Removes a member and fails its waiting requests, or removes a pending member id (G-3). The
+/// caller decides whether to rebalance.
 pub(super) fn evict(group: &mut ClassicGroup, context: &mut Context<'_>, member_id: &str) {
     if let Some(member_id) = group.pending.take(member_id) {
         context.cancel_session(&group.id, &member_id);

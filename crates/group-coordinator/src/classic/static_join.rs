@@ -34,7 +34,7 @@ pub(super) fn rejoin_static(
 
     let mut previous = member.clone();
     previous.id = Arc::clone(old_id);
-    // Fail the requests that are parked under the old id.
+    // Fail the waiting requests that were sent with the old id.
     context.fail_parked(&mut previous, GroupError::FencedInstanceId);
     member.parked_sync = None;
     member.parked_join = Some(id);
@@ -97,8 +97,9 @@ pub(crate) fn finish_static_rejoin(
     }
 }
 
-/// Sends an early error response to the JoinGroup. The member keeps its new id until the append's
-/// result is applied. If the instance rejoins without an id before that, it gets another id.
+/// Fails the JoinGroup without waiting for the result of the append that stores the new member id.
+/// The member keeps the new id until that result is applied. If the instance rejoins without an id
+/// in the meantime, it gets yet another id.
 pub(crate) fn fail_static_rejoin(
     group: &mut ClassicGroup,
     context: &mut Context<'_>,
@@ -121,8 +122,8 @@ fn rejoining_member<'g>(
     group: &'g mut ClassicGroup,
     rejoin: &StaticRejoin,
 ) -> Option<&'g mut Member> {
-    // A rebalance that started in the meantime sends the JoinGroup response and stores the new id
-    // with its assignment.
+    // If a rebalance has started since the rejoin, that rebalance sends the JoinGroup response and
+    // stores the new id together with the next assignment.
     let is_current = group.generation == rejoin.generation && group.state() == GroupState::Stable;
     let member = group.members.get_mut(&rejoin.member_id);
     // If the member has left or rejoined again, the request already has its response.

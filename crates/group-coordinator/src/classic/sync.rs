@@ -94,7 +94,8 @@ fn reply(group: &ClassicGroup, member_id: &str) -> SyncReply {
     }
 }
 
-/// Stages the append of the leader's assignment. All SyncGroup responses wait for it (G-31).
+/// Queues an append with the leader's assignment. All SyncGroup responses wait until the append
+/// commits (G-31).
 fn persist(group: &mut ClassicGroup, context: &mut Context<'_>, assignments: Vec<(String, Bytes)>) {
     let assignments: BTreeMap<String, Bytes> = assignments.into_iter().collect();
     let record = group.record(|member| assigned(&assignments, &member.id));
@@ -127,7 +128,7 @@ pub(crate) fn finish_assignment(
     result: Result<(), AppendError>,
 ) {
     if group.assignment_append != Some(token) {
-        // Another rebalance has started and has already failed the parked requests.
+        // Another rebalance has started and has already failed the waiting SyncGroup requests.
         return;
     }
     group.assignment_append = None;

@@ -39,8 +39,8 @@ pub(crate) fn validate(
     if request.generation_id != group.generation {
         return Err(GroupError::IllegalGeneration);
     }
-    // The member knows the generation, so it has received its JoinGroup response but no assignment
-    // yet.
+    // In this state, a member with the current generation has its JoinGroup response but no
+    // assignment yet, so it must not commit.
     if group.state() == GroupState::CompletingRebalance {
         return Err(GroupError::RebalanceInProgress);
     }
@@ -48,7 +48,8 @@ pub(crate) fn validate(
 }
 
 /// Checks a transactional commit (T-21). Unlike a plain commit (G-51), it is also accepted in
-/// CompletingRebalance. Old clients send neither member id nor generation and are not checked.
+/// CompletingRebalance. The membership check is skipped for old clients, which send neither member
+/// id nor generation.
 pub(crate) fn validate_transactional(
     group: Option<&ClassicGroup>,
     request: &TxnOffsetCommitRequest,
@@ -60,7 +61,8 @@ pub(crate) fn validate_transactional(
     };
     match group.state() {
         GroupState::Dead => return Err(GroupError::CoordinatorNotAvailable),
-        // This includes an `assign()` consumer that sends a group instance id.
+        // An Empty group accepts any commit without a generation, even from an `assign()` consumer
+        // that sends a group instance id.
         GroupState::Empty if is_anonymous => return Ok(()),
         _ => {}
     }

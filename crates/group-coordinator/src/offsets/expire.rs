@@ -23,7 +23,7 @@ pub(crate) fn expired(
     if !(is_simple || is_empty || has_known_topics) {
         return Vec::new();
     }
-    // For an Empty consumer group, retention counts from when it became empty. No member can have
+    // For an Empty consumer group, retention starts when the group became empty. No member can have
     // committed since then.
     let since_ms = group.state_since_ms.filter(|_| is_empty && !is_simple);
     let is_expired = |offset: &CommittedOffset| match offset.expire_timestamp_ms {

@@ -199,7 +199,7 @@ mod tests {
         assert_eq!(GroupMetadata::decode(&golden), Ok(empty));
     }
 
-    // Version 0 has no rebalance timeout, 0 and 1 no timestamp, 0 to 2 no instance id.
+    // Version 1 added the rebalance timeout, version 2 the timestamp and version 3 the instance id.
     #[test]
     fn older_versions_are_read() {
         let mut expected = sample();

@@ -1,7 +1,7 @@
 //! The record value that stores a committed offset.
 //!
-//! The coordinator reads versions 0 to 4 of Kafka's OffsetCommitValue. It writes version 4, or
-//! version 1 if the offset has an explicit expiry.
+//! The coordinator reads versions 0 to 4 of Kafka's OffsetCommitValue and normally writes version
+//! 4. See [`CommittedOffset::encode`] for the exceptions.
 //!
 //! Rules: G-53, G-54, G-61.
 
@@ -27,7 +27,8 @@ pub struct CommittedOffset {
     pub commit_timestamp_ms: i64,
     /// Expiry time, if the client specified a retention time (G-54).
     pub expire_timestamp_ms: Option<i64>,
-    /// Distinguishes the topic from earlier topics with the same name. Only version 4 stores it.
+    /// The topic id, which distinguishes the topic from earlier topics with the same name. Only
+    /// version 4 stores the id.
     pub topic_id: Option<TopicId>,
 }
 

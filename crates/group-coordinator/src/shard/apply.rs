@@ -38,8 +38,8 @@ impl GroupShard {
                 if let Err(error) = result
                     && error != AppendError::NotLeaderOrFollower
                 {
-                    // The group stays empty in memory. After a failover, the members of the last
-                    // stored generation would time out again.
+                    // The group stays empty in memory, but the log still has its old members. After
+                    // a failover, those members would be loaded and would time out again.
                     tracing::warn!(group = %group, %error, "could not store an empty group");
                 }
             }
@@ -144,7 +144,8 @@ impl GroupShard {
                 group.offsets.remove(topic, *partition, token);
             }
             let is_empty = group.offsets.is_empty();
-            // This error is retriable, and the next attempt has fewer tombstones to write.
+            // If offsets remain, return a retriable error. The client's next attempt has fewer
+            // tombstones to write.
             is_empty
                 .then_some(())
                 .ok_or(GroupError::CoordinatorNotAvailable)

@@ -1,8 +1,8 @@
 //! Early error responses for appends that timed out, or that failed while an earlier append is
 //! still pending.
 //!
-//! The staged change keeps its position in log order. An append that timed out may still commit, so
-//! the state in memory is updated when its result arrives.
+//! The client gets its error immediately, but the change stays queued in log order. An append that
+//! timed out may still commit, so the state in memory is updated when the append's result arrives.
 //!
 //! Rules: G-20, G-31, G-53, G-61, X-71.
 
@@ -38,7 +38,8 @@ impl GroupShard {
             return;
         };
         match &mut pending.change {
-            // The group rebalances, and a later record stores the outcome (G-31).
+            // Start a new rebalance. Even if this assignment still reaches the log, the record of
+            // the next generation replaces it (G-31).
             Change::Assignment { group, .. } => {
                 self.with_group(group, now_ms, effects, |group, context| {
                     let none = BTreeMap::new();
@@ -50,8 +51,8 @@ impl GroupShard {
                     fail_static_rejoin(group.classic_mut(), context, rejoin, error);
                 });
             }
-            // A new topic with the same name must not inherit these offsets, even if the tombstones
-            // fail (G-61).
+            // Remove the offsets from memory now. A new topic with the same name must not inherit
+            // them, even if the tombstones are never written (G-61).
             Change::RemoveOffsets {
                 group,
                 keys,

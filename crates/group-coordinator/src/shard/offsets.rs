@@ -96,7 +96,8 @@ impl GroupShard {
         for (name, partitions) in request.topics {
             let is_subscribed = group.classic().is_subscribed_to(&name);
             let error = is_subscribed.then_some(GroupError::GroupSubscribedToTopic);
-            // This runs under the shard's lock, so each partition must cost only one lookup.
+            // The shard is locked here, so use a hash set to find duplicate partitions in linear
+            // time.
             let mut seen = HashSet::with_capacity(partitions.len());
             let once = partitions.into_iter().filter(|p| seen.insert(*p));
             let partitions: Vec<_> = once.map(|partition| (partition, error)).collect();
@@ -255,8 +256,8 @@ fn remove_offsets(group: &Group, context: &mut Context<'_>, keys: &[Key], reason
     }
 }
 
-/// Stages all batches of tombstones except the last. Returns the staged keys and the keys of the
-/// last batch.
+/// Queues an append for each batch of tombstones except the last. Returns the queued keys and the
+/// keys of the last batch.
 fn stage_earlier_batches<'k>(
     group: &Group,
     context: &mut Context<'_>,
@@ -270,8 +271,8 @@ fn stage_earlier_batches<'k>(
     keys.split_at(keys.len() - last.len())
 }
 
-/// Stages the tombstones of an Empty group and marks it Dead while they are written. Returns false
-/// if there is nothing to write.
+/// Queues the tombstones that delete an Empty group. The group is Dead until the append completes.
+/// Returns false if there is nothing to write.
 fn stage_group_deletion(
     group: &mut Group,
     context: &mut Context<'_>,

@@ -56,8 +56,8 @@ impl GroupShard {
     /// Returns the groups that match the filter, sorted by id (G-81).
     ///
     /// # Errors
-    /// Fails if the shard is loading or is not the coordinator. In the second case, the caller
-    /// should skip the shard.
+    /// Fails if the shard is loading or is not the coordinator. The caller should skip a shard that
+    /// returns NOT_COORDINATOR.
     pub fn list_groups(&self, filter: &ListGroupsFilter) -> Result<Vec<ListedGroup>, GroupError> {
         self.check_active()?;
         if !matches_filter(&filter.types, CLASSIC_GROUP_TYPE) {

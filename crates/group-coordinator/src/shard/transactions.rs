@@ -18,7 +18,7 @@ use crate::request::{Request, TxnOffsetCommitRequest};
 use crate::staged::{Change, StagedCommit};
 
 impl GroupShard {
-    /// Writes offsets that stay pending until their producer's marker (T-22).
+    /// Writes offsets that stay pending until a marker ends the producer's transaction (T-22).
     pub(super) fn commit_transactional_offsets(
         &mut self,
         id: RequestId,
@@ -121,7 +121,8 @@ impl GroupShard {
                 group.offsets.end_transaction(id, token, end.committed);
             }
             if self.has_pending(id, &group_id) {
-                // The producer's next transaction sent offsets before this marker's result arrived.
+                // The producer's next transaction wrote offsets while this marker was being
+                // appended, so keep tracking the group.
                 let open = self.open_transactions.entry(id).or_default();
                 open.insert(Arc::clone(&group_id));
             }

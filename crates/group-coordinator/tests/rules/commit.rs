@@ -127,7 +127,8 @@ fn commit_result_depends_on_group_state_and_sender() {
         Some(Unk),
     );
     let matrix = [
-        // `Group::None` uses generation 1, so its old generation is 0 and not negative.
+        // `Group::None` uses generation 1, so `OldGeneration` sends 0. A negative generation would
+        // count as anonymous.
         (
             Group::None,
             [ok, ok, gen_, gen_, gen_, gen_, gen_, gen_, gen_],
@@ -168,7 +169,7 @@ fn commit_result_depends_on_group_state_and_sender() {
     }
 }
 
-// G-51: from v9 on a missing group has its own error.
+// G-51: from v9, a commit for an unknown group returns GROUP_ID_NOT_FOUND.
 #[test]
 fn unknown_group_returns_group_id_not_found_from_v9() {
     let mut harness = Harness::new();
@@ -247,7 +248,7 @@ fn commits_are_applied_in_log_order() {
         errors,
         [None, Some(GroupError::CoordinatorNotAvailable), None]
     );
-    // Tokens without a staged change are ignored.
+    // A result for an append that has already completed is ignored.
     harness.resolve(tokens[0], Ok(()));
 
     // Only the first result for a token is used.

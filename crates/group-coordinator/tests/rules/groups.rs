@@ -218,7 +218,7 @@ fn descriptions_show_assignments_in_stable_only() {
     assert_eq!(GroupState::Dead.as_str(), "Dead");
 }
 
-// G-81: filters of states and types.
+// G-81: ListGroups filters groups by state and by type.
 #[test]
 fn lists_are_filtered() {
     let mut harness = Harness::new();

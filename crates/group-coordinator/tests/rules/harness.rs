@@ -22,8 +22,8 @@ pub(crate) const SESSION_MS: i64 = 10_000;
 pub(crate) const REBALANCE_MS: i64 = 60_000;
 pub(crate) const DELAY_MS: i64 = 3_000;
 
-/// Limit for the keys and values of one append. It is below the batch limit to allow for record
-/// overhead.
+/// Maximum total size of the keys and values in one append. It is below `max.message.bytes` to
+/// allow for record overhead.
 const MAX_APPEND_BYTES: usize = 800_000;
 
 pub(crate) struct Harness {

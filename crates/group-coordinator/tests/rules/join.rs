@@ -8,7 +8,7 @@ fn error_of(request: JoinRequest) -> Option<GroupError> {
     Harness::new().join(request).error
 }
 
-// G-1: the checks that need no group.
+// G-1: an invalid JoinGroup is rejected before a group is created.
 #[test]
 fn malformed_joins_are_rejected() {
     let empty_id = JoinRequest {
@@ -50,7 +50,7 @@ fn malformed_joins_are_rejected() {
         ..join("")
     };
     assert_eq!(error_of(long_client), Some(GroupError::InvalidRequest));
-    // The cost of finding a common protocol is quadratic in the number of protocols.
+    // More than 100 protocols are rejected, because finding a common protocol takes quadratic time.
     let names: Vec<String> = (0..=100).map(|n| n.to_string()).collect();
     let protocols: Vec<(&str, &str)> = names.iter().map(|name| (&**name, "")).collect();
     assert_eq!(
@@ -115,7 +115,7 @@ fn an_empty_group_may_change_its_type() {
     assert_eq!(harness.describe().protocol_type, "connect");
 }
 
-// G-1: group.max.size.
+// G-1: a group that has reached `group.max.size` rejects new members.
 #[test]
 fn full_group_rejects_only_new_members() {
     let mut harness = Harness::with(GroupConfig {
@@ -157,7 +157,7 @@ fn new_member_displaces_member_that_has_not_rejoined() {
     assert_eq!(harness.join_reply(second).error, None);
 }
 
-// G-1, G-5: a rebalance does not wait for a pending id that a full group rejected.
+// G-1, G-5: if a full group rejects a pending member id, rebalances stop waiting for that id.
 #[test]
 fn rejected_pending_id_does_not_delay_rebalance() {
     let mut harness = Harness::with(GroupConfig {
@@ -175,7 +175,8 @@ fn rejected_pending_id_does_not_delay_rebalance() {
     harness.run_for(2 * DELAY_MS);
     let joined = harness.join_reply(parked);
     harness.sync_all(vec![joined]);
-    // The leader's join starts a rebalance (G-12), which completes because it is the only member.
+    // The leader's join starts a rebalance (G-12). There is no other member to wait for, so the
+    // response is immediate.
     assert_eq!(harness.join(join_v4(&first)).generation_id, 2);
     let again = harness.join(join_v4(&second));
     assert_eq!(again.error, Some(GroupError::GroupMaxSizeReached));

@@ -40,7 +40,8 @@ fn stored(harness: &Harness) -> i64 {
     fetch_from(&harness.loaded(), "t", 0).offset
 }
 
-// G-56: an in-flight commit may become durable, so a fetch with `require_stable` must wait for it.
+// G-56: an in-flight commit may become durable, so a fetch with `require_stable` returns
+// UNSTABLE_OFFSET_COMMIT until the append has a result.
 #[test]
 fn in_flight_commit_is_not_stable() {
     let mut harness = Harness::new();
@@ -87,8 +88,8 @@ fn late_failure_leaves_no_state() {
     assert!(!harness.group_exists());
 }
 
-// G-53: a failure is reported without waiting for an earlier late append. Changes still apply in
-// log order.
+// G-53: a failed append is reported immediately, even if an earlier append has no result yet.
+// Changes are still applied in log order.
 #[test]
 fn late_append_does_not_delay_later_errors() {
     let mut harness = Harness::new();
@@ -171,8 +172,8 @@ fn deleted_topic_loses_offsets_before_late_tombstones_commit() {
     assert_eq!(commit_error(&mut harness, newer), None);
 }
 
-// G-62, T-43: a transaction still commits its offsets if they and the marker commit after the
-// timeout.
+// G-62, T-43: the appends of the offsets and of the marker both time out but later succeed. The
+// offsets then become visible.
 #[test]
 fn late_marker_ends_the_transaction() {
     let mut harness = Harness::new();
@@ -205,8 +206,8 @@ fn late_marker_ends_the_transaction() {
     assert_eq!(harness.shard.open_transaction_count(), 0);
 }
 
-// G-31: an assignment that times out starts a rebalance, and the next stored assignment replaces
-// it.
+// G-31: if the append of an assignment times out, the group rebalances. The next generation's
+// record replaces that assignment in the log.
 #[test]
 fn late_assignment_starts_a_rebalance() {
     let mut harness = Harness::new();

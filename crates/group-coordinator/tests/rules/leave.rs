@@ -47,7 +47,7 @@ fn group_becomes_empty_when_the_last_member_leaves() {
     assert_eq!(harness.state(), GroupState::Empty);
 }
 
-// G-42: a member may leave while its join is parked.
+// G-42: a member may leave while it waits for its JoinGroup response.
 #[test]
 fn leaving_fails_the_parked_join() {
     let mut harness = Harness::new();
@@ -59,7 +59,7 @@ fn leaving_fails_the_parked_join() {
     assert_eq!(harness.join(join(&ids[1])).leader, ids[1]);
 }
 
-// G-42: a member may leave while its sync is parked.
+// G-42: a member may leave while it waits for its SyncGroup response.
 #[test]
 fn leaving_fails_the_parked_sync() {
     let mut harness = Harness::new();

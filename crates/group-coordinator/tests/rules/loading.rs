@@ -12,7 +12,7 @@ use crate::harness::{
     offset_delete, sync,
 };
 
-/// The time for calls where it does not matter.
+/// An arbitrary time for calls whose result does not depend on the time.
 const ANY_TIME: Now = Now {
     wall_ms: 0,
     monotonic_ms: 0,
@@ -148,7 +148,7 @@ fn stable_group_survives_failover() {
     assert_eq!(harness.join(join(&ids[1])).generation_id, generation + 1);
 }
 
-// G-71: members that do not come back time out.
+// G-71: a loaded member times out if it does not contact the new coordinator.
 #[test]
 fn loaded_members_time_out() {
     let mut harness = Harness::new();

@@ -226,7 +226,7 @@ impl World {
             Step::DeleteTopic => self.harness.topics_deleted(&["t"]),
             Step::FailOver => {
                 self.harness.fail_over();
-                // A generation number that was not stored may be reused with other members.
+                // The new coordinator may reuse a generation number that was never stored.
                 self.generations.clear();
                 self.highest_generation = 0;
             }
@@ -336,7 +336,7 @@ impl World {
                     let is_fine = reply.error.is_some()
                         || reply.assignment.is_empty()
                         || reply.assignment.ends_with(member_id.as_bytes())
-                        // An assignment outlives the restarts of a static member.
+                        // A restarted static member keeps the assignment that names its old id.
                         || self.clients[client].instance_id.is_some();
                     assert!(is_fine, "{:?} instead of {expected}", reply.assignment);
                 }
@@ -415,8 +415,8 @@ impl World {
         }
     }
 
-    /// Checks that the visible offset matches the log. It may also be absent, because
-    /// deleting a topic hides its offsets even if the tombstones fail.
+    /// Checks that the visible offset matches the log. The offset may instead be missing,
+    /// because deleting a topic hides its offsets even if the tombstones cannot be written.
     fn check_visible_offset(&self) {
         let live = self.harness.fetch("t", 0).offset;
         let stored = fetch_from(&self.harness.loaded(), "t", 0).offset;

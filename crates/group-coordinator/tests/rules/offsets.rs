@@ -36,7 +36,7 @@ fn fetch_without_a_commit_returns_minus_one() {
     assert_eq!(harness.fetch("u", 3), absent);
 }
 
-// T-32: a partition that is listed twice has the same offset before and after a failover.
+// T-32: if a commit lists a partition twice, the last offset wins, also after a failover.
 #[test]
 fn last_offset_wins_for_a_duplicate_partition() {
     let mut harness = Harness::new();
@@ -338,7 +338,7 @@ fn in_flight_commit_prevents_expiry() {
     );
 }
 
-// G-60: an expiry that could not be written is tried again.
+// G-60: if the tombstones of expired offsets cannot be written, the next scan retries.
 #[test]
 fn a_failed_expiry_is_tried_again() {
     let mut harness = Harness::new();

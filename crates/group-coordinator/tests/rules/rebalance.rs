@@ -8,7 +8,7 @@ use crate::harness::{
     DELAY_MS, Harness, REBALANCE_MS, SESSION_MS, commit, config, join, join_static, join_with,
 };
 
-// G-5: the initial delay.
+// G-5: the first rebalance waits for `group.initial.rebalance.delay.ms`.
 #[test]
 fn the_first_rebalance_waits_for_the_delay() {
     let mut harness = Harness::new();
@@ -148,7 +148,7 @@ fn a_join_phase_waits_for_pending_ids() {
     assert_eq!(late.error, Some(GroupError::UnknownMemberId));
 }
 
-// G-5, G-42: the join phase also ends when the pending id leaves.
+// G-5, G-42: the join phase stops waiting for a pending member id that LeaveGroup removes.
 #[test]
 fn a_pending_id_may_leave() {
     let mut harness = Harness::new();
@@ -205,7 +205,8 @@ fn silent_static_members_stay() {
     assert_eq!(harness.join_reply(parked).members.len(), 2);
 }
 
-// G-6: if only silent static members remain, the join phase lasts until their sessions expire.
+// G-6: if only static members remain and none rejoins, the join phase lasts until their sessions
+// expire.
 #[test]
 fn no_generation_starts_with_only_silent_static_members() {
     let mut harness = Harness::new();
@@ -358,7 +359,8 @@ fn a_follower_that_does_not_sync_is_dropped() {
     );
 }
 
-// if all clients disappear, every parked request gets a response and the group becomes Empty.
+// if all clients disappear, every waiting request gets a response and the group becomes
+// Empty.
 #[test]
 fn an_abandoned_group_becomes_empty() {
     for synced in 0..3 {
@@ -413,8 +415,8 @@ fn extreme_timeouts_cause_no_busy_loop_or_hang() {
     assert_eq!(harness.unanswered_count(), 0);
 }
 
-// G-6: a silent static member with a rebalance timeout of zero does not wake the shard every
-// millisecond. The harness counts the wake-ups.
+// G-6: while waiting for a static member with a rebalance timeout of zero, the shard must not wake
+// up every millisecond. The harness fails the test after too many wake-ups.
 #[test]
 fn waiting_for_silent_static_members_does_not_spin() {
     let mut harness = Harness::new();

@@ -37,7 +37,7 @@ fn a_follower_restarts_without_a_rebalance() {
     assert_eq!(reply.leader, ids[0]);
     assert!(reply.members.is_empty() && !reply.skip_assignment);
     assert_eq!(harness.state(), GroupState::Stable);
-    // It gets the assignment of its instance.
+    // The restarted member gets its previous assignment.
     let id = harness.send_sync(generation, &reply.member_id, &[]);
     assert_eq!(harness.sync_reply(id).assignment, ids[1].as_bytes());
     // The new id survives a failover, the old one does not.
@@ -81,8 +81,8 @@ fn a_leader_restarts_and_skips_the_assignment() {
     assert_eq!(harness.state(), GroupState::Stable);
 }
 
-// G-20: before v9, the response names the leader's old id as leader, so that the client does not
-// assign.
+// G-20: before v9, a restarted leader's response names its old member id as leader. The client then
+// acts as a follower and computes no assignment.
 #[test]
 fn leader_restart_before_v9_returns_the_old_leader_id() {
     let mut harness = Harness::new();
@@ -115,7 +115,7 @@ fn restart_with_another_protocol_rebalances() {
     assert_eq!(harness.state(), GroupState::PreparingRebalance);
 }
 
-// G-20: parked requests of the old id fail with FENCED_INSTANCE_ID.
+// G-20: after a restart, waiting requests with the old member id fail with FENCED_INSTANCE_ID.
 #[test]
 fn parked_requests_of_the_old_id_are_fenced() {
     let mut harness = Harness::new();
@@ -129,7 +129,7 @@ fn parked_requests_of_the_old_id_are_fenced() {
     assert_eq!(harness.join_reply(new).generation_id, 2);
 }
 
-// G-20: the write fails, so the old id is valid again, with its old attributes.
+// G-20: if the new member id cannot be stored, the member gets back its old id and attributes.
 #[test]
 fn failed_write_restores_the_old_id() {
     for (instance, index) in [("a", 0), ("b", 1)] {
@@ -160,7 +160,8 @@ fn failed_write_restores_the_old_id() {
     }
 }
 
-// G-20: after two restarts in a row, the first is fenced and the second succeeds.
+// G-20: if an instance restarts twice in a row, its first JoinGroup is fenced and the second
+// succeeds.
 #[test]
 fn the_last_restart_wins() {
     let mut harness = Harness::new();
@@ -180,7 +181,8 @@ fn the_last_restart_wins() {
     );
 }
 
-// G-20: if a rebalance finishes before the append, the rebalance sends the JoinGroup response.
+// G-20: if a join phase ends before the new member id is stored, the restarted member gets the
+// JoinGroup response of the new generation.
 #[test]
 fn rebalance_completes_a_pending_static_rejoin() {
     for fails in [false, true] {
@@ -208,7 +210,8 @@ fn rebalance_completes_a_pending_static_rejoin() {
     }
 }
 
-// G-20: the append's result arrives while the rebalance is still waiting for other members.
+// G-20: if a rebalance has started, the restarted member waits for the join phase to end, whether
+// or not its new id was stored.
 #[test]
 fn static_rejoin_waits_for_the_rebalance_in_progress() {
     for fails in [false, true] {
@@ -286,7 +289,7 @@ fn a_restart_replaces_all_attributes() {
     );
 }
 
-// G-22: the fencing errors of each request type.
+// G-22: every request type is rejected if its member id and instance id do not match.
 #[test]
 fn a_wrong_id_for_an_instance_is_fenced() {
     let mut harness = Harness::new();
@@ -322,7 +325,7 @@ fn a_wrong_id_for_an_instance_is_fenced() {
     assert_eq!(fetch_from(&harness.shard, "t", 0).offset, -1);
 }
 
-// G-23: an administrator removes a static member by its instance.
+// G-23: an administrator removes a static member by its group instance id.
 #[test]
 fn an_administrator_removes_an_instance() {
     let mut harness = Harness::new();

@@ -239,8 +239,8 @@ fn invalid_heartbeats_are_rejected() {
     );
 }
 
-// G-40: a heartbeat succeeds in CompletingRebalance. G-43: in PreparingRebalance it returns
-// REBALANCE_IN_PROGRESS (27) until the rejoin.
+// G-40, G-43: a heartbeat succeeds in CompletingRebalance. In PreparingRebalance, it returns
+// REBALANCE_IN_PROGRESS (27).
 #[test]
 fn heartbeat_reports_a_rebalance_only_while_preparing() {
     let mut harness = Harness::new();

@@ -98,7 +98,7 @@ fn last_commit_in_log_order_wins() {
     send(&mut harness, txn(PRODUCER, 11));
     end(&mut harness, PRODUCER, true).unwrap();
     assert_eq!(stable(&harness), Some(11));
-    // A later plain commit wins, even though the transaction ends after it.
+    // A plain commit that is written later wins, even if the transaction ends last.
     send(&mut harness, txn(PRODUCER, 20));
     harness.commit(commit(-1, "", 15));
     end(&mut harness, PRODUCER, true).unwrap();
@@ -320,7 +320,8 @@ fn unloaded_shard_rejects_markers() {
     );
 }
 
-// G-1: among requests that change a group, only OffsetCommit and DeleteGroups accept an empty id.
+// G-1: among requests that change a group, only OffsetCommit and DeleteGroups accept an empty group
+// id.
 #[test]
 fn empty_group_id_is_rejected_by_txn_commit_and_offset_delete() {
     let mut harness = Harness::new();

@@ -31,11 +31,12 @@ impl Partition {
         to: Offset,
     ) -> Result<Vec<Aborted>, PartitionError> {
         if self.remote.leadership.epoch().is_none() && to > self.log.offsets().last_stable {
-            // The bucket is ahead of this follower, and only the leader may know how the transactions there ended.
+            // The range came from the bucket and extends past this follower's last stable offset.
+            // The follower may not know yet which transactions in the range were aborted.
             return Err(PartitionError::NotLeader);
         }
-        // Check the local log first. Segments reach the bucket before they leave the disk, so this
-        // order misses none.
+        // Check the local log before the bucket. A segment is uploaded before it is deleted
+        // locally, so this order cannot miss a segment that moves between the two checks.
         let mut found = if self.log.may_have_aborted_from(from) {
             let partition = Arc::clone(self);
             let listed = io.run(move || partition.log.aborted_transactions(from, to));
@@ -63,8 +64,8 @@ impl Partition {
         to: Offset,
     ) -> Result<Vec<(Offset, ProducerId)>, PartitionError> {
         if !self.remote.exists() || from < self.log.log_start_offset() {
-            // The range expired after it was read. The client retries and gets the correct response
-            // (F-21).
+            // Retention deleted the range after its records were read. The client retries and gets
+            // the correct response (F-21).
             return Err(PartitionError::Moved);
         }
         let offset = self.log.local_log_start_offset();
@@ -72,7 +73,8 @@ impl Partition {
             let view = remote.view();
             let (log_start_offset, end_offset) =
                 (view.log_start_offset(), view.end_offset().unwrap_or(0));
-            // An old manifest may lack the segment with the marker that aborted a transaction of the range.
+            // The cached manifest is stale if it ends before the local log starts. The segments in
+            // between may hold an abort marker, so the list could be incomplete.
             if end_offset < offset {
                 return Err(TieringError::OutOfRange {
                     offset,

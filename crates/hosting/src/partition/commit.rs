@@ -15,8 +15,8 @@ use crate::partition::waiters::Goal;
 const ISR_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 impl Partition {
-    /// Returns `true` if the ISR is large enough for acks=all: it has `min.insync.replicas` members
-    /// or all replicas (P-10).
+    /// Returns `true` if the ISR is large enough for acks=all. The required size is
+    /// `min.insync.replicas`, capped at the replication factor (P-10).
     pub fn has_enough_in_sync(&self) -> bool {
         let replicas = self.replicas.load();
         replicas.in_sync.len() >= self.min_in_sync().min(replicas.factor)
@@ -54,8 +54,8 @@ impl Partition {
         timeout: Duration,
     ) -> Result<(), CommitError> {
         let end_offset = appended.last_offset + 1;
-        // Check the offset first. If this broker is still leader afterwards, it reached the offset
-        // as leader.
+        // Check the offset before the leadership. Otherwise the broker could become a follower
+        // between the checks and reach the offset with another leader's records.
         if self.end_of(goal) >= end_offset && self.has_led_since(appended.leader_epoch) {
             return Ok(());
         }
@@ -130,7 +130,8 @@ impl Partition {
     pub(super) fn on_written(&self, written: Result<Offset, LogError>) {
         match written {
             Ok(_) => self.commit_written(),
-            // The records are written once there is space, so keep the coordinators' callbacks.
+            // The writer retries once there is space, so the records may still be committed. Keep
+            // the callbacks, because the coordinators need the final outcome.
             Err(LogError::DiskFull(_)) => self.waiters.fail_requests(CommitError::Storage),
             Err(LogError::Deleted(_)) => self.waiters.fail(CommitError::Deleted),
             Err(_) => self.waiters.fail(CommitError::Storage),

@@ -1,9 +1,10 @@
-//! Repairs a replica with a damaged batch: it hands over leadership and copies the log from the
-//! next leader.
+//! Repairs a replica that has a damaged batch. The replica gives up leadership, deletes its log and
+//! copies the log from the new leader.
 //!
-//! **Consistency**: the replica deletes its log only when no leader relies on it. It stops fetching
-//! and notifies the controller, which removes it from the ISR and starts a new leader epoch. This
-//! invalidates fetches and ISR proposals from earlier epochs.
+//! **Consistency**: the replica must not delete its log while a leader counts it as in sync. It
+//! first stops fetching and reports the damage. The controller then removes the replica from the
+//! ISR and starts a new leader epoch. Fetches and ISR proposals from earlier epochs become invalid,
+//! so they cannot add the replica back.
 
 use std::sync::atomic::Ordering;
 
@@ -32,7 +33,8 @@ impl Partition {
         self.leader.lock().as_mut()?.take_stuck_offset()
     }
 
-    /// Checks the batch that a follower cannot get past. Blocks on the disk.
+    /// Checks whether the batch at `offset` is damaged, and if so tries to hand over leadership.
+    /// Called when a follower is stuck at that offset. Blocks on the disk.
     pub(crate) fn check_batch(&self, offset: Offset) {
         if self.log.is_damaged_at(offset) {
             let hands_over = self.hand_over_after_damage();
@@ -72,9 +74,11 @@ impl Partition {
         self.damaged_in.load(Ordering::Relaxed) >= 0
     }
 
-    /// Returns `true` if the local log is damaged and should be copied again from the leader. The
-    /// copy waits until two other replicas are in sync (one if there are only two replicas), unless
-    /// the damage prevents truncation.
+    /// Returns `true` if the local log is damaged and should now be copied again from the leader.
+    ///
+    /// Copying deletes the local log, so two other replicas must be in sync first. One is enough if
+    /// the partition has only two replicas. If the damage prevents truncation, this replica cannot
+    /// follow the leader at all, so it does not wait.
     pub(super) fn needs_copy(&self) -> bool {
         if !self.is_damaged() {
             return false;

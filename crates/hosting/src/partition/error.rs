@@ -23,8 +23,8 @@ pub enum PartitionError {
     /// The log does not have this offset.
     #[error("the offset is not in the log")]
     OffsetOutOfRange,
-    /// The records moved during the lookup, or the broker is stopping. The client should retry
-    /// (F-21).
+    /// The records were deleted or moved to the bucket during the lookup, or the broker is
+    /// stopping. The client should retry (F-21).
     #[error("the records moved during the lookup")]
     Moved,
     /// A follower asks for records that are no longer on the leader's disk (S-30).

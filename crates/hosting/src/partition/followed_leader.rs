@@ -7,8 +7,8 @@ use strandline_types::{BrokerId, LeaderEpoch, Offset};
 pub(super) struct FollowedLeader {
     /// The leader and its epoch.
     pub(super) leader: Option<(BrokerId, LeaderEpoch)>,
-    /// The leader's high watermark. The local high watermark is capped at the written end offset,
-    /// because a newly elected leader starts from it.
+    /// The leader's high watermark, which can be ahead of the local high watermark. The local value
+    /// covers only records written here, because this replica keeps that value if it is elected.
     pub(super) committed: Offset,
     /// Whether a fetch may have reached the leader. If so, the leader can add this replica to the
     /// ISR at any time.

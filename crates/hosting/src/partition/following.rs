@@ -1,8 +1,9 @@
 //! The follower's side of replication: appends fetched records and truncates diverging records.
 //! Rules, S-20.
 //!
-//! **An elected follower** must stop following first. [`Partition::become_leader`] takes the lock
-//! that every operation here holds, and operations for an earlier leader epoch do nothing.
+//! **Leader changes**: operations that change the log hold the `following` lock, and do nothing if
+//! the leader epoch has changed. [`Partition::become_leader`] takes the same lock, so a late fetch
+//! response cannot change a new leader's log.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -74,7 +75,8 @@ impl Partition {
             return;
         }
         self.stop_serving_consumers();
-        // Local epochs without records are not part of the leader's history.
+        // Drop the epochs in which this broker led but appended nothing. The new leader does not
+        // know them.
         self.log.forget_empty_epochs();
         self.remote.set_followed_end(0);
         *following = FollowedLeader {
@@ -126,7 +128,7 @@ impl Partition {
         })
     }
 
-    /// Returns the written end of the log, to report to the controller for this partition epoch.
+    /// Returns the log end that this replica reports to the controller. Only written records count.
     pub(crate) fn end(&self, partition_epoch: i32) -> ReplicaEnd {
         let offset = self.log.written_end_offset();
         let epoch = self.log.leader_epochs().latest_before(offset);
@@ -226,8 +228,8 @@ impl Partition {
         self.delete().map(|()| true)
     }
 
-    /// Truncates the records that the leader does not have. `leader_end` is the leader's response
-    /// for the last local epoch. Blocks on the disk.
+    /// Truncates the records that the leader does not have. `leader_end` is the diverging epoch and
+    /// its end offset, as reported by the leader. Blocks on the disk.
     pub fn truncate_diverging(
         &self,
         position: &FollowerPosition,

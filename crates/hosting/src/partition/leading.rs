@@ -105,8 +105,8 @@ impl Partition {
         self.log.set_high_watermark(end) > current
     }
 
-    /// Waits until all in-sync replicas have deleted the records below `offset`, so they cannot
-    /// reappear under the next leader.
+    /// Waits until all in-sync replicas have deleted the records below `offset`. After that, a
+    /// leader change cannot bring the records back.
     pub async fn deleted_everywhere(&self, offset: Offset) -> Result<(), PartitionError> {
         loop {
             self.check_online()?;
@@ -127,8 +127,8 @@ impl Partition {
         if self.replicas.load().assigned < 2 {
             return None;
         }
-        // The high watermark can advance without a fetch, once the leader stops waiting for a
-        // lagging follower outside the ISR.
+        // A follower that is about to join the ISR holds back the high watermark, but only until it
+        // lags too long. No fetch marks that moment, so check here.
         self.commit_written();
         let mut leader = self.leader.lock();
         let leader = leader.as_mut()?;

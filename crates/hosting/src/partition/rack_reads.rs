@@ -1,7 +1,8 @@
 //! Lets consumers read from a follower in their own rack (KIP-392). Rules: F-21, F-25, F-26.
 //!
-//! **Consistency**: a follower serves only records below the high watermark that its leader reported, and only after that leader has
-//! confirmed its log. A stale follower serves fewer records, but never wrong records.
+//! **Consistency**: a follower serves consumers only after a fetch has shown that its log matches
+//! the leader's log. It serves only records below the leader's high watermark. A stale follower
+//! therefore serves fewer records, but never wrong records.
 
 use std::sync::atomic::Ordering;
 
@@ -27,8 +28,8 @@ impl Partition {
             .then_some(epoch)
     }
 
-    /// Returns the log start that this follower reports. The leader does not redirect consumers
-    /// here for earlier offsets.
+    /// Returns the log start offset that this follower reports to the leader. The leader redirects
+    /// a consumer to this follower only if the consumer reads at or after that offset.
     pub(super) fn first_servable_offset(&self) -> Offset {
         if self.is_damaged() {
             Offset::MAX

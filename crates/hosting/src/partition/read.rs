@@ -120,8 +120,8 @@ impl Partition {
         {
             return Ok((visible, ReadPlan::Diverging(diverging)));
         }
-        // Check this after the epochs: a reader with a longer, diverging log must learn where the
-        // logs diverge.
+        // Check the log end only after checking for divergence. A reader with a longer, diverging
+        // log needs the diverging offset, not an out-of-range error.
         if offset > self.log.log_end_offset() {
             return Err(PartitionError::OffsetOutOfRange);
         }
@@ -180,8 +180,8 @@ impl Partition {
 
 fn read_error(error: LogError) -> PartitionError {
     match error {
-        // The range left the disk after the read was planned. The client retries and gets the
-        // correct response (F-21).
+        // The records were deleted from the disk after `plan_read`. The client retries, and its
+        // read is planned again (F-21).
         LogError::OffsetOutOfRange { .. } => PartitionError::Moved,
         other => other.into(),
     }

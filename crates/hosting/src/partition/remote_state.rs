@@ -1,4 +1,7 @@
-//! A partition's state in the bucket: its lazily opened manifest chain and its tiering progress.
+//! A partition's state in the bucket: its manifest chain and its tiering progress.
+//!
+//! A manifest lists the partition's objects in the bucket. Each change writes a new manifest, and
+//! the sequence of manifests is called the *chain*.
 
 use std::fmt;
 use std::path::Path;
@@ -112,8 +115,8 @@ impl RemoteState {
         let tier = self.tier.as_ref().ok_or(TieringError::Deleted)?;
         let (tier, chain, id) = (Arc::clone(tier), Arc::clone(&self.chain), self.id.clone());
         let leadership = self.leadership.clone();
-        // Opening takes several requests, so run it in its own task. Otherwise fetches that time
-        // out (F-60) would restart it each time.
+        // Opening takes several requests to the bucket, so it runs in its own task. Otherwise a
+        // fetch that times out (F-60) would cancel it, and the next fetch would have to start over.
         let opened = strandline_env::spawn("open a chain", async move {
             let _opening = opening;
             let epoch = leadership.epoch();
@@ -133,8 +136,8 @@ impl RemoteState {
             .unwrap_or(Err(TieringError::Cancelled))
     }
 
-    /// Reads from the chain. If the records are missing, a follower refreshes the manifest and
-    /// retries, because the leader uploads and deletes without notifying it.
+    /// Runs `read` on the chain. If the records are missing, a follower reloads the manifest and
+    /// retries. Its cached manifest may be stale, because only the leader changes the bucket.
     pub async fn read<T, F: Future<Output = Result<T, TieringError>>>(
         &self,
         read: impl Fn(Arc<RemotePartition>) -> F,
@@ -150,7 +153,8 @@ impl RemoteState {
         }
     }
 
-    /// Reads the newest manifest, unless another reader has replaced the `known` one already.
+    /// Loads the newest manifest. Does nothing if another reader has already loaded a manifest
+    /// newer than number `known`.
     async fn refresh(&self, remote: Arc<RemotePartition>, known: u64) -> Result<(), TieringError> {
         let opening = Arc::clone(&self.chain.opening).lock_owned().await;
         if remote.view().manifest().number != known {

@@ -33,8 +33,8 @@ impl Partition {
             return PartitionError::Storage;
         }
         if error.is_gone() {
-            // Retention deleted the records first. The client retries and gets the correct response
-            // (F-21).
+            // Retention deleted the records before they could be read. The client retries and gets
+            // the correct response (F-21).
             tracing::debug!(%partition, %error, "records are gone from the cold tier");
             return PartitionError::Moved;
         }

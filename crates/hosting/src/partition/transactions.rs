@@ -37,8 +37,9 @@ impl Partition {
         self.append_checked(batch, checks, now_ms)
     }
 
-    /// Returns the guard for verifying a batch with the coordinator, or `None` if the transaction
-    /// is already open on this partition.
+    /// Starts verifying a transaction with its coordinator. Returns a guard, which lets the append
+    /// detect that the transaction ended in the meantime. Returns `None` if the transaction is
+    /// already open on this partition.
     pub fn begin_verification(
         &self,
         producer: Producer,

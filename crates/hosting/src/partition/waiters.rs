@@ -136,7 +136,8 @@ impl Waiters {
         if lists.fetches.len() >= 16 && lists.fetches.len().is_power_of_two() {
             lists.fetches.retain(|w| w.strong_count() > 0);
         }
-        // The fetch may already be on this list if a different partition woke it.
+        // A fetch registers again after every wake-up. If another partition woke the fetch, it is
+        // still on this list.
         let is_there = lists
             .fetches
             .iter()

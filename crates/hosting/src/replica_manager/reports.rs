@@ -12,8 +12,9 @@ use crate::replica_manager::ReplicaManager;
 
 impl ReplicaManager {
     /// Returns the log ends of partitions that have no leader because every ISR member may have
-    /// lost records. The controller compares them. Offline logs are omitted because they may hold
-    /// more records than can be read now.
+    /// lost records. The controller uses the log ends to choose a leader.
+    ///
+    /// Offline logs are omitted, because they may hold more records than can be read now.
     pub(crate) fn leaderless_log_ends(&self) -> Vec<ReplicaEnd> {
         let topics = self.index.load();
         let mut ends = Vec::new();

@@ -45,8 +45,8 @@ impl ReplicaManager {
 
     /// Reads a partition's state from the bucket and starts the partition.
     ///
-    /// If the store or the disk fails, the partition stays queued. A log created without the
-    /// bucket's state would reuse offsets.
+    /// If the bucket or the disk fails, the partition stays queued. Starting it anyway could assign
+    /// offsets that tiered records already have.
     pub async fn restore(
         self: &Arc<Self>,
         id: &TopicPartition,
@@ -214,8 +214,8 @@ impl ReplicaManager {
             || restoring.waiting.contains(id)
     }
 
-    /// Returns `true` if the bucket may have records that the log does not know about. That is the
-    /// case if the log has lost its log start offset, or ends before an unclean election.
+    /// Returns `true` if the bucket may have records that the log does not know about. This happens
+    /// if the log has lost its log start offset, or if it ends before an unclean election.
     pub(super) fn may_lack_tiered(
         &self,
         local: Option<&Log>,

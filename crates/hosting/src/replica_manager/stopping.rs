@@ -10,8 +10,8 @@ use crate::partition::{Partition, PartitionError};
 use crate::replica_manager::{Applied, HostedTopic, Index, ReplicaManager, Stopped};
 
 impl ReplicaManager {
-    /// Removes topics that were deleted or recreated with a new id. This must run first, because a
-    /// new topic may reuse the name.
+    /// Removes topics that were deleted or recreated with a new id. Call this before creating
+    /// partitions, because a new topic may reuse the name.
     pub(super) fn remove_gone(&self, image: &Image, old: &Index, applied: &mut Applied) {
         for (name, topic) in &old.by_name {
             let is_same = |t: &Arc<TopicImage>| t.id() == topic.image.id();
@@ -50,7 +50,8 @@ impl ReplicaManager {
         }
         let id = TopicPartition::new(topic.name().clone(), index);
         let log = self.log_dirs.log(&id, topic.id());
-        // Removing a replica starts a new epoch, so a removed replica's log has only older epochs.
+        // Removing a replica raises the leader epoch. If the metadata's epoch is not above the
+        // log's epoch, the metadata may be outdated, so the log must not be deleted.
         let is_newer = log.as_ref().and_then(|log| log.latest_epoch()) < Some(image.leader_epoch);
         if is_newer && image.former_replicas().contains(&self.node_id) {
             if log.is_some() {
@@ -77,7 +78,7 @@ impl ReplicaManager {
             if is_led.is_some_and(|image| image.leader.is_none()) {
                 stopped.push(stop_served(partition));
             } else if let Err(e) = partition.delete() {
-                // The leader deletes the objects in the bucket.
+                // Only the local log is deleted here. The leader deletes the objects in the bucket.
                 tracing::error!(partition = %partition.id, error = %e, "failed to delete log");
             }
         }
@@ -118,7 +119,7 @@ impl ReplicaManager {
 }
 
 fn stop_served(partition: &Partition) -> Stopped {
-    // Deleting the objects in the bucket uses the partition's last leader epoch.
+    // Only a leader may delete objects in the bucket, so act as leader with the last epoch.
     partition.remote.leadership.begin(partition.leader_epoch());
     if let Err(e) = partition.delete() {
         tracing::error!(partition = %partition.id, error = %e, "failed to delete log");

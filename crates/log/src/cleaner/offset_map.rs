@@ -8,8 +8,9 @@ use std::hash::{BuildHasher, RandomState};
 
 use strandline_types::Offset;
 
-/// A 128-bit hash followed by the relative offset plus one, where 0 marks an empty slot. An integer
-/// array can use lazily zeroed pages, so a large map only costs the memory that it touches.
+/// A 128-bit hash, followed by the relative offset plus one. An empty slot is all zeros, so the OS
+/// can allocate the map's pages lazily. A large map then uses memory only for the pages that are
+/// written.
 type Slot = [u32; 5];
 
 /// Size of a slot in bytes.
@@ -64,8 +65,10 @@ impl OffsetMap {
         self.len as f64 / self.capacity as f64
     }
 
-    /// Records the offset of a key. Returns false if it does not fit, in which case the range ends
-    /// before `offset`. Offsets must be ascending and not below the base.
+    /// Records the offset of a key. Offsets must be ascending and not below the base.
+    ///
+    /// Returns false if the map is full or the offset is too far from the base. The caller must
+    /// then end the range before `offset`.
     pub(crate) fn put(&mut self, key: &[u8], offset: Offset) -> bool {
         let relative = offset - self.base;
         if !(0..=MAX_SPAN).contains(&relative) {
@@ -161,7 +164,7 @@ mod tests {
         assert!((0..keys).all(|k| map.get(&k.to_be_bytes()) == Some(k)));
         assert!((keys..keys + 1000).all(|k| map.get(&k.to_be_bytes()).is_none()));
         assert!(map.utilization() > 0.999);
-        // A known key can still be updated, but not to an offset beyond the span.
+        // A full map can still update a known key, unless the offset exceeds `MAX_SPAN`.
         assert!(map.put(&0_i64.to_be_bytes(), keys));
         assert!(!map.put(&0_i64.to_be_bytes(), 1 << 33));
     }

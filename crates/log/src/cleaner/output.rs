@@ -18,7 +18,7 @@ use crate::transaction_index::AbortedTransaction;
 
 /// Flush interval in bytes. One large flush at the end would stall other files on the device.
 const FLUSH_BYTES: u64 = 16 * 1024 * 1024;
-/// Positions in Kafka's indexes are signed.
+/// Maximum segment size. Kafka's indexes store file positions as signed 32-bit integers.
 const MAX_SEGMENT_BYTES: u64 = i32::MAX as u64;
 
 /// A cleaned segment that is being written.
@@ -150,7 +150,9 @@ impl<'l> CleanedSegment<'l> {
         write().map_err(|e| LogError::io("write", path.clone(), e))
     }
 
-    /// Removes leftovers of earlier rounds, which would make recovery discard a later swap (L-25).
+    /// Removes all `.cleaned` files of earlier rounds. If they remained, recovery could mistake a
+    /// later round's complete segment for an unfinished one and discard it (L-25).
+    ///
     /// No other round may be working on the log.
     pub(crate) fn discard_all(folder: &FolderGuard<'_>) -> Result<(), LogError> {
         let folder = folder.path();

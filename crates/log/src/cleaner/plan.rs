@@ -147,10 +147,11 @@ pub(crate) struct NextFacts {
     pub(crate) time_entries: u32,
 }
 
-/// Returns true if `next` fits into the group even if all its records are kept (L-45).
+/// Returns true if `next` can be merged into the segment being written (`group`), assuming that all
+/// records of `next` are kept (L-45).
 ///
-/// The size limits do not apply to an empty group. It adds no bytes, and alone it would become an
-/// empty segment, which cannot be uploaded.
+/// The size limits do not apply while `group` is empty. The result is then no larger than `next`.
+/// Merging also avoids an empty segment, which could not be uploaded.
 pub(crate) fn can_merge(group: &GroupFacts, next: &NextFacts, config: &LogConfig) -> bool {
     let index_bytes = u64::from(config.segment_index_bytes);
     let fits =
@@ -221,7 +222,7 @@ mod tests {
             min_compaction_lag_ms: 100,
             ..config()
         };
-        let mut facts = log(&[1, 2, 4]); // up to 150, 250, 350
+        let mut facts = log(&[1, 2, 4]); // largest timestamps: 150, 250, 350
         assert_eq!(range(&facts, &young, 450), (0, 30, 0, 7));
         assert_eq!(range(&facts, &young, 449), (0, 20, 0, 3));
         assert_eq!(range(&facts, &young, 349), (0, 10, 0, 1));

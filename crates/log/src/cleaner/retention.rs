@@ -8,7 +8,8 @@ use strandline_types::Offset;
 pub(crate) struct BatchFacts {
     /// The batch holds aborted data, or a marker whose transaction has no batches left.
     pub(crate) is_discardable: bool,
-    /// The batch holds the last sequence (or only the epoch) of an unexpired producer.
+    /// The batch is the last data batch of an unexpired producer. If the producer has no data
+    /// batch, this is true for the markers of its current epoch.
     pub(crate) is_last_of_producer: bool,
     /// The batch is the last one in the round.
     pub(crate) is_last_of_round: bool,
@@ -25,8 +26,8 @@ pub(crate) struct BatchDecision {
     pub(crate) keeps_if_empty: bool,
     /// The batch is an obsolete marker. It gets a delete horizon if it has none (L-43).
     pub(crate) is_orphan_marker: bool,
-    /// Tombstones are kept: the delete horizon has not passed, or records that they delete may
-    /// remain.
+    /// Tombstones are kept. Either the delete horizon has not passed, or an oversized batch may
+    /// still hold records with the same keys.
     pub(crate) keeps_tombstones: bool,
 }
 
@@ -137,7 +138,7 @@ mod tests {
         assert!(!stays(&data(), record(7, key, true), Some(8), 0));
         assert!(stays(&data(), record(51, key, true), Some(52), 0)); // not scanned
         assert!(!stays(&data(), record(7, None, true), None, 0));
-        assert!(stays(&data(), record(7, key, false), Some(7), i64::MAX)); // first time
+        assert!(stays(&data(), record(7, key, false), Some(7), i64::MAX)); // no horizon yet
         assert!(!stays(&data(), record(7, key, false), Some(8), 0));
         let dead = old_marker(100);
         assert!(stays(&dead, record(7, key, false), Some(7), 99));

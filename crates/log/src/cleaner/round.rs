@@ -37,7 +37,8 @@ pub(crate) enum RoundError {
 
 pub(crate) struct Round<'r> {
     log: &'r Arc<Log>,
-    /// `None` before the round starts, while it is throttled, and if the log was deleted.
+    /// Keeps the partition directory from being deleted. `None` before the round starts, while the
+    /// round is throttled, and if the log was deleted.
     folder: Option<FolderGuard<'r>>,
     plan: CleanPlan,
     config: LogConfig,
@@ -45,7 +46,7 @@ pub(crate) struct Round<'r> {
     throttle: &'r Throttle,
     max_map_bytes: usize,
     load_factor: f64,
-    /// The log's file generation at the start of the round.
+    /// The log's file generation at the start of the round. A truncation changes the generation.
     file_generation: u64,
     /// Size of the read buffer and of the write buffer.
     buffer_bytes: usize,
@@ -111,13 +112,12 @@ impl<'r> Round<'r> {
     }
 
     pub(crate) fn run(mut self) -> Result<CleanReport, RoundError> {
-        // The new segments can be as large as the old ones, and are written before those are
-        // deleted.
+        // Cleaning needs free space, because it writes new segments before it deletes old ones.
         self.log.check_space()?;
         let producers = self.log.producer_positions();
-        // A record may only be removed once the record that supersedes it is durable. The deciding
-        // transaction markers and each producer's last batch must be durable too, and they may be
-        // past the plan's end.
+        // A record may only be removed once the record that supersedes it is durable. Removals also
+        // depend on transaction markers and on each producer's last batch. These may be past the
+        // plan's end, so flush the whole log.
         if let Err(error) = self.log.flush_appended() {
             if error.is_transient() {
                 return Err(RoundError::Failed(error)); // the fsync itself did not fail
@@ -127,7 +127,8 @@ impl<'r> Round<'r> {
             self.log.fail_dir(error);
             return Err(RoundError::Stopped);
         }
-        // Recovery treats a gap above the recovery point as data loss, not as compaction (L-20).
+        // Compaction creates offset gaps, and recovery treats a gap above the recovery point as
+        // data loss. So checkpoint the recovery point first (L-20).
         self.log.persist_recovery_point()?;
         CleanedSegment::discard_all(self.folder.insert(self.log.use_folder()?))?;
         self.file_generation = self.log.file_generation();
@@ -397,8 +398,8 @@ impl<'r> Round<'r> {
 
     /// Charges `bytes` to the throttle and waits if required.
     ///
-    /// The wait may be long, so the partition directory is released during it. If the log is
-    /// deleted, the partial segment is deleted with it.
+    /// The wait may be long, so the round releases the partition directory first. If the log is
+    /// deleted during the wait, that deletion also removes the partly written segment.
     fn throttle_io(&mut self, bytes: usize) -> Result<(), RoundError> {
         if let Some(until) = self.throttle.charge(bytes) {
             self.folder = None;

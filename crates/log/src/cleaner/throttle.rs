@@ -5,7 +5,8 @@ use std::time::{Duration, Instant};
 use parking_lot::{Condvar, Mutex};
 use strandline_env::Clock;
 
-/// Shorter waits are accumulated, because a single read is only a few hundred KiB.
+/// Shortest wait. A single read is only a few hundred KiB, so shorter waits are added up until they
+/// reach this length.
 const MIN_WAIT: Duration = Duration::from_millis(20);
 
 /// A shared rate limit with interruptible waits.
@@ -21,7 +22,7 @@ struct Inner {
     bytes_per_second: f64,
     /// Counts setting changes. A change ends the waits computed from the old settings.
     changes: u64,
-    /// The time until which threads must wait to keep the bytes charged so far within the rate.
+    /// The earliest time at which I/O may continue without exceeding the rate.
     busy_until: Instant,
     is_stopped: bool,
 }

@@ -24,7 +24,7 @@ pub(crate) struct CleanedTransactions {
     ahead: VecDeque<AbortedTransaction>,
     /// Aborted transactions that span the scan position, and whether any of their batches was seen.
     aborted: HashMap<ProducerId, (AbortedTransaction, bool)>,
-    /// Producers with a batch seen in their current committed transaction.
+    /// Producers whose current transaction ends in a commit and has at least one scanned batch.
     committed: HashSet<ProducerId>,
 }
 

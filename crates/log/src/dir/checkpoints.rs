@@ -98,8 +98,9 @@ impl DirShared {
         self.is_checkpoint_stale.store(true, Ordering::Release);
     }
 
-    /// Writes the checkpoints if they may list a deleted log. Call this before creating a log,
-    /// which could otherwise inherit the old offsets after a crash.
+    /// Writes the checkpoints if they may list a deleted log. Call this before creating a log.
+    /// Otherwise, after a crash, the new log could inherit the offsets of a deleted log with the
+    /// same name.
     pub(crate) fn write_stale_checkpoints(&self) -> Result<(), LogError> {
         if self.is_checkpoint_stale.swap(false, Ordering::AcqRel) {
             self.write_checkpoints()?;
@@ -130,13 +131,14 @@ impl DirShared {
         })
     }
 
-    /// Runs `body` under the lock of the checkpoints, with an empty list for the logs.
+    /// Runs `body` under the checkpoint lock. `body` receives an empty list in which to keep its
+    /// references to logs.
     fn with_logs(
         &self,
         body: impl FnOnce(&mut Vec<Arc<Log>>, &mut LastWritten) -> Result<(), LogError>,
     ) -> Result<(), LogError> {
-        // Dropped after the lock, because dropping the last reference to a log may drop the
-        // directory.
+        // The list must be dropped after the lock is released. Dropping the last reference to a log
+        // may drop the directory, which takes the same lock.
         let mut logs = Vec::new();
         // Collect offsets under the lock, so that a later write never stores older offsets.
         let mut written = self.checkpoints.lock();

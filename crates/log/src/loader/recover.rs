@@ -26,7 +26,7 @@ use crate::vouching;
 const CHECK_WINDOW: usize = 4096;
 const RECOVER_WINDOW: usize = 1024 * 1024;
 
-/// Outcome of the cheap check.
+/// The result of [`check_segment`].
 pub(super) enum Checked {
     /// The segment and its end offset.
     Good(Segment, Offset),
@@ -127,7 +127,8 @@ pub(super) fn check_segment(
     let known = stop_summary.and_then(|summary| summary.complete(&mut segment, &metadata));
     let end = known.map_or_else(|| walk_end(&file, &mut segment, config), Ok);
     match end {
-        // A power loss dropped the last entry's marker, and its offset will be reused.
+        // The index lists an abort marker that was lost in a power loss. The entry must be removed,
+        // because new records will reuse the marker's offset.
         Ok(end) if aborted.last().is_some_and(|last| last.last_offset >= end) => Ok(
             Checked::Damaged("the transaction index goes beyond the log".into()),
         ),
@@ -200,8 +201,8 @@ pub(super) struct Recovery<'r> {
     /// The later segments, which are deleted if this one is truncated.
     pub(super) later: &'r [Offset],
     pub(super) config: &'r LogConfig,
-    /// Later flushes skip data below this offset, so a transaction index rebuilt below it must be
-    /// flushed now.
+    /// The log's recovery point. Later flushes skip segments below this offset, so recovery must
+    /// itself flush any transaction index that it rebuilds for them.
     pub(super) recovery_point: Offset,
     /// Truncate the file after the last valid batch. If false, corruption is an error and checksums
     /// are left to readers.
@@ -240,12 +241,12 @@ impl Recovery<'_> {
             if let Some(dir) = self.folder.parent()
                 && !self.is_torn_write(&file, segment.size, metadata.len())
             {
-                // The truncation may drop acknowledged records. Other replicas or the bucket may
-                // still have them.
+                // The truncation may drop acknowledged records, so mark the directory as
+                // incomplete. Other replicas or the bucket may still have the records.
                 vouching::revoke(dir)?;
             }
-            // Remove later segments first. Otherwise a crash between the two steps would leave a
-            // gap.
+            // Remove later segments before truncating this one. In the opposite order, a crash
+            // between the two steps would leave an offset gap.
             tidy::remove_segments(self.folder, self.later)?;
         }
         // Always set the length, because this also releases preallocated blocks.
@@ -333,7 +334,7 @@ fn write_transaction_index(
     let encoded = aborted.iter().map(AbortedTransaction::encode);
     let bytes: Vec<u8> = encoded.flatten().collect();
     if fs::read(&path).unwrap_or_default() == bytes && !bytes.is_empty() {
-        return Ok(()); // the usual case; a flushed file stays flushed
+        return Ok(()); // the usual case; a rewrite would need another flush
     }
     if !bytes.is_empty() {
         return sys::replace_file(&path, &bytes, sync);

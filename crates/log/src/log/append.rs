@@ -23,10 +23,10 @@ pub(super) const DETACH_BELOW_BYTES: usize = 8 * 1024;
 pub struct Appended {
     /// Offset of the first record (inclusive).
     pub base_offset: Offset,
-    /// Offset of the last record (inclusive). Acknowledge only when `written_end_offset()` is
-    /// above it, for a duplicate too.
+    /// Offset of the last record (inclusive). Do not acknowledge the batch until
+    /// `written_end_offset()` is above this offset, even if the batch is a duplicate.
     pub last_offset: Offset,
-    /// The batch's time in ms when the broker set it, -1 for CreateTime (P-83).
+    /// The timestamp that the broker assigned, in ms, or -1 for CreateTime (P-83).
     pub log_append_time_ms: i64,
     /// First offset across both tiers.
     pub log_start_offset: Offset,
@@ -95,8 +95,8 @@ impl Log {
                     return Ok(self.duplicate(&header, original, epoch));
                 }
                 Err(error) => {
-                    // If a full disk rejected the previous batch, this one is out of sequence.
-                    // Report the full disk instead.
+                    // If the previous batch was rejected because the disk is full, this batch is
+                    // out of sequence. Report the full disk, which is the real cause.
                     self.dir.check_space()?;
                     return Err(error);
                 }
@@ -186,8 +186,9 @@ impl Log {
 
     /// Returns the base offset for a new segment whose first batch is `first`.
     ///
-    /// The leader may have compacted away the offsets before that batch. The segment covers them
-    /// too, because recovery treats a gap between segments as data loss (L-20).
+    /// On a follower, `first` may start after the log end, because the leader has compacted its
+    /// log. The new segment still starts at the log end if possible, because recovery treats a gap
+    /// between segments as data loss (L-20).
     fn next_base(&self, first: &BatchHeader) -> Offset {
         let end = self.log_end_offset();
         // The indexes have 32 bits for an offset.

@@ -37,7 +37,7 @@ impl Log {
             return None;
         }
         let offsets = self.offsets.view();
-        // The writer's current segment is not sealed yet.
+        // After a roll, the writer may still be writing the old segment. Treat that as active too.
         let active_base = state.segments.active().base_offset.min(state.writer_base);
         let sealed = state.segments.iter().map_while(|s| {
             (s.base_offset < active_base).then_some(SegmentFacts {

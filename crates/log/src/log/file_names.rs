@@ -1,5 +1,5 @@
-//! Tracks whether a log's directory entries are durable. A flushed file is still lost if its entry
-//! is not.
+//! Tracks whether a log's directory entries are durable. After a power loss, even a flushed file
+//! can be missing unless its directory was also flushed.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -52,8 +52,9 @@ impl DirEntries {
 
     /// Flushes the metadata needed to find flushed records after a power loss.
     ///
-    /// This covers the directory entries of the files and of the partition directory, the topic id,
-    /// and the leader epochs. Recovery rebuilds epochs from batches only above the recovery point.
+    /// This covers the topic id, the leader epochs, and the directory entries of the partition
+    /// directory and its files. The epochs need a flush because recovery normally rebuilds only
+    /// those above the recovery point.
     pub(crate) fn flush(&self, files: &FileCache) -> Result<(), LogError> {
         let created = self.created.load(Ordering::Acquire);
         let durable = self.durable.load(Ordering::Acquire);

@@ -8,7 +8,7 @@ use std::path::Path;
 use super::{Log, LogState};
 use crate::error::LogError;
 
-/// Keeps the partition directory owned by this log. Dropping the guard takes the log's lock.
+/// Prevents the deletion of the partition directory. Dropping the guard takes the log's lock.
 #[must_use]
 pub(crate) struct FolderGuard<'l> {
     log: &'l Log,

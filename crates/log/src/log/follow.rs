@@ -106,7 +106,8 @@ impl Log {
                 return Err(LogError::DiskFull(Arc::clone(&self.dir.path)));
             }
             state.status = Status::Truncating;
-            // Running cleaner rounds and flushes use the old files. The new status stops them soon.
+            // Wait for cleaner rounds and flushes that still use the files. A round stops as soon
+            // as it sees the new status.
             if let Err(fault) = self.wait_until(&mut state, |s| s.folder_users == 0) {
                 state.status = Status::Open;
                 return Err(fault);
@@ -119,7 +120,7 @@ impl Log {
         if let Err(error) = &parts
             && !is_damaged
         {
-            // Call this without the lock, because it notifies every log, including this one.
+            // Do not hold the lock here: `fail` locks every log, including this one.
             self.dir.fail(error.clone());
         }
         let mut state = self.state.lock();
@@ -128,7 +129,7 @@ impl Log {
         self.wake_waiters(&state);
         let flush_ms = state.config.flush_ms;
         drop(state);
-        // A flush that became due during the truncation was skipped.
+        // Reschedule, because flushes are skipped during a truncation.
         self.schedule_flush(flush_ms);
         truncated
     }
@@ -167,7 +168,7 @@ impl Log {
             config,
             // The process did not crash, so no written data is missing.
             is_clean: true,
-            // The replica stays in the ISR, so it must keep all records below the offset.
+            // The replica stays in the ISR, so the loader must not remove any further records.
             may_truncate: false,
             stop_summary: &StopSummary::default(),
             recovery_point: self.recovery_point(),

@@ -16,8 +16,7 @@ use crate::{producer_snapshot, sys, writer};
 pub(crate) const MAX_FILE_NAME: usize = 255;
 
 impl Log {
-    /// Flushes everything that is written to the device and moves the recovery point (L-27).
-    /// Blocks on the device.
+    /// Flushes all written batches and advances the recovery point (L-27). Blocks on disk I/O.
     pub fn flush(&self) -> Result<(), LogError> {
         self.flush_to(self.written_end_offset())
     }
@@ -101,8 +100,8 @@ impl Log {
         }
     }
 
-    /// Runs the scheduled flush. A flush scheduled for later, under a larger `flush.ms`, stays
-    /// scheduled.
+    /// Runs a scheduled flush. After a change of `flush.ms`, another flush may be scheduled for
+    /// later. That flush is not cancelled.
     pub(crate) fn run_scheduled_flush(&self) -> Result<(), LogError> {
         {
             let mut state = self.state.lock();
@@ -117,7 +116,7 @@ impl Log {
         if self.recovery_point() < next {
             return self.flush_to(next);
         }
-        // Its records were flushed while it was active; its indexes were not.
+        // The segment's records were flushed while it was active. Its indexes still need a flush.
         let segment = {
             let mut state = self.state.lock();
             state.segments.at_mut(base).map(|s| s.id())
@@ -140,8 +139,8 @@ impl Log {
         let file = self.open_segment_file(segment, SegmentFile::Log)?;
         sync(SegmentFile::Log, &file)?;
         if let Some(end) = sealed_at {
-            // Do this before the recovery point passes the segment, because startup will not trim
-            // it afterwards.
+            // Release the unused blocks before the recovery point passes this segment. Startup only
+            // releases them for segments that it recovers.
             self.release_preallocated(segment, &file)?;
             for kind in [SegmentFile::OffsetIndex, SegmentFile::TimeIndex] {
                 sync(kind, &*self.open_segment_file(segment, kind)?)?;
@@ -171,8 +170,8 @@ impl Log {
             .map_err(|e| LogError::io("trim", path(), e))
     }
 
-    /// Flushes the transaction index if it exists. The active segment needs this too: unlike in the
-    /// other indexes, recovery cannot detect missing entries.
+    /// Flushes the transaction index if it exists. This is needed even for the active segment,
+    /// because recovery can detect missing entries only in the offset and time indexes.
     pub(crate) fn flush_transaction_index(&self, base: Offset) -> Result<(), LogError> {
         self.names.flush_if_exists(
             &self.dir.files,
@@ -231,9 +230,9 @@ impl Log {
         let file = self.open_segment_file(segment, SegmentFile::Log)?;
         self.release_preallocated(segment, &file)?;
         let path = SegmentFile::ProducerSnapshot.path(&self.folder, end);
-        // If the active segment is empty, this may overwrite the only copy of the state of
-        // producers whose batches were deleted, so it must be durable (P-60). Otherwise the final
-        // flush is enough.
+        // If the active segment is empty, a snapshot may already exist at this offset. It may hold
+        // the only state of producers whose batches were deleted, so it must be replaced durably
+        // (P-60). A new snapshot file can wait for the final flush.
         let files = &self.dir.files;
         let old = if base == end {
             files.with_eviction(|| match fs::read(&path) {
@@ -295,7 +294,7 @@ impl Log {
             self.wait_until(&mut state, |s| s.status != Status::Truncating)?;
             self.check_open(&state)?;
             state.status = Status::Deleted;
-            self.wake_waiters(&state); // they may be waiting for an item that is dropped here
+            self.wake_waiters(&state); // a thread may be waiting for a write dropped below
             let bytes = state.queue.clear();
             self.dir.backlog_bytes.fetch_sub(bytes, Ordering::Relaxed);
             self.wait_until(&mut state, |s| !s.queue.is_scheduled && s.folder_users == 0)?;

@@ -64,9 +64,9 @@ impl Log {
     ///
     /// Reads index files and batch headers, so it may block. [`Log::read_from_memory`] does not.
     ///
-    /// The result is empty at the log end or at `upper`. It is also empty if compaction removed all
-    /// remaining records below `upper` after the caller chose it. The caller should then check the
-    /// offsets again (L-47).
+    /// The result is empty if `start` is at the log end or at `upper`. It is also empty if a
+    /// concurrent compaction removed all records in `start..upper`. The caller should then check
+    /// the log's offsets again (L-47).
     ///
     /// Fails with [`LogError::OffsetOutOfRange`] if `start` is below the local log start offset or
     /// above the log end offset.
@@ -254,8 +254,8 @@ impl Log {
         at: Offset,
         limits: Limits,
     ) -> Result<SegmentRead, LogError> {
-        // Skip to the next segment only if this one is fully written. Otherwise its rest is in the
-        // tail.
+        // Skip to the next segment only if this one is fully written. Otherwise its remaining
+        // batches are still in memory.
         let skip = view.next_base.filter(|next| *next == view.end_offset);
         let skip = skip.map_or(SegmentRead::Nothing, SegmentRead::ContinueAt);
         if view.size == 0 || at >= view.end_offset {
@@ -331,7 +331,7 @@ impl Log {
                 None => Ok(None),
             });
             match found {
-                // The checksum does not cover the offset.
+                // The offset can be corrupt even though the checksum, which excludes it, is valid.
                 Ok(Some(batch)) if batch.header.next_offset() > view.end_offset => {}
                 Ok(Some(batch)) if batch.header.last_offset() >= at => {
                     return Some(batch).filter(|batch| batch.header.base_offset <= at);
@@ -370,7 +370,8 @@ impl Log {
         // Stop at corruption. The earlier batches are valid, and the next read reports the error.
         while let Ok(Some(batch)) = self.step(view, &mut walk) {
             if batch.end() > limit || batch.header.next_offset() > upper {
-                // This is a valid boundary even if the index skipped the batches before it.
+                // End the read before this batch. The index lookup may have jumped ahead of `end`,
+                // but the batches that it skipped are within both limits.
                 if batch.position > end {
                     (end, end_offset) = (batch.position, batch.header.base_offset);
                 }

@@ -1,8 +1,8 @@
 //! Swaps a cleaned segment for its source segments while the log is in use (L-45, L-47).
 //!
-//! **Consistency**: a reader sees either the old segments or the new one. Segment metadata read
-//! under the log's lock is valid for one incarnation only. After opening a file by name, the reader
-//! checks that the incarnation is unchanged.
+//! **Consistency**: a reader sees either the old segments or the new one. The new segment reuses
+//! the file names of the first old one, but has a different incarnation number. After opening a
+//! file by name, a reader therefore checks that the incarnation is unchanged.
 //!
 //! **Crash safety**: see [`swap_steps`].
 
@@ -49,8 +49,9 @@ pub(crate) enum SwapStep {
 /// After a crash, startup undoes the swap if a `.cleaned` file remains (L-25). If only `.swap`
 /// files remain, it removes the replaced segments and completes the renames.
 ///
-/// A power loss may keep only some renames of a stage. Each stage is therefore flushed before the
-/// next starts, which leaves either all old segments or a complete new one.
+/// The renames happen in stages, and a power loss may keep only some renames of a stage. Each stage
+/// is therefore flushed before the next starts. Startup then finds either all old segments or the
+/// complete new one.
 pub(crate) fn swap_steps(folder: &Path, old: &[Offset]) -> Vec<SwapStep> {
     let Some(base) = old.first().copied() else {
         return Vec::new();
@@ -179,7 +180,8 @@ impl Log {
             let next = state.segments.floor(base).and_then(|(_, next)| next);
             next.unwrap_or(base)
         };
-        // The tail still holds removed records, whose transaction index entries may be gone (F-31).
+        // Evict the cleaned range from memory. Otherwise a consumer could read aborted records that
+        // the transaction index no longer lists (F-31).
         self.tail.drop_below(end, &self.dir.tail);
         Ok(())
     }
@@ -202,7 +204,8 @@ impl Log {
         })
     }
 
-    /// Opens a segment file, trying its `.swap` name first if `has_swap_suffix`. That flag may be stale.
+    /// Opens a segment file. Tries the `.swap` name first if `has_swap_suffix` is set. Works even
+    /// if the swap has completed since the caller read that flag.
     fn open_by_name(
         &self,
         segment: SegmentId,

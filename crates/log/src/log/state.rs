@@ -29,7 +29,7 @@ pub(crate) struct LogState {
     pub(crate) min_leader_epoch: LeaderEpoch,
     /// Aborted transactions that are not in their segment's file yet.
     pub(crate) unwritten_aborts: Vec<AbortedTransaction>,
-    /// Threads that wait on `progress`.
+    /// Number of threads that wait for the condition variable `Log::progress`.
     pub(crate) waiters: usize,
     /// Number of threads that access the log's files by path. Deletion waits for them.
     pub(crate) folder_users: usize,

@@ -60,8 +60,8 @@ impl Log {
         self.is_log_start_known.load(Ordering::Acquire)
     }
 
-    /// Checkpoints the log start offset now. Otherwise a kill before the next periodic checkpoint
-    /// restores the older offset. Blocks.
+    /// Checkpoints the log start offset now. Without this call, a crash before the next periodic
+    /// checkpoint would bring back the previous offset. Blocks.
     pub fn persist_log_start(&self) -> Result<(), LogError> {
         self.dir.write_log_start_checkpoint()
     }

@@ -12,7 +12,7 @@ use crate::index::{Found, search_file};
 use crate::segment::{SegmentFile, SegmentId, timestamp_of_records};
 use crate::time_index::TimeEntry;
 
-/// Bytes read per scan step. Covers an index interval plus overshoot.
+/// Bytes read per scan step. Usually enough for an index interval and the batch that ends it.
 const STEP_BYTES: usize = 64 * 1024;
 
 /// A record found by its time.
@@ -94,8 +94,8 @@ impl Log {
                     return Ok(Some(found));
                 }
             }
-            // Check `upper` only after reading: the hint is a batch's last offset, and that batch
-            // may start below `upper`.
+            // Check `upper` only after reading. The time index gives a batch's last offset, so the
+            // batch may have records below `upper` even if `at` is not below it.
             if read.end_offset <= at || read.end_offset >= upper {
                 break;
             }
@@ -104,7 +104,8 @@ impl Log {
         Ok(None)
     }
 
-    /// Returns the offset at which to start scanning. All earlier batches in the segment are older.
+    /// Returns the offset at which to start scanning. All earlier batches in the segment are older
+    /// than `timestamp`.
     fn scan_start(&self, candidate: &Candidate, timestamp: i64) -> Result<Offset, LogError> {
         let entry = match candidate.hint {
             Found::Entry(entry) => Some(entry),

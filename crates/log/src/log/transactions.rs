@@ -71,8 +71,8 @@ impl Log {
         Ok(found)
     }
 
-    /// Collects aborted transactions. Returns false if a concurrent swap may have made the result
-    /// incomplete.
+    /// Collects aborted transactions. Returns false if the cleaner replaced segments in the
+    /// meantime, because the result may then be incomplete.
     fn collect_aborted(
         &self,
         from: Offset,

@@ -122,7 +122,8 @@ impl Log {
     }
 
     /// Runs one pass of local retention. A tiered log only deletes segments up to
-    /// `highest_offset_in_remote_storage` (inclusive), which must be committed (S-20).
+    /// `highest_offset_in_remote_storage` (inclusive). Pass only an offset whose upload is
+    /// committed in a manifest (S-20).
     ///
     /// Blocks, because it waits for the writer and writes checkpoints.
     pub fn apply_retention(
@@ -160,7 +161,8 @@ impl Log {
         };
         self.remove(failed_deletions, &mut outcome)?;
         drop(folder);
-        // Rename the files outside the lock, because a flush may be needed first.
+        // Only detach the segments under the lock. Their files are renamed later, because that may
+        // need a flush.
         let (removed, _folder) = {
             let mut state = self.state.lock();
             self.check_open(&state)?;
@@ -288,10 +290,12 @@ impl Log {
             (config.remote, config.file_delete_delay_ms, first_kept)
         };
         if is_remote {
-            // L-26: otherwise recovery would mistake the first local segment for the log start.
+            // L-26: without this checkpoint, recovery would take the first local segment as the
+            // start of the whole log.
             self.dir.write_log_start_checkpoint()?;
         }
-        // P-60: this snapshot becomes the only state of producers whose batches are deleted.
+        // P-60: flush the snapshot first. Once a producer's batches are deleted, its state can only
+        // be recovered from the snapshot.
         self.names.flush_if_exists(
             &self.dir.files,
             &SegmentFile::ProducerSnapshot.path(&self.folder, first_kept),
@@ -313,7 +317,8 @@ impl Log {
         }
         self.names.flush_folder(&self.dir.files)?;
         {
-            // Until this point is reached, the checkpoint keeps listing the log start offset.
+            // The deletion is durable now. Until here, the log start offset had to stay in the
+            // checkpoint, because a power loss could have brought the segments back.
             let mut state = self.state.lock();
             state.removed.not_durable -= segments.len();
             self.dir.note_change();

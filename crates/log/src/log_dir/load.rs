@@ -113,8 +113,8 @@ impl LogDir {
         }
         drop(unloaded);
         self.shared.note_change();
-        // Drop the entries of removed partitions, so that a recreated partition cannot inherit them
-        //
+        // Rewrite the checkpoints without the removed partitions, so that a recreated partition
+        // cannot inherit their offsets.
         self.shared.write_checkpoints()?;
         tracing::info!(
             dir = %self.path().display(),
@@ -192,7 +192,8 @@ impl LogDir {
                 return Ok(None);
             }
             Ok(id) => id.unwrap_or(TopicId::ZERO),
-            // This file is flushed before any record, so the partition had no durable data.
+            // `partition.metadata` is flushed before the recovery point first advances. The power
+            // loss came before that, so no records were known to be durable.
             Err(LogError::Corrupt { .. }) if self.power_was_lost && recovery_point == 0 => {
                 TopicId::ZERO
             }

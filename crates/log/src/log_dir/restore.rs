@@ -1,8 +1,8 @@
 //! Recreates a lost or outdated local log so that it starts after the last tiered record (S-31).
 //!
-//! **Crash safety**: the directory is built under a temporary name, which the next startup removes.
-//! It is renamed only after it is fully flushed. A partial directory would make the log reuse
-//! tiered offsets.
+//! **Crash safety**: the directory is built under a temporary name and renamed once it is fully
+//! flushed. After a crash, startup removes the temporary directory. If an incomplete directory were
+//! loaded, the log could reuse offsets that are already in the bucket.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -154,7 +154,7 @@ mod tests {
             assert_eq!(log.end_offset_for_epoch(0).end_offset, 500);
         };
         let dir = open();
-        // A draft left by a kill does not count as a log.
+        // A temporary directory left by a crash is not mistaken for a log.
         let draft = folder.path().join(marked_name(&partition, "delete"));
         sys::create_dir(&draft).unwrap();
         write_files(&draft, id, &start).unwrap();

@@ -27,7 +27,7 @@ fn until(done: impl Fn() -> bool) {
 
 fn open(folder: &Path) -> Arc<LogDir> {
     let mut options = LogDirOptions::new("c", BrokerId(1), TailBudget::new(1 << 20));
-    // With a reserve the disk stays full until the test ends it.
+    // The reserve makes the disk count as full until the test drops its `FullDisk`.
     options.reserve_bytes = 1 << 16;
     LogDir::open(folder, options).unwrap()
 }

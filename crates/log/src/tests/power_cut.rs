@@ -1,8 +1,8 @@
 //! Tests power loss at random points in a random workload (L-20…L-27, R-9, F-30, F-31, P-60).
 //!
 //! The workload has appends, transactions, flushes, rolls, compaction, deletions, checkpoints and
-//! restarts. Durable records must survive, no other records than the appended ones may appear, and
-//! the aborted transactions must be exact.
+//! restarts. After recovery, the log must have all durable records and no record that was never
+//! appended. Its aborted transactions must match the model.
 
 mod following;
 mod history;
@@ -51,7 +51,7 @@ const PRODUCERS: [i64; 2] = [7, 8];
 fn config(name: &str) -> LogConfig {
     let base = LogConfig {
         segment_bytes: 1500,
-        // With sparse entries the indexes often look complete, so they do not trigger recovery.
+        // Use a sparse index. An incomplete index triggers recovery, which could hide a bug.
         index_interval_bytes: 400,
         retention_ms: -1,
         file_delete_delay_ms: 0,
@@ -289,8 +289,8 @@ impl Workload {
             };
             let target = match self.rng.below(2) {
                 0 => somewhere,
-                // At a segment boundary, the checkpoint entry is dropped once the files are
-                // deleted.
+                // Also test segment boundaries: such a start offset is no longer checkpointed once
+                // the earlier segments are deleted.
                 _ => bases[self.rng.below(bases.len())],
             };
             let target = self.done[which].between_transactions(target);

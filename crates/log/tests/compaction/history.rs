@@ -83,11 +83,11 @@ struct World {
     written: Vec<Written>,
     now_ms: i64,
     next_value: u32,
-    /// Next sequence by producer id, and the last batch with its offsets.
+    /// Next sequence by producer id.
     sequences: BTreeMap<i64, i32>,
     last: BTreeMap<i64, (strandline_records::Batch, Offset)>,
     open: BTreeSet<i64>,
-    /// Retention is part of the history.
+    /// Whether the generated steps include retention.
     retains: bool,
 }
 

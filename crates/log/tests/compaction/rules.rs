@@ -95,7 +95,7 @@ fn dirty_ratio_and_lags_decide_when_to_clean() {
     put("2");
     fixture.log().roll(0).unwrap();
     fixture.sealed();
-    assert!(clean(fixture.log(), 9000).is_none()); // half of it is dirty, not more
+    assert!(clean(fixture.log(), 9000).is_none()); // the dirty ratio does not exceed 0.5
     let status = cleaner().status(&[Arc::clone(fixture.log())], 9000);
     assert_eq!(
         (status.max_dirty_ratio, status.max_compaction_delay_ms),
@@ -111,7 +111,7 @@ fn dirty_ratio_and_lags_decide_when_to_clean() {
     assert_eq!(offsets(&uncommitted(fixture.log(), 0)), [2, 3]);
 }
 
-// L-40: this also applies to an idle partition.
+// L-40: `max.compaction.lag.ms` also applies to an idle partition.
 #[test]
 fn max_compaction_lag_rolls_the_active_segment() {
     let config = LogConfig {
@@ -126,7 +126,7 @@ fn max_compaction_lag_rolls_the_active_segment() {
     fixture.sealed();
     let found = || offsets(&uncommitted(fixture.log(), 0));
     if found() != [1] {
-        clean(fixture.log(), 2101).unwrap(); // the writer had not sealed it yet
+        clean(fixture.log(), 2101).unwrap(); // the first attempt ran before the roll finished
     }
     assert_eq!(found(), [1]);
 }
@@ -191,8 +191,8 @@ fn aborted_records_are_removed_before_their_marker() {
     roll_and_clean(&fixture, 5000);
     assert_eq!(offsets(&uncommitted(&log, 0)), [4, 6]);
     assert_eq!(offsets(&committed(&log, 0)), [4, 6]);
-    // This round saw the data, so it keeps the marker and its index entry. The next round sets the
-    // delete horizon, after which both are removed.
+    // The aborted records still existed when this round began, so it keeps their marker and its
+    // index entry. The next round sets the delete horizon. Both are removed once that has passed.
     let aborted = |log: &strandline_log::Log| log.aborted_transactions(0, 100).unwrap().len();
     assert_eq!(aborted(&log), 1);
     fixture.put(keyed(&[("b", Some("3"))]));
@@ -472,8 +472,8 @@ fn readers_see_a_consistent_log_while_it_is_cleaned() {
                     let found = committed(&log, 0);
                     assert!(found.iter().all(|r| r.value.as_deref() != Some(b"no")));
                     assert!(offsets(&found).is_sorted_by(|a, b| a < b));
-                    // Skip the check if records after the reader's end offset may have superseded
-                    // these.
+                    // Skip the check if the log grew during the read. Newer records may then have
+                    // superseded the records below `end`.
                     if end >= 40 && log.last_stable_offset() == end {
                         assert_eq!(table(&found).len(), 3, "below {end}");
                     }
@@ -731,11 +731,11 @@ fn the_checkpoint_names_the_first_dirty_offset() {
     assert_eq!(text(), "0\n1\nflights 3 2\n");
     fixture.reopen_cleanly();
     assert_eq!(text(), "0\n1\nflights 3 2\n");
-    assert!(clean(fixture.log(), 0).is_none()); // it is clean, as the file says
+    assert!(clean(fixture.log(), 0).is_none()); // the checkpoint marks the log as clean
     fixture.close();
     std::fs::write(&path, "0\n1\nflights 3 99\n").unwrap();
     fixture.load();
-    assert!(clean(fixture.log(), 0).is_some()); // beyond the log: all is dirty
+    assert!(clean(fixture.log(), 0).is_some()); // a checkpoint past the log end is ignored
     fixture.log().delete().unwrap();
     fixture.dir().checkpoint().unwrap();
     assert_eq!(text(), "0\n0\n");

@@ -124,7 +124,7 @@ async fn serve(
     outgoing.close();
     while let Some(never_written) = outgoing.recv().await {
         let error = CallError::NotSent(why.clone());
-        // The caller may have stopped waiting, here and below.
+        // Ignore errors from `send`, because the caller may have stopped waiting.
         let _ = never_written.response.send(Err(error));
     }
     for (_, response) in written.into_inner() {

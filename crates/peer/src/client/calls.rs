@@ -23,8 +23,8 @@ use crate::outbox::{Outbox, Outgoing};
 pub(super) struct Calls {
     agreement: Agreement,
     outbox: Outbox,
-    /// Limits the requests in flight. Cancelled calls keep their permit, because the other node
-    /// still counts their requests.
+    /// Limits the requests in flight. A cancelled call keeps its permit until the response arrives,
+    /// because the request still counts towards the other node's limit.
     in_flight: Arc<Semaphore>,
     waiting: Mutex<Waiting>,
     /// Signals the connection task to close the connection.

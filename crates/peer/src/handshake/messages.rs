@@ -24,7 +24,7 @@ const REFUSAL: u8 = 3;
 
 /// Random bytes that make each handshake unique.
 pub(crate) type Nonce = [u8; 32];
-/// An HMAC-SHA256; zeros if no secret is set.
+/// An HMAC-SHA256 that proves knowledge of the cluster secret. All zeros if no secret is set.
 pub(crate) type Proof = [u8; 32];
 
 /// The first message from each side. It is safe to send to an unauthenticated peer.
@@ -35,7 +35,7 @@ pub(crate) struct Hello {
     pub(crate) nonce: Nonce,
 }
 
-/// A node's identity and limits. On the wire, the proof that the node knows the secret follows.
+/// A node's identity and limits. On the wire, they are followed by a [`Proof`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Introduction {
     pub(crate) identity: NodeIdentity,
@@ -47,7 +47,8 @@ pub(crate) struct Introduction {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Received {
     Hello(Hello),
-    /// The proof covers the message without its last 32 bytes.
+    /// An introduction and its proof. The proof is the last 32 bytes and covers the preceding
+    /// bytes.
     Introduction(Introduction, Proof),
     Refusal(String),
 }

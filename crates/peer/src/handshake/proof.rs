@@ -1,7 +1,8 @@
 //! HMAC proofs that a node knows the cluster secret, which itself is never sent.
 //!
 //! Both sides hash the whole handshake, including both nonces, so a recorded proof cannot be
-//! replayed. The role label prevents an attacker from reflecting a node's proof back to it.
+//! replayed. A proof also covers the sender's role (client or server), so an attacker cannot
+//! authenticate by echoing a node's own proof.
 
 use hmac::{Hmac, Mac as _};
 use sha2::{Digest as _, Sha256};
@@ -58,8 +59,8 @@ impl Transcript {
     }
 
     fn mac(&self, secret: &ClusterSecret, role: Role) -> Hmac<Sha256> {
-        // HMAC pads short keys with zeros to the block size. Passing a full block avoids the
-        // fallible constructor.
+        // Pad the key with zeros to the block size, as HMAC itself would. The constructor for a key
+        // of that size cannot fail.
         let mut key = [0; 64];
         key[..32].copy_from_slice(&Sha256::digest(secret.as_bytes()));
         let mut mac = <Hmac<Sha256> as hmac::digest::KeyInit>::new(&key.into());

@@ -46,8 +46,8 @@ impl Presence {
         self: &Arc<Self>,
         peer: &NodeIdentity,
     ) -> Result<ConnectionGuard, String> {
-        // Count the connection first. Otherwise an older connection that ends now would report the
-        // node as disconnected.
+        // Count the connection before calling `admit`. Otherwise, if the node's previous connection
+        // ended during that call, the node would be reported as disconnected.
         self.count(peer)?;
         let guard = ConnectionGuard {
             presence: Arc::clone(self),

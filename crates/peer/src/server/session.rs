@@ -61,7 +61,7 @@ impl Session {
         let peer = self.agreement.peer.clone();
         // Spawn outside `tasks`, because a panic in `tasks` ends the process.
         let call = strandline_env::spawn("execute a peer request", async move {
-            // The service may panic before it returns a future.
+            // Call the service inside this task, because it may panic before it returns a future.
             let call = async { service.call(peer, request.body).await };
             ended.run_until(call).await
         });

@@ -46,7 +46,8 @@ fn large_options(node_id: i32) -> PeerOptions {
 #[tokio::test]
 async fn large_call_does_not_block_a_small_call() {
     let server = Server::start(large_options(1)).await;
-    // Allow half of the large request, which is more than all socket buffers can hold.
+    // The relay forwards only half of the large request. That half exceeds the socket buffers, so
+    // the small request is sent before the relay stalls.
     let permits = Arc::new(Semaphore::new(30 * MIB));
     let address = relay(server.address, Arc::clone(&permits)).await;
     let client = PeerClient::new(address.to_string(), large_options(2));

@@ -4,8 +4,8 @@
 
 use std::cell::Cell;
 
-/// Maximum capacity that a thread keeps for reuse. It fits the 64 KiB blocks that Kafka's clients
-/// write, plus a large record that spans blocks.
+/// A thread keeps its buffer for reuse only up to this capacity. The limit leaves room for the 64
+/// KiB blocks that Kafka's clients write, plus a large record that spans blocks.
 const MAX_CACHED_BYTES: usize = 256 * 1024;
 
 thread_local! {

@@ -3,8 +3,8 @@
 //! The decoder reads block by block and verifies every checksum in the frame. The encoder writes
 //! independent blocks without checksums, which Kafka's clients expect.
 //!
-//! Only the library's block decoder is used. Its frame reader accepts a missing end mark and
-//! allocates the size that the frame declares.
+//! This module parses frames itself and uses `lz4_flex` only to decode their blocks. The library's
+//! frame reader accepts a missing end mark and allocates whatever size the frame declares.
 #![cfg_attr(not(test), deny(clippy::indexing_slicing))]
 
 use lz4_flex::block::{decompress_into, decompress_into_with_dict};
@@ -162,7 +162,8 @@ impl<'a> Decoder<'a> {
         {
             return Err(corrupt("the frame's content checksum is wrong"));
         }
-        // Kafka's readers stop at the first end mark and would miss a second frame.
+        // Reject trailing bytes, because Kafka's readers stop at the first end mark and would miss
+        // a second frame.
         if !self.rest.is_empty() {
             return Err(corrupt("unexpected bytes follow the frame"));
         }

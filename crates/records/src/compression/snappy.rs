@@ -6,8 +6,8 @@ use std::io;
 
 use super::{Buffer, CodecError, corrupt};
 
-/// A valid raw block cannot start with these bytes, because its first element would be a
-/// back-reference.
+/// The first bytes of a xerial stream. A raw block cannot be mistaken for one: read as raw Snappy,
+/// these bytes start with a back-reference, which is invalid.
 const XERIAL_MAGIC: [u8; 8] = [0x82, b'S', b'N', b'A', b'P', b'P', b'Y', 0];
 /// Format version 1 and minimum compatible version 1.
 const XERIAL_VERSIONS: [u8; 8] = [0, 0, 0, 1, 0, 0, 0, 1];

@@ -97,7 +97,7 @@ fn decompression_bomb_is_stopped_at_the_limit() {
         gzip.write_all(&zeros).unwrap();
     }
     let (gzip, zstd) = (gzip.finish().unwrap(), zstd.finish().unwrap());
-    // 512 MiB compress to about 16 KiB, and 64 MiB to 64 KiB.
+    // zstd compresses its 512 MiB to about 16 KiB, and gzip its 64 MiB to about 64 KiB.
     assert!(zstd.len() < 24 * 1024, "{}", zstd.len());
     for (codec, bomb) in [(Compression::Gzip, gzip), (Compression::Zstd, zstd)] {
         let (taken, error) = decode_until_error(codec, &bomb, MIB);
@@ -106,7 +106,7 @@ fn decompression_bomb_is_stopped_at_the_limit() {
     }
 }
 
-// P-32: sizes declared in headers.
+// P-32: a decoder does not allocate memory just because a header declares a large size.
 #[test]
 fn declared_size_is_not_preallocated() {
     // Raw snappy that claims 2 GiB.

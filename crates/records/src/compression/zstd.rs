@@ -11,8 +11,8 @@ use super::{Buffer, CodecError, corrupt, read_piece};
 
 /// Kafka's default of `compression.zstd.level`.
 const DEFAULT_LEVEL: i32 = 3;
-/// Maximum size in bytes of the context that a thread keeps for reuse. It fits the 2 MiB window of
-/// the default level and an input buffer.
+/// A thread keeps its decompression context for reuse only up to this size. The limit leaves room
+/// for the 2 MiB window of the default level and an input buffer.
 const MAX_CACHED_BYTES: usize = 3 * 1024 * 1024;
 
 thread_local! {

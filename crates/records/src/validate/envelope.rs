@@ -27,7 +27,7 @@ pub(super) fn single_batch(records: Bytes) -> Result<Batch, RejectedBatch> {
         Some(rest) if looks_like_a_batch(rest) => Err(RejectedBatch::invalid(
             "a request must contain exactly one batch per partition",
         )),
-        // Missing bytes and extra bytes both mean that the length field is wrong.
+        // `from_bytes` rejects missing or extra bytes. Either means that the length field is wrong.
         Some(_) | None => Ok(Batch::from_bytes(records)?),
     }
 }
@@ -71,7 +71,8 @@ pub(super) fn check(
     Ok(codec)
 }
 
-/// Checks `max.message.bytes`, which applies both as sent and as stored (P-21).
+/// Checks a batch size against `max.message.bytes`. Called when the batch arrives and again if the
+/// broker rewrites it (P-21).
 pub(super) fn check_size(size: usize, options: &ValidateOptions) -> Result<(), RejectedBatch> {
     let max = options.max_message_bytes;
     if size <= max {

@@ -6,11 +6,12 @@ use super::{RejectKind, RejectedBatch, ValidateOptions};
 use crate::batch::BatchHeader;
 use crate::walk::RecordHead;
 
-/// Maximum number of record errors in a response, so that its size does not grow with the
-/// decompressed batch.
+/// Maximum number of record errors in a response. Without a limit, a small compressed batch with
+/// many invalid records could cause a huge response.
 const MAX_RECORD_ERRORS: usize = 1000;
 
-/// Collects record errors and the correct values for the batch header.
+/// Collects the results of checking a batch's records: their errors, their maximum timestamp, and
+/// whether their offsets are consecutive.
 pub(super) struct Findings {
     allowed: Option<AllowedTimes>,
     compacted: bool,

@@ -9,7 +9,7 @@ use super::{RecordHead, walk};
 use crate::batch::{Batch, BatchHeader};
 use crate::error::BatchError;
 
-/// Maximum decompressed size of a batch that a lookup reads, in either tier.
+/// Maximum decompressed size of a batch that a lookup reads from local or remote storage.
 pub const MAX_LOOKUP_BYTES: usize = 256 * 1024 * 1024;
 
 impl RecordHead {
@@ -71,8 +71,8 @@ pub fn first_record_at_or_after(
 }
 
 /// Returns the first record with the maximum timestamp, ignoring offsets before `from` (O-9).
-/// Returns `None` if no such record has a timestamp. The search stops at a record with the header's
-/// maximum timestamp. Fails like [`walk`].
+/// Returns `None` if none of the remaining records has a timestamp. The search stops early if a
+/// record's timestamp equals the maximum in the batch header. Fails like [`walk`].
 pub fn max_timestamp_record(
     batch: &Batch,
     from: Offset,

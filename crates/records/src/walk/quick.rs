@@ -1,8 +1,8 @@
-//! The fast path for fully buffered records with no headers and with varints of at most three
-//! bytes.
+//! The fast path for parsing a record. It applies if the record is fully buffered, has no headers
+//! and has no varint longer than three bytes.
 //!
-//! For small records, parsing these fields dominates the cost. Any other record falls back to the
-//! slow path, which also reports errors.
+//! For small records, parsing the varints dominates the cost. All other records take the slow path
+//! in `walk.rs`. Only the slow path reports errors.
 #![cfg_attr(not(test), deny(clippy::indexing_slicing))]
 
 use super::RawHead;
@@ -44,7 +44,8 @@ pub(super) fn read(bytes: &[u8]) -> Option<Quick> {
     })
 }
 
-/// Skips a field without a bounds check. Reading the next byte detects an overrun.
+/// Skips a length-prefixed field without a bounds check. If the field runs past the end of `bytes`,
+/// the caller's next read fails.
 #[inline(always)]
 fn field(bytes: &[u8], at: &mut usize) -> Option<Option<usize>> {
     match varint(bytes, at)? {

@@ -1,5 +1,5 @@
-//! The input of a record walk (a slice or a streaming decoder), and sinks that receive a copy of
-//! it.
+//! Sources and sinks for scanning records. A source supplies bytes from a slice or a streaming
+//! decoder, and a sink receives the bytes that were read.
 #![cfg_attr(not(test), deny(clippy::indexing_slicing))]
 
 use super::RawHead;
@@ -10,7 +10,8 @@ use crate::error::BatchError;
 pub(crate) trait Sink {
     /// False if the sink ignores its input, which enables the fast path.
     const NEEDS_INPUT: bool = true;
-    /// Receives the head of a new record. The head is not passed to [`Sink::bytes`].
+    /// Receives the head of a new record: its length, attributes, timestamp delta and offset delta.
+    /// The head is not passed to [`Sink::bytes`].
     fn head(&mut self, index: i32, head: &RawHead) -> Result<(), BatchError>;
     /// Receives the bytes after the head, in pieces.
     fn bytes(&mut self, bytes: &[u8]) -> Result<(), BatchError>;

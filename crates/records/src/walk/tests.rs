@@ -98,7 +98,8 @@ fn max_timestamp_lookup_returns_the_first_match() {
         assert_eq!(max_timestamp_record(&batch, 502, MAX), position(503, 40));
         assert_eq!(max_timestamp_record(&batch, 504, MAX), Ok(None));
         assert_eq!(max_timestamp_record(&batch, 0, MAX), position(501, 40));
-        // A wrong header makes the walk longer but does not change the result.
+        // A wrong maximum timestamp in the header prevents an early stop but does not change the
+        // result.
         batch.set_timestamps(TimestampType::CreateTime, 99);
         assert_eq!(max_timestamp_record(&batch, 0, MAX), position(501, 40));
         let none = timed(codec, TimestampType::CreateTime, &[-1, -1]);
@@ -179,7 +180,7 @@ fn malformed_records_are_rejected() {
     }
 }
 
-// P-35: Java's addition would wrap
+// P-35: a record is rejected if base timestamp plus delta overflows. In Java the sum would wrap.
 #[test]
 fn a_timestamp_that_overflows_is_rejected() {
     let record = RawRecord {

@@ -78,7 +78,8 @@ fn a_follower_counts_as_in_sync_once_it_is_proposed() {
     assert_eq!(proposal.members, [(BrokerId(1), -1), (BrokerId(2), 9)]);
     assert!(proposal.commits && proposal.partition_epoch == 5);
     assert_eq!(leader.high_watermark(120, 110, &at(9000, 1)), 110);
-    // The proposal may still be accepted, so the follower counts until the partition epoch changes.
+    // The proposal may still be accepted, so the high watermark waits for the follower until the
+    // partition epoch changes.
     leader.refused();
     assert_eq!(leader.high_watermark(120, 110, &at(9000, 1)), 110);
     assert!(leader.propose(120, 110, &at(9000, 1)).is_some());

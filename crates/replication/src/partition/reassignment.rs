@@ -77,8 +77,9 @@ impl PartitionState {
 
     /// Finishes the reassignment if all new replicas are in sync. The controller calls this on every new state.
     ///
-    /// The target must also be fully in sync, or have as many complete copies as the original
-    /// replicas. So a reassignment never takes a partition below `min.insync.replicas`.
+    /// Enough target replicas must also be in sync. The required number is the number of original
+    /// replicas that have all committed records, capped at the size of the target. A reassignment
+    /// therefore never takes a partition below `min.insync.replicas`.
     pub fn finish_reassignment(self) -> Self {
         let Some(moving) = &self.reassignment else {
             return self;

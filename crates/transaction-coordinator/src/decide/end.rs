@@ -22,8 +22,8 @@ pub(crate) enum EndDecision {
     Done(Producer),
 }
 
-/// Decides the outcome of EndTxn. `fresh` is an unused producer id, needed if the epochs are
-/// exhausted.
+/// Decides the outcome of EndTxn. `fresh` is an unused producer id, which replaces the current id
+/// if that id has run out of epochs.
 pub(crate) fn end(
     current: &Transaction,
     request: &EndTxnRequest,
@@ -31,8 +31,8 @@ pub(crate) fn end(
     now_ms: i64,
 ) -> Result<EndDecision, TransactionError> {
     if current.state.is_prepared() && request.producer == current.next_producer() {
-        // The client already uses its next producer id and epoch, but the markers are not complete
-        // yet.
+        // The client already uses the producer id and epoch for its next transaction, but this
+        // transaction has not completed yet.
         return reject_while_prepared(current, request);
     }
     let is_retry = is_end_txn_retry(current, request);

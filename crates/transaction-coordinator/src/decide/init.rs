@@ -32,7 +32,8 @@ pub(crate) fn needs_producer_id(
     must_rotate_producer_id(current, request)
 }
 
-/// Returns true if the epochs are exhausted and the request is not a retry (T-3).
+/// Returns true if the producer id must be replaced because it has run out of epochs. A retried
+/// request does not replace the id (T-3).
 fn must_rotate_producer_id(current: &Transaction, request: &InitProducerIdRequest) -> bool {
     let is_settled = current.state == TransactionState::Empty || current.state.is_complete();
     let is_current = |expected: Producer| expected.epoch == current.producer.epoch;
@@ -80,8 +81,8 @@ pub(crate) fn init_producer_id(
     }
 }
 
-/// Returns true if `expected` has the current producer id, or the previous id whose epochs were
-/// exhausted (T-4).
+/// Returns true if `expected` has the current producer id. Also accepts the previous id, which was
+/// replaced when it ran out of epochs (T-4).
 fn is_known_producer(current: &Transaction, expected: Producer) -> bool {
     current.producer.epoch == NO_PRODUCER_EPOCH
         || expected.id == current.producer.id

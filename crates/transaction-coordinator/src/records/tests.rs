@@ -91,7 +91,7 @@ fn version_1_matches_kafka_encoding() {
     assert_eq!(stored, Ok(sample()));
 }
 
-// An id without a transaction has a null list.
+// A transactional id in the Empty state has a null partition list.
 #[test]
 fn empty_state_has_a_null_partition_list() {
     let empty = Transaction {

@@ -1,4 +1,5 @@
-//! Writes transaction state changes and handles their results by sending responses and markers.
+//! Appends transaction state changes to the log, and sends responses and markers when the appends
+//! complete.
 //!
 //! Rules: T-6, T-31, T-32, T-40.
 
@@ -24,7 +25,7 @@ use crate::transaction::Transaction;
 const COMPLETE_RETRY_MS: i64 = 1_000;
 
 impl TransactionShard {
-    /// Stages an append. `next` becomes the id's state after the append commits.
+    /// Queues an append. `next` becomes the state of the transactional id after the append commits.
     pub(super) fn stage(
         &mut self,
         id: &str,
@@ -150,8 +151,8 @@ impl TransactionShard {
         }
     }
 
-    /// Requests the markers of a prepared transaction, or completes it if it has no partitions
-    /// (T-31).
+    /// Queues the markers of a prepared transaction for the caller to write (T-31). A transaction
+    /// without partitions needs no markers and proceeds directly to completion.
     pub(super) fn send_markers(&mut self, id: &Arc<str>, now_ms: i64, effects: &mut Effects) {
         let Some(entry) = self.entries.get_mut(id) else {
             return;

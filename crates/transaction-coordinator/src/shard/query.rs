@@ -17,8 +17,8 @@ use crate::transaction::Transaction;
 
 impl TransactionShard {
     /// Checks whether each partition is in the producer's ongoing transaction (P-70). Results are
-    /// in input order. A pending change is ignored, because the partition checks the append again
-    /// (P-74).
+    /// in input order. The check ignores a state change that is still being written. This is safe
+    /// because the partition leader checks again when it appends the producer's batch (P-74).
     ///
     /// # Errors
     /// Returns the same errors as AddPartitions.
@@ -55,8 +55,8 @@ impl TransactionShard {
     /// Returns the transactions that match the filter, sorted by id.
     ///
     /// # Errors
-    /// Fails if the shard is loading or is not the coordinator. In the second case, the caller
-    /// should skip the shard.
+    /// Fails if the shard is loading or is not the coordinator. The caller should skip a shard that
+    /// returns NOT_COORDINATOR.
     pub fn list(
         &self,
         filter: &TransactionFilter,

@@ -157,7 +157,7 @@ fn init_with_the_current_epoch_bumps_it_once() {
     assert_eq!(harness.init_with(Some(other_producer)), fenced);
 }
 
-// T-4: the coordinator failed before it responded.
+// T-4: if a failover loses the response, the retry gets the same epoch from the new coordinator.
 #[test]
 fn retry_after_failover_returns_the_same_epoch() {
     let mut harness = Harness::new();
@@ -171,7 +171,8 @@ fn retry_after_failover_returns_the_same_epoch() {
     assert_eq!(harness.init_with(Some(first)), fenced);
 }
 
-// T-4: after a new producer has started, the previous epoch does not count as a retry.
+// T-4: after a new producer has started, a request with the previous epoch is fenced instead of
+// being treated as a retry.
 #[test]
 fn init_with_a_fenced_epoch_fails() {
     let mut harness = Harness::new();
@@ -185,7 +186,8 @@ fn init_with_a_fenced_epoch_fails() {
     assert_eq!(harness.state(), TransactionState::Ongoing);
 }
 
-// T-4: the retry after the producer id has changed.
+// T-4: if InitProducerId assigned a new producer id, a retry with the old id gets the same
+// response.
 #[test]
 fn retry_returns_the_same_new_producer_id() {
     let mut harness = Harness::new();

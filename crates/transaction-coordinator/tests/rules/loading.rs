@@ -8,7 +8,7 @@ use strandline_transaction_coordinator::{
 
 use crate::harness::{Harness, ID, V0, V2, add, end, init, with_epoch};
 
-/// The time for calls where it does not matter.
+/// An arbitrary time for calls whose result does not depend on the time.
 const ANY_TIME: Now = Now {
     wall_ms: 0,
     monotonic_ms: 0,
@@ -63,7 +63,7 @@ fn new_coordinator_completes_a_prepared_transaction() {
     }
 }
 
-// T-32: a pending decision survives a failover only if it reached the log.
+// T-32: the decision to commit or abort survives a failover only if it reached the log.
 #[test]
 fn failover_discards_an_unwritten_decision() {
     let mut harness = Harness::new();

@@ -1,6 +1,6 @@
 //! A property test of the transaction coordinator against a simple model of the data partitions.
 //!
-//! Histories mix clients of both protocol generations with slow appends, slow markers, failovers
+//! The random histories mix clients with and without KIP-890, slow appends, slow markers, failovers
 //! and timeouts. Each model partition tracks producer epochs, the open transaction and its outcome.
 //! The model does not know the coordinator's states. It sees only the writes, the markers and the
 //! responses to clients.
@@ -48,7 +48,7 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// A partition's view of the only transactional id.
+/// The model of one data partition. All clients in this test share one transactional id.
 #[derive(Debug, Default, Clone)]
 struct Partition {
     /// The producer of the open transaction and the ids of its writes.
@@ -247,8 +247,8 @@ impl World {
         }
     }
 
-    /// Finishes all pending work. Then checks that no transaction is open and that all acknowledged
-    /// outcomes hold.
+    /// Finishes all pending work. Then checks that no transaction is open and that every
+    /// acknowledged commit or abort has reached its partitions.
     fn settle(&mut self) {
         for _ in 0..20 {
             self.harness.commit_all();

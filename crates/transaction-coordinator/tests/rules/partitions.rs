@@ -49,7 +49,7 @@ fn unknown_and_fenced_producers_are_rejected() {
     assert_eq!(harness.add(newer, &[0]), Ok(()));
 }
 
-// T-11: one change at a time.
+// T-11: a transactional id can have only one change in progress.
 #[test]
 fn request_during_a_pending_change_returns_concurrent_transactions() {
     let mut harness = Harness::new();

@@ -37,7 +37,7 @@ fn end_txn_bumps_the_epoch_and_markers_carry_the_new_epoch() {
     assert_eq!(third, with_epoch(first, 2));
 }
 
-// T-33: a retry with the old epoch, in each state.
+// T-33: a client retries EndTxn with its old epoch, both before and after the markers are written.
 #[test]
 fn end_txn_retry_returns_the_same_epoch() {
     let (mut harness, first) = ongoing();
@@ -79,7 +79,8 @@ fn an_empty_transaction_can_be_aborted_and_not_committed() {
     assert!(harness.end_as(fourth, false, V2).is_ok());
 }
 
-// T-33: the client has its response and continues while the markers are being written.
+// T-33: a client gets the EndTxn response before the markers are written, so its next transaction
+// must wait for them.
 #[test]
 fn the_next_transaction_waits_for_the_markers_of_the_last_one() {
     let (mut harness, first) = ongoing();
@@ -101,7 +102,7 @@ fn at_last_epoch() -> (Harness, Producer) {
     (harness, producer)
 }
 
-// T-33: overflow.
+// T-33: a producer id that runs out of epochs is replaced.
 #[test]
 fn end_txn_at_the_last_epoch_returns_a_new_producer_id() {
     let (mut harness, last) = at_last_epoch();
@@ -139,8 +140,9 @@ fn new_producer_id_survives_failover() {
     assert_eq!(harness.end_as(last, false, V2), Ok(Some(next)));
 }
 
-// T-50, T-33: as in Kafka, an abort after a timeout bumps the epoch like any EndTxn. The
-// producer can neither write nor commit, but it may abort and continue.
+// T-50, T-33: as in Kafka, the coordinator bumps the epoch when it aborts a timed-out transaction.
+// The producer can then neither write nor commit. If it sends an abort, it receives the new epoch
+// and can continue.
 #[test]
 fn timed_out_client_may_abort_and_continue() {
     let (mut harness, producer) = ongoing();

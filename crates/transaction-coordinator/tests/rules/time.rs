@@ -39,7 +39,7 @@ fn failed_abort_is_retried_by_the_next_scan() {
     assert_eq!(harness.state(), TransactionState::Ongoing);
     harness.run_for(10_000);
     harness.commit_all();
-    // The failed attempt did not consume an epoch.
+    // The epoch was bumped only once, although the abort took two attempts.
     assert_eq!(harness.transaction().producer, with_epoch(producer, 1));
     assert_eq!(harness.state(), TransactionState::CompleteAbort);
 }

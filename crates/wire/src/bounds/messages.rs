@@ -1,7 +1,7 @@
 //! Maps each supported API to its message schemas.
 //!
-//! Fields and versions match the codec. A field that becomes nullable in a later version has two
-//! rows.
+//! Fields and versions match `kafka-protocol`. A field that becomes nullable in a later version is
+//! listed twice, once for each version range.
 
 mod admin;
 mod groups;

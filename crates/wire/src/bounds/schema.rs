@@ -9,7 +9,7 @@ pub(super) struct Struct {
     pub(super) memory: usize,
     /// The fields in wire order.
     pub(super) fields: &'static [Field],
-    /// Tagged fields that the codec knows.
+    /// Tagged fields that `kafka-protocol` knows.
     pub(super) tags: &'static [Tag],
 }
 
@@ -68,12 +68,12 @@ pub(super) struct Extent {
 /// A field, and the versions that have it.
 #[derive(Debug)]
 pub(super) struct Field {
-    /// The codec's name, for error messages.
+    /// The field's name in `kafka-protocol`, for error messages.
     pub(super) name: &'static str,
     since: i16,
     until: i16,
     pub(super) kind: Kind,
-    /// Response memory per array element, in bytes. 0 if it is small compared to the element.
+    /// Bytes of memory that each array element adds to the response, or 0 if negligible.
     pub(super) response: usize,
 }
 
@@ -94,8 +94,8 @@ impl Field {
         self
     }
 
-    /// Like `with_response`, but for an array of partitions. Omits the overhead, so clients that
-    /// monitor about 100,000 partitions stay within the limit.
+    /// Like `with_response`, but for an array of partitions. Omits `RESPONSE_OVERHEAD_BYTES`, so
+    /// that a monitoring tool can request about 100,000 partitions within the memory limit.
     pub(super) const fn with_partition_response<T>(mut self) -> Self {
         self.response = size_of::<T>();
         self

@@ -343,7 +343,7 @@ fn elements_that_decode_to_too_much_memory_are_rejected() {
         fault(api, 9, &body(1_000_000)),
         Some(BodyFault::Memory { .. })
     ));
-    // A tag in each element costs more than the element.
+    // An unknown tag takes more memory than its element, so far fewer elements reach the limit.
     let mut tagged = varint(3000 + 1);
     tagged.extend([1, 1, 50, 0].repeat(3000));
     tagged.extend([1, 0, 0, 0]);

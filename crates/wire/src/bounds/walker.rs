@@ -11,7 +11,8 @@ use crate::error::BodyFault;
 const MAX_STRING_BYTES: usize = i16::MAX as usize;
 /// Memory for the first unknown tagged field of a struct: one `BTreeMap` node with eleven slots.
 const FIRST_TAG_BYTES: usize = 448;
-/// Memory for each further unknown tag. Inserting in order leaves the nodes half full.
+/// Memory for each further unknown tag. It covers two slots, because inserting in order leaves
+/// `BTreeMap` nodes half full.
 const NEXT_TAG_BYTES: usize = 96;
 
 /// The memory limits for one body, in bytes.

@@ -19,8 +19,8 @@ use strandline_wire::messages::{
 
 use crate::filler::Filler;
 
-/// Builds a struct from its default, because the codec's structs cannot be written as literals. A
-/// field with a condition is only set if the condition holds.
+/// Builds a struct by setting fields on its default, because `kafka-protocol` structs are
+/// non-exhaustive. A field with a condition is only set if the condition holds.
 macro_rules! fill {
     ($type:ty { $($field:ident $(if $condition:expr)? => $value:expr,)* }) => {{
         let mut made = <$type>::default();

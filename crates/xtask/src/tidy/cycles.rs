@@ -8,7 +8,7 @@ use crate::tidy::files::Source;
 /// Crates whose files are checked.
 const CRATES: [&str; 3] = ["broker/src", "crates/hosting/src", "crates/net/src"];
 
-/// Imports of each module, by path in its crate (`api::fetch`).
+/// The imports of each module. Keys are module paths within the crate, such as `api::fetch`.
 type Imports = BTreeMap<String, BTreeSet<String>>;
 
 pub(crate) fn check(sources: &[Source]) -> Vec<Finding> {
@@ -65,7 +65,7 @@ fn resolve(from: &str, path: &str, files: &BTreeMap<String, &Source>) -> Option<
                 base.pop();
             }
         }
-        // A child, or another crate.
+        // Any other path starts with a child module, or does not refer to a module of this crate.
         Some(child) if files.contains_key(&format!("{from}::{child}")) => {}
         _ => return None,
     }

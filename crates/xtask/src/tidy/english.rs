@@ -10,11 +10,11 @@ const HEADING: &str = "## Words to avoid";
 const EXTENSIONS: [&str; 10] = [
     "rs", "md", "py", "java", "go", "js", "c", "sh", "toml", "service",
 ];
-/// Recorded output, and this file.
+/// Paths that are not checked: recorded benchmark output, and this file.
 const EXEMPT_PATHS: [&str; 2] = ["docs/benchmarks/runs/", "crates/xtask/src/tidy/english.rs"];
-/// A Kafka setting and a published test vector.
+/// Lines with these texts are not checked. They quote a Kafka setting and a published test vector.
 const EXEMPT_TEXTS: [&str; 2] = ["allow.everyone.if", "Nobody inspects the spammish"];
-/// "behind" is the usual word after these.
+/// "behind" is allowed after these words, as in "falls behind".
 const BEFORE_BEHIND: [&str; 12] = [
     "fall", "falls", "falling", "fell", "fallen", "lag", "lags", "lagging", "leave", "leaves",
     "left", "far",

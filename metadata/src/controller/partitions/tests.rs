@@ -82,8 +82,8 @@ fn replica_on_a_failed_disk_loses_leadership() {
     let after = apply(&before, &records);
     let next = partition(&after);
     assert!(next.leader.is_some_and(|next| next != leader) && !next.isr.contains(&leader));
-    // A repeated report bumps the leader epoch, because the leader may be proposing the replica for
-    // the ISR again.
+    // Reporting the failure again bumps the leader epoch. This invalidates any pending proposal to
+    // add the failed replica back to the ISR.
     let (records, ()) = give_up(&after, failed, &[(topic_id, 0)]).unwrap();
     let again = apply(&after, &records);
     assert_eq!(partition(&again).state(), next.state());

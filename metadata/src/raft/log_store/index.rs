@@ -135,7 +135,7 @@ impl Index {
     }
 
     /// Returns the entries in `start..end`, up to `max_bytes`. The first entry is returned even if
-    /// it is larger.
+    /// it exceeds that limit.
     pub(super) fn range(
         &mut self,
         start: u64,

@@ -40,7 +40,6 @@ impl StoreBuilder<TypeConfig, LogStore, StateMachine, TempDir> for Builder {
     }
 }
 
-// Issue 3, item 5
 #[test]
 fn openrafts_conformance_suite_passes() {
     let runtime = tokio::runtime::Builder::new_multi_thread()
@@ -251,7 +250,7 @@ impl History {
         self.model.purged = Some(last);
         self.store.purge(last).await.unwrap();
         self.mark();
-        // Files are removed only after this frame is durable, so a crash cannot undo it.
+        // The purge frame is synced before files are removed, so no crash can undo the purge.
         self.frames.drain(..self.frames.len() - 1);
     }
 
@@ -323,7 +322,7 @@ async fn after_crash(disk: &BTreeMap<u64, Vec<u8>>, file: u64, len: u64) -> Mode
 /// Runs a history, and crashes a copy of it before, inside and after each write.
 async fn crash_at_each_write(ops: Vec<Op>) {
     let mut history = History::new();
-    // Keep copies of purged files, because they are deleted only after the purge frame is written.
+    // Keep copies of purged files. They would still exist after a crash during the purge's write.
     let mut disk = BTreeMap::new();
     for op in ops.into_iter().filter(|op| !matches!(op, Op::Crash { .. })) {
         let mut before = history.frames.last().unwrap().clone();
@@ -346,8 +345,8 @@ async fn crash_at_each_write(ops: Vec<Op>) {
             let start = if is_new_file { 0 } else { before.1 };
             for len in [start, start.midpoint(end), end - 1] {
                 let found = after_crash(&disk, file, len).await;
-                // The state frames at the start of a new file may already include the next frame's
-                // change.
+                // A new file starts with a copy of the vote and the commit and purge positions.
+                // That copy may already include the change whose own frame was cut off.
                 assert!(
                     found == before.2 || is_new_file && found == after.2,
                     "file {file}, {len} bytes: {found:?}"
@@ -546,7 +545,7 @@ fn group(synced: u64, seqs: std::ops::Range<u64>) -> Vec<Vec<u8>> {
     .collect()
 }
 
-// A power cut may keep the end of an unsynced group and lose its beginning.
+// A power loss may persist later unsynced frames but lose earlier frames, which leaves a hole.
 #[tokio::test]
 async fn unsynced_hole_is_truncated_but_synced_hole_is_corruption() {
     let dir = tempfile::tempdir().unwrap();
@@ -562,7 +561,7 @@ async fn unsynced_hole_is_truncated_but_synced_hole_is_corruption() {
     store.blocking_append([entry(2, 3, 1)]).await.unwrap();
     store.stop();
 
-    // The hole is the same, but a later group proves that it was synced.
+    // The same hole is corruption if a later frame records that the missing frame was synced.
     let later = group(6, 7..8);
     fs::write(&path, [whole, torn.concat(), later.concat()].concat()).unwrap();
     let error = LogStore::open(dir.path(), LogStoreOptions::default(), None).unwrap_err();

@@ -50,7 +50,7 @@ async fn applied_entries_are_published() {
     assert_eq!(image.configs().default_broker().unwrap()["number"], "1");
 }
 
-// A fatal error would stop every voter, and would do so again after each restart.
+// Treating the entry as fatal would stop every voter, and would do so again after each restart.
 #[tokio::test]
 async fn inconsistent_entry_is_skipped_entirely() {
     let dir = tempfile::tempdir().unwrap();
@@ -108,7 +108,7 @@ async fn a_snapshot_is_built_installed_and_found_again() {
     assert_eq!(again.published().image().cluster().alive_ids().len(), 1);
 }
 
-// An error would stop the node, although the log works without a new snapshot.
+// Returning the error would make openraft stop a node that can run without a new snapshot.
 #[tokio::test]
 async fn a_snapshot_that_cannot_be_written_is_tried_again() {
     let dir = tempfile::tempdir().unwrap();

@@ -19,7 +19,7 @@ pub(crate) struct FileHeader {
     pub(crate) magic: [u8; 8],
     /// The number of a log file, or the index of a snapshot's last entry.
     pub(crate) number: u64,
-    /// Sequence number of its first frame.
+    /// The sequence number of the file's first frame.
     pub(crate) first_seq: u64,
 }
 

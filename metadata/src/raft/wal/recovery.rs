@@ -28,7 +28,7 @@ pub(crate) struct Recovered {
 #[derive(Debug)]
 pub(crate) struct RecoveredFrame<'a> {
     pub(crate) frame: Frame<'a>,
-    /// Number of its file.
+    /// The number of the file that contains the frame.
     pub(crate) file: u64,
     /// The position of the frame in its file.
     pub(crate) position: u64,
@@ -99,8 +99,8 @@ fn check_header(
     Ok(())
 }
 
-/// Removes the last file if a crash interrupted its creation. Such a file is no longer than a
-/// header. It holds no durable frames, because the header is synced before the file is used.
+/// Removes the last file if a crash interrupted its creation. Such a file contains only an
+/// incomplete header, because no frame is written until the header is synced.
 fn drop_unfinished_file(dir: &Path, numbers: &mut Vec<u64>) -> Result<(), OpenError> {
     let Some(&last) = numbers.last() else {
         return Ok(());
@@ -158,8 +158,8 @@ fn was_synced(rest: &[u8], seq: u64) -> bool {
         let Some(peeked) = peek_seq(tail) else {
             return false;
         };
-        // Do the cheap check first: a later frame in this file has a slightly higher sequence
-        // number.
+        // Any byte may start a frame. Verify the checksum only where the sequence number is
+        // plausible: higher than `seq`, by no more than the length of `rest`.
         if peeked > seq
             && peeked - seq <= rest.len() as u64
             && let Parsed::Frame(frame, len) = parse_frame(tail)

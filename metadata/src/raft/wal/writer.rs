@@ -45,7 +45,7 @@ pub(crate) enum Job {
     Roll {
         /// The number of the new file.
         number: u64,
-        /// Sequence number of its first frame.
+        /// The sequence number of the new file's first frame.
         first_seq: u64,
     },
     /// Sync, then remove all files with a number below this one.
@@ -90,8 +90,8 @@ fn is_disk_full(error: &io::Error) -> bool {
     )
 }
 
-/// The write side of the log. The queue needs no limit: raft has one append in flight, and the
-/// controller proposes one decision at a time.
+/// The write side of the log. The queue needs no limit, because raft has only one append in flight
+/// and the controller handles one request at a time.
 pub(crate) struct Wal {
     shared: Arc<Shared>,
     thread: Mutex<Option<JoinHandle<()>>>,
@@ -372,7 +372,7 @@ impl Writer {
     }
 
     fn remove_below(&mut self, number: u64) -> io::Result<()> {
-        // Oldest first, so that a crash leaves no gap.
+        // Remove the oldest file first, so that a crash leaves no gap in the file numbers.
         for old in super::file::log_numbers(&self.dir)? {
             if old < number {
                 fs::remove_file(log_path(&self.dir, old))?;

@@ -65,7 +65,7 @@ pub(super) fn decode(version: u64, from: &mut Reader<'_>) -> Result<PartitionRec
         record.eligible = decode_list(from)?;
     }
     if version == 1 {
-        // Replicas that may have lost records. The list is no longer used.
+        // Skip an obsolete field: the list of replicas that may have lost records.
         decode_list(from)?;
     }
     if version >= 3 {
@@ -111,7 +111,7 @@ pub(super) fn decode_change(
         record.eligible = decode_opt_list(from)?;
     }
     if version == 1 {
-        // The same unused list as in `decode`.
+        // Skip an obsolete field: the list of replicas that may have lost records.
         decode_opt_list(from)?;
     }
     if version >= 3 {

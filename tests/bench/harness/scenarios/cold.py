@@ -1,4 +1,4 @@
-"""Replaying from the bucket with cold caches, compared with a plain loop of parallel GETs on the same store."""
+"""Measures reads from the bucket with cold caches. The baseline is a plain loop of parallel GETs on the same store."""
 
 import shutil
 from contextlib import ExitStack

@@ -6,7 +6,7 @@ from .base import Scenario, hot_metrics
 
 
 def from_disk(bench, kind):
-    """Restarts the broker to empty its memory. Then warms it up on another topic, to avoid measuring a cold JVM."""
+    """Measures reads after a restart has emptied the broker's memory. A warm-up on another topic avoids measuring a cold JVM."""
     name, sizes = "catch-up-disk", bench.sizes
     broker = subjects.make(kind, bench.folder)
     try:

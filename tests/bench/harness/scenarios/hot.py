@@ -24,7 +24,7 @@ def mean_batch_bytes(broker, topic, most=20_000):
             with open(path, "rb") as log:
                 while batches < most and len(head := log.read(12)) == 12:
                     length = struct.unpack(">i", head[8:])[0]
-                    # Preallocated space.
+                    # The rest of the file is preallocated space.
                     if length <= 0:
                         break
                     log.seek(length, 1)
@@ -33,7 +33,7 @@ def mean_batch_bytes(broker, topic, most=20_000):
 
 
 def tail_bytes(broker):
-    """Returns the size of Strandline's in-memory tail. Kafka uses the page cache instead."""
+    """Returns the bytes of recent batches that Strandline keeps in memory. Returns 0 for Kafka, which uses the page cache instead."""
     return broker.metric("strandline_tail_bytes") or 0 if broker.kind == "strandline" else 0
 
 
@@ -101,8 +101,8 @@ SCENARIOS = (
     optional_produce("produce-6p-64k", "as produce-6p, with batches of 64 records: baseline for produce-100p and produce-1000p", properties=BATCHES),
     optional_produce("produce-100p", "1 KiB records, 100 partitions, batches of 64 records", partitions=100, properties=BATCHES),
     optional_produce("produce-1000p", "1 KiB records, 1,000 partitions, batches of 64 records", partitions=1000, properties=BATCHES),
-    # Many partitions slow the client down, so the broker must wake up for each frame. These two scenarios use the same rate to be
-    # comparable.
+    # With many partitions the client sends more slowly, so the broker pays for a wake-up on every request. These two scenarios send at the
+    # same fixed rate, so that both include this cost.
     optional_produce("produce-6p-paced", "as produce-6p-64k, 200 MB/s: baseline for produce-1000p-paced", properties=BATCHES, rate=PACE),
     optional_produce("produce-1000p-paced", "as produce-1000p, 200 MB/s", partitions=1000, properties=BATCHES, rate=PACE),
     catch_up(1),

@@ -8,7 +8,7 @@ CONNECTIONS = 8
 
 
 def figures(found, span):
-    """Returns the latency metrics. Latency starts at a record's due time, so a stall affects every record due during it."""
+    """Returns the latency metrics. Latency counts from a record's scheduled send time, so a stall also affects records not yet sent."""
     latency, seconds = found["latency_ms"], found["seconds"]
     return {
         "p50_ms": latency["p50"], "p99_ms": latency["p99"], "p999_ms": latency["p999"], "max_ms": latency["max"],

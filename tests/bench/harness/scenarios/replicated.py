@@ -11,7 +11,7 @@ CONNECTIONS = 8
 
 
 class Leader:
-    """The broker that leads a partition, for a driver that knows one address."""
+    """The address of a partition's leader, for a load generator that connects to only one broker."""
 
     def __init__(self, address):
         self.bootstrap = address

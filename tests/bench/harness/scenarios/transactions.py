@@ -14,7 +14,7 @@ ALONE = 8
 
 
 def load(bench, broker, name, generation, producers, payload_bytes):
-    """Sends the batches; the log must have grown by the records, and by a marker for each transaction."""
+    """Sends the batches, and checks that the log grew by the record count plus one marker per transaction."""
     topic = bench.fresh_topic(f"{name}-{generation}")
     clients.create_hot(broker, topic, PARTITIONS)
     options = {"partitions": PARTITIONS, "producers": producers, "records": RECORDS, "size": SIZE, "generation": generation}

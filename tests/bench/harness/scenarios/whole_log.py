@@ -17,7 +17,7 @@ PARTITIONS = 200
 
 
 def cleaned_to(broker, topic):
-    """Returns the partition's offset in the cleaner checkpoint, which both brokers write."""
+    """Returns the partition's offset in the cleaner checkpoint. Both Strandline and Kafka write this file."""
     try:
         lines = (broker.log_dir() / "cleaner-offset-checkpoint").read_text().splitlines()[2:]
     except FileNotFoundError:
@@ -37,7 +37,7 @@ def compaction(bench, kind):
         clients.create(broker, topic, 1, cleanup_policy="compact", remote_storage_enable="false", segment_bytes=min(CLEAN_SEGMENT, bench.sizes.hot // 8),
                        min_compaction_lag_ms=3_600_000, min_cleanable_dirty_ratio=0.01, file_delete_delay_ms=100)
         clients.produce(broker, topic, bench.sizes.hot, size=RECORD, partitions=1, keys=messages // VALUES_PER_KEY)
-        # All but the active segment.
+        # The size excludes the active segment, which is not compacted.
         active, size = max(segments(broker, topic)), sum(list(segments(broker, topic).values())[:-1])
         with bench.measured(broker, "compaction") as span:
             started = time.monotonic()

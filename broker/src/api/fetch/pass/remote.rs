@@ -32,8 +32,8 @@ impl RemoteWait {
         clock.instant() >= self.until
     }
 
-    /// Awaits a bucket request, or returns `None` on timeout. The cache fill continues, so a later
-    /// fetch can use it.
+    /// Awaits a bucket request, or returns `None` on timeout. After a timeout, the data keeps
+    /// loading into the cache for a later fetch.
     pub(super) async fn with_timeout<T>(
         &self,
         context: &RequestContext,
@@ -53,11 +53,11 @@ impl RemoteWait {
 pub(super) struct RemoteRound {
     pub(super) wait: RemoteWait,
     pub(super) has_reads: bool,
-    /// A share was not used because a read failed or timed out.
+    /// Whether a read failed or timed out, leaving its part of the byte budget unused.
     pub(super) has_failed: bool,
 }
 
-/// Reads all remote partitions concurrently, each up to its share (F-62).
+/// Reads all remote partitions concurrently, each within its part of the byte budget (F-62).
 pub(super) async fn read_remote(
     context: &RequestContext,
     wanted: &[RequestedPartition],
@@ -86,7 +86,7 @@ pub(super) async fn read_remote(
         let requested = std::mem::replace(rest, Remaining::RemoteDone);
         match result {
             Ok(Some((data, _))) if data.parts.is_empty() => {
-                // F-66: no records remain in the rest of the bucket's range.
+                // F-66: the bucket has no records at or after the fetch offset.
                 *rest = match requested {
                     Remaining::Bucket(from, share) if data.end_offset <= from => {
                         Remaining::Bucket(data.end_offset, share)

@@ -11,8 +11,7 @@ use crate::counted::calls;
 
 pub(crate) const NOW_MS: i64 = 1_700_000_000_000;
 
-/// Builds a batch as a client would. Half of each value's bits are fixed, so it compresses like
-/// text.
+/// Builds a batch as a client would. The values use only 16 letters, so they compress like text.
 pub(crate) fn batch(compression: Compression, records: u32, size: usize) -> Outcome<Bytes> {
     let mut state = 0x9E37_79B9_7F4A_7C15_u64;
     let mut builder = BatchBuilder::new(compression, TimestampType::CreateTime, 0);

@@ -17,7 +17,7 @@ use crate::counted::calls;
 pub(crate) struct Fixture {
     pub(crate) log: Arc<Log>,
     written: Receiver<Offset>,
-    // Dropped in this order.
+    // Field order matters: the log directory must be closed before its files are deleted.
     _dir: Arc<LogDir>,
     _temp_dir: TempDir,
 }
@@ -67,7 +67,7 @@ pub(crate) fn append() -> Outcome<()> {
     let bytes = batch(Compression::None, 16, 1024)?;
     calls(
         |_| {
-            // Wait for earlier writes, so that every call finds the writer asleep.
+            // Wait for earlier writes, so that every append has to wake the writer thread.
             fixture.wait_until_idle()?;
             Ok(Batch::from_bytes(bytes.clone())?)
         },

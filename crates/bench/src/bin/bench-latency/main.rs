@@ -30,7 +30,7 @@ fn main() -> Outcome<()> {
         return floor::serve(arguments);
     }
     let options = options::Options::parse(&arguments)?;
-    // Remove the default timer slack of 50 µs. If this fails, the delay shows up in `late`.
+    // Remove the default timer slack of 50 µs. If this fails, `late_ms` includes the slack.
     let _ = std::fs::write("/proc/self/timerslack_ns", "1");
     let before = cpu_seconds()?;
     let measurements = driver::run(&options)?;

@@ -20,7 +20,8 @@ pub(crate) struct Options {
     pub(crate) seconds: u64,
     /// Duration of the warm-up, which runs at the same rate.
     pub(crate) warm_seconds: u64,
-    /// Maximum requests in flight per connection. Further due records share the next request.
+    /// Maximum requests in flight per connection. At this limit, new records wait and are sent
+    /// together in the next request.
     pub(crate) in_flight: usize,
     /// The producer's `acks` setting: -1 or 1.
     pub(crate) acks: i16,

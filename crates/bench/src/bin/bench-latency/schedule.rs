@@ -44,7 +44,7 @@ impl Schedule {
     /// Returns how many records of a connection are due by `now`, including the warm-up.
     pub(crate) fn due(&self, connection: u32, now: Nanos) -> u64 {
         let now = now.min(self.end());
-        // Index, over all connections, of the first record that is due after `now`.
+        // `next` counts the records of all connections that are due by `now`.
         let next = (u128::from(now) + 1) * u128::from(self.rate);
         let next = next.div_ceil(u128::from(self.size) * SECOND) as u64;
         let since_first = next.saturating_sub(u64::from(connection));

@@ -47,8 +47,7 @@ impl SendWindow {
         }
     }
 
-    /// Returns the request to send now, if any, and the delay that the driver itself added to its
-    /// first record.
+    /// Returns the request to send now, if any, and the time since it could first have been sent.
     pub(crate) fn next(&mut self, now: Nanos) -> Option<(SentRequest, Nanos)> {
         let due = self.schedule.due(self.connection, now);
         if self.in_flight.len() >= self.max_in_flight || due <= self.sent {

@@ -59,8 +59,10 @@ impl Partition {
         }
     }
 
-    /// Searches the bucket and then the disk (O-7). Retries if the local log start moved, because
-    /// both searches can miss a record that moves to the bucket between them.
+    /// Searches the bucket and then the disk (O-7).
+    ///
+    /// A record can move from the disk to the bucket between the two searches, so that neither
+    /// finds it. The lookup is therefore repeated if the local log start has moved.
     async fn search_both_tiers(
         self: &Arc<Self>,
         io: &Pool,

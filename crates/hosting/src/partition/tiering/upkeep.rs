@@ -67,7 +67,7 @@ impl Partition {
             return self.must_purge();
         }
         self.remote.is_purged.store(false, Ordering::Relaxed);
-        // The contents of the bucket are unknown until the chain is open.
+        // Until the manifest is loaded, assume that any record may need uploading.
         let Some(remote) = self.remote.get() else {
             return self.log.log_end_offset() > 0;
         };
@@ -109,8 +109,8 @@ impl Partition {
             config.retention_ms >= 0
                 && view.may_hold_older_than(now_ms.saturating_sub(config.retention_ms))
         };
-        // Retention deletes only whole segments, so a log at its size limit usually stays slightly
-        // above the limit.
+        // This can be true even if nothing can expire. Retention deletes only whole segments, so a
+        // log usually stays slightly above its size limit.
         let is_too_large = || {
             u64::try_from(config.retention_bytes)
                 .is_ok_and(|limit| view.size_in_bytes() + self.tier_lag(now_ms).bytes > limit)
@@ -120,8 +120,8 @@ impl Partition {
         remote.has_due_deletes(delete_ms) || is_deleting && (is_too_old() || is_too_large())
     }
 
-    /// Returns `true` if DeleteRecords moved the log start past the tiered end. The bucket's end
-    /// must then move too, or the next upload would leave a gap.
+    /// Returns `true` if DeleteRecords moved the log start past the end of the tiered records.
+    /// Retention must then update the manifest first, or the next upload would leave a gap.
     fn must_expire_first(&self, remote: &RemotePartition) -> bool {
         let end = remote.view().end_offset();
         end.is_some_and(|end| self.log.log_start_offset() > end)
@@ -159,8 +159,7 @@ impl Partition {
         Ok(has_uploaded)
     }
 
-    /// Locates the end of the tiered records in the local files. The rest of that segment is not
-    /// uploaded yet.
+    /// Finds and caches the position in the local segment where the tiered records end.
     async fn find_tiered_end(
         self: &Arc<Self>,
         remote: &RemotePartition,
@@ -222,9 +221,9 @@ impl Partition {
     /// Uploads the next range below the high watermark and the last stable offset (S-1). Returns
     /// `false` if no range is due.
     ///
-    /// A range normally ends with a sealed segment. It can end earlier if its first record has
-    /// waited too long. Each call uploads one range, so a large backlog does not block other
-    /// partitions.
+    /// A range normally extends to the end of a sealed (rolled) segment. It can end earlier if its
+    /// first record has waited too long. Each call uploads one range, so a large backlog does not
+    /// block other partitions.
     async fn upload_next(
         self: &Arc<Self>,
         remote: &Arc<RemotePartition>,
@@ -260,8 +259,8 @@ impl Partition {
                 self.upload_around_damage(remote, range, epoch, io, now_ms)
                     .await?;
             }
-            // An earlier attempt may have committed the range after all. Any other overlap is a
-            // permanent error.
+            // An earlier upload of this range may have succeeded although it returned an error. If
+            // the reloaded manifest has not advanced, the overlap is a permanent error.
             Err(overlap @ TieringError::Overlap { .. }) => {
                 remote.refresh().await?;
                 if remote.view().end_offset() <= end {
@@ -300,8 +299,8 @@ impl Partition {
         Ok(())
     }
 
-    /// Handles a damaged batch that no other replica can provide. Uploads the records before it and
-    /// records a gap, so later batches can still be tiered.
+    /// Handles a damaged batch that no other replica can provide. Uploads the records before the
+    /// batch and marks the damaged offsets as a gap, so later batches can still be tiered.
     async fn upload_around_damage(
         self: &Arc<Self>,
         remote: &RemotePartition,
@@ -313,7 +312,7 @@ impl Partition {
         let base = range.base_offset;
         let found = self.run(io, move || range.find_damage()).await?;
         let Some(Damage { from, to, reason }) = found else {
-            // The second read found no damage. Leave the decision to the next attempt.
+            // The upload saw damage, but this second read did not. Let the next upload try again.
             return Err(TieringError::Cancelled);
         };
         if from > base
@@ -329,8 +328,8 @@ impl Partition {
         remote.record_gap(from, to, epoch, now_ms).await
     }
 
-    /// Advances the log start to the bucket's log start, which may have moved without a local
-    /// checkpoint (S-22).
+    /// Advances the log start offset to the value in the manifest. Retention may have raised that
+    /// value without this broker saving it (S-22).
     async fn follow_log_start(
         self: &Arc<Self>,
         remote: &RemotePartition,
@@ -343,8 +342,8 @@ impl Partition {
         self.save_log_start(start, io).await
     }
 
-    /// Moves the log start and persists it immediately. Otherwise a crash could restore a log start
-    /// whose records are deleted.
+    /// Moves the log start and persists it immediately. Otherwise the log start could point to
+    /// deleted records after a crash.
     async fn save_log_start(
         self: &Arc<Self>,
         start: Offset,
@@ -368,8 +367,8 @@ impl Partition {
         Ok(())
     }
 
-    /// Applies local retention without rolling. Otherwise a log with zero local retention would
-    /// upload a new object every second.
+    /// Applies local retention without rolling the active segment. With zero local retention, every
+    /// call would otherwise roll a segment and cause another upload.
     pub(super) fn apply_sealed_retention(&self, now_ms: i64) -> Result<(), LogError> {
         let outcome = self
             .log

@@ -55,7 +55,7 @@ pub(crate) fn check(path: &Path) -> io::Result<()> {
     (!is_full).then_some(()).ok_or_else(error)
 }
 
-/// Fails when `bytes` do not fit, after writing the part of them that does.
+/// If `bytes` do not fit on the simulated disk, writes as many as fit and then fails.
 pub(crate) fn check_write(
     file: &File,
     position: u64,

@@ -141,8 +141,8 @@ pub(crate) fn removed(path: &Path) {
     note(path, |_| Op::Remove(path.to_path_buf()));
 }
 
-/// An inode and the index of the op that created the file. An inode can be reused while the old
-/// file's directory entry is still on disk.
+/// Identifies a file by its inode and the index of the op that created it. The inode alone is not
+/// enough: it can be reused before the old file's removal is durable.
 type FileId = (u64, usize);
 
 /// Maps each inode to its current file during a replay.

@@ -84,7 +84,7 @@ pub(super) fn check(
             "{name} begins at {start}, but offsets below {} were deleted",
             promised(STARTS[which])
         );
-        // A batch is read as a whole.
+        // The first batch may include records below the log start.
         found.retain(|offset, _| *offset >= start);
         committed.retain(|offset, _| *offset >= start);
         assert!(

@@ -246,7 +246,7 @@ fn leader_epochs_of_flushed_records_survive_a_power_loss() {
     assert_eq!(load(&open(target.path()))[0].leader_epochs(), epochs);
 }
 
-// P-60, L-32: when all its batches were deleted, a producer is known from the snapshot alone
+// P-60, L-32: once a producer's batches are deleted, only the snapshot has its state.
 #[test]
 fn a_producer_whose_batches_were_deleted_survives_a_power_cut() {
     for _ in 0..10 {

@@ -1,5 +1,5 @@
-//! Replays the replicas of the replication simulation on real logs, with power loss and full disks
-//! (L-20, R-9, S-31, X-58).
+//! Replays the disk operations of the replication simulation on real logs, with power loss and full
+//! disks (L-20, R-9, S-31, X-58).
 
 use strandline_simulation::{DiskEvent, Entry, World};
 
@@ -21,7 +21,7 @@ struct Replica {
     log: Arc<Log>,
     dir: Arc<LogDir>,
     expected: Expected,
-    /// Only the first restart finds a full disk, because recovery then waits in real time.
+    /// Only the first restart simulates a full disk, because waiting for space slows the test.
     has_restarted: bool,
 }
 
