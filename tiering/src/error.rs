@@ -7,6 +7,7 @@ use strandline_types::{LeaderEpoch, Offset};
 use uuid::Uuid;
 
 use crate::invariants::Violation;
+use crate::wire::{DecodeError, VERSION};
 
 /// An error from a cold tier operation.
 #[derive(Debug, thiserror::Error)]
@@ -203,6 +204,18 @@ impl TieringError {
             Self::Missing { last_offset, .. } => Some(*last_offset),
             Self::Shared(error) => error.missing_segment(),
             _ => None,
+        }
+    }
+
+    /// Returns the error for an object that cannot be decoded.
+    pub(crate) fn undecodable(key: &str, error: DecodeError) -> Self {
+        match error {
+            DecodeError::Version(version) => Self::Version {
+                key: key.to_owned(),
+                version,
+                known: VERSION,
+            },
+            other => Self::corrupt(key, other.to_string()),
         }
     }
 

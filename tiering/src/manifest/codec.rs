@@ -58,14 +58,7 @@ impl Manifest {
 
     /// Decodes and validates a manifest. `key` is used in error messages.
     pub(crate) fn decode(key: &str, bytes: &[u8]) -> Result<Self, TieringError> {
-        let manifest = Self::parse(bytes).map_err(|error| match error {
-            DecodeError::Version(version) => TieringError::Version {
-                key: key.to_owned(),
-                version,
-                known: VERSION,
-            },
-            other => TieringError::corrupt(key, other.to_string()),
-        })?;
+        let manifest = Self::parse(bytes).map_err(|error| TieringError::undecodable(key, error))?;
         invariants::check(&manifest)
             .map_err(|violation| TieringError::corrupt(key, violation.to_string()))?;
         Ok(manifest)

@@ -65,7 +65,11 @@ pub(crate) fn encode_sealed(manifest: &Manifest, uuid: Uuid) -> Option<(SealedPo
     Some((pointer, bytes))
 }
 
-fn decode_sealed(pointer: &SealedPointer, bytes: &[u8]) -> Result<Vec<SegmentEntry>, DecodeError> {
+/// Decodes a sealed list, and checks that it is the list that `pointer` describes.
+pub(crate) fn decode_sealed(
+    pointer: &SealedPointer,
+    bytes: &[u8],
+) -> Result<Vec<SegmentEntry>, DecodeError> {
     let mut r = Reader::new(bytes);
     if r.take(8, "the magic")? != MAGIC {
         return Err(DecodeError::Invalid("it is not a list of segments".into()));
@@ -87,7 +91,12 @@ fn decode_sealed(pointer: &SealedPointer, bytes: &[u8]) -> Result<Vec<SegmentEnt
     r.end()?;
     invariants::check_entries(&entries).map_err(|v| DecodeError::Invalid(v.to_string()))?;
     let last = entries.last().map(|entry| entry.last_offset);
-    if entries.len() as u64 != u64::from(pointer.count) || last != Some(pointer.last_offset) {
+    let first_live = entries.get(pointer.removed as usize);
+    if entries.len() as u64 != u64::from(pointer.count)
+        || last != Some(pointer.last_offset)
+        || first_live.map(|entry| entry.base_offset) != Some(pointer.base_offset)
+        || crc32c::crc32c(bytes) != pointer.crc
+    {
         return Err(DecodeError::Invalid(
             "the sealed list does not match its manifest entry".into(),
         ));

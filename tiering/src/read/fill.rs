@@ -23,7 +23,7 @@ use crate::key::PartitionKeys;
 use crate::manifest::SegmentEntry;
 use crate::metrics::TieringMetrics;
 use crate::segment_object::SegmentTail;
-use crate::wire::{DecodeError, VERSION};
+use crate::wire::DecodeError;
 
 /// State shared by the cold reads of all partitions.
 #[derive(Debug, Clone)]
@@ -50,15 +50,60 @@ pub(crate) struct SegmentRef {
     pub(crate) layout: ChunkLayout,
 }
 
+impl SegmentRef {
+    pub(crate) fn new(keys: &PartitionKeys, entry: SegmentEntry, chunk_bytes: u64) -> Self {
+        Self {
+            key: keys.segment(&entry.name()).into(),
+            layout: ChunkLayout::of(&entry, chunk_bytes),
+            entry: Arc::new(entry),
+        }
+    }
+
+    /// Reads a range. If the store rejects it as past the end, the object is truncated, which
+    /// counts as corruption.
+    pub(crate) async fn read(
+        &self,
+        bucket: &Bucket,
+        range: Range<u64>,
+    ) -> Result<Result<RangeRead, DecodeError>, TieringError> {
+        match bucket.get_range(&self.key, range).await {
+            Ok(read) => Ok(Ok(read)),
+            Err(error) if error.kind() == BucketErrorKind::Invalid => {
+                Ok(Err(DecodeError::Invalid(error.to_string())))
+            }
+            Err(error) if error.is_not_found() => Err(TieringError::Missing {
+                key: self.key.to_string(),
+                last_offset: self.entry.last_offset,
+            }),
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// Checks the tail of a segment object: the indexes, checksums and footer after the batches.
+    pub(crate) fn check(
+        &self,
+        part: Part,
+        read: RangeRead,
+        tail: Option<&SegmentTail>,
+    ) -> Result<Bytes, DecodeError> {
+        let range = self.layout.range(part);
+        let want = range.end.saturating_sub(range.start);
+        if read.bytes.len() as u64 != want || read.object_size != self.entry.object_bytes {
+            return Err(self.wrong_size(read.object_size));
+        }
+        check(&self.entry, part, range.start, read.bytes, tail)
+    }
+
+    /// Returns the error for an object whose size differs from its manifest entry.
+    pub(crate) fn wrong_size(&self, size: u64) -> DecodeError {
+        let expected = self.entry.object_bytes;
+        DecodeError::Invalid(format!("it has {size} bytes, {expected} are expected"))
+    }
+}
+
 impl Fetcher {
     pub(crate) fn segment(&self, keys: &PartitionKeys, entry: SegmentEntry) -> SegmentRef {
-        let key = keys.segment(&entry.name()).into();
-        let layout = ChunkLayout::of(&entry, self.chunk_bytes);
-        SegmentRef {
-            entry: Arc::new(entry),
-            key,
-            layout,
-        }
+        SegmentRef::new(keys, entry, self.chunk_bytes)
     }
 
     /// Returns a handle to the verified bytes of a part, and fetches them if necessary.
@@ -85,7 +130,7 @@ impl Fetcher {
             })
     }
 
-    /// Returns the tail of a segment object: the indexes, checksums and footer after the batches.
+    /// Returns the indexes of a segment.
     pub(crate) async fn tail(
         &self,
         segment: &SegmentRef,
@@ -130,38 +175,11 @@ impl Fetcher {
                 }
             }
             Err(match damage {
-                Some(DecodeError::Version(version)) => TieringError::Version {
-                    key: segment.key.to_string(),
-                    version,
-                    known: VERSION,
-                },
-                other => {
-                    let why = other.map(|error| error.to_string()).unwrap_or_default();
-                    TieringError::corrupt(&segment.key, why)
-                }
+Some(error) => TieringError::undecodable(&segment.key, error),
+None => TieringError::corrupt(&segment.key, ""),
             })
         }
         .boxed()
-    }
-
-    /// Reads a range. If the store rejects it as past the end, the object is truncated, which
-    /// counts as corruption.
-    async fn range(
-        &self,
-        segment: &SegmentRef,
-        range: Range<u64>,
-    ) -> Result<Result<RangeRead, DecodeError>, TieringError> {
-        match self.bucket.get_range(&segment.key, range).await {
-            Ok(read) => Ok(Ok(read)),
-            Err(error) if error.kind() == BucketErrorKind::Invalid => {
-                Ok(Err(DecodeError::Invalid(error.to_string())))
-            }
-            Err(error) if error.is_not_found() => Err(TieringError::Missing {
-                key: segment.key.to_string(),
-                last_offset: segment.entry.last_offset,
-            }),
-            Err(error) => Err(error.into()),
-        }
     }
 
     /// Returns the unverified bytes of `part`. Takes them from the multi-chunk request that
@@ -188,7 +206,7 @@ impl Fetcher {
                     .await,
             ),
         };
-        self.range(segment, range).await
+        segment.read(&self.bucket, range).await
     }
 
     async fn fetch_once(
@@ -197,8 +215,6 @@ impl Fetcher {
         part: Part,
         piece: Option<Piece>,
     ) -> Result<Result<Bytes, DecodeError>, TieringError> {
-        let range = segment.layout.range(part);
-        let want = range.end.saturating_sub(range.start);
         let read = self.bytes(segment, part, piece);
         let (read, tail) = match part {
             // Fetch the chunk and the tail concurrently, so that the first read of a segment waits
@@ -216,20 +232,7 @@ impl Fetcher {
         self.metrics
             .cold_fetch_bytes
             .inc_by(read.bytes.len() as u64);
-        if read.bytes.len() as u64 != want || read.object_size != segment.entry.object_bytes {
-            let text = format!(
-                "it has {} bytes, {} are expected",
-                read.object_size, segment.entry.object_bytes
-            );
-            return Ok(Err(DecodeError::Invalid(text)));
-        }
-        Ok(check(
-            &segment.entry,
-            part,
-            range.start,
-            read.bytes,
-            tail.as_deref(),
-        ))
+        Ok(segment.check(part, read, tail.as_deref()))
     }
 }
 
@@ -266,7 +269,9 @@ fn parse_tail(entry: &SegmentEntry, end: &Bytes) -> Result<SegmentTail, DecodeEr
         && footer.last_offset == entry.last_offset
         && footer.log_bytes == entry.log_bytes
         && footer.log_crc == entry.log_crc
-        && footer.block_bytes == entry.block_bytes;
+        && footer.block_bytes == entry.block_bytes
+// This also covers the topic id and the partition.
+&& tail.footer_crc == entry.footer_crc;
     if same {
         Ok(tail)
     } else {

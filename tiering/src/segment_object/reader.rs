@@ -12,6 +12,8 @@ use crate::wire::{DecodeError, Reader};
 #[derive(Debug, Clone)]
 pub(crate) struct SegmentTail {
     pub(crate) footer: Footer,
+    /// CRC-32C of footer and trailer.
+    pub(crate) footer_crc: u32,
     offset_index: Bytes,
     time_index: Bytes,
     block_checksums: Bytes,
@@ -28,6 +30,7 @@ impl SegmentTail {
         let mut at = end.len() - footer_bytes;
         let mut parsed = Self {
             footer: footer.clone(),
+            footer_crc: crc32c::crc32c(&end.slice(at..)),
             offset_index: Bytes::new(),
             time_index: Bytes::new(),
             block_checksums: Bytes::new(),
@@ -50,7 +53,7 @@ impl SegmentTail {
             parsed.set(section.kind, bytes)?;
         }
         let blocks = footer.log_bytes.div_ceil(u64::from(footer.block_bytes));
-        if parsed.block_checksums.len() as u64 != blocks * 4 {
+        if parsed.block_checksums.len() as u64 != blocks.saturating_mul(4) {
             return Err(DecodeError::Invalid(
                 "wrong number of block checksums".into(),
             ));
