@@ -113,7 +113,7 @@ impl Bucket {
         path
     }
 
-    fn key_of(&self, path: &Path) -> String {
+    pub(crate) fn key_of(&self, path: &Path) -> String {
         match path.prefix_match(&self.prefix) {
             Some(parts) => parts
                 .map(|p| p.as_ref().to_owned())
@@ -251,7 +251,7 @@ impl Bucket {
         .await
     }
 
-    fn info(&self, meta: object_store::ObjectMeta) -> ObjectInfo {
+    pub(crate) fn info(&self, meta: object_store::ObjectMeta) -> ObjectInfo {
         ObjectInfo {
             // Some stores quote the ETag in headers, but not in listings.
             e_tag: meta.e_tag.map(|tag| tag.trim_matches('"').to_owned()),

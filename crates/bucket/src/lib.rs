@@ -8,6 +8,7 @@
 )]
 
 mod body;
+mod browse;
 mod bucket;
 mod buffers;
 mod copy;
@@ -25,6 +26,7 @@ mod retry;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 
+pub use browse::Children;
 pub use bucket::{Bucket, ObjectInfo, ObjectPage, PutBody, RangeRead};
 pub use error::{BucketError, BucketErrorKind, Outcome};
 pub use metrics::{BucketMetrics, Op};

@@ -37,7 +37,7 @@ pub enum OpenBucketError {
         /// Why the URL is invalid.
         why: &'static str,
     },
-    /// The directory does not exist and cannot be created.
+    /// The directory cannot be read or created.
     #[error("cannot use the directory of the store '{url}'")]
     Directory {
         /// The URL as given.
@@ -70,6 +70,21 @@ impl Bucket {
         Ok(Arc::new(Self::from_opened(
             opened, buffers, url, options, registry,
         )))
+    }
+
+    /// Like [`Bucket::open`], but fails instead of creating a missing directory.
+    pub fn open_existing(
+        url: &str,
+        options: BucketOptions,
+        registry: &mut Registry,
+    ) -> Result<Arc<Self>, OpenBucketError> {
+        if let Some(path) = url.strip_prefix("file://") {
+            std::fs::read_dir(path).map_err(|source| OpenBucketError::Directory {
+                url: url.to_owned(),
+                source,
+            })?;
+        }
+        Self::open(url, options, registry)
     }
 
     /// Creates a bucket backed by a fault-injecting store.
