@@ -11,6 +11,7 @@ use strandline_telemetry::LineFormat;
 use strandline_types::BrokerId;
 
 use crate::copy_bucket;
+use crate::inspect::{self, InspectFailure, Output, TierOptions, VerifyOptions};
 use crate::server;
 
 /// Exit code for an invalid setting or argument.
@@ -46,6 +47,15 @@ enum Command {
     /// and start the broker.
     #[command(name = "copy-bucket")]
     CopyBucket(CopyBucketArgs),
+    /// Checks every manifest and object in a bucket: presence, checksums, gaps, overlaps and orphans.
+    ///
+    /// The command only reads, and brokers may use the bucket while it runs. It downloads all tiered
+    /// data. The exit code is 1 if it finds a problem or cannot finish.
+    Verify(VerifyArgs),
+    /// Shows which offsets and times of a topic are in the bucket, and their size.
+    ///
+    /// The command only reads the bucket, and needs no running broker.
+    Tier(TierArgs),
     /// Manages the metadata of a stopped node.
     #[command(subcommand)]
     Metadata(MetadataCommand),
@@ -65,6 +75,27 @@ struct CopyBucketArgs {
     from: String,
     /// URL of an empty bucket or prefix, such as s3://bucket/prefix
     to: String,
+    #[command(flatten)]
+    settings: ServerArgs,
+}
+
+#[derive(Debug, Args)]
+struct VerifyArgs {
+    /// URL of the bucket, such as s3://bucket/prefix or file:///srv/data/bucket
+    bucket: String,
+    #[command(flatten)]
+    options: VerifyOptions,
+    #[command(flatten)]
+    settings: ServerArgs,
+}
+
+#[derive(Debug, Args)]
+struct TierArgs {
+    /// URL of the bucket. The default is strandline.store.url.
+    #[arg(long, value_name = "URL")]
+    bucket: Option<String>,
+    #[command(flatten)]
+    options: TierOptions,
     #[command(flatten)]
     settings: ServerArgs,
 }
@@ -92,6 +123,12 @@ pub fn run() -> ExitCode {
     match cli.command.unwrap_or(Command::Server(cli.server)) {
         Command::Server(args) => run_server(&args),
         Command::CopyBucket(args) => copy_bucket(&args),
+        Command::Verify(args) => inspect_bucket(args.settings, Some(args.bucket), |config| {
+            inspect::verify(config, &args.options)
+        }),
+        Command::Tier(args) => inspect_bucket(args.settings, args.bucket, |config| {
+            inspect::tier(config, &args.options)
+        }),
         Command::Metadata(MetadataCommand::Recover(args)) => recover_metadata(&args),
         Command::Settings => {
             let text = strandline_config::reference_markdown();
@@ -104,12 +141,7 @@ pub fn run() -> ExitCode {
 fn run_server(args: &ServerArgs) -> ExitCode {
     let loaded = match load(args) {
         Ok(loaded) => loaded,
-        Err(lines) => {
-            for line in lines {
-                print_error(&line);
-            }
-            return ExitCode::from(EXIT_USAGE);
-        }
+        Err(lines) => return usage_error(&lines),
     };
     let format = match loaded.config.strandline.log_format {
         LogLineFormat::Human => LineFormat::Human,
@@ -140,12 +172,7 @@ fn run_server(args: &ServerArgs) -> ExitCode {
 fn recover_metadata(args: &ServerArgs) -> ExitCode {
     let config = match load(args) {
         Ok(loaded) => loaded.config,
-        Err(lines) => {
-            for line in lines {
-                print_error(&line);
-            }
-            return ExitCode::from(EXIT_USAGE);
-        }
+        Err(lines) => return usage_error(&lines),
     };
     let node_id = BrokerId(config.settings.node_id);
     let runtime = match tokio::runtime::Builder::new_current_thread().build() {
@@ -185,12 +212,7 @@ fn copy_bucket(args: &CopyBucketArgs) -> ExitCode {
         .and_then(|loaded| Ok((loaded.config, with_url(&args.from)?, with_url(&args.to)?)));
     let (config, from, to) = match loaded {
         Ok(loaded) => loaded,
-        Err(lines) => {
-            for line in lines {
-                print_error(&line);
-            }
-            return ExitCode::from(EXIT_USAGE);
-        }
+        Err(lines) => return usage_error(&lines),
     };
     match copy_bucket::run(&config, &from, &to) {
         Ok(text) => {
@@ -202,6 +224,38 @@ fn copy_bucket(args: &CopyBucketArgs) -> ExitCode {
             ExitCode::from(EXIT_FAILURE)
         }
     }
+}
+
+/// Runs a command that reads a bucket. `url` overrides the bucket in the settings.
+fn inspect_bucket(
+    mut settings: ServerArgs,
+    url: Option<String>,
+    command: impl FnOnce(&BrokerConfig) -> Result<Output, InspectFailure>,
+) -> ExitCode {
+    settings
+        .set
+        .extend(url.map(|url| format!("strandline.store.url={url}")));
+    let config = match load(&settings) {
+        Ok(loaded) => loaded.config,
+        Err(lines) => return usage_error(&lines),
+    };
+    match command(&config) {
+        Ok(output) => {
+            let printed = writeln!(std::io::stdout(), "{}", output.text);
+            if printed.is_ok() && !output.has_problems {
+                return ExitCode::SUCCESS;
+            }
+        }
+        Err(error) => print_error(&format_error(&error)),
+    }
+    ExitCode::from(EXIT_FAILURE)
+}
+
+fn usage_error(lines: &[String]) -> ExitCode {
+    for line in lines {
+        print_error(line);
+    }
+    ExitCode::from(EXIT_USAGE)
 }
 
 /// Loads the settings from the file, the environment and the flags. On failure, returns one message
@@ -286,7 +340,7 @@ mod tests {
             let cli = Cli::try_parse_from([&["strandline"], words].concat()).unwrap();
             match cli.command.unwrap_or(Command::Server(cli.server)) {
                 Command::Server(args) => args.set,
-                Command::Settings | Command::Metadata(_) | Command::CopyBucket(_) => Vec::new(),
+                _ => Vec::new(),
             }
         };
         assert_eq!(set(&["server", "--set", "a=b"]), ["a=b"]);

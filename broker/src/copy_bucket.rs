@@ -2,10 +2,9 @@
 //! progress.
 
 use std::fs::{File, OpenOptions, TryLockError};
-use std::io::{self, IsTerminal, Write};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use prometheus_client::registry::Registry;
@@ -14,12 +13,8 @@ use strandline_config::BrokerConfig;
 use strandline_env::Clock;
 use strandline_tiering::{CopyError, CopyProgress};
 
+use crate::progress::{ProgressDisplay, load, size};
 use crate::server;
-
-/// Interval between progress lines in a file or pipe.
-const LINE_INTERVAL: Duration = Duration::from_secs(5);
-/// Interval between updates of the progress line on a terminal.
-const TERMINAL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Why the command failed.
 #[derive(Debug, thiserror::Error)]
@@ -91,7 +86,7 @@ async fn copy(config: &BrokerConfig, from: &str, to: &str) -> Result<String, Cop
     let result = tokio::select! {
         result = copied => result,
         () = &mut stop => Err(CopyFailure::Interrupted { to: to.into() }),
-        never = progress_display.show(&progress, &clock) => never,
+        never = progress_display.show(|elapsed| line(&progress, elapsed), &clock) => never,
     };
     progress_display.end();
     result?;
@@ -149,49 +144,6 @@ fn lock(directory: PathBuf) -> Result<Option<File>, CopyFailure> {
     }
 }
 
-/// Shows progress on standard error. Updates one line on a terminal, and otherwise prints a new
-/// line every few seconds.
-struct ProgressDisplay {
-    is_terminal: bool,
-}
-
-impl ProgressDisplay {
-    fn new() -> Self {
-        Self {
-            is_terminal: io::stderr().is_terminal(),
-        }
-    }
-
-    async fn show<T>(&self, progress: &CopyProgress, clock: &Clock) -> T {
-        let started = clock.instant();
-        loop {
-            let interval = if self.is_terminal {
-                TERMINAL_INTERVAL
-            } else {
-                LINE_INTERVAL
-            };
-            clock.sleep(interval).await;
-            let line = line(progress, clock.since(started));
-            // A failure to print must not stop the copy.
-            let _ = if self.is_terminal {
-                write!(io::stderr(), "\r\x1b[K{line}")
-            } else {
-                writeln!(io::stderr(), "{line}")
-            };
-        }
-    }
-
-    fn end(&self) {
-        if self.is_terminal {
-            let _ = write!(io::stderr(), "\r\x1b[K");
-        }
-    }
-}
-
-fn load(number: &AtomicU64) -> u64 {
-    number.load(Ordering::Relaxed)
-}
-
 fn line(progress: &CopyProgress, elapsed: Duration) -> String {
     let all_bytes = load(&progress.all_bytes);
     let all_objects = load(&progress.all_objects);
@@ -218,19 +170,10 @@ fn line(progress: &CopyProgress, elapsed: Duration) -> String {
     line
 }
 
-/// Formats a size in kB, MB or GB with one decimal place.
-fn size(bytes: u64) -> String {
-    let (unit, name) = match bytes {
-        0..1_000_000 => (1_000, "kB"),
-        1_000_000..1_000_000_000 => (1_000_000, "MB"),
-        _ => (1_000_000_000, "GB"),
-    };
-    let tenths = bytes.saturating_mul(10) / unit;
-    format!("{}.{} {name}", tenths / 10, tenths % 10)
-}
-
 #[cfg(test)]
 mod tests {
+    use std::sync::atomic::Ordering;
+
     use super::*;
 
     #[test]

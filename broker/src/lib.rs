@@ -22,9 +22,11 @@ mod gauges;
 mod heartbeat;
 mod housekeeping;
 mod http;
+mod inspect;
 mod leader_balance;
 mod metrics;
 mod peers;
+mod progress;
 mod server;
 mod settings;
 #[cfg(test)]

@@ -56,7 +56,7 @@ pub(crate) fn parse(key: &str) -> Option<(&str, ObjectKind)> {
     let [hash, cluster_id, rest @ ..] = parts.as_slice() else {
         return None;
     };
-    if hash.len() != 4 || !hash.bytes().all(|b| b.is_ascii_hexdigit()) {
+    if !is_hash(hash) {
         return None;
     }
     let kind = match rest {
@@ -67,6 +67,19 @@ pub(crate) fn parse(key: &str) -> Option<(&str, ObjectKind)> {
         _ => return None,
     };
     Some((cluster_id, kind))
+}
+
+/// Returns `true` if `name` can be the first part of a key.
+pub(crate) fn is_hash(name: &str) -> bool {
+    name.len() == 4 && name.bytes().all(|b| b.is_ascii_hexdigit())
+}
+
+/// Returns `true` if a name relative to a partition's prefix is the name of a sealed list.
+pub(crate) fn is_sealed_list(relative: &str) -> bool {
+    let uuid = relative
+        .strip_prefix("sealed/")
+        .and_then(|name| name.splitn(5, '-').nth(4));
+    uuid.is_some_and(|uuid| uuid.parse::<Uuid>().is_ok())
 }
 
 /// The name of a segment object within its partition.
@@ -102,6 +115,11 @@ impl PartitionKeys {
     /// Returns the full key for a name relative to the prefix.
     pub fn absolute(&self, relative: &str) -> String {
         format!("{}/{relative}", self.prefix)
+    }
+
+    /// Returns the name of `key` relative to the prefix, or `None` for a key outside the prefix.
+    pub(crate) fn relative<'a>(&self, key: &'a str) -> Option<&'a str> {
+        key.strip_prefix(&self.prefix)?.strip_prefix('/')
     }
 
     /// Returns the prefix of the manifests.

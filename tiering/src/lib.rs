@@ -8,6 +8,7 @@ mod bucket_id;
 mod copy;
 mod error;
 mod expire;
+mod inspect;
 mod invariants;
 mod key;
 mod last_run;
@@ -18,6 +19,8 @@ mod partition;
 mod read;
 mod segment_object;
 mod source;
+#[cfg(feature = "testing")]
+pub mod testing;
 mod tier;
 mod upload;
 mod wire;
@@ -26,6 +29,10 @@ pub use bucket_id::BucketIdentity;
 pub use copy::{CopyError, CopyProgress, copy_bucket};
 pub use error::TieringError;
 pub use expire::{ExpireRequest, Expired};
+pub use inspect::{
+    Finding, FindingKind, Findings, InspectError, StoredPartition, StoredRange, StoredTopic,
+    VerifyProgress, VerifyReport, describe_topic, verify_bucket,
+};
 pub use invariants::Violation;
 pub use key::{PartitionKeys, SegmentName};
 pub use last_run::LastRun;

@@ -15,7 +15,7 @@ use strandline_types::{LeaderEpoch, Offset, TopicId};
 use uuid::Uuid;
 
 pub use entry::{Encoding, SealedPointer, SegmentEntry};
-pub(crate) use sealed::{SealedLists, encode_sealed};
+pub(crate) use sealed::{SealedLists, decode_sealed, encode_sealed};
 pub use view::ManifestView;
 
 use crate::segment_object::EpochStart;
@@ -95,8 +95,9 @@ impl Manifest {
 
     /// Returns the total size of the batches in all segments.
     pub fn log_bytes(&self) -> u64 {
-        let sealed: u64 = self.sealed.iter().map(|list| list.log_bytes).sum();
-        sealed + self.inline.iter().map(|entry| entry.log_bytes).sum::<u64>()
+        let sealed = self.sealed.iter().map(|list| list.log_bytes);
+        let inline = self.inline.iter().map(|entry| entry.log_bytes);
+        sealed.chain(inline).fold(0, u64::saturating_add)
     }
 
     /// Returns the number of segments.

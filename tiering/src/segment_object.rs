@@ -3,7 +3,7 @@
 //!
 //! The format is described in `docs/formats/segment-object.md`.
 
-mod footer;
+pub(crate) mod footer;
 mod reader;
 mod walker;
 mod writer;

@@ -10,7 +10,15 @@ use crate::checks;
 use crate::run::{Failure, cargo_command, program, root, say, target_dir};
 
 /// The binaries of the `fuzz` crate.
-const TARGETS: [&str; 4] = ["batch", "controller_message", "frame", "peer_server"];
+const TARGETS: [&str; 7] = [
+    "batch",
+    "controller_message",
+    "frame",
+    "manifest",
+    "peer_server",
+    "sealed_list",
+    "segment_object",
+];
 
 /// Runs all targets in parallel for `seconds`. Fails if a target finds a bug. The failing input is
 /// saved in `fuzz/artifacts`.

@@ -7,6 +7,7 @@ mod chain;
 mod disk_cache;
 mod faults;
 mod hot_log;
+mod inspect;
 mod lookups;
 mod model;
 mod read;

@@ -72,7 +72,10 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 22] = [
     // Measures the crates that it imports; nothing imports it.
     ("bench", &["types", "records", "wire", "log"]),
     // Feeds random bytes to the parsers of untrusted input.
-    ("fuzz", &["types", "records", "wire", "peer", "metadata"]),
+    (
+        "fuzz",
+        &["types", "records", "wire", "peer", "metadata", "tiering"],
+    ),
     // Only tests import it.
     ("simulation", &["types", "replication"]),
     ("xtask", &[]),

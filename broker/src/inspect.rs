@@ -1,0 +1,110 @@
+//! The `strandline verify` and `strandline tier` commands, which only read a bucket.
+
+mod text;
+
+use std::sync::Arc;
+
+use clap::Args;
+use prometheus_client::registry::Registry;
+use strandline_bucket::{Bucket, OpenBucketError};
+use strandline_config::BrokerConfig;
+use strandline_env::Clock;
+use strandline_tiering::{InspectError, VerifyProgress, describe_topic, verify_bucket};
+
+use crate::progress::ProgressDisplay;
+use crate::server;
+
+#[derive(Debug, Args)]
+pub(crate) struct VerifyOptions {
+    /// Prints the report as JSON.
+    #[arg(long)]
+    json: bool,
+    /// Age at which an unreferenced object is an orphan. Use 0 only if all brokers are stopped.
+    #[arg(long, value_name = "MINUTES", default_value_t = 60)]
+    orphan_age_minutes: u32,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct TierOptions {
+    /// Name of the topic.
+    topic: String,
+    /// Shows each segment object.
+    #[arg(long)]
+    segments: bool,
+    /// Prints the result as JSON.
+    #[arg(long)]
+    json: bool,
+}
+
+/// The result of a command that has finished.
+#[derive(Debug)]
+pub(crate) struct Output {
+    pub(crate) text: String,
+    pub(crate) has_problems: bool,
+}
+
+/// Why a command has not finished.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum InspectFailure {
+    #[error("cannot start the runtime")]
+    Runtime(#[from] std::io::Error),
+    #[error(transparent)]
+    Open(#[from] OpenBucketError),
+    #[error("cannot inspect {url}")]
+    Inspect { url: String, source: InspectError },
+    #[error("cannot format the result")]
+    Json(#[from] serde_json::Error),
+}
+
+/// Verifies the configured bucket, and shows the progress on standard error.
+pub(crate) fn verify(
+    config: &BrokerConfig,
+    options: &VerifyOptions,
+) -> Result<Output, InspectFailure> {
+    let (report, elapsed) = with_bucket(config, async |bucket| {
+        let clock = bucket.clock();
+        let started = clock.instant();
+        let orphan_before_ms = clock.now_ms() - i64::from(options.orphan_age_minutes) * 60_000;
+        let (progress, display) = (VerifyProgress::default(), ProgressDisplay::new());
+        let report = tokio::select! {
+            report = verify_bucket(bucket, orphan_before_ms, &progress) => report,
+            never = display.show(|elapsed| text::progress(&progress, elapsed), clock) => never,
+        };
+        display.end();
+        Ok((report?, clock.since(started)))
+    })?;
+    let text = if options.json {
+        serde_json::to_string_pretty(&report)?
+    } else {
+        text::report(&report, elapsed)
+    };
+    let has_problems = report.findings.problems > 0;
+    Ok(Output { text, has_problems })
+}
+
+/// Describes a topic in the configured bucket.
+pub(crate) fn tier(config: &BrokerConfig, options: &TierOptions) -> Result<Output, InspectFailure> {
+    let topic = with_bucket(config, async |bucket| {
+        describe_topic(bucket, &options.topic, options.segments).await
+    })?;
+    let text = if options.json {
+        serde_json::to_string_pretty(&topic)?
+    } else {
+        text::topic(&options.topic, &config.store_url, &topic)
+    };
+    let has_problems = topic.findings.problems > 0;
+    Ok(Output { text, has_problems })
+}
+
+fn with_bucket<T>(
+    config: &BrokerConfig,
+    command: impl AsyncFnOnce(&Arc<Bucket>) -> Result<T, InspectError>,
+) -> Result<T, InspectFailure> {
+    tokio::runtime::Runtime::new()?.block_on(async {
+        let url = config.store_url.clone();
+        let options = server::bucket_options(config, &Clock::system());
+        let bucket = Bucket::open_existing(&url, options, &mut Registry::default())?;
+        let result = command(&bucket).await;
+        result.map_err(|source| InspectFailure::Inspect { url, source })
+    })
+}

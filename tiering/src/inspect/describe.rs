@@ -1,0 +1,171 @@
+//! Describes which offsets and times of a topic are in the bucket, from its manifests and sealed lists.
+
+use futures::{StreamExt, stream};
+use serde::Serialize;
+use strandline_bucket::Bucket;
+use strandline_types::Offset;
+
+use super::discover::{FoundPartition, discover};
+use super::finding::{Finding, Findings, InspectError};
+use super::snapshot::{Snapshot, newest_manifest};
+use crate::manifest::SegmentEntry;
+
+/// Number of topics or partitions that are read concurrently.
+const PARALLEL_CHAINS: usize = 16;
+
+/// The tiered data of all topics with one name. A recreated topic has a new id.
+#[derive(Debug, Default, Serialize)]
+pub struct StoredTopic {
+    /// The partitions that have a manifest, sorted by cluster, topic id and index.
+    pub partitions: Vec<StoredPartition>,
+    /// The problems that may make the description incomplete.
+    #[serde(flatten)]
+    pub findings: Findings,
+}
+
+/// The tiered data of one partition.
+#[derive(Debug, Serialize)]
+pub struct StoredPartition {
+    /// The cluster.
+    pub cluster_id: String,
+    /// The topic id, as Kafka's tools print it.
+    pub topic_id: String,
+    /// The index of the partition.
+    pub partition: i32,
+    /// Whether the newest manifest is a tombstone.
+    pub is_deleted: bool,
+    /// The ranges from the log start offset on, oldest first.
+    pub ranges: Vec<StoredRange>,
+}
+
+/// Consecutive segments, or a recorded gap.
+#[derive(Debug, Serialize)]
+pub struct StoredRange {
+    /// First readable offset (inclusive).
+    pub first_offset: Offset,
+    /// Last offset (inclusive).
+    pub last_offset: Offset,
+    /// Smallest base timestamp of the batches, in ms since the Unix epoch.
+    pub min_timestamp_ms: Option<i64>,
+    /// Greatest timestamp, in ms since the Unix epoch.
+    pub max_timestamp_ms: Option<i64>,
+    /// Number of segment objects.
+    pub segments: u64,
+    /// Total size of the segment objects.
+    pub bytes: u64,
+    /// The key of the object, or the prefix of the objects. `None` for a gap.
+    pub location: Option<String>,
+}
+
+/// Describes the topics named `topic`. With `is_per_segment`, each segment is a separate range.
+pub async fn describe_topic(
+    bucket: &Bucket,
+    topic: &str,
+    is_per_segment: bool,
+) -> Result<StoredTopic, InspectError> {
+    let found = discover(bucket).await?;
+    let mut stored = StoredTopic::default();
+    for finding in found.findings.listed {
+        if finding.kind.is_problem() {
+            stored.findings.add(finding);
+        }
+    }
+    let candidates = stream::iter(found.partitions.chunk_by(|a, b| a.topic_id == b.topic_id))
+        .map(|partitions| candidates(bucket, partitions, topic))
+        .buffered(PARALLEL_CHAINS);
+    let candidates: Vec<_> = candidates.collect().await;
+    let mut snapshots = stream::iter(candidates.into_iter().flatten())
+        .map(|found| async move { (Snapshot::load(bucket, &found.keys).await, found) })
+        .buffered(PARALLEL_CHAINS);
+    while let Some((snapshot, found)) = snapshots.next().await {
+        let findings = match snapshot {
+            Ok(Some(snapshot)) if snapshot.manifest.topic == topic => {
+                stored
+                    .partitions
+                    .push(describe(found, &snapshot, is_per_segment));
+                snapshot.into_findings(&found.keys)?
+            }
+            Ok(_) => continue,
+            Err(error) => vec![Finding::from_error(&found.keys.manifests(), error)?],
+        };
+        for finding in findings {
+            stored.findings.add(finding);
+        }
+    }
+    if !stored.partitions.is_empty() || stored.findings.problems > 0 {
+        Ok(stored)
+    } else if found.clusters.is_empty() && found.partitions.is_empty() {
+        Err(InspectError::Empty)
+    } else {
+        Err(InspectError::UnknownTopic(topic.to_owned()))
+    }
+}
+
+/// Returns the partitions of one topic id, or none if a manifest shows that it has another name.
+async fn candidates<'a>(
+    bucket: &Bucket,
+    partitions: &'a [FoundPartition],
+    topic: &str,
+) -> &'a [FoundPartition] {
+    for found in partitions {
+        match newest_manifest(bucket, &found.keys).await {
+            Ok(Some(manifest)) if manifest.topic == topic => break,
+            Ok(Some(_)) => return &[],
+            Ok(None) | Err(_) => {}
+        }
+    }
+    partitions
+}
+
+fn describe(found: &FoundPartition, snapshot: &Snapshot, is_per_segment: bool) -> StoredPartition {
+    let start = snapshot.manifest.log_start_offset;
+    let mut ranges: Vec<StoredRange> = Vec::new();
+    for entry in snapshot.segments.iter().filter(|e| e.last_offset >= start) {
+        let location = if is_per_segment {
+            found.keys.segment(&entry.name())
+        } else {
+            found.keys.absolute("")
+        };
+        let range = StoredRange::new(entry, start, location);
+        match ranges.last_mut() {
+            Some(last)
+                if last.location == range.location
+                    && last.last_offset + 1 == range.first_offset =>
+            {
+                last.extend(&range)
+            }
+            _ => ranges.push(range),
+        }
+    }
+    StoredPartition {
+        cluster_id: found.cluster_id.clone(),
+        topic_id: found.topic_id.to_string(),
+        partition: found.partition,
+        is_deleted: snapshot.manifest.deleted,
+        ranges,
+    }
+}
+
+impl StoredRange {
+    fn new(entry: &SegmentEntry, log_start_offset: Offset, location: String) -> Self {
+        let known = |timestamp: i64| (timestamp >= 0).then_some(timestamp);
+        Self {
+            first_offset: entry.base_offset.max(log_start_offset),
+            last_offset: entry.last_offset,
+            min_timestamp_ms: known(entry.min_timestamp),
+            max_timestamp_ms: known(entry.max_timestamp),
+            segments: u64::from(!entry.is_gap()),
+            bytes: entry.object_bytes,
+            location: (!entry.is_gap()).then_some(location),
+        }
+    }
+
+    fn extend(&mut self, next: &Self) {
+        self.last_offset = next.last_offset;
+        let minima = [self.min_timestamp_ms, next.min_timestamp_ms];
+        self.min_timestamp_ms = minima.into_iter().flatten().min();
+        self.max_timestamp_ms = self.max_timestamp_ms.max(next.max_timestamp_ms);
+        self.segments += next.segments;
+        self.bytes = self.bytes.saturating_add(next.bytes);
+    }
+}

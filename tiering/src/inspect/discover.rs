@@ -1,0 +1,100 @@
+//! Finds the clusters and partitions of a bucket, without listing the partitions' objects.
+
+use std::collections::BTreeSet;
+
+use futures::{StreamExt, stream};
+use strandline_bucket::{Bucket, Children};
+use strandline_types::TopicId;
+
+use super::finding::{Finding, FindingKind, Findings, InspectError};
+use crate::key::{self, ObjectKind, PartitionKeys};
+
+const PARALLEL_LISTINGS: usize = 32;
+
+/// The prefix of a partition. It may have no objects, because some stores keep empty directories.
+#[derive(Debug)]
+pub(super) struct FoundPartition {
+    pub(super) cluster_id: String,
+    pub(super) topic_id: TopicId,
+    pub(super) partition: i32,
+    pub(super) keys: PartitionKeys,
+}
+
+/// The contents of a bucket above the partitions.
+#[derive(Debug, Default)]
+pub(super) struct Discovered {
+    /// The clusters that have a bucket id or a last run.
+    pub(super) clusters: BTreeSet<String>,
+    /// Sorted by cluster, topic id and index.
+    pub(super) partitions: Vec<FoundPartition>,
+    pub(super) findings: Findings,
+}
+
+/// Lists the bucket level by level, down to the prefixes of the partitions.
+pub(super) async fn discover(bucket: &Bucket) -> Result<Discovered, InspectError> {
+    let mut found = Discovered::default();
+    let mut level = found.add(bucket.list_children("").await?);
+    while !level.is_empty() {
+        let mut listings = stream::iter(std::mem::take(&mut level))
+            .map(|prefix| async move { (bucket.list_children(&prefix).await, prefix) })
+            .buffer_unordered(PARALLEL_LISTINGS);
+        while let Some((listed, prefix)) = listings.next().await {
+            match listed {
+                Ok(children) => level.extend(found.add(children)),
+                Err(error) => found
+                    .findings
+                    .add(Finding::from_error(&prefix, error.into())?),
+            }
+        }
+    }
+    let order = |p: &FoundPartition| (p.cluster_id.clone(), p.topic_id.0, p.partition);
+    found.partitions.sort_by_cached_key(order);
+    Ok(found)
+}
+
+impl Discovered {
+    /// Records a listing, and returns the prefixes to list next.
+    fn add(&mut self, children: Children) -> Vec<String> {
+        for object in children.objects {
+            match key::parse(&object.key) {
+                Some((cluster_id, ObjectKind::BucketId | ObjectKind::LastRun)) => {
+                    self.clusters.insert(cluster_id.to_owned());
+                }
+                _ => self.add_unrelated(&object.key),
+            }
+        }
+        let mut next = Vec::new();
+        for prefix in children.prefixes {
+            match prefix.split('/').collect::<Vec<_>>()[..] {
+                // Brokers test the store here when they start.
+                ["probe"] => {}
+                [hash] | [hash, _] | [hash, _, _] if key::is_hash(hash) => next.push(prefix),
+                _ => match parse_partition(&prefix) {
+                    Some(partition) => self.partitions.push(partition),
+                    None => self.add_unrelated(&format!("{prefix}/")),
+                },
+            }
+        }
+        next
+    }
+
+    fn add_unrelated(&mut self, key: &str) {
+        let detail = "it belongs to no partition, and was not checked";
+        self.findings
+            .add(Finding::new(FindingKind::Unrelated, key, detail));
+    }
+}
+
+fn parse_partition(prefix: &str) -> Option<FoundPartition> {
+    let mut parts = prefix.split('/').skip(1);
+    let cluster_id = parts.next()?.to_owned();
+    let topic_id = parts.next()?.parse().ok()?;
+    let partition = parts.next()?.parse().ok()?;
+    let keys = PartitionKeys::new(&cluster_id, topic_id, partition).ok()?;
+    (keys.prefix() == prefix).then_some(FoundPartition {
+        cluster_id,
+        topic_id,
+        partition,
+        keys,
+    })
+}

@@ -1,0 +1,109 @@
+//! Classifies the objects of a partition that its manifest does not reference.
+
+use std::collections::HashSet;
+
+use futures::{StreamExt, stream};
+use strandline_bucket::{Bucket, BucketError, ObjectInfo};
+
+use super::finding::{Finding, FindingKind};
+use super::snapshot::{PARALLEL_READS, Snapshot};
+use crate::key::{self, PartitionKeys, SegmentName};
+
+/// A partition's objects, and a snapshot that was read after they were listed.
+#[derive(Debug)]
+pub(super) struct Unreferenced<'a> {
+    pub(super) keys: &'a PartitionKeys,
+    pub(super) listed: &'a [ObjectInfo],
+    pub(super) snapshot: Option<&'a Snapshot>,
+    pub(super) orphan_before_ms: i64,
+}
+
+impl Unreferenced<'_> {
+    /// Returns a finding for each unreferenced object and each unfinished upload.
+    pub(super) async fn findings(&self, bucket: &Bucket) -> Result<Vec<Finding>, BucketError> {
+        let mut findings = Vec::new();
+        let mut base_offsets = HashSet::new();
+        let mut heads = stream::iter(self.objects())
+            .map(|object| async move { (bucket.head(&object.key).await, object) })
+            .buffer_unordered(PARALLEL_READS);
+        while let Some((head, object)) = heads.next().await {
+            let base_offset = self.base_offset(object);
+            if base_offset.is_none() && !key::is_sealed_list(self.name(object)) {
+                let detail = "Strandline does not write objects with such a name";
+                findings.push(Finding::new(FindingKind::Foreign, &object.key, detail));
+            } else if !head.is_err_and(|error| error.is_not_found()) {
+                // Retention has not deleted the object since the listing.
+                base_offsets.extend(base_offset);
+                findings.push(self.by_age(object, self.reason(base_offset)));
+            }
+        }
+        // A leader commits its first range before it uploads the second.
+        if self.snapshot.is_none() && base_offsets.len() > 1 {
+            findings.retain(|finding| finding.kind == FindingKind::Foreign);
+            let detail = "the partition has several segment objects, but no manifest";
+            findings.push(Finding::new(
+                FindingKind::Missing,
+                &self.keys.manifests(),
+                detail,
+            ));
+        }
+        for file in bucket.list_unfinished(self.keys.prefix()).await? {
+            findings.push(self.by_age(&file, "its upload has not finished"));
+        }
+        Ok(findings)
+    }
+
+    /// Returns the listed objects that are not manifests, part of the log, or pending deletes.
+    pub(super) fn objects(&self) -> Vec<&ObjectInfo> {
+        let mut known = self.snapshot.map(Snapshot::live_names).unwrap_or_default();
+        let pending = self
+            .snapshot
+            .iter()
+            .flat_map(|s| &s.manifest.pending_deletes);
+        known.extend(pending.map(|delete| delete.relative.clone()));
+        let may_be_live = |object| {
+            let found = self.snapshot.zip(self.base_offset(object));
+            found.is_some_and(|(snapshot, offset)| snapshot.is_in_bad_list(offset))
+        };
+        self.listed
+            .iter()
+            .filter(|object| self.keys.parse_manifest(&object.key).is_none())
+            .filter(|object| !known.contains(self.name(object)) && !may_be_live(*object))
+            .collect()
+    }
+
+    fn name<'a>(&self, object: &'a ObjectInfo) -> &'a str {
+        self.keys.relative(&object.key).unwrap_or_default()
+    }
+
+    fn base_offset(&self, object: &ObjectInfo) -> Option<i64> {
+        SegmentName::parse(self.name(object)).map(|name| name.base_offset)
+    }
+
+    fn reason(&self, base_offset: Option<i64>) -> &'static str {
+        match self.snapshot.map(|snapshot| &snapshot.manifest) {
+            None => "its partition has no manifest",
+            Some(manifest) if manifest.deleted => "its partition was deleted",
+            Some(m) if base_offset >= m.end_offset().or(Some(m.log_start_offset)) => {
+                "it continues the log, but no manifest has committed it"
+            }
+            Some(_) => "the manifest does not reference it",
+        }
+    }
+
+    fn by_age(&self, object: &ObjectInfo, reason: &str) -> Finding {
+        // A leader writes the tombstone first, and then needs time to delete the objects.
+        let tombstone = self.snapshot.filter(|snapshot| snapshot.manifest.deleted);
+        let deleted_ms = tombstone.map_or(i64::MIN, |snapshot| snapshot.manifest.created_ms);
+        let kind = if object.last_modified_ms.max(deleted_ms) < self.orphan_before_ms {
+            FindingKind::Orphan
+        } else {
+            FindingKind::Recent
+        };
+        Finding::new(
+            kind,
+            &object.key,
+            format!("{reason} ({} bytes)", object.size),
+        )
+    }
+}

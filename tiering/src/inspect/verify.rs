@@ -1,0 +1,116 @@
+//! Verifies all clusters and partitions of a bucket, and builds the report.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use futures::{StreamExt, stream};
+use serde::Serialize;
+use strandline_bucket::Bucket;
+
+use super::discover::discover;
+use super::finding::{Finding, FindingKind, Findings, InspectError};
+use super::partition::{Checked, PartitionCheck, VerifyProgress};
+use super::segment::SegmentChecker;
+use super::snapshot::retry_corrupt;
+use crate::bucket_id::{self, BucketId};
+use crate::key;
+
+/// Each of these partitions keeps its listing and its segment entries in memory.
+const PARALLEL_PARTITIONS: usize = 16;
+
+/// The result of a verification.
+#[derive(Debug, Default, Serialize)]
+pub struct VerifyReport {
+    /// The ids of the clusters in the bucket.
+    pub clusters: BTreeSet<String>,
+    /// Number of partitions, without the deleted ones.
+    pub partitions: u64,
+    /// Number of partitions whose newest manifest is a tombstone.
+    pub deleted_partitions: u64,
+    /// Number of checked segment objects.
+    pub segments: u64,
+    /// Bytes of segment objects that passed their checks.
+    pub bytes: u64,
+    /// The problems and notes.
+    #[serde(flatten)]
+    pub findings: Findings,
+}
+
+/// Checks every chain and object of a bucket. An unreferenced object is an orphan if it was written
+/// before `orphan_before_ms`, in ms since the Unix epoch.
+pub async fn verify_bucket(
+    bucket: &Arc<Bucket>,
+    orphan_before_ms: i64,
+    progress: &VerifyProgress,
+) -> Result<VerifyReport, InspectError> {
+    let found = discover(bucket).await?;
+    let all = found.partitions.len() as u64;
+    progress.all_partitions.store(all, Ordering::Relaxed);
+    let mut report = VerifyReport {
+        clusters: found.clusters,
+        findings: found.findings,
+        ..VerifyReport::default()
+    };
+    let segments = &SegmentChecker::new(bucket, &progress.bytes);
+    let mut checks = stream::iter(found.partitions)
+        .map(|found| async move {
+            let check = PartitionCheck {
+                bucket,
+                keys: &found.keys,
+                segments,
+                progress,
+                orphan_before_ms,
+                result: Checked::default(),
+            };
+            (check.run().await, found.cluster_id)
+        })
+        .buffer_unordered(PARALLEL_PARTITIONS);
+    while let Some((checked, cluster_id)) = checks.next().await {
+        report.add(cluster_id, checked?);
+        progress.partitions.fetch_add(1, Ordering::Relaxed);
+    }
+    if report.clusters.is_empty() && report.findings.problems == 0 {
+        return Err(InspectError::Empty);
+    }
+    report.check_clusters(bucket).await?;
+    report.segments = progress.segments.load(Ordering::Relaxed);
+    report.bytes = progress.bytes.load(Ordering::Relaxed);
+    Ok(report)
+}
+
+impl VerifyReport {
+    fn add(&mut self, cluster_id: String, checked: Checked) {
+        if checked.has_objects {
+            self.clusters.insert(cluster_id);
+            self.partitions += u64::from(!checked.is_deleted);
+            self.deleted_partitions += u64::from(checked.is_deleted);
+        }
+        for mut finding in checked.findings {
+            finding.partition.clone_from(&checked.name);
+            self.findings.add(finding);
+        }
+    }
+
+    async fn check_clusters(&mut self, bucket: &Bucket) -> Result<(), InspectError> {
+        for cluster_id in &self.clusters {
+            let key = key::bucket_id(cluster_id);
+            let note = |detail: &str| Finding::new(FindingKind::Cluster, &key, detail);
+            if self.clusters.len() > 1 {
+                self.findings
+                    .add(note("another cluster also uses this bucket"));
+            }
+            let finding = match retry_corrupt(|| bucket_id::read(bucket, cluster_id)).await {
+                Ok(Some(BucketId::Complete(_))) => continue,
+                Ok(Some(BucketId::UnfinishedCopyOf(_))) => {
+                    let detail = "repeat `strandline copy-bucket` until it succeeds";
+                    Finding::new(FindingKind::UnfinishedCopy, &key, detail)
+                }
+                Ok(None) => note("the bucket id was deleted, or an old version wrote this bucket"),
+                Err(error) => Finding::from_error(&key, error)?,
+            };
+            self.findings.add(finding);
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,73 @@
+//! Lets the fuzzer decode manifests, sealed lists and segment objects without a bucket.
+//!
+//! Each function also decodes its input with corrected checksums. Otherwise almost no mutation would
+//! reach the parser. The result is `None` if the input is invalid.
+
+use bytes::{Bytes, BytesMut};
+
+use crate::manifest::{Manifest, decode_sealed};
+use crate::segment_object::SegmentTail;
+use crate::segment_object::footer::{Footer, TRAILER_BYTES};
+use crate::wire::append_checksum;
+
+/// Decodes a manifest. Panics if a valid manifest changes in a round trip.
+pub fn read_manifest(data: &[u8]) -> Option<()> {
+    let _ = Manifest::decode("", data);
+    let manifest = Manifest::decode("", &with_checksum(data)).ok()?;
+    let _ = (manifest.log_bytes(), manifest.segment_count());
+    assert_eq!(
+        Manifest::decode("", &manifest.encode()).ok(),
+        Some(manifest)
+    );
+    Some(())
+}
+
+/// Decodes a sealed list. The input is a uint16 length, a manifest of that length, and the
+/// manifest's first list. Panics if an accepted list does not cover the offsets of its pointer.
+pub fn read_sealed_list(data: &[u8]) -> Option<()> {
+    let (length, rest) = data.split_first_chunk()?;
+    let (manifest, list) = rest.split_at_checked(u16::from_be_bytes(*length).into())?;
+    let manifest = Manifest::decode("", &with_checksum(manifest)).ok()?;
+    let mut pointer = manifest.sealed.into_iter().next()?;
+    let _ = decode_sealed(&pointer, list);
+    let list = with_checksum(list);
+    pointer.crc = crc32c::crc32c(&list);
+    let mut next = pointer.base_offset;
+    let entries = decode_sealed(&pointer, &list).ok()?;
+    for entry in entries.iter().skip(pointer.removed as usize) {
+        assert_eq!(entry.base_offset, next);
+        next = entry.next_offset();
+    }
+    assert_eq!(next, pointer.last_offset + 1);
+    Some(())
+}
+
+/// Decodes a segment object, searches its indexes and checks its blocks. Panics if a valid footer
+/// changes in a round trip.
+pub fn read_segment_object(data: &[u8]) -> Option<()> {
+    let _ = SegmentTail::parse(&Bytes::copy_from_slice(data));
+    let (front, trailer) = data.split_last_chunk::<TRAILER_BYTES>()?;
+    let length = u32::from_be_bytes(*trailer.first_chunk()?) as usize;
+    let (body, footer) = front.split_at(front.len().checked_sub(length)?);
+    let end = [&with_checksum(footer)[..], trailer].concat();
+    let (mut footer, _) = Footer::decode(&end).ok()?;
+    let mut batches = body;
+    for section in footer.sections.iter_mut().rev() {
+        let (rest, bytes) = batches.split_at(batches.len().saturating_sub(section.length as usize));
+        section.crc = crc32c::crc32c(bytes);
+        batches = rest;
+    }
+    let tail = SegmentTail::parse(&[body, &footer.encode()].concat().into()).ok()?;
+    assert_eq!(tail.footer, footer);
+    for value in [i64::MIN, footer.last_offset, footer.max_timestamp, i64::MAX] {
+        tail.position_for_offset(value);
+        tail.position_for_timestamp(value);
+    }
+    tail.verify(0, batches).ok()
+}
+
+/// Replaces the last four bytes with the checksum of the others.
+fn with_checksum(data: &[u8]) -> Bytes {
+    let body = data.split_last_chunk::<4>().map_or(data, |(body, _)| body);
+    append_checksum(BytesMut::from(body))
+}
