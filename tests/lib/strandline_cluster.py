@@ -116,6 +116,9 @@ class StrandlineCluster:
         """Returns the first node's log directory. With three replicas, it contains every partition."""
         return self.nodes[0].log_dir()
 
+    def bucket_dir(self):
+        return self.cluster.bucket
+
     def log_files(self, topic):
         """Returns each partition's .log files, from the replica that has the most."""
         found = {}

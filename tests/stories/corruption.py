@@ -1,9 +1,11 @@
 """Damages segment objects, manifests, the cache, indexes, snapshots and logs. The broker must report an error or repair the damage, and
-never return wrong data."""
+never return wrong data. `strandline verify` must find the damage in the bucket."""
 
+import os
 import random
 import shutil
 import sys
+import tempfile
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
@@ -12,6 +14,7 @@ import brokers  # noqa: E402
 import ledger  # noqa: E402
 import load  # noqa: E402
 import wire  # noqa: E402
+from bucket_commands import BucketCommands, says  # noqa: E402
 from checks import Failed, Suite, equal, require, wait_until  # noqa: E402
 from confluent_kafka import Consumer, TopicPartition  # noqa: E402
 from kafka_tools import dump_log_dir  # noqa: E402
@@ -33,6 +36,7 @@ class Story:
         self.suite, self.broker = suite, broker
         self.chance = random.Random(11)
         self.sent = ledger.rows(0, COUNT)
+        self.bucket = BucketCommands.directory(broker.bucket_dir())
 
     def start(self):
         self.broker.start()
@@ -76,6 +80,9 @@ class Story:
         files = [path for path in self.broker.bucket_dir().rglob("*") if path.is_file() and ("manifest" in str(path.relative_to(self.broker.bucket_dir()))) == manifest]
         return sorted(files, key=lambda path: path.stat().st_mtime)
 
+    def key(self, path):
+        return str(path.relative_to(self.broker.bucket_dir()))
+
     def run(self):
         with self.suite.check("prepare a cold and a hot topic", needed=True):
             load.create(self.broker, "cold", **COLD)
@@ -85,19 +92,21 @@ class Story:
             self.broker.wait_cold("cold")
             self.all_right("cold")
             self.all_right("hot")
-        for name in ("segment_objects", "missing_objects", "short_objects", "cache_files", "manifests", "indexes", "index_garbage_after_kill",
+        for name in ("foreign_objects", "newer_manifest", "no_bucket",
+                     "segment_objects", "missing_objects", "short_objects", "cache_files", "manifests", "indexes", "index_garbage_after_kill",
                      "snapshots", "lost_log_start", "checkpoints", "torn_tail", "damaged_log"):
             body = getattr(self, name)
             with self.suite.story(), self.suite.check(body.__doc__):
                 body()
 
-    def with_broken(self, files, breaking):
-        """Damages objects and checks that reads stop early. Then restores them and checks that all records are readable."""
+    def with_broken(self, files, breaking, kind="corrupt"):
+        """Damages objects and checks that verify finds them and that reads stop early. Then restores them and reads all records."""
         kept = [(path, path.read_bytes()) for path in files]
         require(kept, "nothing found to break")
         for path in files:
             breaking(path)
         try:
+            self.bucket.expect([(kind, self.key(path)) for path in files])
             self.forget_cache()
             read = self.never_wrong("cold")
             require(read < COUNT, "all records were read, although objects are broken")
@@ -105,11 +114,48 @@ class Story:
         finally:
             for path, data in kept:
                 path.write_bytes(data)
+        self.bucket.expect()
         wait_until(lambda: self.never_wrong("cold") == COUNT, "everything to be readable again", 60)
         self.all_right("cold")
 
     def large(self):
         return [path for path in self.objects() if path.stat().st_size > 500_000]
+
+    def foreign_objects(self):
+        """verify finds a foreign object, an old orphan and the file of a killed upload"""
+        segment = self.large()[0]
+        added = {segment.with_name("notes.txt"): "foreign", segment.with_name(segment.name[:-12] + "0" * 12): "orphan",
+                 segment.with_name(segment.name + "#1"): "orphan"}
+        try:
+            for path in added:
+                path.write_bytes(b"x")
+                os.utime(path, (0, path.stat().st_mtime - 7200))
+            self.bucket.expect([(kind, self.key(path)) for path, kind in added.items()])
+            says(self.bucket.verify("--orphan-age-minutes", "180"), 1, "Found 1 problem and")
+        finally:
+            for path in added:
+                path.unlink()
+
+    def newer_manifest(self):
+        """verify and tier report a manifest of a newer version"""
+        with tempfile.TemporaryDirectory() as copy:
+            shutil.copytree(self.broker.bucket_dir(), copy, dirs_exist_ok=True, ignore=shutil.ignore_patterns("*#*"))
+            newest = max(Path(copy).rglob("manifest/*"))
+            data = newest.read_bytes()
+            newest.write_bytes(data[:8] + bytes([0, 99, 0, 99]) + data[12:])
+            bucket = BucketCommands.directory(copy)
+            bucket.expect([("newer_version", str(newest.relative_to(copy)))])
+            says(bucket.tier("cold"), 1, "format version is 99")
+
+    def no_bucket(self):
+        """verify and tier fail on an empty or missing directory, and create nothing"""
+        with tempfile.TemporaryDirectory() as empty:
+            for path, text in ((empty, "no Strandline data"), (f"{empty}/missing", "No such file")):
+                says(BucketCommands.directory(path).verify(), 1, text)
+                says(BucketCommands.directory(path).tier("cold"), 1, text)
+            says(self.bucket.run("tier", "cold", "--set", f"strandline.data.dir={empty}/data"), 1, "No such file")
+            equal(os.listdir(empty), [], "created files")
+        says(self.bucket.tier("hot"), 1, "no topic 'hot'")
 
     def segment_objects(self):
         """flipped bits in segment objects never yield wrong data"""
@@ -117,7 +163,7 @@ class Story:
 
     def missing_objects(self):
         """a missing segment object never yields wrong data"""
-        self.with_broken(self.large()[2:3], lambda path: path.unlink())
+        self.with_broken(self.large()[2:3], lambda path: path.unlink(), "missing")
 
     def short_objects(self):
         """a truncated segment object never yields wrong data"""
@@ -143,6 +189,7 @@ class Story:
         newest = self.objects(manifest=True)[-1]
         kept = newest.read_bytes()
         damage(newest, self.chance, places=5)
+        verified = self.bucket.verify()
         self.broker.terminate()
         shutil.rmtree(self.broker.dir / "data" / "cache", ignore_errors=True)
         try:
@@ -163,6 +210,7 @@ class Story:
         self.start()
         self.all_right("cold")
         self.all_right("hot")
+        says(verified, 1, self.key(newest))
 
     def stopped(self, kill):
         if kill:
