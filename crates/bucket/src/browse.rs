@@ -72,6 +72,7 @@ fn visit(entry: &std::fs::DirEntry, prefix: &str, found: &mut Vec<ObjectInfo>) -
             key,
             size: file.len(),
             last_modified_ms,
+            e_tag: None,
         });
     }
     Ok(())

@@ -79,7 +79,7 @@ impl SegmentRef {
         }
     }
 
-    /// Checks the tail of a segment object: the indexes, checksums and footer after the batches.
+    /// Checks the size and the checksums of a downloaded part. A chunk needs the `tail`.
     pub(crate) fn check(
         &self,
         part: Part,
@@ -130,7 +130,7 @@ impl Fetcher {
             })
     }
 
-    /// Returns the indexes of a segment.
+    /// Returns the tail of a segment object: the indexes, checksums and footer after the batches.
     pub(crate) async fn tail(
         &self,
         segment: &SegmentRef,
@@ -175,8 +175,8 @@ impl Fetcher {
                 }
             }
             Err(match damage {
-Some(error) => TieringError::undecodable(&segment.key, error),
-None => TieringError::corrupt(&segment.key, ""),
+                Some(error) => TieringError::undecodable(&segment.key, error),
+                None => TieringError::corrupt(&segment.key, ""),
             })
         }
         .boxed()
