@@ -92,9 +92,10 @@ impl Unreferenced<'_> {
     }
 
     fn by_age(&self, object: &ObjectInfo, reason: &str) -> Finding {
-        // A leader writes the tombstone first, and then needs time to delete the objects.
-        let tombstone = self.snapshot.filter(|snapshot| snapshot.manifest.deleted);
-        let deleted_ms = tombstone.map_or(i64::MIN, |snapshot| snapshot.manifest.created_ms);
+        // When a topic is deleted or its tiering is disabled, the leader first writes a manifest
+        // without segments. It then needs time to delete the objects.
+        let emptied = self.snapshot.filter(|s| s.manifest.end_offset().is_none());
+        let deleted_ms = emptied.map_or(i64::MIN, |snapshot| snapshot.manifest.created_ms);
         let kind = if object.last_modified_ms.max(deleted_ms) < self.orphan_before_ms {
             FindingKind::Orphan
         } else {

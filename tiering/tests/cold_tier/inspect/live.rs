@@ -88,6 +88,17 @@ async fn old_upload_that_is_committed_during_the_run_is_no_orphan() {
 }
 
 #[tokio::test]
+async fn old_objects_are_no_orphans_while_tiering_is_being_disabled() {
+    let (store, bucket) = faulty();
+    let leader = fill(&bucket, 0).await;
+    let cleared_ms = 1 << 60;
+    store.plan(On::Put, "manifest", [None, Some(Fault::Denied)]);
+    leader.partition.clear(1, cleared_ms).await.unwrap_err();
+    let counts = verify_at(&bucket, cleared_ms).await.findings.counts;
+    assert_eq!(counts, [(Recent, 12)].into());
+}
+
+#[tokio::test]
 async fn tombstone_is_healthy_and_its_objects_become_orphans() {
     let (store, bucket) = faulty();
     let leader = fill(&bucket, 0).await;
