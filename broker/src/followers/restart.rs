@@ -51,7 +51,10 @@ pub(super) fn begin_with(
     let restarted = async move {
         let (replicas, now_ms) = (Arc::clone(&of.replicas), of.clock.now_ms());
         let begin = move || {
-            let start = empty_log_at(first.offset, first.epoch);
+            let start = RemoteStart {
+                log_start_offset: first.offset.min(first.offsets.log_start),
+                ..empty_log_at(first.offset, first.epoch)
+            };
             let Some(new) = replicas.restart_follower(&old, &position, &start)? else {
                 return Ok(());
             };

@@ -74,9 +74,13 @@ pub async fn restore_waiting(
     }
     // A newer epoch in the bucket can also mean that another broker leads by now. Catch up with the
     // controller, and keep only the partitions that this broker still leads.
-    if !missing_epochs.is_empty() && host.controller.has_newest_metadata().await {
+    if !missing_epochs.is_empty() {
+        let is_current = host.controller.has_newest_metadata().await;
         let still_here = host.replicas.to_restore();
-        missing_epochs.retain(|(id, _)| still_here.contains(id));
+        missing_epochs.retain(|(id, _)| is_current && still_here.contains(id));
+        if !is_current {
+            wait = wait.max(Backoff::new(BACKOFF).next_delay());
+        }
     }
     let by = missing_epochs.iter().map(|(_, by)| *by).max();
     if let Ok(by @ 1..) = u32::try_from(by.unwrap_or(0)) {

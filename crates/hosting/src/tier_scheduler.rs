@@ -154,7 +154,7 @@ async fn work(host: &Host, partition: &Arc<Partition>, guard: &JobGuard, permits
         partition.tier(&host.io, &host.clock).await
     })
     .await;
-    if matches!(tiered, Err(TieringError::Deleted)) {
+    if tiered.as_ref().is_err_and(TieringError::is_gone) {
         // Another broker may have learned of the topic's deletion first.
         host.controller.has_newest_metadata().await;
     }
@@ -194,7 +194,7 @@ pub async fn on_fenced(host: &Host, partition: &Arc<Partition>, by_epoch: Leader
     if !is_newest || partition.remote.leadership.epoch() != Some(epoch) {
         return;
     }
-    if has_written {
+    if has_written && by_epoch >= epoch {
         tracing::error!(
             partition = %id, epoch, by_epoch,
             "another cluster uses the same bucket and cluster id: uploads of this partition stop until a restart. \

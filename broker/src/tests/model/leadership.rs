@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::poll;
-use strandline_hosting::{CommitError, Partition, PartitionError};
+use strandline_hosting::{CommitError, LeaderOffsets, Partition, PartitionError};
 use strandline_log::Appended;
 use strandline_metadata::{Image, PartitionChangeRecord, Record};
 use strandline_types::{BrokerId, CONSUMER_OFFSETS_TOPIC, Offset, RequiredAcks};
@@ -203,4 +203,32 @@ async fn follower_without_a_log_start_reads_it_from_the_bucket_before_it_leads()
     world.restore().await;
     let offsets = world.partition(TIERED).log.offsets();
     assert_eq!((offsets.log_start, offsets.local_log_start), (0, 3));
+}
+
+// L-26
+#[tokio::test]
+async fn follower_adopts_a_lower_log_start_only_if_the_bucket_has_those_records() {
+    let world = world_of(SETUP).await;
+    write(&world, TIERED, 3).await;
+    let partition = world.partition(TIERED);
+    partition.log.set_log_start_offset(3).unwrap();
+    let (image, other) = (world.broker().metadata.image(), BrokerId(9));
+    let replicas = || Some([world.broker().node_id, other].into_iter().collect());
+    change_partition(&world, &image, TOPICS[TIERED], |change| {
+        (change.replicas, change.isr) = (replicas(), replicas());
+        change.leader = Some(Some(other));
+    })
+    .await;
+    let position = partition.follower_position().unwrap();
+    for (tiered_end, expected) in [(None, 3), (Some(2), 3), (Some(3), 0)] {
+        let offsets = LeaderOffsets {
+            high_watermark: 3,
+            log_start: 0,
+            tiered_end,
+        };
+        partition
+            .append_fetched(&position, bytes::Bytes::new(), &offsets, 0)
+            .unwrap();
+        assert_eq!(partition.log.log_start_offset(), expected, "{tiered_end:?}");
+    }
 }

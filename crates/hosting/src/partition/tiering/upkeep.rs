@@ -397,8 +397,12 @@ impl Partition {
     ) -> Result<(), TieringError> {
         let expired = self.expire(remote, epoch, io, clock).await;
         match expired {
-            // A leader change is not a failure of retention.
-            Err(TieringError::LeadershipOver { .. } | TieringError::Fenced { .. }) => expired,
+            // A leader change or a deleted topic is not a failure of retention.
+            Err(
+                TieringError::LeadershipOver { .. }
+                | TieringError::Fenced { .. }
+                | TieringError::Deleted,
+            ) => expired,
             Err(error) if !self.must_expire_first(remote) => {
                 self.remote.has_expiry_failed.store(true, Ordering::Relaxed);
                 let wait_ms = self.remote.expiry_interval_ms.min(MAX_EXPIRY_WAIT_MS);
