@@ -3,7 +3,7 @@
 import wire
 from checks import Failed
 
-from .. import accounting, clients, subjects
+from .. import clients, subjects
 from .base import Scenario, hot_metrics
 
 PARTITIONS = 6
@@ -18,15 +18,15 @@ class Leader:
 
 
 def create(cluster, topic, partitions):
-    code, message = wire.create_topic(cluster.bootstrap, topic, partitions, {"remote.storage.enable": "false"}, replicas=3)
+    code, message = wire.create_topic(cluster.bootstrap, topic, partitions, {"remote.storage.enable": "false", "file.delete.delay.ms": "200"}, replicas=3)
     if code:
         raise Failed(f"create {topic}: error {code} {message}")
     clients.wait_partitions_ready(cluster, topic, partitions)
 
 
-def measured(cluster):
-    first, *others = (broker.process.pid for broker in cluster.brokers.values())
-    return accounting.measured(first, others)
+def measured(bench, cluster):
+    first, *others = cluster.brokers.values()
+    return bench.measured(first, "replicated", [broker.process.pid for broker in others])
 
 
 def run(bench, kind):
@@ -35,8 +35,9 @@ def run(bench, kind):
         create(cluster, "warm", PARTITIONS)
         clients.produce(cluster, "warm", sizes.warm, partitions=PARTITIONS)
         clients.consume(cluster, "warm", sizes.warm, partitions=PARTITIONS)
+        clients.delete(next(iter(cluster.brokers.values())), "warm")
         create(cluster, "replicated", PARTITIONS)
-        with measured(cluster) as span:
+        with measured(bench, cluster) as span:
             found = clients.produce(cluster, "replicated", sizes.hot, partitions=PARTITIONS)
         span.cpu_s, span.helpers_cpu_s = span.cpu_s + span.helpers_cpu_s, 0.0
         metrics = hot_metrics(span, found)
