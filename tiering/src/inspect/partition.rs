@@ -122,7 +122,7 @@ impl PartitionCheck<'_> {
         while let Some((read, number)) = manifests.next().await {
             match read {
                 Ok(manifest) => {
-                    // Pruning leaves holes, and a new log starts after a tombstone.
+                    // Compare only direct successors of live manifests. Pruning leaves holes.
                     if let Some(before) = previous.filter(|m| m.number + 1 == number && !m.deleted)
                         && let Err(violation) = invariants::check_successor(&before, &manifest)
                     {
