@@ -55,12 +55,16 @@ use strandline_net::{ClientConnection, Service, Slot};
 use strandline_wire::{Api, RequestHeader, WireError, decode_request};
 
 use crate::api::context::{RequestContext, respond};
+use crate::api::produce::retries::AwaitedRetries;
 use crate::broker::Broker;
 
 impl Service for Broker {
+    type Session = AwaitedRetries;
+
     async fn start(
         self: &Arc<Self>,
         client: &ClientConnection,
+        retries: &mut AwaitedRetries,
         header: RequestHeader,
         body: Bytes,
     ) -> Result<Slot, WireError> {
@@ -71,7 +75,7 @@ impl Service for Broker {
             client: client.clone(),
             header,
         };
-        Ok(match start(context, body).await? {
+        Ok(match start(context, retries, body).await? {
             Slot::Ready(outcome) => {
                 let took = self.clock.since(started);
                 self.metrics.requests.observe(api, took);
@@ -90,7 +94,11 @@ impl Service for Broker {
     }
 }
 
-async fn start(context: RequestContext, body: Bytes) -> Result<Slot, WireError> {
+async fn start(
+    context: RequestContext,
+    retries: &mut AwaitedRetries,
+    body: Bytes,
+) -> Result<Slot, WireError> {
     macro_rules! serve {
         ($handler:path) => {{
             let request = decode_request(&context.header, body)?;
@@ -101,7 +109,7 @@ async fn start(context: RequestContext, body: Bytes) -> Result<Slot, WireError> 
         }};
     }
     Ok(match context.header.api.api {
-        Api::Produce => produce::start(context, body).await?,
+        Api::Produce => produce::start(context, retries, body).await?,
         Api::Fetch => {
             let request = decode_request(&context.header, body)?;
             Slot::pending(async move { fetch::handle(&context, request).await })

@@ -5,6 +5,7 @@
 
 mod job;
 mod response;
+pub(super) mod retries;
 mod transaction;
 
 use std::sync::Arc;
@@ -23,6 +24,7 @@ use uuid::Uuid;
 use crate::api::context::{RequestContext, text};
 use crate::api::produce::job::{Job, PartitionResult, ValidatedBatch};
 use crate::api::produce::response::Topics;
+use crate::api::produce::retries::{AwaitedRetries, Sequences};
 use crate::error_codes;
 
 /// A compressed batch above this size is decompressed by the CPU pool, not by the connection's task.
@@ -30,7 +32,11 @@ const INLINE_DECOMPRESS_BYTES: usize = 16 << 10;
 /// Kafka's own administrative client may write to internal topics (P-7).
 const ADMIN_CLIENT_ID: &str = "__admin_client";
 
-pub(super) async fn start(context: RequestContext, body: Bytes) -> Result<Slot, WireError> {
+pub(super) async fn start(
+    context: RequestContext,
+    retries: &mut AwaitedRetries,
+    body: Bytes,
+) -> Result<Slot, WireError> {
     let frame_bytes = body.len();
     let request: ProduceRequest = decode_request(&context.header, body)?;
     let (topics, timeout_ms) = (topics(&request), request.timeout_ms);
@@ -51,10 +57,17 @@ pub(super) async fn start(context: RequestContext, body: Bytes) -> Result<Slot, 
     let acks = acks.unwrap_or(RequiredAcks::Leader);
     let now_ms = context.broker.clock.now_ms();
     let mut results = Vec::with_capacity(jobs.len());
-    for job in jobs {
-        let (topic, index) = (job.topic, job.index);
-        let result = append(&context, acks, job, now_ms);
-        results.push((topic, index, result.await));
+    for mut job in jobs {
+        let (topic, index, sequences) = (job.topic, job.index, job.sequences);
+        let partition = (topics.get(topic), index);
+        if let Some(code) = sequences.and_then(|batch| retries.take_error(partition, batch)) {
+            job.state = job.state.and(Err(PartitionResult::error(code)));
+        }
+        let result = append(&context, acks, job, now_ms).await;
+        if let Some(batch) = sequences {
+            retries.record(partition, batch, result.code);
+        }
+        results.push((topic, index, result));
     }
     Ok(response::finish(context, acks, timeout_ms, topics, results))
 }
@@ -75,6 +88,7 @@ fn reject_all(request: &ProduceRequest, code: ErrorCode) -> Vec<Job> {
         .map(|(topic, index)| Job {
             topic,
             index,
+            sequences: None,
             state: Err(PartitionResult::error(code)),
             guard: None,
         })
@@ -91,6 +105,7 @@ async fn validate_all(context: &RequestContext, request: ProduceRequest) -> Vec<
     for (topic, data) in request.topic_data.into_iter().enumerate() {
         for p in data.partition_data {
             let records = p.records.unwrap_or_default();
+            let sequences = Sequences::of(&records);
             let found = find(context, &data.name, data.topic_id, p.index, &records);
             let state = match found {
                 Ok(partition) if must_be_decompressed(&records) => {
@@ -106,6 +121,7 @@ async fn validate_all(context: &RequestContext, request: ProduceRequest) -> Vec<
             jobs.push(Job {
                 topic,
                 index: p.index,
+                sequences,
                 state,
                 guard: None,
             });

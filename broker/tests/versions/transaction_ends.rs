@@ -8,7 +8,7 @@ use strandline_wire::messages as m;
 
 use crate::client::{Broker, topic_name};
 use crate::transactions::{
-    Pid, add, end, produce_as, producer, transactional, transactional_id, with_retry,
+    Pid, add, end, produce_as, produce_on, producer, transactional, transactional_id, with_retry,
 };
 use crate::{create_topic, fetch, produce};
 
@@ -196,7 +196,7 @@ fn idempotent_batch(pid: Pid, sequence: i32, count: usize) -> Bytes {
     builder.build().unwrap().to_bytes()
 }
 
-// P-50, P-51, P-53, P-54, P-60. After `kill -9`, only the last batch is still known.
+// P-50, P-51, P-53, P-54, P-60
 #[test]
 fn sequences_wrap_and_duplicates_older_than_five_batches_are_rejected() {
     let broker = Broker::start(&SETTINGS);
@@ -231,4 +231,24 @@ fn sequences_wrap_and_duplicates_older_than_five_batches_are_rejected() {
     assert_eq!(send(&broker, next, 19).0, 45);
     assert_eq!(send(&broker, next, 0), (0, 21));
     assert_eq!(send(&broker, pid, 19).0, 47);
+}
+
+// P-53, P-55
+#[test]
+fn batches_in_flight_get_the_retriable_error_of_their_predecessor() {
+    let broker = Broker::start(&SETTINGS);
+    let mut connection = broker.connect();
+    let mut send = |id, sequence| {
+        let batch = idempotent_batch((id, 0), sequence, 3);
+        produce_on(&mut connection, &broker, 9, None, "t", batch)
+    };
+    assert_eq!([send(7, 0).0, send(8, 0).0], [3, 3]);
+    create_topic(&broker, 5, "t", 1);
+    assert_eq!([send(7, 3).0, send(7, 6).0], [3, 3]);
+    for sequence in [0, 3, 6, 9] {
+        assert_eq!(send(7, sequence), (0, sequence.into()));
+    }
+    assert_eq!(send(7, 15).0, 45);
+    // This producer gave up its first batch. Its second batch fails only once.
+    assert_eq!([send(8, 3).0, send(8, 3).0], [3, 0]);
 }

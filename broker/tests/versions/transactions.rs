@@ -7,7 +7,7 @@ use strandline_records::{BatchBuilder, Compression};
 use strandline_types::TimestampType;
 use strandline_wire::messages as m;
 
-use crate::client::{Broker, text, topic_name};
+use crate::client::{Broker, Connection, text, topic_name};
 use crate::{batch, create_topic, fetch, produce, topic_id, versions};
 
 /// A producer id and an epoch.
@@ -136,6 +136,17 @@ pub(crate) fn produce_as(
     name: &str,
     records: Bytes,
 ) -> (i16, i64) {
+    produce_on(&mut broker.connect(), broker, version, id, name, records)
+}
+
+pub(crate) fn produce_on(
+    connection: &mut Connection,
+    broker: &Broker,
+    version: i16,
+    id: Option<&str>,
+    name: &str,
+    records: Bytes,
+) -> (i16, i64) {
     let partition = m::produce_request::PartitionProduceData::default()
         .with_index(0)
         .with_records(Some(records));
@@ -151,7 +162,7 @@ pub(crate) fn produce_as(
         .with_acks(-1)
         .with_timeout_ms(5000)
         .with_topic_data(vec![topic]);
-    let response: m::ProduceResponse = broker.call(version, &request);
+    let response: m::ProduceResponse = connection.call(version, &request);
     let partition = &response.responses[0].partition_responses[0];
     (partition.error_code, partition.base_offset)
 }

@@ -1,4 +1,8 @@
-//! The `.snapshot` file: the last batch of each producer at an offset (L-24, P-60).
+//! The `.snapshot` file: the recent batches of each producer at an offset (L-24, P-60).
+//!
+//! Kafka stores only the last batch, although a producer may retry any of its last five. Strandline
+//! writes one entry for each of them, oldest first. The format is unchanged, and Kafka uses the last
+//! entry of each producer.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
@@ -12,10 +16,11 @@ const ENTRY_BYTES: usize = 46;
 pub(crate) fn encode(state: &ProducerState) -> Bytes {
     let mut ids: Vec<_> = state.entries().iter().collect();
     ids.sort_unstable_by_key(|(id, _)| **id);
-    let mut out = BytesMut::with_capacity(CRC_END + 4 + ids.len() * ENTRY_BYTES);
+    let count: usize = ids.iter().map(|(_, e)| e.batches().len().max(1)).sum();
+    let mut out = BytesMut::with_capacity(CRC_END + 4 + count * ENTRY_BYTES);
     out.put_i16(VERSION);
     out.put_u32(0);
-    out.put_i32(ids.len() as i32);
+    out.put_i32(count as i32);
     for (id, e) in ids {
         let none = BatchMetadata {
             last_sequence: -1,
@@ -23,15 +28,21 @@ pub(crate) fn encode(state: &ProducerState) -> Bytes {
             last_offset: e.last_data_offset(),
             timestamp: e.last_timestamp,
         };
-        let last = e.batches().last().copied().unwrap_or(none);
-        out.put_i64(*id);
-        out.put_i16(e.epoch);
-        out.put_i32(last.last_sequence);
-        out.put_i64(last.last_offset);
-        out.put_i32(last.offset_delta);
-        out.put_i64(e.last_timestamp);
-        out.put_i32(e.coordinator_epoch);
-        out.put_i64(e.current_txn_first_offset);
+        let (last, earlier) = e.batches().split_last().unwrap_or((&none, &[]));
+        let last = BatchMetadata {
+            timestamp: e.last_timestamp,
+            ..*last
+        };
+        for batch in earlier.iter().chain([&last]) {
+            out.put_i64(*id);
+            out.put_i16(e.epoch);
+            out.put_i32(batch.last_sequence);
+            out.put_i64(batch.last_offset);
+            out.put_i32(batch.offset_delta);
+            out.put_i64(batch.timestamp);
+            out.put_i32(e.coordinator_epoch);
+            out.put_i64(e.current_txn_first_offset);
+        }
     }
     let crc = crc32c::crc32c(out.get(CRC_END..).unwrap_or(&[]));
     if let Some(field) = out.get_mut(2..CRC_END) {
@@ -66,10 +77,9 @@ pub(crate) fn decode(mut bytes: &[u8]) -> Option<ProducerState> {
             last_offset,
             timestamp,
         };
-        state.insert(
-            id,
-            ProducerEntry::restored(epoch, coordinator_epoch, txn_first, last),
-        );
+        let earlier = state.entries().get(&id).map_or(&[][..], |e| e.batches());
+        let entry = ProducerEntry::restored(epoch, coordinator_epoch, txn_first, earlier, last);
+        state.insert(id, entry);
     }
     Some(state)
 }
@@ -128,11 +138,11 @@ mod tests {
                 .unwrap(),
         );
         let bytes = encode(&state);
-        assert_eq!(bytes.len(), 10 + 2 * 46);
+        assert_eq!(bytes.len(), 10 + 4 * 46);
         assert_eq!(&bytes[..2], &[0, 1]);
         let mut again = decode(&bytes).unwrap();
         let seven = again.entries()[&7];
-        assert_eq!(seven.batches().len(), 1); // only the last one is kept
+        assert_eq!(seven.batches(), state.entries()[&7].batches());
         assert_eq!(
             (seven.last_sequence(), seven.current_txn_first_offset),
             (11, 0)

@@ -112,12 +112,13 @@ impl ProducerEntry {
         }
     }
 
-    /// Creates an entry from a snapshot, which stores at most one batch. As in Kafka, a batch
-    /// without a sequence keeps only its offset.
+    /// Creates an entry from a snapshot. As in Kafka, a batch without a sequence keeps only its
+    /// offset.
     pub(crate) fn restored(
         epoch: ProducerEpoch,
         coordinator_epoch: i32,
         current_txn_first_offset: Offset,
+        earlier: &[BatchMetadata],
         last: BatchMetadata,
     ) -> Self {
         let mut entry = Self {
@@ -125,6 +126,9 @@ impl ProducerEntry {
             current_txn_first_offset,
             ..Self::new(epoch)
         };
+        for batch in earlier {
+            entry.push(*batch);
+        }
         entry.last_timestamp = last.timestamp;
         if last.last_sequence < 0 {
             entry.last_unsequenced_offset = last.last_offset;

@@ -107,8 +107,6 @@ struct ModelBatch {
     bytes: Bytes,
     producer: Option<(i64, i16, i32)>,
     spec: Spec,
-    /// The batch was appended since the last restart.
-    is_fresh: bool,
 }
 
 /// A real log and its model: all appended batches and the expected log start offset.
@@ -173,19 +171,10 @@ impl World {
                 let Some(original) = window.get(k) else {
                     return;
                 };
-                let result = self.fixture.append(original.spec.build());
-                match result {
-                    Ok(again) => {
-                        assert!(again.duplicate);
-                        let offsets = (again.base_offset, again.last_offset + 1);
-                        assert_eq!(offsets, (original.base, original.end));
-                    }
-                    // After a restart, the log may know only a producer's last batch.
-                    Err(AppendError::OutOfOrderSequence { .. }) => {
-                        assert!(k > 0 && !original.is_fresh);
-                    }
-                    other => panic!("{other:?}"),
-                }
+                let again = self.fixture.append(original.spec.build()).unwrap();
+                assert!(again.duplicate);
+                let offsets = (again.base_offset, again.last_offset + 1);
+                assert_eq!(offsets, (original.base, original.end));
                 return;
             }
             Send::Gap => {
@@ -226,7 +215,6 @@ impl World {
             bytes,
             producer,
             spec,
-            is_fresh: true,
         });
     }
 
@@ -238,9 +226,6 @@ impl World {
     /// Updates the model after a restart that kept `left` batches, and checks the offsets.
     fn loaded(&mut self, left: usize, was_clean: bool) {
         self.history.truncate(left);
-        for batch in &mut self.history {
-            batch.is_fresh = false;
-        }
         let log = self.fixture.log();
         // A log that ends below its start offset restarts empty at that offset (L-22).
         if self.end() < log.log_start_offset() {
@@ -256,7 +241,6 @@ impl World {
                 bytes,
                 producer,
                 spec,
-                is_fresh: false,
             });
         }
         assert_eq!(log.log_end_offset(), self.end());

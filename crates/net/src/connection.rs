@@ -191,6 +191,7 @@ impl<S: Service> RequestReader<'_, S> {
         let mut share = None;
         let mut progress = timeouts.progress();
         let mut yields = YieldCounter::default();
+        let mut session = S::Session::default();
         loop {
             match frame_length(&buffer, limit) {
                 Ok(Some(length)) if buffer.len() >= 4 + length => {
@@ -201,7 +202,7 @@ impl<S: Service> RequestReader<'_, S> {
                         // An idle connection holds no buffer.
                         buffer = BytesMut::new();
                     }
-                    if let Err(end) = self.start(frame, share.take()).await {
+                    if let Err(end) = self.start(&mut session, frame, share.take()).await {
                         return end;
                     }
                     continue;
@@ -256,7 +257,12 @@ impl<S: Service> RequestReader<'_, S> {
     }
 
     /// Starts a request that was received completely.
-    async fn start(&self, frame: Bytes, mut share: Option<Share>) -> Result<(), CloseReason> {
+    async fn start(
+        &self,
+        session: &mut S::Session,
+        frame: Bytes,
+        mut share: Option<Share>,
+    ) -> Result<(), CloseReason> {
         let length = frame.len();
         self.network.metrics.bytes_in(length + 4);
         let (header, body) = parse_header(frame).map_err(CloseReason::Wire)?;
@@ -273,7 +279,7 @@ impl<S: Service> RequestReader<'_, S> {
         if share.is_none() && self.in_flight.needs_share() {
             share = Some(self.network.memory.for_request(Some(api), length).await);
         }
-        let slot = self.service.start(self.client, header, body).await;
+        let slot = self.service.start(self.client, session, header, body).await;
         permit.send((
             slot.map_err(CloseReason::Wire)?,
             Weight {

@@ -26,11 +26,15 @@ pub struct ClientConnection {
 
 /// Handles requests.
 pub trait Service: Send + Sync + 'static {
+    /// State that the service keeps for each connection.
+    type Session: Default + Send;
+
     /// Decodes a request and starts it. The connection reads its next request after this returns.
     /// An error closes the connection (W-7).
     fn start(
         self: &Arc<Self>,
         client: &ClientConnection,
+        session: &mut Self::Session,
         header: RequestHeader,
         body: Bytes,
     ) -> impl Future<Output = Result<Slot, WireError>> + Send;

@@ -7,6 +7,7 @@ use strandline_log::{Appended, VerificationGuard};
 use strandline_records::{Batch, RejectedBatch};
 use strandline_wire::ErrorCode;
 
+use crate::api::produce::retries::Sequences;
 use crate::error_codes;
 
 /// The result for one partition's batch.
@@ -46,6 +47,7 @@ pub(super) type ValidatedBatch = (Arc<Partition>, Result<Batch, RejectedBatch>);
 pub(super) struct Job {
     pub(super) topic: usize,
     pub(super) index: i32,
+    pub(super) sequences: Option<Sequences>,
     pub(super) state: Result<ValidatedBatch, PartitionResult>,
     /// Proof of the coordinator's approval, which a transaction's first batch needs (P-74).
     pub(super) guard: Option<VerificationGuard>,

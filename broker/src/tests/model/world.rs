@@ -308,7 +308,11 @@ impl World {
             listener: "PLAINTEXT".into(),
             principal: Principal::anonymous(),
         };
-        let slot = self.broker().start(&client, header, body).await;
+        let mut session = <Broker as Service>::Session::default();
+        let slot = self
+            .broker()
+            .start(&client, &mut session, header, body)
+            .await;
         let outcome = slot.unwrap().outcome().await;
         let mut response = bytes_of(outcome).slice(8..);
         if A::header_version(version) >= 1 {
