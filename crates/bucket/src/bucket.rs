@@ -9,6 +9,7 @@ use std::fmt;
 use std::future::Future;
 use std::ops::Range;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
@@ -23,6 +24,7 @@ use crate::error::{BucketError, BucketErrorKind, Outcome};
 use crate::in_flight::InFlight;
 use crate::metrics::{BucketMetrics, Op};
 use crate::options::StoreKind;
+use crate::rest::Rest;
 use crate::retry::{RetryPolicies, RetryPolicy};
 
 /// Metadata of an object.
@@ -64,6 +66,9 @@ pub struct Bucket {
     pub(crate) store: Arc<dyn ObjectStore>,
     /// The multipart API of `store`. `None` if the store cannot retry individual parts.
     pub(crate) parts: Option<Arc<dyn MultipartStore>>,
+    /// `None` unless the store is remote.
+    pub(crate) rest: Option<Rest>,
+    pub(crate) has_logged_protection: AtomicBool,
     pub(crate) prefix: Path,
     pub(crate) kind: StoreKind,
     pub(crate) url: String,
@@ -111,6 +116,14 @@ impl Bucket {
             path = path.join(part);
         }
         path
+    }
+
+    /// Returns the common start of all paths under `prefix`. It is empty or ends with a slash.
+    pub(crate) fn path_prefix(&self, prefix: &str) -> String {
+        match self.path(prefix).as_ref() {
+            "" => String::new(),
+            path => format!("{path}/"),
+        }
     }
 
     pub(crate) fn key_of(&self, path: &Path) -> String {
@@ -430,7 +443,7 @@ impl Bucket {
             self.metrics.observe(op, error.kind().label(), 0, took);
             maybe_done |= error.outcome() == Outcome::MaybeDone;
             // Retrying is safe: PUT of the same bytes and DELETE are idempotent.
-            if !error.is_retriable() || number >= policy.attempts {
+            if !policy.may_retry(error.kind(), number) {
                 let outcome = if maybe_done {
                     Outcome::MaybeDone
                 } else {

@@ -50,7 +50,11 @@ impl BucketErrorKind {
             429 | 503 => Self::Throttled,
             401 | 403 => Self::Denied,
             404 => Self::NotFound,
-            400..500 => Self::Invalid,
+            408 => Self::Timeout,
+            400 if message.contains("<Code>RequestTimeout</Code>") => Self::Timeout,
+            400 if message.contains("<Code>IncompleteBody</Code>") => Self::Server,
+            501 => Self::Unsupported,
+            400..=499 => Self::Invalid,
             _ => Self::Server,
         })
     }

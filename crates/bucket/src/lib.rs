@@ -13,6 +13,7 @@ mod bucket;
 mod buffers;
 mod copy;
 mod direct;
+mod environment;
 mod error;
 mod in_flight;
 mod metrics;
@@ -21,13 +22,18 @@ mod open;
 mod options;
 mod probe;
 mod profile;
+mod protection;
 mod put_new;
+mod rest;
 mod retry;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
+mod transport;
+mod unfinished;
 
 pub use browse::Children;
 pub use bucket::{Bucket, ObjectInfo, ObjectPage, PutBody, RangeRead};
+pub use environment::Environment;
 pub use error::{BucketError, BucketErrorKind, Outcome};
 pub use metrics::{BucketMetrics, Op};
 pub use multipart::{PART_BYTES, SINGLE_PUT_BYTES};
@@ -37,6 +43,7 @@ pub use options::{
 };
 pub use put_new::PutNew;
 pub use retry::{RetryPolicies, RetryPolicy};
+pub use unfinished::UnfinishedUpload;
 
 #[cfg(test)]
 mod tests;

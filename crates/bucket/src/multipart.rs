@@ -3,8 +3,7 @@
 //! The number of parts in flight is bounded, and the object becomes visible only on completion.
 //! **Retries**: each part is retried separately, so a failed request does not restart the upload.
 //! The local-directory store cannot retry parts and does not need to. **Crash safety**: an
-//! incomplete upload leaves hidden parts in the store, so configure a lifecycle rule that aborts
-//! such uploads. In a local directory, an incomplete upload leaves a file `<name>#<n>`.
+//! incomplete upload leaves hidden parts in the store. [`Bucket::list_unfinished`] finds them.
 
 use std::error::Error as StdError;
 
@@ -18,6 +17,7 @@ use object_store::{MultipartId, ObjectStoreExt, PutPayload};
 use crate::bucket::Bucket;
 use crate::error::{BucketError, BucketErrorKind, Outcome};
 use crate::metrics::Op;
+use crate::retry::RetryPolicy;
 
 /// Size in bytes of every part of a multipart upload except the last.
 pub const PART_BYTES: usize = 8 * 1024 * 1024;
@@ -72,14 +72,30 @@ impl Bucket {
             Err(error) => Err(error),
         };
         if let Err(error) = finished {
-            if error.outcome() == Outcome::NotDone
-                && let Err(abort) = store.abort_multipart(path, &id).await
-            {
-                tracing::debug!(key, %abort, "could not abort a multipart upload");
+            if error.outcome() == Outcome::NotDone {
+                self.abort(upload).await;
             }
             return Err(error);
         }
         Ok(())
+    }
+
+    /// Tries once to discard the parts. The store is probably failing, and the caller is waiting.
+    async fn abort(&self, upload: Upload<'_>) {
+        let Upload {
+            store,
+            key,
+            path,
+            id,
+        } = upload;
+        let policy = RetryPolicy {
+            attempts: 1,
+            ..self.retry.delete
+        };
+        let abort = || async move { Ok((store.abort_multipart(path, id).await?, 0)) };
+        if let Err(error) = self.retrying(Op::Delete, key, policy, abort).await {
+            tracing::debug!(%error, "could not abort a multipart upload");
+        }
     }
 
     /// Sends all parts and returns their ids in order.

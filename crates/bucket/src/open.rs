@@ -1,24 +1,23 @@
 //! Opens a store from its URL: `file:///path`, `s3://bucket/prefix` or `memory:`.
 
-use std::sync::Arc;
-use std::time::Duration;
+mod s3;
 
-use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey};
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+
+use object_store::ObjectStore;
 use object_store::local::LocalFileSystem;
 use object_store::memory::InMemory;
 use object_store::multipart::MultipartStore;
 use object_store::path::Path;
-use object_store::{BackoffConfig, ClientOptions, ObjectStore, RetryConfig};
 use prometheus_client::registry::Registry;
-use strandline_env::Clock;
 
 use crate::bucket::Bucket;
 use crate::buffers::BufferPool;
-use crate::direct::DirectConnector;
 use crate::in_flight::InFlight;
 use crate::metrics::BucketMetrics;
-use crate::options::{BucketOptions, S3Options, ServerSideEncryption, StoreKind};
-use crate::profile;
+use crate::options::{BucketOptions, StoreKind};
+use crate::rest::Rest;
 
 /// An error from opening a bucket. No request was sent.
 #[derive(Debug, thiserror::Error)]
@@ -107,6 +106,7 @@ impl Bucket {
         let opened = Opened {
             store,
             parts: None,
+            rest: None,
             prefix: Path::ROOT,
             kind: StoreKind::Memory,
         };
@@ -129,6 +129,8 @@ impl Bucket {
         Self {
             store: opened.store,
             parts: opened.parts,
+            rest: opened.rest,
+            has_logged_protection: AtomicBool::new(false),
             prefix: opened.prefix,
             kind: opened.kind,
             url: url.to_owned(),
@@ -146,6 +148,7 @@ impl Bucket {
 struct Opened {
     store: Arc<dyn ObjectStore>,
     parts: Option<Arc<dyn MultipartStore>>,
+    rest: Option<Rest>,
     prefix: Path,
     kind: StoreKind,
 }
@@ -159,6 +162,7 @@ impl Opened {
     ) -> Self {
         Self {
             parts: Some(Arc::clone(&store) as _),
+            rest: None,
             store,
             prefix,
             kind,
@@ -186,6 +190,7 @@ fn open_store(
         "file" => Ok(Opened {
             store: Arc::new(open_directory(url, rest)?),
             parts: None,
+            rest: None,
             prefix: Path::ROOT,
             kind: StoreKind::LocalDirectory,
         }),
@@ -200,12 +205,11 @@ fn open_store(
                 url: url.to_owned(),
                 source,
             };
-            let store = open_s3(bucket, &options.s3, buffers, &options.clock).map_err(settings)?;
-            Ok(Opened::with_multipart(
-                Arc::new(store),
-                prefix,
-                StoreKind::S3,
-            ))
+            let (store, rest) = s3::open(bucket, options, buffers).map_err(settings)?;
+            Ok(Opened {
+                rest: Some(rest),
+                ..Opened::with_multipart(Arc::new(store), prefix, StoreKind::S3)
+            })
         }
         "gs" | "az" | "abfs" | "abfss" => Err(OpenBucketError::Unsupported {
             url: url.to_owned(),
@@ -232,102 +236,6 @@ fn open_directory(url: &str, path: &str) -> Result<LocalFileSystem, OpenBucketEr
             source,
         })?;
     Ok(store.with_fsync(true).with_automatic_cleanup(true))
-}
-
-fn open_s3(
-    bucket: &str,
-    options: &S3Options,
-    buffers: &BufferPool,
-    clock: &Clock,
-) -> object_store::Result<AmazonS3> {
-    let env = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
-    let mut builder = AmazonS3Builder::from_env().with_bucket_name(bucket);
-    let profile = profile::load(env);
-    if env("AWS_ACCESS_KEY_ID").is_none()
-        && env("AWS_WEB_IDENTITY_TOKEN_FILE").is_none()
-        && let (Some(id), Some(secret)) = (profile.access_key_id, profile.secret_access_key)
-    {
-        builder = builder
-            .with_access_key_id(id)
-            .with_secret_access_key(secret);
-        if let Some(token) = profile.session_token {
-            builder = builder.with_token(token);
-        }
-    }
-    let from_env = env("AWS_REGION").or_else(|| env("AWS_DEFAULT_REGION"));
-    if let Some(region) = options.region.clone().or(from_env).or(profile.region) {
-        builder = builder.with_region(region);
-    }
-    let endpoint = options
-        .endpoint
-        .clone()
-        .or_else(|| env("AWS_ENDPOINT_URL_S3"))
-        .or_else(|| env("AWS_ENDPOINT_URL"))
-        .or_else(|| env("AWS_ENDPOINT"));
-    let mut virtual_hosted = !options.path_style;
-    if let Some(endpoint) = &endpoint {
-        let (address, hosted) = address(endpoint, bucket, options.path_style);
-        virtual_hosted = hosted;
-        builder = builder
-            .with_allow_http(address.starts_with("http://"))
-            .with_endpoint(address);
-    }
-    builder = match &options.server_side_encryption {
-        ServerSideEncryption::None => builder,
-        ServerSideEncryption::Aes256 => encryption(builder, "AES256")?,
-        ServerSideEncryption::Kms { key: None } => encryption(builder, "aws:kms")?,
-        ServerSideEncryption::Kms { key: Some(key) } => builder.with_sse_kms_encryption(key),
-    };
-    let allow_http = endpoint.as_ref().is_some_and(|e| e.starts_with("http://"));
-    if allow_http {
-        builder = builder.with_http_connector(DirectConnector {
-            pool: buffers.clone(),
-            clock: clock.clone(),
-        });
-    }
-    let client = ClientOptions::new()
-        .with_allow_http(allow_http)
-        .with_connect_timeout(Duration::from_secs(5))
-        .with_timeout(Duration::from_secs(30));
-    builder
-        .with_virtual_hosted_style_request(virtual_hosted)
-        .with_client_options(client)
-        .with_retry(quick_retry())
-        .build()
-}
-
-/// Returns the retry settings of the `object_store` client. They are needed for credential
-/// requests, which [`crate::RetryPolicies`] does not cover.
-fn quick_retry() -> RetryConfig {
-    RetryConfig {
-        backoff: BackoffConfig {
-            init_backoff: Duration::from_millis(100),
-            max_backoff: Duration::from_secs(1),
-            base: 2.0,
-        },
-        max_retries: 2,
-        retry_timeout: Duration::from_secs(15),
-    }
-}
-
-fn encryption(builder: AmazonS3Builder, value: &str) -> object_store::Result<AmazonS3Builder> {
-    let key: AmazonS3ConfigKey = "aws_server_side_encryption".parse()?;
-    Ok(builder.with_config(key, value))
-}
-
-/// Returns the endpoint URL and whether requests are virtual-hosted, with the bucket in the host
-/// name. IP addresses and `localhost` always use path style.
-fn address(endpoint: &str, bucket: &str, path_style: bool) -> (String, bool) {
-    let endpoint = endpoint.trim_end_matches('/');
-    let (scheme, host) = endpoint.split_once("://").unwrap_or(("https", endpoint));
-    let name = host.rsplit_once(':').map_or(host, |(name, _)| name);
-    let no_name =
-        name == "localhost" || name.starts_with('[') || name.parse::<std::net::Ipv4Addr>().is_ok();
-    if path_style || no_name {
-        (format!("{scheme}://{host}"), false)
-    } else {
-        (format!("{scheme}://{bucket}.{host}"), true)
-    }
 }
 
 #[cfg(test)]
@@ -360,30 +268,5 @@ mod tests {
                 "{wrong}"
             );
         }
-    }
-
-    #[test]
-    fn virtual_hosted_style_requires_a_host_name() {
-        let at = |endpoint, path_style| address(endpoint, "b", path_style);
-        assert_eq!(
-            at("http://127.0.0.1:8333/", false),
-            ("http://127.0.0.1:8333".into(), false)
-        );
-        assert_eq!(
-            at("http://localhost:1", false),
-            ("http://localhost:1".into(), false)
-        );
-        assert_eq!(
-            at("http://[::1]:1", false),
-            ("http://[::1]:1".into(), false)
-        );
-        assert_eq!(
-            at("https://s3.x.org", false),
-            ("https://b.s3.x.org".into(), true)
-        );
-        assert_eq!(
-            at("https://s3.x.org:9000", true),
-            ("https://s3.x.org:9000".into(), false)
-        );
     }
 }

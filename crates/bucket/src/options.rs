@@ -4,6 +4,7 @@ use std::str::FromStr;
 
 use strandline_env::Clock;
 
+use crate::environment::Environment;
 use crate::retry::RetryPolicies;
 
 /// The kind of store that a bucket's URL refers to.
@@ -77,6 +78,8 @@ pub struct S3Options {
 pub struct BucketOptions {
     /// The clock for timeouts and back-off.
     pub clock: Clock,
+    /// The source of credentials and default settings.
+    pub environment: Environment,
     /// Settings for `s3://` URLs.
     pub s3: S3Options,
     /// Retries and timeouts.
@@ -93,6 +96,7 @@ impl Default for BucketOptions {
     fn default() -> Self {
         Self {
             clock: Clock::system(),
+            environment: Environment::of_process(),
             s3: S3Options::default(),
             retry: RetryPolicies::default(),
             max_concurrent_reads: 64,

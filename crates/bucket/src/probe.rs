@@ -15,8 +15,9 @@ impl Bucket {
     ///
     /// Returns the error of a failed request, for example if the bucket is missing, access is
     /// denied or the endpoint is unreachable. Returns [`BucketErrorKind::Unsuitable`] if the store
-    /// ignores a PUT condition, ignores a range, or loses an accepted write.
+    /// locks new objects, ignores a PUT condition, ignores a range, or loses an accepted write.
     pub async fn probe(&self) -> Result<(), BucketError> {
+        self.check_protection().await?;
         let key = format!("probe/{}", random_uuid());
         let probed = self.probe_object(&key).await;
         if let Err(error) = &probed
@@ -83,7 +84,7 @@ impl Bucket {
             number += 1;
             match self.try_create(key, second).await {
                 Err(error) if error.kind() == BucketErrorKind::Conflict => return Ok(()),
-                Err(error) if error.is_retriable() && number < policy.attempts => {
+                Err(error) if policy.may_retry(error.kind(), number) => {
                     self.back_off(policy, number).await;
                 }
                 Err(error) => return Err(error),

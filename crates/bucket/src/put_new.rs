@@ -44,7 +44,7 @@ impl Bucket {
                     Err(read) => return Err(read.with_outcome(Outcome::MaybeDone)),
                 }
             }
-            if !error.is_retriable() || number >= policy.attempts {
+            if !policy.may_retry(error.kind(), number) {
                 let outcome = if maybe_done {
                     Outcome::MaybeDone
                 } else {

@@ -6,10 +6,15 @@
 
 use std::time::Duration;
 
+use crate::error::BucketErrorKind;
+
+/// Stores throttle in bursts of several seconds, so throttled requests get more attempts.
+const EXTRA_THROTTLED_ATTEMPTS: u32 = 3;
+
 /// How one class of request is retried.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RetryPolicy {
-    /// Total number of attempts, at least 1.
+    /// Total number of attempts, at least 1. Unless it is 1, a throttled request gets three more.
     pub attempts: u32,
     /// Timeout of one attempt.
     pub request_timeout: Duration,
@@ -20,6 +25,15 @@ pub struct RetryPolicy {
 }
 
 impl RetryPolicy {
+    /// Returns `true` if a failed attempt is followed by another. `attempt` counts from 1.
+    pub(crate) fn may_retry(&self, kind: BucketErrorKind, attempt: u32) -> bool {
+        let extra = match kind {
+            BucketErrorKind::Throttled if self.attempts > 1 => EXTRA_THROTTLED_ATTEMPTS,
+            _ => 0,
+        };
+        kind.is_retriable() && attempt < self.attempts.saturating_add(extra)
+    }
+
     /// Returns the delay after a failed attempt. `attempt` counts from 1. `jitter` is a random
     /// number from 0 to 1. It scales the delay to 50-150 % of the mean, so that brokers do not
     /// retry at the same time.

@@ -1,5 +1,10 @@
 //! Tests of the bucket with in-memory, local-directory and faulty stores.
 
+mod http_faults;
+mod protection;
+mod server;
+mod unfinished;
+
 use std::sync::Arc;
 use std::time::Duration;
 

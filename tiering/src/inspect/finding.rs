@@ -49,6 +49,8 @@ pub enum FindingKind {
     Cluster,
     /// An object or prefix is outside all partitions.
     Unrelated,
+    /// The store denies or does not support an optional check.
+    Unchecked,
 }
 
 impl FindingKind {
@@ -56,7 +58,7 @@ impl FindingKind {
     pub fn is_problem(self) -> bool {
         !matches!(
             self,
-            Self::Gap | Self::Recent | Self::Cluster | Self::Unrelated
+            Self::Gap | Self::Recent | Self::Cluster | Self::Unrelated | Self::Unchecked
         )
     }
 
@@ -74,6 +76,7 @@ impl FindingKind {
             Self::Recent => "recent",
             Self::Cluster => "cluster",
             Self::Unrelated => "unrelated",
+            Self::Unchecked => "unchecked",
         }
     }
 }

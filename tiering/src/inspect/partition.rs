@@ -103,10 +103,7 @@ impl PartitionCheck<'_> {
             snapshot: snapshot.as_ref(),
             ..all
         };
-        match after.findings(bucket).await {
-            Ok(findings) => self.result.findings.extend(findings),
-            Err(error) => self.failed(keys.prefix(), error.into())?,
-        }
+        self.result.findings.extend(after.findings(bucket).await);
         snapshot.map_or(Ok(()), |snapshot| self.check_log(snapshot, missing))
     }
 

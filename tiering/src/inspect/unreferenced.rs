@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 
 use futures::{StreamExt, stream};
-use strandline_bucket::{Bucket, BucketError, ObjectInfo};
+use strandline_bucket::{Bucket, ObjectInfo};
 
 use super::finding::{Finding, FindingKind};
 use super::snapshot::{PARALLEL_READS, Snapshot};
@@ -19,8 +19,8 @@ pub(super) struct Unreferenced<'a> {
 }
 
 impl Unreferenced<'_> {
-    /// Returns a finding for each unreferenced object and each unfinished upload.
-    pub(super) async fn findings(&self, bucket: &Bucket) -> Result<Vec<Finding>, BucketError> {
+    /// Returns a finding for each unreferenced object.
+    pub(super) async fn findings(&self, bucket: &Bucket) -> Vec<Finding> {
         let mut findings = Vec::new();
         let mut base_offsets = HashSet::new();
         let mut heads = stream::iter(self.objects())
@@ -47,10 +47,7 @@ impl Unreferenced<'_> {
                 detail,
             ));
         }
-        for file in bucket.list_unfinished(self.keys.prefix()).await? {
-            findings.push(self.by_age(&file, "its upload has not finished"));
-        }
-        Ok(findings)
+        findings
     }
 
     /// Returns the listed objects that are not manifests, part of the log, or pending deletes.

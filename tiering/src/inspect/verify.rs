@@ -1,6 +1,6 @@
 //! Verifies all clusters and partitions of a bucket, and builds the report.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -13,6 +13,7 @@ use super::finding::{Finding, FindingKind, Findings, InspectError};
 use super::partition::{Checked, PartitionCheck, VerifyProgress};
 use super::segment::SegmentChecker;
 use super::snapshot::retry_corrupt;
+use super::unfinished;
 use crate::bucket_id::{self, BucketId};
 use crate::key;
 
@@ -63,15 +64,23 @@ pub async fn verify_bucket(
                 orphan_before_ms,
                 result: Checked::default(),
             };
-            (check.run().await, found.cluster_id)
+            (check.run().await, found)
         })
         .buffer_unordered(PARALLEL_PARTITIONS);
-    while let Some((checked, cluster_id)) = checks.next().await {
-        report.add(cluster_id, checked?);
+    let mut names = HashMap::new();
+    while let Some((checked, found)) = checks.next().await {
+        let checked = checked?;
+        if let Some(name) = &checked.name {
+            names.insert(found.keys.prefix().to_owned(), name.clone());
+        }
+        report.add(found.cluster_id, checked);
         progress.partitions.fetch_add(1, Ordering::Relaxed);
     }
     if report.clusters.is_empty() && report.findings.problems == 0 {
         return Err(InspectError::Empty);
+    }
+    for finding in unfinished::findings(bucket, &names, orphan_before_ms).await? {
+        report.findings.add(finding);
     }
     report.check_clusters(bucket).await?;
     report.segments = progress.segments.load(Ordering::Relaxed);

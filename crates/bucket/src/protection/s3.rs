@@ -1,0 +1,113 @@
+//! Reads the object lock, versioning and lifecycle settings of an S3 bucket.
+
+use serde::Deserialize;
+use serde::de::{DeserializeOwned, IgnoredAny};
+
+use super::settings::{OldVersions, Protection, read_setting};
+use crate::bucket::Bucket;
+use crate::error::BucketError;
+use crate::rest::Rest;
+
+pub(super) async fn read(bucket: &Bucket, rest: &Rest) -> Result<Protection, BucketError> {
+    let (lock, versioning) = futures::try_join!(
+        document::<ObjectLock>(bucket, rest, "object-lock"),
+        document::<Versioning>(bucket, rest, "versioning"),
+    )?;
+    let mut protection = Protection::default();
+    if lock.is_some_and(|lock| !lock.rule.default_retention.mode.is_empty()) {
+        protection.lock = Some("object lock with a default retention");
+    } else if versioning.is_some_and(|versioning| versioning.status == "Enabled") {
+        let lifecycle = document::<Lifecycle>(bucket, rest, "lifecycle").await?;
+        let expires = |rule: &Rule| rule.expires_old_versions(&bucket.path_prefix(""));
+        protection.old_versions = Some(match lifecycle {
+            Some(lifecycle) if lifecycle.rule.iter().any(expires) => OldVersions::Expire,
+            Some(_) => OldVersions::Remain,
+            None => OldVersions::Unknown,
+        });
+    }
+    Ok(protection)
+}
+
+async fn document<T: Default + DeserializeOwned>(
+    bucket: &Bucket,
+    rest: &Rest,
+    name: &str,
+) -> Result<Option<T>, BucketError> {
+    let url = rest.url("", &[(name, "")]);
+    read_setting(bucket, || rest.get_xml(&url)).await
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+struct ObjectLock {
+    rule: LockRule,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+struct LockRule {
+    default_retention: Retention,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+struct Retention {
+    mode: String,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+struct Versioning {
+    status: String,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+struct Lifecycle {
+    rule: Vec<Rule>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+struct Rule {
+    status: String,
+    /// Older rules have a prefix instead of a filter.
+    prefix: String,
+    filter: Filter,
+    noncurrent_version_expiration: Option<Expiration>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+struct Filter {
+    prefix: String,
+    tag: Vec<IgnoredAny>,
+    object_size_less_than: u64,
+    and: Option<Box<Filter>>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+struct Expiration {
+    newer_noncurrent_versions: u32,
+}
+
+impl Rule {
+    fn expires_old_versions(&self, prefix: &str) -> bool {
+        // A segment object has one version, so a rule that keeps some versions never removes it.
+        let expiration = self.noncurrent_version_expiration.as_ref();
+        expiration.is_some_and(|expiration| expiration.newer_noncurrent_versions == 0)
+            && self.status == "Enabled"
+            && prefix.starts_with(&self.prefix)
+            && self.filter.covers(prefix)
+    }
+}
+
+impl Filter {
+    fn covers(&self, prefix: &str) -> bool {
+        prefix.starts_with(&self.prefix)
+            && self.tag.is_empty()
+            && self.object_size_less_than == 0
+            && self.and.as_ref().is_none_or(|and| and.covers(prefix))
+    }
+}

@@ -1,0 +1,108 @@
+//! Signs and sends the requests that `object_store` does not offer.
+//!
+//! **Retries**: none. Callers use `Bucket::retrying`.
+
+use bytes::Bytes;
+use http::request::Builder;
+use http::{Request, Response};
+use object_store::Result;
+use object_store::aws::{AwsAuthorizer, AwsCredentialProvider};
+use object_store::client::{HttpClient, HttpRequest, HttpRequestBody};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use serde::de::DeserializeOwned;
+
+use crate::transport::failure;
+
+const ESCAPED_IN_QUERY: &AsciiSet = &NON_ALPHANUMERIC
+    .remove(b'-')
+    .remove(b'.')
+    .remove(b'_')
+    .remove(b'~');
+const ESCAPED_IN_PATH: &AsciiSet = &ESCAPED_IN_QUERY.remove(b'/');
+
+/// The REST API of one bucket.
+#[derive(Debug, Clone)]
+pub(crate) struct Rest {
+    pub(crate) client: HttpClient,
+    pub(crate) signer: Signer,
+    /// The HTTP URL of the bucket, without a trailing slash.
+    pub(crate) bucket_url: String,
+}
+
+/// The credentials of a store.
+#[derive(Debug, Clone)]
+pub(crate) enum Signer {
+    S3 {
+        credentials: AwsCredentialProvider,
+        region: String,
+    },
+}
+
+impl Rest {
+    /// Returns the URL of the object at `path`, or of the bucket if `path` is empty.
+    pub(crate) fn url(&self, path: &str, query: &[(&str, &str)]) -> String {
+        let mut url = self.bucket_url.clone();
+        if !path.is_empty() {
+            url.push('/');
+            url.extend(utf8_percent_encode(path, ESCAPED_IN_PATH));
+        }
+        for (at, (name, value)) in query.iter().enumerate() {
+            url.extend([if at == 0 { "?" } else { "&" }, name, "="]);
+            url.extend(utf8_percent_encode(value, ESCAPED_IN_QUERY));
+        }
+        url
+    }
+
+    /// Sends a request without a body. Any status other than 2xx is an error.
+    pub(crate) async fn send(&self, request: Builder) -> Result<Response<Bytes>> {
+        let mut request = request.body(HttpRequestBody::empty()).map_err(failure)?;
+        // Signing may add a secret to the URL.
+        let name = format!("{} {}", request.method(), request.uri());
+        self.signer.sign(&mut request).await?;
+        let failed = |source| {
+            let name = name.clone();
+            failure(FailedRequest { name, source })
+        };
+        let response = self.client.execute(request).await.map_err(failed)?;
+        let (head, body) = response.into_parts();
+        let body = body.bytes().await.map_err(failed)?;
+        if !head.status.is_success() {
+            // `BucketErrorKind::from_response` reads this format.
+            let (status, text) = (head.status, String::from_utf8_lossy(&body));
+            return Err(failure(format!("{name}: status code: {status}: {text}")));
+        }
+        Ok(Response::from_parts(head, body))
+    }
+
+    /// Reads an XML document.
+    pub(crate) async fn get_xml<T: DeserializeOwned>(&self, url: &str) -> Result<T> {
+        parse_xml(self.send(Request::get(url)).await?.body())
+    }
+}
+
+impl Signer {
+    /// Adds the credentials to a request.
+    pub(crate) async fn sign(&self, request: &mut HttpRequest) -> Result<()> {
+        match self {
+            Self::S3 {
+                credentials,
+                region,
+            } => {
+                let credential = credentials.get_credential().await?;
+                AwsAuthorizer::new(&credential, "s3", region).try_authorize(request, None)
+            }
+        }
+    }
+}
+
+/// Parses the body of a response.
+pub(crate) fn parse_xml<T: DeserializeOwned>(body: &[u8]) -> Result<T> {
+    quick_xml::de::from_reader(body).map_err(|error| failure(format!("invalid response: {error}")))
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error("{name}: {source}")]
+struct FailedRequest {
+    name: String,
+    source: object_store::client::HttpError,
+}
