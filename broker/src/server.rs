@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use strandline_config::BrokerConfig;
 use strandline_env::{Clock, Shutdown, Tasks};
-use strandline_hosting::{isr, restore, tier_scheduler};
+use strandline_hosting::{bucket_survey, disk_watermark, isr, restore, tier_scheduler};
 use strandline_metadata::Image;
 use strandline_net::BoundListener;
 use strandline_telemetry::MetricsRegistry;
@@ -89,6 +89,8 @@ async fn serve(config: BrokerConfig) -> Result<(), ServerError> {
         }
     };
     tier_scheduler::start(&broker.host(), &shutdown);
+    bucket_survey::start(&broker.host(), &broker.metadata, &shutdown);
+    disk_watermark::start(&broker.host(), &shutdown);
     housekeeping::start(&broker, &shutdown);
     followers::start(&broker, &shutdown);
     isr::start(&broker.host(), &shutdown);

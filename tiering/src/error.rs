@@ -32,7 +32,7 @@ pub enum TieringError {
     /// The broker started while the bucket was unavailable, and has not verified the bucket id yet.
     #[error("the object store has not passed its check since this broker started")]
     Locked,
-    /// A segment object that a manifest lists is not in the bucket.
+    /// A segment object or sealed list that a manifest references is not in the bucket.
     #[error("'{key}' is not in the bucket")]
     Missing {
         /// The object.
@@ -100,6 +100,16 @@ pub enum TieringError {
         base_offset: Offset,
         /// Offset after the last committed segment.
         end_offset: Offset,
+    },
+    /// Records are in neither tier, although the topic does not allow dropping them.
+    #[error(
+        "the offsets {from} to {to} (exclusive) are neither in the bucket's manifest nor on the disk: restore the lost manifests, or set strandline.tier.outage.policy=drop on the topic to record a gap"
+    )]
+    Unaccounted {
+        /// Offset after the last committed segment.
+        from: Offset,
+        /// The local log start offset.
+        to: Offset,
     },
     /// The local log does not have the records that are tiered.
     #[error(
@@ -177,7 +187,7 @@ impl TieringError {
         }
     }
 
-    /// Returns `true` if data in the bucket is corrupt (Kafka's CORRUPT_MESSAGE).
+    /// Returns `true` if data in the bucket is corrupt.
     pub fn is_corruption(&self) -> bool {
         match self {
             Self::Corrupt { .. } | Self::Version { .. } | Self::Invariant(_) => true,
@@ -197,11 +207,11 @@ impl TieringError {
         }
     }
 
-    /// Returns the last offset of the segment whose object is missing. If the manifest still lists
-    /// the segment, something outside Strandline deleted the object.
-    pub fn missing_segment(&self) -> Option<Offset> {
+    /// Returns the key and last offset of the segment whose object is missing. If the manifest still
+    /// lists the segment, something outside Strandline deleted the object.
+    pub fn missing_segment(&self) -> Option<(&str, Offset)> {
         match self {
-            Self::Missing { last_offset, .. } => Some(*last_offset),
+            Self::Missing { key, last_offset } => Some((key, *last_offset)),
             Self::Shared(error) => error.missing_segment(),
             _ => None,
         }

@@ -19,6 +19,7 @@ mod partition;
 mod read;
 mod segment_object;
 mod source;
+mod survey;
 #[cfg(feature = "testing")]
 pub mod testing;
 mod tier;
@@ -41,9 +42,10 @@ pub use manifest::{
     Encoding, Manifest, ManifestView, PendingDelete, SealedPointer, SegmentEntry, Superseded,
 };
 pub use metrics::{TieringMetrics, TopicLabel};
-pub use partition::{RemotePartition, RemotePartitionId};
+pub use partition::{MergeLimits, RemotePartition, RemotePartitionId};
 pub use read::collector::RemoteRead;
 pub use read::lookup::TimestampedOffset;
 pub use segment_object::{AbortedTransaction, BLOCK_BYTES, EpochStart};
+pub use survey::SurveyedPartition;
 pub use tier::{RemoteTier, RemoteTierOptions};
 pub use upload::{SegmentSource, Uploaded};

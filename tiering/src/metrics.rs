@@ -56,6 +56,18 @@ pub struct TieringMetrics {
     pub cold_reads: Counter,
     /// Cold reads that failed.
     pub cold_read_errors: Counter,
+    /// Completed sweeps of partitions.
+    pub sweeps: Counter,
+    /// Unreferenced objects that were scheduled for deletion.
+    pub swept_objects: Counter,
+    /// Unfinished uploads that were aborted.
+    pub aborted_uploads: Counter,
+    /// Partitions in the bucket that the metadata does not know.
+    pub unknown_partitions: Gauge,
+    /// Bytes of local segments that were deleted before their upload.
+    pub dropped_bytes: Counter,
+    /// Partitions that refuse records because they cannot upload.
+    pub refusing_partitions: Gauge,
 }
 
 impl TieringMetrics {
@@ -156,6 +168,44 @@ impl TieringMetrics {
             "Bytes of batches in the bucket, by topic",
             m.tiered_bytes.clone(),
         );
+        m.register_upkeep(registry);
         m
+    }
+
+    fn register_upkeep(&self, registry: &mut Registry) {
+        for (name, help, counter) in [
+            ("sweeps", "Completed sweeps of partitions", &self.sweeps),
+            (
+                "swept_objects",
+                "Unreferenced objects that were scheduled for deletion",
+                &self.swept_objects,
+            ),
+            (
+                "aborted_uploads",
+                "Unfinished uploads that were aborted",
+                &self.aborted_uploads,
+            ),
+            (
+                "dropped_bytes",
+                "Bytes of local segments that were deleted before their upload",
+                &self.dropped_bytes,
+            ),
+        ] {
+            registry.register(format!("strandline_{name}"), help, counter.clone());
+        }
+        for (name, help, gauge) in [
+            (
+                "unknown_bucket_partitions",
+                "Partitions in the bucket that the metadata does not know",
+                &self.unknown_partitions,
+            ),
+            (
+                "refusing_partitions",
+                "Partitions that refuse records because they cannot upload",
+                &self.refusing_partitions,
+            ),
+        ] {
+            registry.register(format!("strandline_{name}"), help, gauge.clone());
+        }
     }
 }

@@ -3,6 +3,7 @@
 mod deletion;
 mod expiry;
 mod lookups;
+mod merge;
 mod reading;
 mod sweep;
 mod uploading;
@@ -11,6 +12,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 
 use parking_lot::Mutex;
+use strandline_bucket::Bucket;
 use strandline_types::{LeaderEpoch, Offset, TopicId};
 use tokio::sync::RwLock;
 
@@ -22,6 +24,7 @@ use crate::manifest::{Manifest, ManifestView};
 use crate::metrics::{TieringMetrics, TopicLabel};
 use crate::read::read_ahead::ReadAhead;
 use crate::tier::Shared;
+pub use merge::MergeLimits;
 use uploading::Written;
 
 /// Identifies a partition in the bucket.
@@ -145,6 +148,10 @@ impl RemotePartition {
         let committed = self.chain.commit(epoch, now_ms, edit).await;
         self.count_bytes();
         committed
+    }
+
+    fn bucket(&self) -> &Arc<Bucket> {
+        &self.shared.fetcher.bucket
     }
 
     fn metrics(&self) -> &TieringMetrics {

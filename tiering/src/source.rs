@@ -4,11 +4,20 @@ use std::io;
 use std::os::unix::fs::FileExt;
 
 use bytes::Bytes;
-use strandline_log::LogRange;
+use strandline_log::{EpochEntry, LogRange};
 use strandline_types::Offset;
 
 use crate::segment_object::{AbortedTransaction, EpochStart};
 use crate::upload::SegmentSource;
+
+impl From<&EpochEntry> for EpochStart {
+    fn from(entry: &EpochEntry) -> Self {
+        Self {
+            epoch: entry.epoch,
+            start_offset: entry.start_offset,
+        }
+    }
+}
 
 impl SegmentSource for LogRange {
     fn base_offset(&self) -> Offset {
@@ -24,11 +33,11 @@ impl SegmentSource for LogRange {
     }
 
     fn leader_epochs(&self) -> Vec<EpochStart> {
-        let start = |e: &strandline_log::EpochEntry| EpochStart {
-            epoch: e.epoch,
-            start_offset: e.start_offset,
-        };
-        self.leader_epochs.entries().iter().map(start).collect()
+        self.leader_epochs
+            .entries()
+            .iter()
+            .map(EpochStart::from)
+            .collect()
     }
 
     fn aborted_transactions(&self) -> io::Result<Vec<AbortedTransaction>> {

@@ -245,6 +245,17 @@ impl RemoteTier {
         self.shared.is_locked.load(Ordering::Acquire)
     }
 
+    /// Writes and lists an empty object, to find out whether uploads can succeed.
+    pub async fn test_write(&self) -> Result<(), TieringError> {
+        if self.is_locked() {
+            return Err(TieringError::Locked);
+        }
+        let key = format!("probe/broker-{}", self.shared.node_id);
+        self.bucket().put(&key, bytes::Bytes::new()).await?;
+        self.bucket().list_page("probe", None).await?;
+        Ok(())
+    }
+
     /// Returns the tier's metrics.
     pub fn metrics(&self) -> &TieringMetrics {
         &self.shared.fetcher.metrics

@@ -7,12 +7,23 @@ use uuid::Uuid;
 /// The format version that this program writes.
 pub(crate) const VERSION: u16 = 2;
 
-/// Fields added by newer format versions. This program does not interpret them, but preserves them
-/// when it writes the object's successor.
+/// Optional fields. This program preserves unknown ones when it writes the object's successor.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct TaggedFields(Vec<(u16, Bytes)>);
 
 impl TaggedFields {
+    pub(crate) fn get(&self, tag: u16) -> Option<&Bytes> {
+        self.0
+            .iter()
+            .find(|field| field.0 == tag)
+            .map(|field| &field.1)
+    }
+
+    pub(crate) fn set(&mut self, tag: u16, value: Bytes) {
+        self.0.retain(|field| field.0 != tag);
+        self.0.push((tag, value));
+    }
+
     pub(crate) fn encode(&self, out: &mut BytesMut) {
         out.put_u16(self.0.len() as u16);
         for (tag, value) in &self.0 {

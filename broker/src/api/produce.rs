@@ -230,6 +230,13 @@ async fn append(
         Ok(batch) => batch,
         Err(rejected) => return PartitionResult::rejected(&rejected),
     };
+    if partition.is_refusing() {
+        let reason = "the object store is down and the broker's disk is above its watermark";
+        return PartitionResult {
+            message: Some(reason.to_owned()),
+            ..PartitionResult::error(ErrorCode::KafkaStorageError)
+        };
+    }
     let size = batch.size_in_bytes();
     partition.wait_for_room().await;
     let appended = if batch.header().attributes.is_transactional() {

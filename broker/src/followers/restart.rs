@@ -19,6 +19,8 @@ use crate::peers::Peers;
 
 /// The ListOffsets timestamp that selects the first offset on the leader's disk.
 const EARLIEST_LOCAL: i64 = -4;
+/// The ListOffsets timestamp that selects the log start offset.
+const EARLIEST: i64 = -2;
 const LIST_OFFSETS_VERSION: i16 = 8;
 const TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -105,11 +107,18 @@ async fn restart(
     position: FollowerPosition,
 ) -> Result<(), String> {
     // Query the leader first, so that the bucket lookup sees all records that moved from the
-    // leader's disk to the bucket. Any gap between the two then consists of deleted records (S-20).
-    let on_leader = leader_local_start(broker, partition, position.leader).await?;
+    // leader's disk to the bucket.
+    let on_leader = start_on_leader(broker, partition, position.leader, EARLIEST_LOCAL).await?;
     let in_bucket = broker.replicas.end_in_bucket(partition).await;
     let in_bucket = in_bucket.map_err(|error| error.to_string())?;
     let start = in_bucket.filter(|start| start.next_offset >= on_leader.next_offset);
+    if start.is_none() && partition.is_uploading() {
+        // Unless all earlier records were deleted (S-20), the new log would hide the tiered ones.
+        let earliest = start_on_leader(broker, partition, position.leader, EARLIEST).await?;
+        if earliest.next_offset < on_leader.next_offset {
+            return Err("the leader has not recorded its dropped records in the bucket".to_owned());
+        }
+    }
     let start = start.unwrap_or(on_leader);
     if !position.needs_copy
         && start.next_offset <= position.offset
@@ -127,15 +136,16 @@ async fn restart(
     Ok(())
 }
 
-/// Requests the leader's local log start offset.
-async fn leader_local_start(
+/// Requests one of the leader's start offsets.
+async fn start_on_leader(
     broker: &Arc<Broker>,
     partition: &Partition,
     leader: BrokerId,
+    timestamp: i64,
 ) -> Result<RemoteStart, String> {
     let requested = ListOffsetsPartition::default()
         .with_partition_index(partition.id.partition)
-        .with_timestamp(EARLIEST_LOCAL);
+        .with_timestamp(timestamp);
     let topic = ListOffsetsTopic::default()
         .with_name(m::TopicName(StrBytes::from_string(
             partition.id.topic.to_string(),
@@ -155,6 +165,6 @@ async fn leader_local_start(
         .first()
         .and_then(|topic| topic.partitions.first());
     let found = found.filter(|found| found.error_code == ErrorCode::None.code());
-    let found = found.ok_or("the leader did not return its local log start offset")?;
+    let found = found.ok_or("the leader did not return its start offset")?;
     Ok(empty_log_at(found.offset, found.leader_epoch))
 }

@@ -35,6 +35,7 @@ pub(super) fn open_tier(
     let mut options = RemoteTierOptions::new(bucket, cluster_id, node_id, config.cache_dir.clone());
     options.cache_memory_bytes = ours.cache_memory_bytes;
     options.cache_disk_bytes = Some(ours.cache_disk_bytes);
+    options.delete_grace_ms = ours.tier_delete_delay_ms;
     let tier = RemoteTier::open(options, &mut raw.lock())?;
     tier.set_locked(true);
     Ok(Some(Arc::new(tier)))

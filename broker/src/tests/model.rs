@@ -23,6 +23,7 @@ mod in_sync_replicas;
 mod late_commits;
 mod leadership;
 mod missed_leaders;
+mod outages;
 mod panics;
 mod plan;
 mod producer_ids;

@@ -48,7 +48,7 @@ pub use reference::reference_markdown;
 pub use strandline::StrandlineSettings;
 pub use throttled::lists_replica;
 pub use topic::{Overrides, TopicConfig, TopicKind};
-pub use value::{CleanupPolicy, CompressionType, LogLineFormat, ProduceCheck, Value};
+pub use value::{CleanupPolicy, CompressionType, LogLineFormat, OutagePolicy, ProduceCheck, Value};
 
 /// Returns all settings defined for a scope in table order, including unsupported ones.
 pub fn settings_of(scope: Scope) -> Vec<&'static Setting> {

@@ -138,6 +138,11 @@ impl LiveConfig {
         size(settings.remote_log_manager_copier_thread_pool_size).max(1)
     }
 
+    /// Returns `strandline.tier.sweep.interval.ms`.
+    pub fn sweep_interval_ms(&self) -> i64 {
+        self.current.load().strandline.tier_sweep_interval_ms
+    }
+
     /// Returns `replica.lag.time.max.ms`.
     pub fn replica_lag_time_max_ms(&self) -> i64 {
         self.current.load().settings.replica_lag_time_max_ms

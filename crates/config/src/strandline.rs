@@ -3,7 +3,7 @@
 use crate::def::ConfigType::{Long, Password, String as Text};
 use crate::def::{boolean, derived, long, one_of, optional, string};
 use crate::table::settings;
-use crate::value::{LogLineFormat, ProduceCheck};
+use crate::value::{LogLineFormat, OutagePolicy, ProduceCheck};
 
 settings! {
     /// Typed settings that do not exist in Kafka. Field names omit the `strandline.` prefix and use
@@ -32,6 +32,14 @@ settings! {
     remote_storage_enable: bool = boolean("strandline.remote.storage.enable", "true");
     "Maximum time before a record is uploaded to the bucket, in ms. With 0, records are uploaded only after their segment is rolled."
     tier_max_delay_ms: i64 = long("strandline.tier.max.delay.ms", "3600000").at_least(0).dynamic();
+    "Default of the topic setting `strandline.tier.outage.policy`."
+    tier_outage_policy: OutagePolicy = one_of("strandline.tier.outage.policy", "refuse", &["refuse", "drop"]).dynamic();
+    "How often the brokers remove unreferenced objects and unfinished uploads from the bucket, in ms. 0 disables the sweep."
+    tier_sweep_interval_ms: i64 = long("strandline.tier.sweep.interval.ms", "86400000").at_least(0).dynamic();
+    "How long an expired, merged or swept object stays in the bucket, in ms. Reads in progress can finish during this time."
+    tier_delete_delay_ms: i64 = long("strandline.tier.delete.delay.ms", "600000").at_least(0);
+    "Disk usage above which the broker deletes local copies of tiered records. If that is not enough and the object store is down, `strandline.tier.outage.policy` applies. 100 disables both."
+    disk_watermark_percent: u64 = long("strandline.disk.watermark.percent", "90").between(1, 100).dynamic();
     "Size of the memory cache for data from the bucket, in bytes."
     cache_memory_bytes: u64 = derived("strandline.cache.memory.bytes", Long, "1/32 of the memory, at least 16 MiB and at most 512 MiB").at_least(0);
     "Size of the disk cache for data from the bucket, in bytes. The broker stores data there only after reading it more than once. 0 disables the disk cache."

@@ -15,7 +15,7 @@ use crate::nearest::nearest;
 use crate::rules::{check_topic, check_transition};
 use crate::table::{Given, Reader, settings};
 use crate::throttled;
-use crate::value::{CleanupPolicy, CompressionType};
+use crate::value::{CleanupPolicy, CompressionType, OutagePolicy};
 
 /// Maximum number of unknown names reported per topic.
 const MAX_UNKNOWN_NAMES: usize = 20;
@@ -125,6 +125,8 @@ settings! {
     segment_ms: i64 = long("segment.ms", "604800000").at_least(1).inherits(&[same("log.roll.ms"), hours("log.roll.hours")]);
     "Maximum time before a record is uploaded to the bucket, in ms. With 0, records are uploaded only after their segment is rolled."
     strandline_tier_max_delay_ms: i64 = long("strandline.tier.max.delay.ms", "3600000").at_least(0).inherits(&[same("strandline.tier.max.delay.ms")]);
+    "What happens if the object store is down and the disk is above `strandline.disk.watermark.percent`. `refuse` rejects new records. `drop` deletes the oldest un-tiered records, although they were acknowledged."
+    strandline_tier_outage_policy: OutagePolicy = one_of("strandline.tier.outage.policy", "refuse", &["refuse", "drop"]).inherits(&[same("strandline.tier.outage.policy")]);
     "Whether an out-of-sync replica can become leader when no other replica is available. Committed records that it does not have are lost."
     unclean_leader_election_enable: bool = boolean("unclean.leader.election.enable", "false").inherits(&[same("unclean.leader.election.enable")]);
 }

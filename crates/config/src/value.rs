@@ -235,6 +235,26 @@ impl Field for ProduceCheck {
     }
 }
 
+/// `strandline.tier.outage.policy`: what a partition does if it can neither upload nor keep records.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
+pub enum OutagePolicy {
+    /// Reject new records.
+    #[default]
+    Refuse,
+    /// Delete the oldest un-tiered records.
+    Drop,
+}
+
+impl Field for OutagePolicy {
+    fn from_value(value: Option<&Value>) -> Option<Self> {
+        match value? {
+            Value::Text(text) if text == "refuse" => Some(Self::Refuse),
+            Value::Text(text) if text == "drop" => Some(Self::Drop),
+            _ => None,
+        }
+    }
+}
+
 /// `strandline.log.format`: the format of log lines.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
 pub enum LogLineFormat {

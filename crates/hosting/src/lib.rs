@@ -11,8 +11,10 @@
 )]
 
 mod append_room;
+pub mod bucket_survey;
 mod cleaner_metrics;
 mod controller;
+pub mod disk_watermark;
 mod host;
 pub mod isr;
 mod lineage;
@@ -21,6 +23,7 @@ mod log_dirs;
 mod log_settings;
 mod neighbours;
 mod partition;
+mod periodic;
 mod producer_ids;
 mod replica_manager;
 pub mod restore;

@@ -16,7 +16,7 @@ pub(crate) struct Neighbours {
     /// This broker.
     pub(crate) node_id: BrokerId,
     cluster: ArcSwap<ClusterImage>,
-    config: Arc<LiveConfig>,
+    pub(crate) config: Arc<LiveConfig>,
     /// Notified when a local leader may need an ISR change.
     pub(crate) isr_may_change: Notify,
     /// Whether a local replica has lost records that other replicas have.

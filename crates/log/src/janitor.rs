@@ -104,18 +104,21 @@ impl Janitor {
         self.ready.notify_one();
     }
 
-    /// Makes all delayed removals due now, to free disk space.
+    /// Runs all delayed removals on the calling thread, to free disk space.
     pub(crate) fn remove_now(&self) {
         let mut inner = self.inner.lock();
-        let now = self.clock.instant();
-        let mut due = std::mem::take(&mut inner.due).into_vec();
-        for Reverse(due) in &mut due {
-            if matches!(due.task, Task::RemoveFiles(_) | Task::RemoveFolder(_)) {
-                due.at = due.at.min(now);
+        let is_removal =
+            |due: &Reverse<Due>| matches!(due.0.task, Task::RemoveFiles(_) | Task::RemoveFolder(_));
+        let (removals, others): (Vec<_>, Vec<_>) = inner.due.drain().partition(is_removal);
+        inner.due = others.into();
+        drop(inner);
+        for Reverse(due) in removals {
+            match due.task {
+                Task::RemoveFiles(paths) => remove_files(&paths),
+                Task::RemoveFolder(path) => remove_folder(&path),
+                Task::FlushRolled(..) | Task::FlushDue(_) => {}
             }
         }
-        inner.due = due.into();
-        self.ready.notify_one();
     }
 
     pub(crate) fn stop(&self) {
@@ -156,13 +159,7 @@ impl Janitor {
                         report(dir, log.run_scheduled_flush(), task);
                     }
                 }
-                Task::RemoveFiles(paths) => {
-                    for path in paths {
-                        if let Err(error) = sys::remove_if_exists(&path) {
-                            tracing::warn!(%error, "cannot remove a deleted file");
-                        }
-                    }
-                }
+                Task::RemoveFiles(paths) => remove_files(&paths),
                 Task::RemoveFolder(path) => remove_folder(&path),
             }
         }
@@ -178,6 +175,14 @@ fn report(dir: &DirShared, result: Result<(), LogError>, task: Task) {
         }
         Ok(()) | Err(LogError::Deleted(_) | LogError::Closed | LogError::Storage(_)) => {}
         Err(error) => dir.fail(error),
+    }
+}
+
+fn remove_files(paths: &[PathBuf]) {
+    for path in paths {
+        if let Err(error) = sys::remove_if_exists(path) {
+            tracing::warn!(%error, "cannot remove a deleted file");
+        }
     }
 }
 

@@ -55,7 +55,8 @@ pub use error::{AppendError, LogError, StorageFault};
 pub use fetch::{FetchPart, FileSlice, LogRead};
 pub use leader_epochs::{EpochEnd, EpochEntry, LeaderEpochs};
 pub use log::{
-    Appended, Log, LogSuffix, OnWritten, RetentionOutcome, TimestampedOffset, waits_too_long,
+    Appended, Log, LogSuffix, OnWritten, RetentionOutcome, SegmentStatus, TimestampedOffset,
+    waits_too_long,
 };
 pub use log_dir::{FailedLog, LoadedLogs, LogDir, LogDirOptions, RemoteStart, Strays};
 pub use log_range::{Damage, LogPosition, LogRange};

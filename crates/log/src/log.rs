@@ -43,7 +43,7 @@ pub(crate) use replace::{CLEANED, CLEANED_KINDS, DELETED, SWAP, rename as rename
 pub(crate) use state::{
     Cleaning, LogParts, LogState, RemovedSegments, RollItem, Status, WriteItem, WriterQueue,
 };
-pub use status::LogSuffix;
+pub use status::{LogSuffix, SegmentStatus};
 pub use time_lookup::TimestampedOffset;
 pub use upkeep::{RetentionOutcome, waits_too_long};
 

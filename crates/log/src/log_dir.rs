@@ -189,6 +189,16 @@ impl LogDir {
         is_full
     }
 
+    /// Returns the bytes by which the disk's usage exceeds `percent`. If it does, this first removes
+    /// the files of deleted segments. Blocks on the disk.
+    pub fn bytes_above(&self, percent: u64) -> u64 {
+        if reserve::bytes_above(self.path(), percent) == 0 {
+            return 0;
+        }
+        self.shared.janitor.remove_now();
+        reserve::bytes_above(self.path(), percent)
+    }
+
     /// Returns the directory id in Kafka's format.
     pub fn directory_id(&self) -> &str {
         &self.directory_id

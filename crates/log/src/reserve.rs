@@ -168,6 +168,15 @@ impl DiskReserve {
     }
 }
 
+/// Returns how many bytes must be freed until `df` shows a usage of at most `percent`.
+pub(crate) fn bytes_above(folder: &Path, percent: u64) -> u64 {
+    rustix::fs::statvfs(folder).map_or(0, |stat| {
+        let used = stat.f_blocks.saturating_sub(stat.f_bfree);
+        let allowed = used.saturating_add(stat.f_bavail).saturating_mul(percent) / 100;
+        used.saturating_sub(allowed).saturating_mul(stat.f_frsize)
+    })
+}
+
 /// Returns the total and available bytes of a directory's file system, if known.
 pub(crate) fn space(folder: &Path) -> Option<(u64, u64)> {
     let stat = rustix::fs::statvfs(folder).ok()?;

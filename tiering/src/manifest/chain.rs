@@ -18,11 +18,10 @@ mod upkeep;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use strandline_bucket::{Bucket, Outcome, PutNew};
-use strandline_env::Clock;
 use strandline_types::{LeaderEpoch, TopicId};
 use tokio::sync::Mutex;
 use uuid::Uuid;
@@ -70,33 +69,6 @@ struct Head {
     manifest: Arc<Manifest>,
     /// False after a write with an unknown outcome.
     certain: bool,
-    /// When the head was last known to be the newest.
-    confirmed: Moment,
-}
-
-/// A point in time on two clocks. The monotonic clock stops while the machine is suspended, and the
-/// wall clock can be changed.
-#[derive(Debug, Clone, Copy)]
-struct Moment {
-    monotonic: Instant,
-    wall_ms: i64,
-}
-
-impl Moment {
-    fn now(clock: &Clock) -> Self {
-        Self {
-            monotonic: clock.instant(),
-            wall_ms: clock.now_ms(),
-        }
-    }
-
-    /// Returns `true` if more than `limit` has passed on either clock, or if the wall clock was set
-    /// back.
-    fn is_older_than(&self, limit: Duration, clock: &Clock) -> bool {
-        let wall_ms = clock.now_ms().saturating_sub(self.wall_ms);
-        let wall = u64::try_from(wall_ms).map_or(Duration::MAX, Duration::from_millis);
-        clock.since(self.monotonic) > limit || wall > limit
-    }
 }
 
 pub(crate) struct Chain {
@@ -128,7 +100,6 @@ impl Chain {
         options: ChainOptions,
         leadership: Leadership,
     ) -> Result<Self, TieringError> {
-        let confirmed = Moment::now(bucket.clock());
         let empty = Arc::new(identity.empty());
         let chain = Self {
             bucket,
@@ -140,7 +111,6 @@ impl Chain {
             head: Mutex::new(Head {
                 manifest: Arc::clone(&empty),
                 certain: false,
-                confirmed,
             }),
             published: ArcSwap::new(empty),
         };
@@ -183,16 +153,6 @@ impl Chain {
     /// Reads the newest manifest again, as a follower does.
     pub(crate) async fn refresh(&self) -> Result<(), TieringError> {
         self.reload(&mut *self.head.lock().await).await
-    }
-
-    /// Reloads the newest manifest if the head is uncertain or was not confirmed recently.
-    pub(crate) async fn refresh_if_stale(&self) -> Result<(), TieringError> {
-        let mut head = self.head.lock().await;
-        let limit = self.options.manifest_grace / 4;
-        if !head.certain || head.confirmed.is_older_than(limit, self.bucket.clock()) {
-            self.reload(&mut head).await?;
-        }
-        Ok(())
     }
 
     /// Commits a change as the leader for `epoch`. `edit` receives the newest manifest, and runs
@@ -244,7 +204,6 @@ impl Chain {
     /// Returns `true` if `next` is now the newest manifest, or `false` if another writer won.
     async fn write(&self, head: &mut Head, next: Arc<Manifest>) -> Result<bool, TieringError> {
         let key = self.keys.manifest(next.number);
-        let started = self.now();
         // If this write is cancelled or fails halfway, the next write must reload the chain first.
         head.certain = false;
         let put = match self.bucket.put_new(&key, next.encode()).await {
@@ -262,7 +221,7 @@ impl Chain {
                 .is_some_and(|(number, _)| number == next.number)
         {
             self.has_written.store(true, Ordering::Release);
-            self.publish(head, next, started);
+            self.publish(head, next);
             return Ok(true);
         }
         self.reload(head).await?;
@@ -280,16 +239,11 @@ impl Chain {
         Ok(false)
     }
 
-    fn publish(&self, head: &mut Head, manifest: Arc<Manifest>, confirmed: Moment) {
+    fn publish(&self, head: &mut Head, manifest: Arc<Manifest>) {
         self.published.store(Arc::clone(&manifest));
         *head = Head {
             manifest,
             certain: true,
-            confirmed,
         };
-    }
-
-    fn now(&self) -> Moment {
-        Moment::now(self.bucket.clock())
     }
 }

@@ -206,7 +206,13 @@ impl SealedLists {
         // Try twice, in case the data was corrupted in transit.
         let mut last = None;
         for _ in 0..2 {
-            let bytes = self.bucket.get(&key).await?;
+            let bytes = match self.bucket.get(&key).await {
+                Err(error) if error.is_not_found() => {
+                    let last_offset = pointer.last_offset;
+                    return Err(TieringError::Missing { key, last_offset });
+                }
+                response => response?,
+            };
             match decode_sealed(pointer, &bytes) {
                 Ok(entries) => return Ok(Arc::new(entries)),
                 Err(DecodeError::Version(version)) => {

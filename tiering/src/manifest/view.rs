@@ -109,6 +109,14 @@ impl ManifestView {
         offset >= self.log_start_offset() && self.end_offset().is_some_and(|end| offset < end)
     }
 
+    /// Returns `false` if the object `key`, which ends at `last_offset`, has expired or was merged.
+    pub fn references(&self, key: &str, last_offset: Offset) -> bool {
+        let inline = first_ending_at(&self.manifest.inline, last_offset);
+        let inline = inline.filter(|entry| entry.base_offset <= last_offset);
+        self.contains(last_offset)
+            && inline.is_none_or(|entry| self.keys.segment(&entry.name()) == key)
+    }
+
     /// Returns the first segment whose last offset is at or above `offset`, if any.
     pub async fn segment_for_offset(
         &self,

@@ -9,6 +9,7 @@ use std::collections::HashSet;
 use strandline_types::LeaderEpoch;
 
 use super::RemotePartition;
+use super::sweep::Orphans;
 use crate::error::TieringError;
 use crate::manifest::Manifest;
 use crate::manifest::chain::Verdict;
@@ -33,7 +34,7 @@ impl RemotePartition {
         let tombstone = self.keys.manifest(self.chain.manifest().number);
         // Wait for uploads in progress, so that no object appears after the listing.
         let _no_uploads = self.uploads.write().await;
-        let bucket = &self.shared.fetcher.bucket;
+        let bucket = self.bucket();
         let mut after = None;
         loop {
             let page = bucket
@@ -44,7 +45,7 @@ impl RemotePartition {
             let keys: Vec<_> = keys.filter(|key| *key != tombstone).collect();
             bucket.delete_many(&keys).await?;
             if page.is_last {
-                return Ok(());
+                return self.abort_if_permitted(LeaderEpoch::MAX).await;
             }
         }
     }
@@ -61,15 +62,15 @@ impl RemotePartition {
         })
         .await?;
         loop {
-            self.sweep(epoch, now_ms).await?;
+            self.schedule_orphans(Orphans::All, epoch, now_ms).await?;
             let manifest = self.chain.manifest();
             let pending = manifest.pending_deletes.iter();
             let names: HashSet<_> = pending.map(|object| &object.relative).collect();
             if names.is_empty() {
-                return Ok(());
+                return self.abort_if_permitted(epoch).await;
             }
             let keys: Vec<_> = names.iter().map(|name| self.keys.absolute(name)).collect();
-            self.shared.fetcher.bucket.delete_many(&keys).await?;
+            self.bucket().delete_many(&keys).await?;
             self.commit(epoch, now_ms, |manifest| {
                 manifest
                     .pending_deletes
@@ -77,6 +78,17 @@ impl RemotePartition {
                 Ok(Verdict::Write)
             })
             .await?;
+        }
+    }
+
+    /// A deletion must complete even if the store denies access to unfinished uploads.
+    async fn abort_if_permitted(&self, epoch: LeaderEpoch) -> Result<(), TieringError> {
+        match self.abort_unfinished(epoch).await {
+            Err(error) if !error.is_retriable() => {
+                tracing::debug!(%error, "cannot abort unfinished uploads");
+                Ok(())
+            }
+            aborted => aborted,
         }
     }
 }

@@ -30,12 +30,16 @@ impl RemotePartition {
         } else {
             now_ms
         };
-        self.chain.refresh_if_stale().await?;
         self.chain.check_leader(epoch)?;
         let deleted = self.delete_due(self.view().manifest(), due_by_ms).await;
         loop {
             let view = self.view();
-            let (plan, front) = self.plan_expiry(&view, &request, &deleted, now_ms).await?;
+            let planned = self.plan_expiry(&view, &request, &deleted, now_ms).await;
+            if planned.as_ref().is_err_and(TieringError::is_gone) {
+                // A deposed leader may have expired the sealed list.
+                self.refresh().await?;
+            }
+            let (plan, front) = planned?;
             let Some(committed) = self
                 .commit_expiry(&view, &plan, &front, &deleted, (epoch, now_ms))
                 .await?
@@ -190,7 +194,7 @@ impl RemotePartition {
         let mut deleted = HashSet::new();
         for batch in due.chunks(DELETE_BATCH_SIZE) {
             let keys: Vec<String> = batch.iter().map(|name| self.keys.absolute(name)).collect();
-            if let Err(error) = self.shared.fetcher.bucket.delete_many(&keys).await {
+            if let Err(error) = self.bucket().delete_many(&keys).await {
                 tracing::warn!(%error, "cannot delete expired objects from the bucket; the next retention run will retry");
                 break;
             }

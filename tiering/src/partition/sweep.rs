@@ -1,78 +1,188 @@
-//! Finds a partition's unreferenced objects and schedules their deletion. Rules: T-6, T-13 (see the
+//! Removes a partition's unreferenced objects and unfinished uploads. Rules: T-6, T-13 (see the
 //! crate's docs).
 //!
 //! **Consistency**: an unreferenced object may belong to a slow upload. So the sweep only adds its
 //! name to the pending deletes in the chain. A later commit of that object fails.
+//!
+//! If manifests were lost, an unreferenced object can be the only copy of its records. A sweep
+//! therefore keeps the segment objects that start in a gap or after the chain's end.
 
 use std::collections::HashSet;
+use std::ops::Range;
 
-use strandline_types::LeaderEpoch;
+use futures::{StreamExt, TryStreamExt, stream};
+use strandline_bucket::ObjectInfo;
+use strandline_types::{LeaderEpoch, Offset};
 
 use super::RemotePartition;
 use crate::error::TieringError;
-use crate::key::SegmentName;
+use crate::key::{self, SegmentName};
 use crate::manifest::chain::Verdict;
-use crate::manifest::{ManifestView, PendingDelete};
+use crate::manifest::{ManifestView, PendingDelete, SegmentEntry};
+
+const PARALLEL_ABORTS: usize = 8;
+
+/// Selects the unreferenced segment objects to delete.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Orphans {
+    /// Objects whose first record is in another object or has expired.
+    Redundant,
+    All,
+}
 
 impl RemotePartition {
-    /// Schedules the deletion of unreferenced objects, up to the limit of pending deletes.
-    /// [`RemotePartition::expire`] deletes them after the grace period.
+    /// Aborts unfinished uploads, and schedules the deletion of unreferenced objects, up to the
+    /// limit of pending deletes. [`RemotePartition::expire`] deletes them after the grace period.
+    ///
+    /// A concurrent upload may fail. The sweep deletes nothing if an object of the log is missing.
     pub async fn sweep(&self, epoch: LeaderEpoch, now_ms: i64) -> Result<(), TieringError> {
         let listed = self
-            .shared
-            .fetcher
-            .bucket
-            .list(self.keys.prefix(), None)
+            .schedule_orphans(Orphans::Redundant, epoch, now_ms)
             .await?;
-        let prefix = self.keys.absolute("");
+        self.delete_stale_manifests(&listed).await?;
+        self.abort_unfinished(epoch).await?;
+        self.metrics().sweeps.inc();
+        Ok(())
+    }
+
+    /// Adds orphans to the pending deletes. Returns all objects of the partition.
+    pub(super) async fn schedule_orphans(
+        &self,
+        which: Orphans,
+        epoch: LeaderEpoch,
+        now_ms: i64,
+    ) -> Result<Vec<ObjectInfo>, TieringError> {
         let due_ms = now_ms.saturating_add(self.shared.delete_grace_ms);
         loop {
             let view = self.view();
-            let referenced = referenced_names(&view).await?;
+            let number = view.manifest().number;
+            let listed = self.bucket().list(self.keys.prefix(), None).await?;
+            let found = self.find_orphans(&view, &listed, which, epoch).await;
+            let is_newer =
+                |object: &ObjectInfo| self.keys.parse_manifest(&object.key) > Some(number);
+            if found.is_err() || listed.iter().any(is_newer) {
+                self.refresh().await?;
+                if self.chain.manifest().number != number {
+                    continue;
+                }
+            }
+            let orphans = found?;
             let mut is_view_current = true;
             self.commit(epoch, now_ms, |manifest| {
-                is_view_current = manifest.number == view.manifest().number;
-                let pending = &mut manifest.pending_deletes;
-                let before = pending.len();
-                let orphans = listed
-                    .iter()
-                    .filter_map(|object| object.key.strip_prefix(&prefix))
-                    .filter(|name| may_sweep(name, epoch) && !referenced.contains(*name))
-                    .take(self.shared.max_pending_deletes.saturating_sub(before));
-                pending.extend(orphans.map(|name| PendingDelete {
-                    relative: name.to_owned(),
-                    due_ms,
-                }));
-                Ok(if is_view_current && pending.len() > before {
-                    Verdict::Write
-                } else {
-                    Verdict::Keep
-                })
+                is_view_current = manifest.number == number;
+                if !is_view_current || orphans.is_empty() {
+                    return Ok(Verdict::Keep);
+                }
+                let names = orphans.iter().cloned();
+                let deletes = names.map(|relative| PendingDelete { relative, due_ms });
+                manifest.pending_deletes.extend(deletes);
+                Ok(Verdict::Write)
             })
             .await?;
             if is_view_current {
-                return Ok(());
+                self.metrics().swept_objects.inc_by(orphans.len() as u64);
+                return Ok(listed);
             }
         }
     }
-}
 
-/// Returns `false` for manifests, unknown objects and the uploads of later leaders.
-fn may_sweep(name: &str, epoch: LeaderEpoch) -> bool {
-    name.starts_with("sealed/")
-        || SegmentName::parse(name).is_some_and(|segment| segment.leader_epoch <= epoch)
-}
-
-/// Returns the names of the objects that are part of the log or already scheduled for deletion.
-async fn referenced_names(view: &ManifestView) -> Result<HashSet<String>, TieringError> {
-    let manifest = view.manifest();
-    let pending = manifest.pending_deletes.iter();
-    let mut names: HashSet<_> = pending.map(|object| object.relative.clone()).collect();
-    names.extend(manifest.inline.iter().map(|entry| entry.name().relative()));
-    for pointer in &manifest.sealed {
-        names.insert(pointer.relative.clone());
-        let segments = view.live_segments(pointer).await?;
-        names.extend(segments.iter().map(|entry| entry.name().relative()));
+    /// Returns the names of the objects to delete. `listed` must be newer than `view`.
+    async fn find_orphans(
+        &self,
+        view: &ManifestView,
+        listed: &[ObjectInfo],
+        which: Orphans,
+        epoch: LeaderEpoch,
+    ) -> Result<Vec<String>, TieringError> {
+        let manifest = view.manifest();
+        let names = listed
+            .iter()
+            .filter_map(|object| self.keys.relative(&object.key));
+        let mut unreferenced: HashSet<&str> = names.clone().collect();
+        let mut uncovered: Vec<Range<Offset>> = Vec::new();
+        let mut visit = |entry: &SegmentEntry| {
+            if entry.is_gap() {
+                uncovered.push(entry.base_offset..entry.next_offset());
+            } else if !unreferenced.remove(entry.name().relative().as_str()) {
+                return Err(TieringError::Missing {
+                    key: self.keys.segment(&entry.name()),
+                    last_offset: entry.last_offset,
+                });
+            }
+            Ok(())
+        };
+        for pointer in &manifest.sealed {
+            view.live_segments(pointer)
+                .await?
+                .iter()
+                .try_for_each(&mut visit)?;
+        }
+        manifest.inline.iter().try_for_each(visit)?;
+        uncovered.push(view.end_offset().unwrap_or(view.log_start_offset())..Offset::MAX);
+        let pending = manifest
+            .pending_deletes
+            .iter()
+            .map(|object| &object.relative);
+        let room = self
+            .shared
+            .max_pending_deletes
+            .saturating_sub(pending.len());
+        for name in pending.chain(manifest.sealed.iter().map(|list| &list.relative)) {
+            unreferenced.remove(name.as_str());
+        }
+        let is_needed = |name: &str| {
+            let base = SegmentName::parse(name).map(|segment| segment.base_offset);
+            which == Orphans::Redundant
+                && base.is_some_and(|base| uncovered.iter().any(|range| range.contains(&base)))
+        };
+        Ok(names
+            .filter(|name| {
+                unreferenced.contains(name) && may_sweep(name, epoch) && !is_needed(name)
+            })
+            .take(room)
+            .map(str::to_owned)
+            .collect())
     }
-    Ok(names)
+
+    /// Deletes manifests that a deposed leader wrote under a pruned number.
+    async fn delete_stale_manifests(&self, listed: &[ObjectInfo]) -> Result<(), TieringError> {
+        let head = self.chain.manifest();
+        let is_stale =
+            |number| number < head.number && head.superseded.iter().all(|old| old.number != number);
+        let keys = listed.iter().map(|object| &object.key);
+        let stale: Vec<_> = keys
+            .filter(|key| self.keys.parse_manifest(key).is_some_and(is_stale))
+            .cloned()
+            .collect();
+        Ok(self.bucket().delete_many(&stale).await?)
+    }
+
+    /// Aborts the unfinished uploads of `epoch` and earlier epochs.
+    pub(super) async fn abort_unfinished(&self, epoch: LeaderEpoch) -> Result<(), TieringError> {
+        let head = self.chain.manifest().number;
+        let mut uploads = self.bucket().list_unfinished(self.keys.prefix()).await?;
+        uploads.retain(|upload| match self.keys.parse_manifest(&upload.key) {
+            // In a directory, the writers of the next manifest could mix up their temporary files.
+            Some(number) => number <= head,
+            None => self
+                .keys
+                .relative(&upload.key)
+                .is_some_and(|name| may_sweep(name, epoch)),
+        });
+        stream::iter(uploads)
+            .map(|upload| async move {
+                self.bucket().abort_unfinished(&upload).await?;
+                self.metrics().aborted_uploads.inc();
+                Ok(())
+            })
+            .buffer_unordered(PARALLEL_ABORTS)
+            .try_collect()
+            .await
+    }
+}
+
+/// Returns `false` for manifests, foreign objects and the uploads of later leaders.
+fn may_sweep(name: &str, epoch: LeaderEpoch) -> bool {
+    key::is_sealed_list(name)
+        || SegmentName::parse(name).is_some_and(|segment| segment.leader_epoch <= epoch)
 }

@@ -3,6 +3,7 @@
 //! **Retries**: the partition remembers an uploaded object until it is committed. After a failed
 //! verification or commit, the range is not uploaded again.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use strandline_types::{LeaderEpoch, Offset};
@@ -11,15 +12,15 @@ use super::RemotePartition;
 use crate::error::TieringError;
 use crate::manifest::chain::Verdict;
 use crate::manifest::{Manifest, SegmentEntry};
-use crate::segment_object::SegmentSummary;
+use crate::segment_object::{EpochStart, SegmentSummary};
 use crate::upload::{SegmentSource, Uploaded, Uploader};
 
 /// An uploaded object that no manifest references yet.
 #[derive(Debug, Clone)]
 pub(super) struct Written {
-    entry: SegmentEntry,
+    pub(super) entry: SegmentEntry,
     /// The expected size and footer.
-    summary: Arc<SegmentSummary>,
+    pub(super) summary: Arc<SegmentSummary>,
 }
 
 impl RemotePartition {
@@ -93,9 +94,9 @@ impl RemotePartition {
         committed.await?.ok_or(TieringError::Cancelled)
     }
 
-    fn uploader(&self) -> Uploader<'_> {
+    pub(super) fn uploader(&self) -> Uploader<'_> {
         Uploader {
-            bucket: &self.shared.fetcher.bucket,
+            bucket: self.bucket(),
             keys: &self.keys,
             topic_id: self.id.topic_id,
             partition: self.id.partition,
@@ -106,7 +107,7 @@ impl RemotePartition {
     /// Verifies and commits the last uploaded object. Returns `None` if there is none. After a
     /// recoverable error, the next call retries with the same object. After other errors, the
     /// object is left unreferenced in the bucket.
-    async fn commit_written(
+    pub async fn commit_written(
         &self,
         epoch: LeaderEpoch,
         now_ms: i64,
@@ -116,12 +117,7 @@ impl RemotePartition {
         let Some(written) = written.filter(|written| written.entry.leader_epoch == epoch) else {
             return Ok(None);
         };
-        let key = self.keys.segment(&written.entry.name());
-        let committed = self.verify_and_commit(written, epoch, now_ms).await;
-        // The deletion of the partition may have listed its objects before this one arrived.
-        if self.chain.manifest().deleted {
-            self.shared.fetcher.bucket.delete_many(&[key]).await?;
-        }
+        let committed = self.commit_object(written, append, epoch, now_ms).await;
         let is_recoverable = |error: &TieringError| match error {
             TieringError::Bucket(error) => !error.is_not_found(),
             other => other.is_retriable(),
@@ -129,15 +125,33 @@ impl RemotePartition {
         if !committed.as_ref().is_err_and(is_recoverable) {
             *self.written.lock() = None;
         }
+        committed.map(Some)
+    }
+
+    /// Verifies an uploaded object, and commits it with `insert`.
+    pub(super) async fn commit_object(
+        &self,
+        written: Written,
+        insert: impl Fn(&mut Manifest, &SegmentEntry) -> Result<Verdict, TieringError>,
+        epoch: LeaderEpoch,
+        now_ms: i64,
+    ) -> Result<Uploaded, TieringError> {
+        let key = self.keys.segment(&written.entry.name());
+        let committed = self.verify_and_commit(written, insert, epoch, now_ms).await;
+        // The deletion of the partition may have listed its objects before this one arrived.
+        if self.chain.manifest().deleted {
+            self.bucket().delete_many(&[key]).await?;
+        }
         committed
     }
 
     async fn verify_and_commit(
         &self,
         written: Written,
+        insert: impl Fn(&mut Manifest, &SegmentEntry) -> Result<Verdict, TieringError>,
         epoch: LeaderEpoch,
         now_ms: i64,
-    ) -> Result<Option<Uploaded>, TieringError> {
+    ) -> Result<Uploaded, TieringError> {
         let Written { entry, summary } = written;
         loop {
             // T-13: if the chain advances after the verification, a sweep may have deleted the object.
@@ -147,31 +161,34 @@ impl RemotePartition {
             let committed = self.commit(epoch, now_ms, |manifest| {
                 is_verified = manifest.number == verified_at;
                 if is_verified {
-                    append(manifest, &entry)
+                    insert(manifest, &entry)
                 } else {
                     Ok(Verdict::Keep)
                 }
             });
             let manifest_number = committed.await?.number;
             if is_verified {
-                return Ok(Some(Uploaded {
+                return Ok(Uploaded {
                     entry,
                     manifest_number,
-                }));
+                });
             }
         }
     }
 
-    /// Marks the offsets `base_offset..next_offset` as lost, so that uploads can continue after
-    /// them. Fails like [`RemotePartition::upload`].
+    /// Marks `offsets` as lost, so that uploads can continue after them. `epochs` are their leader
+    /// epochs, which other replicas compare with their logs. Fails like [`RemotePartition::upload`].
     pub async fn record_gap(
         &self,
-        base_offset: Offset,
-        next_offset: Offset,
+        offsets: Range<Offset>,
+        epochs: Vec<EpochStart>,
         epoch: LeaderEpoch,
         now_ms: i64,
     ) -> Result<(), TieringError> {
-        let gap = SegmentEntry::gap(base_offset, next_offset - 1, epoch, now_ms);
+        let gap = SegmentEntry {
+            epochs,
+            ..SegmentEntry::gap(offsets.start, offsets.end - 1, epoch, now_ms)
+        };
         self.commit(epoch, now_ms, |manifest| append(manifest, &gap))
             .await?;
         Ok(())
@@ -208,14 +225,7 @@ fn append(manifest: &mut Manifest, entry: &SegmentEntry) -> Result<Verdict, Tier
         return Ok(Verdict::Keep);
     }
     check_contiguous(manifest, entry.base_offset, entry.next_offset())?;
-    let name = entry.name().relative();
-    if manifest
-        .pending_deletes
-        .iter()
-        .any(|pending| pending.relative == name)
-    {
-        return Err(TieringError::Swept(name));
-    }
+    check_not_swept(manifest, entry)?;
     if manifest.end_offset().is_none() {
         // Below the first segment there is nothing to read.
         manifest.log_start_offset = manifest.log_start_offset.max(entry.base_offset);
@@ -231,4 +241,20 @@ fn append(manifest: &mut Manifest, entry: &SegmentEntry) -> Result<Verdict, Tier
     }
     manifest.inline.push(entry.clone());
     Ok(Verdict::Write)
+}
+
+/// Fails if a sweep has scheduled the object for deletion (T-6).
+pub(super) fn check_not_swept(
+    manifest: &Manifest,
+    entry: &SegmentEntry,
+) -> Result<(), TieringError> {
+    let name = entry.name().relative();
+    if manifest
+        .pending_deletes
+        .iter()
+        .any(|pending| pending.relative == name)
+    {
+        return Err(TieringError::Swept(name));
+    }
+    Ok(())
 }

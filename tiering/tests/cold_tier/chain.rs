@@ -247,7 +247,7 @@ async fn readers_skip_a_gap_and_retention_removes_it() {
             let source = log.source(at);
             if at % 5 == 1 {
                 partition
-                    .record_gap(source.base, source.next, 0, 0)
+                    .record_gap(source.base..source.next, Vec::new(), 0, 0)
                     .await
                     .unwrap();
                 lost += 1;

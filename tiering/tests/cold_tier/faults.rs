@@ -297,7 +297,8 @@ async fn corrupt_segment_object_is_detected() {
         assert!(gone.is_gone() && gone.to_string().contains(&key), "{gone}");
         // The manifest still lists the segment, which shows that something outside Strandline
         // deleted it.
-        assert!(reader.view().contains(gone.missing_segment().unwrap()));
+        let (key, last) = gone.missing_segment().unwrap();
+        assert!(reader.view().references(key, last));
     }
 }
 

@@ -9,11 +9,13 @@ mod faults;
 mod hot_log;
 mod inspect;
 mod lookups;
+mod merge;
 mod model;
 mod read;
 mod released;
 mod retention;
 mod support;
+mod sweep;
 
 use strandline_tiering::Leadership;
 

@@ -29,7 +29,7 @@ fn short_histories_keep_the_invariants_under_all_schedules() {
             ];
             let mut schedule = Exhaustive::new(budget);
             loop {
-                world::run(&scripts, 1, &mut schedule, "exhaustive search");
+                world::run(&scripts, 2, &mut schedule, "exhaustive search");
                 runs += 1;
                 if !schedule.advance() {
                     break;
@@ -57,7 +57,7 @@ fn random_histories_keep_the_invariants() {
             script
         });
         let name = format!("STRANDLINE_SEED={seed} STRANDLINE_SEEDS=1");
-        manifests += world::run(&scripts, random.below(4), &mut random, &name);
+        manifests += world::run(&scripts, random.below(5), &mut random, &name);
     }
     assert!(
         manifests >= 4 * (count - 1),

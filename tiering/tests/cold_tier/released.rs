@@ -47,7 +47,10 @@ pub(crate) async fn write(bucket: &Arc<Bucket>) {
         without_grace: false,
     };
     partition.expire(5000, request).await.unwrap();
-    partition.record_gap(200, 210, 5, 5000).await.unwrap();
+    partition
+        .record_gap(200..210, Vec::new(), 5, 5000)
+        .await
+        .unwrap();
 }
 
 fn copy(from: &Path, to: &Path) {

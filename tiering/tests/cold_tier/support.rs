@@ -9,8 +9,9 @@ use strandline_bucket::testing::FaultyStore;
 use strandline_bucket::{Bucket, BucketOptions, RetryPolicies};
 use strandline_records::{Batch, BatchBuilder, Compression};
 use strandline_tiering::{
-    AbortedTransaction, EpochStart, ExpireRequest, Expired, Leadership, RemotePartition,
-    RemotePartitionId, RemoteTier, RemoteTierOptions, SegmentSource, TieringError, Uploaded,
+    AbortedTransaction, EpochStart, ExpireRequest, Expired, Leadership, MergeLimits,
+    RemotePartition, RemotePartitionId, RemoteTier, RemoteTierOptions, SegmentSource, TieringError,
+    Uploaded,
 };
 use strandline_types::{BrokerId, Offset, TimestampType, TopicId};
 use uuid::Uuid;
@@ -226,6 +227,25 @@ pub(crate) fn small(bucket: &Arc<Bucket>) -> RemoteTierOptions {
 
 pub(crate) fn tier(options: RemoteTierOptions) -> RemoteTier {
     RemoteTier::open(options, &mut Registry::default()).unwrap()
+}
+
+/// Expires the segments below an offset, and deletes pending objects without a grace period.
+pub(crate) fn expire_below(log_start_offset: Offset) -> ExpireRequest {
+    ExpireRequest {
+        log_start_offset,
+        retention_ms: -1,
+        retention_bytes: -1,
+        local_unuploaded_bytes: 0,
+        without_grace: true,
+    }
+}
+
+pub(crate) fn merge_limits(segments: usize) -> MergeLimits {
+    MergeLimits {
+        segments,
+        bytes: u64::MAX,
+        span_ms: i64::MAX,
+    }
 }
 
 /// A partition together with its leadership.

@@ -160,7 +160,13 @@ impl World {
     }
 
     /// Changes one setting with IncrementalAlterConfigs.
-    pub(super) async fn set_config(&self, kind: i8, resource: &str, name: &str, value: i64) {
+    pub(super) async fn set_config(
+        &self,
+        kind: i8,
+        resource: &str,
+        name: &str,
+        value: impl ToString,
+    ) {
         use m::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
         let config = AlterableConfig::default()
             .with_name(text(name))

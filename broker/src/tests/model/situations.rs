@@ -63,7 +63,7 @@ pub(super) async fn tier_all(world: &World, topic: usize) -> Option<Offset> {
 }
 
 /// Builds a transactional single-record batch.
-fn batch(pid: Pid, sequence: i32) -> Bytes {
+pub(super) fn batch(pid: Pid, sequence: i32) -> Bytes {
     let builder = BatchBuilder::new(Compression::None, TimestampType::CreateTime, 0);
     let mut builder = builder
         .with_producer(pid.0, pid.1, sequence)

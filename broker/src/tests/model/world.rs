@@ -346,6 +346,7 @@ fn config(data_dir: &Path, bucket: &Path) -> BrokerConfig {
         "transaction.state.log.num.partitions=1".to_owned(),
         "offsets.topic.num.partitions=1".to_owned(),
         "log.retention.check.interval.ms=1".to_owned(),
+        "strandline.tier.sweep.interval.ms=0".to_owned(),
         "strandline.cache.disk.bytes=0".to_owned(),
     ];
     let machine = Machine {

@@ -19,6 +19,7 @@ use strandline_types::{LeaderEpoch, Offset, TopicId};
 use tokio::sync::Mutex as AsyncMutex;
 
 use crate::lineage;
+use crate::periodic::Periodic;
 
 /// Value of `waiting_since_ms` before the first check.
 const UNKNOWN: i64 = i64::MIN;
@@ -56,6 +57,10 @@ pub struct RemoteState {
     /// On a follower, the offset after the last tiered record as reported by the leader, or 0 if
     /// unknown.
     followed_end: AtomicI64,
+    pub(super) sweeps: Periodic,
+    pub(super) is_refusing: AtomicBool,
+    /// Offset after the records that this process has dropped before their upload.
+    pub(super) dropped_end: AtomicI64,
 }
 
 /// The cached manifest chain of a partition.
@@ -84,7 +89,13 @@ impl RemoteState {
         expiry_interval_ms: i64,
     ) -> Self {
         let next_expiry_ms = AtomicI64::new(0);
+        // The large odd factor spreads a topic's partitions over the interval.
+        let phase_ms =
+            id.topic_id.0.as_fields().0 ^ id.partition.cast_unsigned().wrapping_mul(0x9e37_79b9);
         Self {
+            sweeps: Periodic::new(phase_ms),
+            is_refusing: AtomicBool::new(false),
+            dropped_end: AtomicI64::new(0),
             tier,
             store_folder,
             id,
@@ -190,6 +201,7 @@ impl RemoteState {
 
     fn reset(&self) {
         self.forget();
+        self.sweeps.reset();
         *self.tiered_to.lock() = None;
         self.waiting_since_ms.store(UNKNOWN, Ordering::Relaxed);
         for flag in [&self.is_purged, &self.is_ahead, &self.is_contested] {
@@ -243,9 +255,8 @@ impl RemoteState {
 
     /// Returns `true` if the error is about a missing segment object that the manifest still lists.
     pub(super) fn lists_missing_segment(&self, error: &TieringError) -> bool {
-        let (last, remote) = (error.missing_segment(), self.get());
-        last.zip(remote)
-            .is_some_and(|(last, remote)| remote.view().contains(last))
+        let missing = error.missing_segment().zip(self.get());
+        missing.is_some_and(|((key, last), remote)| remote.view().references(key, last))
     }
 
     /// Deletes all of the partition's objects, if the cold tier is enabled (S-24).

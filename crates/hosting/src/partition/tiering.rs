@@ -4,6 +4,8 @@
 
 mod full_disk;
 pub(crate) mod lookup;
+mod outage;
+mod savings;
 mod upkeep;
 
 use strandline_tiering::{RemoteRead, TieringError};
@@ -40,7 +42,7 @@ impl Partition {
         }
         if error.is_corruption() {
             tracing::error!(%partition, %error, "the cold tier is damaged");
-            return PartitionError::Corrupt;
+            return PartitionError::Storage;
         }
         tracing::warn!(%partition, %error, "failed to read from the cold tier");
         PartitionError::Storage

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use strandline_config::TopicConfig;
+use strandline_config::{OutagePolicy, TopicConfig};
 use strandline_env::{Pool, PoolError};
 use strandline_log::{Log, LogError, RemoteStart};
 use strandline_metadata::PartitionImage;
@@ -165,6 +165,13 @@ impl ReplicaManager {
             return Ok(None);
         }
         let config = self.topic_config(&id.topic, &topic.overrides);
+        // If the topic drops records, the tiered ones are part of the log even if a gap follows.
+        if config.strandline_tier_outage_policy == OutagePolicy::Drop
+            && let (Some(log), Some(start)) = (self.log_dirs.log(id, topic_id), &start)
+            && !log.is_log_start_known()
+        {
+            log.restore_log_start_offset(start.log_start_offset)?;
+        }
         let log = restored_log::open_log(
             &self.log_dirs,
             id,

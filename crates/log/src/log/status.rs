@@ -19,7 +19,34 @@ pub struct LogSuffix {
     pub first_append_ms: Option<i64>,
 }
 
+/// Describes a local segment.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct SegmentStatus {
+    /// Offset after the segment.
+    pub next_offset: Offset,
+    /// Size of its batches.
+    pub bytes: u64,
+    /// When its first batch arrived.
+    pub first_append_ms: i64,
+    /// Whether it contains the marker of an aborted transaction.
+    pub has_aborts: bool,
+}
+
 impl Log {
+    /// Describes all segments, oldest first. The last one is the active segment.
+    pub fn segment_statuses(&self) -> Vec<SegmentStatus> {
+        let state = self.state.lock();
+        let segments = state.segments.with_ends(self.log_end_offset());
+        segments
+            .map(|(segment, next_offset)| SegmentStatus {
+                next_offset,
+                bytes: segment.size,
+                first_append_ms: segment.first_append_ms,
+                has_aborts: segment.has_aborts,
+            })
+            .collect()
+    }
+
     /// Returns true if the log is not open or its directory has failed.
     pub fn is_offline(&self) -> bool {
         self.dir.fault().is_some() || self.state.lock().status != Status::Open

@@ -37,6 +37,16 @@ pub struct RetentionOutcome {
     pub local_log_start_offset: Offset,
 }
 
+/// The kind of a retention pass.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Pass {
+    /// May roll the active segment.
+    Full,
+    Sealed,
+    /// Like `Sealed`, but ignores the local retention of a tiered log.
+    Forced,
+}
+
 impl Log {
     /// Rolls the active segment unless it is empty. Returns true if it rolled.
     pub fn roll(&self, now_ms: i64) -> Result<bool, LogError> {
@@ -131,7 +141,7 @@ impl Log {
         now_ms: i64,
         highest_offset_in_remote_storage: Option<Offset>,
     ) -> Result<RetentionOutcome, LogError> {
-        self.retain(now_ms, highest_offset_in_remote_storage, true)
+        self.retain(now_ms, highest_offset_in_remote_storage, Pass::Full)
     }
 
     /// Like [`Log::apply_retention`], but never rolls the active segment of a tiered log (L-5). Use
@@ -141,14 +151,24 @@ impl Log {
         now_ms: i64,
         highest_offset_in_remote_storage: Option<Offset>,
     ) -> Result<RetentionOutcome, LogError> {
-        self.retain(now_ms, highest_offset_in_remote_storage, false)
+        self.retain(now_ms, highest_offset_in_remote_storage, Pass::Sealed)
+    }
+
+    /// Deletes a tiered log's sealed segments below `end`, regardless of the local retention. Their
+    /// records are lost unless they are in the bucket. The log start offset does not change.
+    pub fn delete_local_below(
+        &self,
+        end: Offset,
+        now_ms: i64,
+    ) -> Result<RetentionOutcome, LogError> {
+        self.retain(now_ms, Some(end - 1), Pass::Forced)
     }
 
     fn retain(
         &self,
         now_ms: i64,
         highest_offset_in_remote_storage: Option<Offset>,
-        may_roll: bool,
+        pass: Pass,
     ) -> Result<RetentionOutcome, LogError> {
         let mut outcome = RetentionOutcome::default();
         let _only_pass = self.retention_lock.lock();
@@ -166,12 +186,13 @@ impl Log {
         let (removed, _folder) = {
             let mut state = self.state.lock();
             self.check_open(&state)?;
-            let mut plan = self.plan(&state, now_ms, highest_offset_in_remote_storage);
+            let mut plan = self.plan(&state, now_ms, highest_offset_in_remote_storage, pass);
             if state.cleaning.is_swapping {
                 plan.delete = 0; // leave these segments to the next pass
             }
-            outcome.rolled =
-                may_roll && plan.roll_active && self.roll_if_not_empty(&mut state, now_ms);
+            outcome.rolled = pass == Pass::Full
+                && plan.roll_active
+                && self.roll_if_not_empty(&mut state, now_ms);
             let removed = if plan.delete == state.segments.len() {
                 // L-5: all segments are due, so first roll a new, empty one.
                 self.roll_if_not_empty(&mut state, now_ms);
@@ -226,6 +247,7 @@ impl Log {
         state: &LogState,
         now_ms: i64,
         highest_offset_in_remote_storage: Option<Offset>,
+        pass: Pass,
     ) -> retention::RetentionPlan {
         let offsets = self.offsets.view();
         let active = state.segments.active().base_offset;
@@ -245,7 +267,7 @@ impl Log {
             highest_offset_in_remote_storage,
         };
         let mut config = state.config.clone();
-        if self.is_disk_full() {
+        if self.is_disk_full() || pass == Pass::Forced {
             // Free space by deleting the segments that are already in the bucket.
             (config.local_retention_ms, config.local_retention_bytes) = (0, 0);
         }

@@ -22,13 +22,11 @@ impl Chain {
 
     pub(super) async fn reload(&self, head: &mut Head) -> Result<(), TieringError> {
         for _ in 0..3 {
-            let started = self.now();
             let Some((number, listed)) = self.list_newest().await? else {
-                self.publish(head, Arc::new(self.identity.empty()), started);
+                self.publish(head, Arc::new(self.identity.empty()));
                 return Ok(());
             };
             if head.certain && number == head.manifest.number {
-                head.confirmed = started;
                 return Ok(());
             }
             let read = match self.read(&listed, number).await {
@@ -37,7 +35,7 @@ impl Chain {
                 read => read,
             };
             if let Some(manifest) = read? {
-                self.publish(head, Arc::new(manifest), started);
+                self.publish(head, Arc::new(manifest));
                 return Ok(());
             }
         }

@@ -2,14 +2,16 @@
 
 use std::sync::Arc;
 
-use strandline_tiering::{ExpireRequest, TieringError};
+use strandline_tiering::{SegmentEntry, TieringError};
 use strandline_types::Offset;
 
-use crate::support::{Leader, Log, MemorySegment, Spec};
+use crate::support::{Leader, Log, MemorySegment, Spec, expire_below, merge_limits};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Operation {
     Upload,
+    /// Merges the two newest segments.
+    Merge,
     /// Expires the oldest segment, and deletes pending objects without a grace period.
     Expire,
     Sweep,
@@ -52,19 +54,19 @@ fn segment(offset: Offset, epoch: i32) -> MemorySegment {
     log.source(0)
 }
 
-pub(super) fn expire_below(log_start_offset: Offset) -> ExpireRequest {
-    ExpireRequest {
-        log_start_offset,
-        retention_ms: -1,
-        retention_bytes: -1,
-        local_unuploaded_bytes: 0,
-        without_grace: true,
-    }
+/// Returns the epoch in which the record at `offset` was written.
+pub(super) fn epoch_at(entry: &SegmentEntry, offset: Offset) -> i32 {
+    let mut starts = entry.epochs.iter();
+    starts
+        .rfind(|start| start.start_offset <= offset)
+        .unwrap()
+        .epoch
 }
 
 impl Operation {
-    pub(super) const ALL: [Self; 7] = [
+    pub(super) const ALL: [Self; 8] = [
         Self::Upload,
+        Self::Merge,
         Self::Expire,
         Self::Sweep,
         Self::TakeOver,
@@ -88,6 +90,7 @@ impl Operation {
                 .expire(now_ms, expire_below(start + 1))
                 .await
                 .map(drop),
+            Self::Merge => leader.merge(merge_limits(2), epoch, now_ms).await,
             Self::Sweep => leader.sweep(epoch, now_ms).await,
             Self::TakeOver => leader.take_over(now_ms).await,
             Self::Clear => leader.clear(epoch, now_ms).await,
@@ -105,7 +108,7 @@ async fn read_oldest(leader: &Leader) -> Result<(), TieringError> {
         let read = leader.read(offset, 1, true).await?;
         assert_eq!(
             read.parts.concat(),
-            segment(offset, entry.leader_epoch).bytes,
+            segment(offset, epoch_at(&entry, offset)).bytes,
             "T-9"
         );
     }

@@ -1,13 +1,14 @@
 //! Checks the invariants of the bucket protocol. The crate's README lists them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use strandline_bucket::Bucket;
-use strandline_tiering::{Manifest, PartitionKeys, SegmentEntry};
+use strandline_tiering::{Manifest, PartitionKeys, SegmentEntry, SegmentName};
+use strandline_types::Offset;
 
-use super::actor::expire_below;
-use crate::support::{Leader, id};
+use super::actor::epoch_at;
+use crate::support::{Leader, expire_below, id};
 
 pub(super) struct Checker {
     /// Has direct access to the store and the highest epoch.
@@ -15,8 +16,8 @@ pub(super) struct Checker {
     bucket: Arc<Bucket>,
     /// Every manifest that was ever the newest, indexed by number.
     chain: Vec<Manifest>,
-    /// The segments of the newest manifest.
-    segments: Vec<SegmentEntry>,
+    /// The segment of each offset in the newest manifest.
+    segments: BTreeMap<Offset, SegmentEntry>,
     /// The epochs whose leaders may drop all segments.
     pub(super) clearing_epochs: Vec<i32>,
 }
@@ -27,7 +28,7 @@ impl Checker {
             chain: vec![observer.view().manifest().clone()],
             observer,
             bucket,
-            segments: Vec::new(),
+            segments: BTreeMap::new(),
             clearing_epochs: Vec::new(),
         }
     }
@@ -50,16 +51,26 @@ impl Checker {
             assert!(after.leader_epoch >= before.leader_epoch, "T-3");
             assert!(after.log_start_offset >= before.log_start_offset, "T-5");
             assert!(!before.deleted, "T-12: a manifest follows the tombstone");
-            let mut segments = Vec::new();
+            let mut segments = BTreeMap::new();
             for offset in after.log_start_offset..after.end_offset().unwrap_or(0) {
-                segments.extend(view.segment_for_offset(offset).await.unwrap());
+                segments.insert(
+                    offset,
+                    view.segment_for_offset(offset).await.unwrap().unwrap(),
+                );
             }
-            self.segments
-                .retain(|entry| entry.last_offset >= after.log_start_offset);
+            let is_kept = self
+                .segments
+                .range(after.log_start_offset..)
+                .all(|(offset, old)| {
+                    segments.get(offset).is_some_and(|new| {
+                        let is_merged = new.log_bytes > old.log_bytes;
+                        new == old || is_merged && epoch_at(new, *offset) == epoch_at(old, *offset)
+                    })
+                });
             let is_cleared =
                 segments.is_empty() && self.clearing_epochs.contains(&after.leader_epoch);
             assert!(
-                after.deleted || is_cleared || segments.starts_with(&self.segments),
+                after.deleted || is_cleared || is_kept,
                 "T-1: a committed segment was lost or replaced"
             );
             self.segments = segments;
@@ -80,7 +91,7 @@ impl Checker {
         );
     }
 
-    /// Checks that a new leader can remove all unreferenced objects.
+    /// Checks that a new leader can remove all unreferenced objects below the chain's end.
     pub(super) async fn check_cleanup(&mut self) {
         if self.newest().deleted {
             self.observer.delete_all(0).await.unwrap();
@@ -90,7 +101,12 @@ impl Checker {
             self.observer.expire(0, expire_below(0)).await.unwrap();
         }
         self.check_bucket().await;
-        assert_eq!(self.stored().await, self.referenced(), "orphans remain");
+        let (newest, mut stored) = (self.newest(), self.stored().await);
+        let end = newest.end_offset().unwrap_or(newest.log_start_offset);
+        stored.retain(|name| {
+            newest.deleted || SegmentName::parse(name).is_none_or(|name| name.base_offset < end)
+        });
+        assert_eq!(stored, self.referenced(), "orphans remain");
     }
 
     fn referenced(&self) -> BTreeSet<String> {
@@ -100,7 +116,7 @@ impl Checker {
             .iter()
             .map(|list| list.relative.clone());
         lists
-            .chain(self.segments.iter().map(|entry| entry.name().relative()))
+            .chain(self.segments.values().map(|entry| entry.name().relative()))
             .collect()
     }
 

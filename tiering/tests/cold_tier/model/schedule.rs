@@ -36,6 +36,7 @@ impl Random {
         let common = [
             Operation::Upload,
             Operation::Upload,
+            Operation::Merge,
             Operation::Expire,
             Operation::Sweep,
         ];

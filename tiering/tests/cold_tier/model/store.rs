@@ -21,6 +21,8 @@ pub(super) enum Outcome {
     Success,
     /// A 500 without effect.
     Failure,
+    /// A 503 without effect.
+    Throttled,
     /// A 403 without effect.
     Denied,
     /// The request takes effect, but returns a 500.
@@ -32,8 +34,9 @@ pub(super) enum Outcome {
 }
 
 impl Outcome {
-    pub(super) const FAULTS: [Self; 5] = [
+    pub(super) const FAULTS: [Self; 6] = [
         Self::Failure,
+        Self::Throttled,
         Self::Denied,
         Self::LostResponse,
         Self::LateEffect,
@@ -91,6 +94,7 @@ impl GatedStore {
             match store.outcome(actor, description.clone()).await {
                 Outcome::Success => return effect.await,
                 Outcome::Failure => {}
+                Outcome::Throttled => return Err(status(503)),
                 Outcome::Denied => return Err(status(403)),
                 Outcome::LostResponse => drop(effect.await),
                 Outcome::LateEffect => drop(tokio::spawn(async move {

@@ -46,7 +46,7 @@ fn open_tier(store: Arc<dyn ObjectStore>) -> RemoteTier {
     let mut options = small(&Bucket::over_plain_store(store, options));
     (options.manifest_grace, options.keep_manifests) = (Duration::ZERO, 0);
     (options.cache_memory_bytes, options.read_ahead_max_bytes) = (0, 0);
-    options.seal_segments = 2;
+    options.seal_segments = 3;
     tier(options)
 }
 

@@ -16,9 +16,13 @@ impl Partition {
     /// Returns `true` if the bucket is a directory on the log's disk and that disk is full.
     /// Deletions then take priority over uploads.
     pub(super) fn is_store_full(&self) -> bool {
+        self.log.is_disk_full() && self.is_store_on_log_disk()
+    }
+
+    /// Returns `true` if the bucket is a directory on the log's disk.
+    pub(crate) fn is_store_on_log_disk(&self) -> bool {
         let store = self.remote.store_folder.as_deref();
-        self.log.is_disk_full()
-            && store.is_some_and(|store| is_same_disk(store, self.log.log_dir()))
+        store.is_some_and(|store| is_same_disk(store, self.log.log_dir()))
     }
 }
 

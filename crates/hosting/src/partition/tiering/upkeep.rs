@@ -29,10 +29,7 @@ fn as_io(error: LogError) -> io::Error {
 impl Partition {
     /// Returns the size and age of the un-tiered records.
     pub fn tier_lag(&self, now_ms: i64) -> TierLag {
-        let from = self
-            .remote
-            .highest_offset()
-            .map_or(0, |highest| highest + 1);
+        let from = self.tiered_end();
         let waiting = self.log.suffix_from(from);
         let is_here =
             |place: &LogPosition| place.offset == from && place.segment_base == waiting.first_base;
@@ -46,6 +43,11 @@ impl Partition {
                 .saturating_sub(tiered_to.map_or(0, |place| place.position)),
             age_ms: since_ms.map_or(0, |at| now_ms.saturating_sub(at).max(0)),
         }
+    }
+
+    /// Returns when the oldest segment with un-tiered records got its first record, in ms.
+    pub(crate) fn oldest_untiered_ms(&self) -> Option<i64> {
+        self.log.suffix_from(self.tiered_end()).first_append_ms
     }
 
     /// Returns `true` if the oldest un-tiered record has waited longer than
@@ -80,6 +82,7 @@ impl Partition {
         !config.remote_log_copy_disable && (is_sealed || is_late)
             || self.log.log_start_offset() < remote.view().log_start_offset()
             || self.expiry_is_due(&remote, now_ms)
+            || self.is_sweep_due(now_ms)
     }
 
     /// Returns `true` if retention may have something to do in the bucket.
@@ -151,11 +154,16 @@ impl Partition {
         self.expire_or_wait(&remote, epoch, io, clock).await?;
         let mut has_uploaded = false;
         if !self.config().remote_log_copy_disable && !self.is_store_full() {
+            self.record_dropped(&remote, epoch).await?;
             has_uploaded = self.upload_next(&remote, epoch, io, clock).await?;
         }
         let (partition, now_ms) = (Arc::clone(self), clock.now_ms());
         self.run(io, move || partition.apply_sealed_retention(now_ms))
             .await?;
+        if has_uploaded {
+            self.merge(&remote, epoch).await;
+        }
+        self.sweep_if_due(&remote, epoch).await;
         Ok(has_uploaded)
     }
 
@@ -244,7 +252,8 @@ impl Partition {
         let Some(range) = self.range(from, limit, io).await? else {
             return Ok(false);
         };
-        if !range.ends_segment && !is_late {
+        // The first records were deleted in the meantime. The next call must handle that first.
+        if range.base_offset > from || !range.ends_segment && !is_late {
             return Ok(false);
         }
         let ends_segment = range.ends_segment;
@@ -325,7 +334,7 @@ impl Partition {
             partition = %self.id, from, to, lost, reason,
             "records are damaged on the disk and cannot be tiered: uploads skip them and leave a gap"
         );
-        remote.record_gap(from, to, epoch, now_ms).await
+        self.record_gap(remote, from..to, epoch).await
     }
 
     /// Advances the log start offset to the value in the manifest. Retention may have raised that
@@ -377,7 +386,7 @@ impl Partition {
         Ok(())
     }
 
-    fn note_deleted(&self, outcome: RetentionOutcome) {
+    pub(super) fn note_deleted(&self, outcome: RetentionOutcome) {
         if outcome.deleted_segments > 0 {
             let partition = &self.id;
             let (segments, bytes) = (outcome.deleted_segments, outcome.deleted_bytes);

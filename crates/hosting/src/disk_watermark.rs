@@ -1,0 +1,164 @@
+//! Keeps tiered partitions from filling the disks while the object store is down.
+//!
+//! Above the watermark, the broker takes these steps until one of them is enough:
+//!
+//! 1. It deletes local copies of tiered segments.
+//! 2. If the store is down, it deletes un-tiered segments of topics with the policy `drop`.
+//! 3. If the store is down, the other tiered partitions refuse new records.
+//!
+//! The store is down if a test write fails. Followers upload nothing, so they cannot find out in
+//! another way. `docs/formats/bucket-protocol.md` describes the crash safety of step 2.
+
+mod plan;
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use strandline_env::Shutdown;
+use strandline_log::LogDir;
+use strandline_tiering::RemoteTier;
+
+use crate::host::Host;
+use crate::partition::Partition;
+
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// The store counts as down if a test write takes longer.
+const TEST_TIMEOUT: Duration = Duration::from_secs(10);
+/// Pause after a successful test write.
+const TEST_INTERVAL: Duration = Duration::from_secs(4);
+
+struct Watermark {
+    host: Host,
+    tier: Arc<RemoteTier>,
+    /// Whether step 1 was not enough at the last check.
+    is_exceeded: AtomicBool,
+    is_store_down: AtomicBool,
+}
+
+/// Starts watching the disks if the cold tier is enabled.
+pub fn start(host: &Host, shutdown: &Shutdown) {
+    let Some(tier) = host.replicas.tier().cloned() else {
+        return;
+    };
+    let watermark = Arc::new(Watermark {
+        host: host.clone(),
+        tier,
+        is_exceeded: AtomicBool::new(false),
+        is_store_down: AtomicBool::new(false),
+    });
+    let shutdown = shutdown.clone();
+    host.tasks.spawn("watch the disk watermark", async move {
+        tokio::select! {
+            () = shutdown.cancelled() => {}
+            () = watermark.watch_disks() => {}
+            () = watermark.watch_store() => {}
+        }
+    });
+}
+
+impl Watermark {
+    async fn watch_disks(self: &Arc<Self>) {
+        loop {
+            self.host.clock.sleep(CHECK_INTERVAL).await;
+            let this = Arc::clone(self);
+            // The pool logs a panic.
+            let _ = self.host.io.run(move || this.check()).await;
+        }
+    }
+
+    async fn watch_store(&self) {
+        let (clock, mut is_down) = (&self.host.clock, false);
+        loop {
+            clock.sleep(CHECK_INTERVAL).await;
+            if is_down || self.is_exceeded.load(Ordering::Relaxed) {
+                let written = clock.timeout(TEST_TIMEOUT, self.tier.test_write()).await;
+                is_down = !matches!(written, Ok(Ok(())));
+                self.is_store_down.store(is_down, Ordering::Relaxed);
+                if !is_down {
+                    clock.sleep(TEST_INTERVAL).await;
+                }
+            }
+        }
+    }
+
+    fn check(&self) {
+        let percent = self.host.config.get().strandline.disk_watermark_percent;
+        let dirs = self
+            .host
+            .log_dirs
+            .all()
+            .iter()
+            .filter(|dir| !dir.is_offline());
+        // Finish each step in all directories first, because they may share a disk.
+        let mut above: Vec<_> = dirs
+            .filter(|dir| dir.bytes_above(percent) > 0)
+            .map(|dir| (dir, self.tiered_partitions(dir)))
+            .collect();
+        for (dir, partitions) in &above {
+            self.delete_copies(partitions, dir.bytes_above(percent));
+        }
+        above.retain(|(dir, partitions)| {
+            let is_separate = partitions
+                .first()
+                .is_some_and(|p| !p.is_store_on_log_disk());
+            is_separate && dir.bytes_above(percent) > 0
+        });
+        self.is_exceeded.store(!above.is_empty(), Ordering::Relaxed);
+        if !self.is_store_down.load(Ordering::Relaxed) {
+            above.clear();
+        }
+        above.retain(|(dir, partitions)| !self.drop_untiered(partitions, dir.bytes_above(percent)));
+        let exceeded: Vec<_> = above.iter().map(|(dir, _)| dir.path()).collect();
+        self.refuse_in(&exceeded);
+    }
+
+    fn tiered_partitions(&self, dir: &LogDir) -> Vec<Arc<Partition>> {
+        let mut partitions = self.host.replicas.led_and_followed();
+        partitions.retain(|p| p.log.log_dir() == dir.path() && p.is_uploading());
+        partitions
+    }
+
+    fn delete_copies(&self, partitions: &[Arc<Partition>], bytes: u64) {
+        let copies: Vec<_> = partitions.iter().map(|p| p.tiered_copies()).collect();
+        for (at, end) in plan::oldest_first(&copies, bytes) {
+            partitions[at].delete_local_below(end);
+        }
+    }
+
+    /// Returns `true` if it dropped at least `bytes`.
+    fn drop_untiered(&self, partitions: &[Arc<Partition>], bytes: u64) -> bool {
+        let droppable: Vec<_> = partitions.iter().map(|p| p.droppable_segments()).collect();
+        let plan = plan::oldest_first(&droppable, bytes).into_iter();
+        let dropped: u64 = plan.map(|(at, end)| partitions[at].drop_below(end)).sum();
+        self.tier.metrics().dropped_bytes.inc_by(dropped);
+        if dropped < bytes {
+            partitions.iter().for_each(|p| p.roll_for_dropping());
+        }
+        dropped >= bytes
+    }
+
+    /// Makes the partitions in `dirs` refuse records, and all others accept them.
+    fn refuse_in(&self, dirs: &[&std::path::Path]) {
+        let gauge = &self.tier.metrics().refusing_partitions;
+        if dirs.is_empty() && gauge.get() == 0 {
+            return;
+        }
+        let mut partitions = 0;
+        for p in self.host.replicas.led_and_followed() {
+            let refuses = dirs.contains(&p.log.log_dir()) && p.is_uploading() && !p.may_drop();
+            p.set_refusing(refuses);
+            partitions += i64::from(refuses);
+        }
+        match (gauge.get(), partitions) {
+            (0, 1..) => tracing::error!(
+                ?dirs,
+                partitions,
+                "refusing records, because the object store is down and the disk is above its watermark: repair the store or enlarge the disk"
+            ),
+            (1.., 0) => tracing::info!("tiered partitions accept records again"),
+            _ => {}
+        }
+        gauge.set(partitions);
+    }
+}

@@ -1,0 +1,51 @@
+//! Runs the work that only lowers the bucket's cost: merges and sweeps. A failure does not delay
+//! uploads.
+
+use strandline_tiering::{MergeLimits, RemotePartition, TieringError};
+use strandline_types::LeaderEpoch;
+
+use crate::partition::Partition;
+
+/// With the default upload delay, a quiet partition keeps one object per day.
+const MERGE_SEGMENTS: usize = 24;
+
+impl Partition {
+    pub(super) fn is_sweep_due(&self, now_ms: i64) -> bool {
+        let interval_ms = self.neighbours.config.sweep_interval_ms();
+        self.remote.sweeps.is_due(interval_ms, now_ms, &self.clock)
+    }
+
+    pub(super) async fn sweep_if_due(&self, remote: &RemotePartition, epoch: LeaderEpoch) {
+        let now_ms = self.clock.now_ms();
+        if self.is_sweep_due(now_ms) {
+            self.report(remote.sweep(epoch, now_ms).await, "the sweep");
+            self.remote.sweeps.done(self.clock.now_ms());
+        }
+    }
+
+    /// Merges small segments, up to the size and time span of a local segment.
+    pub(super) async fn merge(&self, remote: &RemotePartition, epoch: LeaderEpoch) {
+        let config = self.config();
+        let limits = MergeLimits {
+            segments: MERGE_SEGMENTS,
+            bytes: u64::try_from(config.segment_bytes).unwrap_or(0),
+            span_ms: config.segment_ms,
+        };
+        let merged = remote.merge(limits, epoch, self.clock.now_ms()).await;
+        self.report(merged, "merging small segments");
+    }
+
+    fn report(&self, result: Result<(), TieringError>, work: &str) {
+        match result {
+            Ok(())
+            | Err(
+                TieringError::LeadershipOver { .. }
+                | TieringError::Fenced { .. }
+                | TieringError::Deleted,
+            ) => {}
+            Err(error) => {
+                tracing::warn!(partition = %self.id, %error, "{work} failed, will try again")
+            }
+        }
+    }
+}

@@ -1,0 +1,199 @@
+//! Merges small adjacent segments into one object, so that a replay needs fewer requests. Rules:
+//! T-1, T-4, T-13 (see the crate's docs).
+//!
+//! **Crash safety**: one manifest replaces the small segments and schedules their deletion. Until
+//! then, the merged object is an orphan. **Consistency**: the commit does nothing if one of the
+//! small segments has left the manifest.
+
+use std::io;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures::{StreamExt, TryStreamExt, stream};
+use strandline_types::{LeaderEpoch, Offset};
+
+use super::RemotePartition;
+use super::uploading::{Written, check_not_swept};
+use crate::error::TieringError;
+use crate::manifest::chain::Verdict;
+use crate::manifest::{Manifest, PendingDelete, SegmentEntry};
+use crate::segment_object::{AbortedTransaction, EpochStart, SegmentTail};
+use crate::upload::SegmentSource;
+
+/// Only smaller objects are merged.
+const SMALL_BYTES: u64 = 1 << 20;
+const PARALLEL_READS: usize = 8;
+/// Marks the entry of a merged segment, which is never merged again.
+const MERGED_TAG: u16 = 1;
+
+/// The limits of a merged segment. Retention deletes whole segments, so they must stay small enough.
+#[derive(Debug, Clone, Copy)]
+pub struct MergeLimits {
+    /// Number of segments to merge, at least 2.
+    pub segments: usize,
+    /// Maximum size of their batches.
+    pub bytes: u64,
+    /// Maximum time by which the merge may delay the expiry of a record.
+    pub span_ms: i64,
+}
+
+impl MergeLimits {
+    /// Returns the newest segments if they can be merged.
+    fn select<'m>(&self, manifest: &'m Manifest) -> Option<&'m [SegmentEntry]> {
+        let first = manifest.inline.len().checked_sub(self.segments)?;
+        let parts = manifest.inline.get(first..)?;
+        let is_small = |part: &SegmentEntry| {
+            !part.is_gap()
+                && part.object_bytes < SMALL_BYTES
+                && part.tagged.get(MERGED_TAG).is_none()
+        };
+        let times = parts.iter().map(SegmentEntry::retention_timestamp);
+        // Otherwise the merge would change how retention finds the age of some records.
+        let with_time = parts.iter().filter(|part| part.max_timestamp >= 0).count();
+        let fits = parts.iter().all(is_small)
+            && (with_time == 0 || with_time == parts.len())
+            && parts.iter().map(|part| part.log_bytes).sum::<u64>() <= self.bytes
+            && times.clone().max()?.saturating_sub(times.min()?) <= self.span_ms;
+        fits.then_some(parts)
+    }
+}
+
+impl RemotePartition {
+    /// Merges the newest segments if they are all small. Otherwise it sends no request, so call
+    /// this after each upload.
+    pub async fn merge(
+        &self,
+        limits: MergeLimits,
+        epoch: LeaderEpoch,
+        now_ms: i64,
+    ) -> Result<(), TieringError> {
+        let manifest = self.chain.manifest();
+        let has_room =
+            manifest.pending_deletes.len() + limits.segments <= self.shared.max_pending_deletes;
+        let Some(parts) = limits.select(&manifest).filter(|_| has_room) else {
+            return Ok(());
+        };
+        self.chain.check_leader(epoch)?;
+        let _upload = self.uploads.read().await;
+        let downloads: Vec<_> = parts.iter().map(|part| self.download(part)).collect();
+        let downloaded = stream::iter(downloads)
+            .buffered(PARALLEL_READS)
+            .try_collect()
+            .await?;
+        let source = Arc::new(Concatenated(downloaded));
+        let (mut entry, summary) = self.uploader().write(source, epoch, now_ms).await?;
+        entry.tagged.set(MERGED_TAG, Bytes::new());
+        let due_ms = now_ms.saturating_add(self.shared.delete_grace_ms);
+        let insert = |manifest: &mut Manifest, merged: &SegmentEntry| {
+            replace(manifest, parts, merged, due_ms)
+        };
+        let summary = Arc::new(summary);
+        self.commit_object(Written { entry, summary }, insert, epoch, now_ms)
+            .await?;
+        Ok(())
+    }
+
+    /// Returns the verified batches and indexes of a segment. It bypasses the readers' cache.
+    async fn download(&self, entry: &SegmentEntry) -> Result<(Bytes, SegmentTail), TieringError> {
+        let key = self.keys.segment(&entry.name());
+        let mut bytes = self.bucket().get(&key).await?;
+        let undecodable = |error| TieringError::undecodable(&key, error);
+        let tail = SegmentTail::parse(&bytes).map_err(undecodable)?;
+        if tail.footer_crc != entry.footer_crc || bytes.len() as u64 != entry.object_bytes {
+            return Err(TieringError::corrupt(
+                &key,
+                "it does not match the manifest",
+            ));
+        }
+        bytes.truncate(usize::try_from(entry.log_bytes).unwrap_or(usize::MAX));
+        tail.verify(0, &bytes).map_err(undecodable)?;
+        Ok((bytes, tail))
+    }
+}
+
+fn replace(
+    manifest: &mut Manifest,
+    parts: &[SegmentEntry],
+    merged: &SegmentEntry,
+    due_ms: i64,
+) -> Result<Verdict, TieringError> {
+    let Some(at) = manifest
+        .inline
+        .windows(parts.len())
+        .position(|found| found == parts)
+    else {
+        return Ok(Verdict::Keep);
+    };
+    check_not_swept(manifest, merged)?;
+    manifest
+        .inline
+        .splice(at..at + parts.len(), [merged.clone()]);
+    let names = parts.iter().map(|part| part.name().relative());
+    manifest
+        .pending_deletes
+        .extend(names.map(|relative| PendingDelete { relative, due_ms }));
+    Ok(Verdict::Write)
+}
+
+/// The batches and indexes of adjacent segments.
+struct Concatenated(Vec<(Bytes, SegmentTail)>);
+
+impl Concatenated {
+    fn tails(&self) -> impl DoubleEndedIterator<Item = &SegmentTail> {
+        self.0.iter().map(|(_, tail)| tail)
+    }
+}
+
+impl SegmentSource for Concatenated {
+    fn base_offset(&self) -> Offset {
+        self.tails()
+            .next()
+            .map_or(0, |tail| tail.footer.base_offset)
+    }
+
+    fn next_offset(&self) -> Offset {
+        self.tails()
+            .next_back()
+            .map_or(0, |tail| tail.footer.last_offset + 1)
+    }
+
+    fn size_in_bytes(&self) -> u64 {
+        self.0.iter().map(|(batches, _)| batches.len() as u64).sum()
+    }
+
+    fn leader_epochs(&self) -> Vec<EpochStart> {
+        let mut epochs: Vec<_> = self
+            .tails()
+            .flat_map(|tail| &tail.epochs)
+            .copied()
+            .collect();
+        epochs.dedup_by(|later, earlier| later.epoch <= earlier.epoch);
+        epochs
+    }
+
+    fn aborted_transactions(&self) -> io::Result<Vec<AbortedTransaction>> {
+        Ok(self
+            .tails()
+            .flat_map(|tail| &tail.aborted)
+            .copied()
+            .collect())
+    }
+
+    fn producer_snapshot(&self) -> io::Result<Bytes> {
+        let last = self.tails().next_back();
+        Ok(last
+            .map(|tail| tail.producer_snapshot.clone())
+            .unwrap_or_default())
+    }
+
+    fn read_at(&self, position: u64, len: usize) -> io::Result<Bytes> {
+        let mut skip = usize::try_from(position).map_err(io::Error::other)?;
+        let mut out = Vec::with_capacity(len);
+        for (batches, _) in &self.0 {
+            let rest = batches.get(skip..).unwrap_or_default();
+            out.extend_from_slice(rest.get(..len - out.len()).unwrap_or(rest));
+            skip = skip.saturating_sub(batches.len());
+        }
+        Ok(out.into())
+    }
+}

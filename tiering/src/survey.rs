@@ -1,0 +1,80 @@
+//! Finds all partitions of a cluster in the bucket, and finishes interrupted deletions.
+
+use strandline_types::TopicId;
+
+use crate::error::TieringError;
+use crate::key::PartitionKeys;
+use crate::leadership::Leadership;
+use crate::partition::RemotePartitionId;
+use crate::tier::RemoteTier;
+
+/// A partition that has more in the bucket than a single manifest, such as a tombstone.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SurveyedPartition {
+    /// Id of the topic.
+    pub topic_id: TopicId,
+    /// Index of the partition.
+    pub partition: i32,
+    /// Its keys.
+    pub keys: PartitionKeys,
+    /// Total size of its objects.
+    pub bytes: u64,
+    is_single_manifest: bool,
+}
+
+impl RemoteTier {
+    /// Lists the whole bucket and returns this cluster's partitions.
+    pub async fn survey(&self) -> Result<Vec<SurveyedPartition>, TieringError> {
+        let (mut found, mut after) = (Vec::<SurveyedPartition>::new(), None);
+        loop {
+            let page = self.bucket().list_page("", after.as_deref()).await?;
+            for object in page.objects {
+                if let Some(last) = found.last_mut()
+                    && last.keys.relative(&object.key).is_some()
+                {
+                    last.bytes += object.size;
+                    last.is_single_manifest = false;
+                } else {
+                    found.extend(self.partition_of(&object.key, object.size));
+                }
+                after = Some(object.key);
+            }
+            if page.is_last {
+                found.retain(|partition| !partition.is_single_manifest);
+                return Ok(found);
+            }
+        }
+    }
+
+    fn partition_of(&self, key: &str, bytes: u64) -> Option<SurveyedPartition> {
+        let mut parts = key.split('/').skip(2);
+        let (topic_id, partition) = (parts.next()?.parse().ok()?, parts.next()?.parse().ok()?);
+        let keys = PartitionKeys::new(self.cluster_id(), topic_id, partition).ok()?;
+        keys.relative(key)?;
+        Some(SurveyedPartition {
+            is_single_manifest: keys.parse_manifest(key).is_some(),
+            topic_id,
+            partition,
+            keys,
+            bytes,
+        })
+    }
+
+    /// Deletes a partition in place of its last leader. The metadata must list its topic as deleted.
+    pub async fn finish_deletion(
+        &self,
+        found: &SurveyedPartition,
+        now_ms: i64,
+    ) -> Result<(), TieringError> {
+        let id = RemotePartitionId {
+            topic_id: found.topic_id,
+            topic: found.topic_id.to_string(),
+            partition: found.partition,
+        };
+        let leadership = Leadership::default();
+        let partition = self.open_partition(id, leadership.clone()).await?;
+        let epoch = partition.view().manifest().leader_epoch.saturating_add(1);
+        leadership.begin(epoch);
+        partition.delete_all(epoch, now_ms).await
+    }
+}
