@@ -170,7 +170,7 @@ def stores(suite):
 
 def silent_store(suite):
     """The store accepts connections but never responds."""
-    with suite.check("store unresponsive: the broker starts, logs the problem, and stops on SIGTERM"), socket.create_server(("127.0.0.1", 0)) as silent:
+    with suite.check("A1, R13: store unresponsive: the broker starts, logs the problem, and stops on SIGTERM"), socket.create_server(("127.0.0.1", 0)) as silent:
         address = f"http://127.0.0.1:{silent.getsockname()[1]}"
         settings = {"strandline.store.url": "s3://strandline/tests", "strandline.store.s3.endpoint": address, "strandline.store.s3.region": "us-east-1"}
         with unstarted(settings, SeaweedFS.environment()) as broker:
@@ -245,7 +245,7 @@ def away(suite, s3):
     """The store goes down and recovers while the broker runs."""
     sent = ledger.rows(0, 6000)
     with inspected(s3.settings("s3://strandline/away"), s3.environment()) as broker, suite.story():
-        with suite.check("store down: produce and hot reads continue, and nothing is deleted locally", needed=True):
+        with suite.check("K22: store down: produce and hot reads continue, and nothing is deleted locally", needed=True):
             load.create(broker, "backlog", segment_bytes=1048576, retention_ms=-1, local_retention_ms=1000, remote_storage_enable="true")
             load.send(broker, "backlog", sent[:3000])
             load.create(broker, "far", segment_bytes=1048576, retention_ms=-1, local_retention_ms=1000, remote_storage_enable="true")

@@ -51,7 +51,7 @@ class Story:
                 body()
 
     def retention_by_time(self):
-        """retention.ms deletes old segments of a topic that is not tiered, and the log start moves"""
+        """KR2: retention.ms deletes old segments of a topic that is not tiered, and the log start moves"""
         load.create(self.broker, "by-time", segment_bytes=MIB, retention_ms=3_600_000, remote_storage_enable="false")
         load.send(self.broker, "by-time", now_rows(4000, age_ms=7_200_000))
         load.send(self.broker, "by-time", now_rows(100))
@@ -63,7 +63,7 @@ class Story:
         wait_until(lambda: int(self.segments("by-time")[0].stem) == self.start_of("by-time"), "the files to be gone", 30)
 
     def retention_by_size(self):
-        """retention.bytes keeps the newest bytes of a topic that is not tiered"""
+        """KR2: retention.bytes keeps the newest bytes of a topic that is not tiered"""
         load.create(self.broker, "by-size", segment_bytes=MIB, retention_bytes=2 * MIB, retention_ms=-1, remote_storage_enable="false")
         load.send(self.broker, "by-size", ledger.rows(0, 8000))
         wait_until(lambda: sum(path.stat().st_size for path in self.segments("by-size")) <= 3 * MIB, "3 MiB or less on disk", 30)
@@ -72,7 +72,7 @@ class Story:
         ledger.compare(load.read_all(self.broker, "by-size"), ledger.rows(0, 8000)[start:], first_offset=start)
 
     def roll_by_time(self):
-        """segment.ms rolls a segment whose records span a longer time"""
+        """KR2: segment.ms rolls a segment whose records span a longer time"""
         load.create(self.broker, "rolled", segment_ms=60_000, retention_ms=-1, remote_storage_enable="false")
         for n in range(3):
             load.send(self.broker, "rolled", [{**row, "timestamp": ledger.FIRST_TIMESTAMP + n * 120_000} for row in ledger.rows(0, 10)])
@@ -196,7 +196,7 @@ class Story:
         require(following is not None, f"{where}: no whole batch")
 
     def requests(self):
-        """tiering needs few requests per segment, and does not download small batches repeatedly"""
+        """X2, KR4: tiering needs few requests per segment, and does not download small batches repeatedly"""
         load.create(self.broker, "small-batches", segment_bytes=MIB, retention_ms=-1, local_retention_ms=1000, remote_storage_enable="true")
         puts = self.broker.metric("strandline_store_requests_total", op="put") or 0
         load.send(self.broker, "small-batches", ledger.rows(0, 8000), batch_size=1, batch_num_messages=1)

@@ -117,7 +117,7 @@ def story(suite, broker, bucket):
         with suite.check("verify gave no false alarm during the uploads"):
             for done in verified:
                 says(done, 0, "Checked")
-    with suite.check("all but the active segments are tiered and deleted locally", needed=True):
+    with suite.check("S1: all but the active segments are tiered and deleted locally", needed=True):
         state = broker.wait_cold(TOPIC, PARTITIONS, timeout=180)
         cold = sum(local for local, _ in state)
         require(cold > len(flights) // 2, f"only {cold} of {len(flights)} records are cold: {state}")
@@ -128,7 +128,7 @@ def story(suite, broker, bucket):
         # retention may have rolled and tiered the active segments in the meantime
         require(all(local <= later and end == same for (local, end), (later, same) in zip(state, after)),
                 f"(local start, end) of each partition were {state}, and are {after}")
-    with suite.check("replay from the beginning in a group, every record compared"):
+    with suite.check("P4: replay from the beginning in a group, every record compared"):
         replay(broker, flights, places, "replay")
     if broker.kind == "strandline":
         with suite.check("the metrics show that the replay came from the bucket"):

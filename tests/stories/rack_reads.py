@@ -97,7 +97,7 @@ def main():
     for number, node in cluster.brokers.items():
         node.settings["broker.rack"] = f"rack-{number}"
     with suite.story(), cluster:
-        for what, check in (("librdkafka and Java read from their own rack", hot),
+        for what, check in (("K24: librdkafka and Java read from their own rack", hot),
                             ("a follower serves a record as soon as it is committed", serves_without_delay),
                             ("a follower sends readers to the leader instead of resetting their offsets", never_out_of_range),
                             ("a follower serves committed records from the bucket, also after later uploads", cold),

@@ -143,8 +143,8 @@ def main():
     suite = Suite("reassignment")
     with suite.story(), Cluster(4, SETTINGS, roles=FOUR_BROKERS) as cluster:
         for what, check in (("replica sets move, grow and shrink under load without losing records", under_load),
-                            ("a new replica copies only the records that are not tiered", only_the_tail),
-                            ("leader and follower throttles apply, and are removed after the reassignment", throttled),
+                            ("K24, C1: a new replica copies only the records that are not tiered", only_the_tail),
+                            ("C1: leader and follower throttles apply, and are removed after the reassignment", throttled),
                             ("kafka-reassign-partitions executes, lists, cancels and verifies", with_kafkas_tool),
                             ("__consumer_offsets goes from one replica to three others", more_replicas_for_offsets),
                             ("a broker that was down deletes the replica that moved", move_off_dead_broker)):

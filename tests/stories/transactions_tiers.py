@@ -159,7 +159,7 @@ def run(suite, broker, seed, places):
         broker.kill()
         broker.start()
         compare(history, broker)
-    with check("an open transaction holds uploads and committed reads back", needed=True):
+    with check("R15: an open transaction holds uploads and committed reads back", needed=True):
         history.write(0, 3, 100)
         first = history.stable()
         for _ in range(60):

@@ -175,7 +175,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keys_have_different_prefixes_and_round_trip() {
+    fn k10_keys_have_different_prefixes_and_round_trip() {
         let topic = TopicId(Uuid::from_u128(7));
         let a = PartitionKeys::new("clusterA", topic, 0).unwrap();
         let b = PartitionKeys::new("clusterA", topic, 1).unwrap();

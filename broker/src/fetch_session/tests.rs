@@ -85,7 +85,7 @@ fn incremental_responses_include_only_changed_partitions() {
 
 // S-20: without this update, a follower keeps already tiered segments until a new record arrives.
 #[test]
-fn changed_tiered_end_is_reported_to_the_follower() {
+fn k7_changed_tiered_end_is_reported_to_the_follower() {
     let sessions = FetchSessions::new(10);
     let tiered = |end| PartitionOutcome {
         tiered_end: end,

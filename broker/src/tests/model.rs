@@ -14,6 +14,7 @@
 mod check;
 mod client;
 mod clock_jumps;
+mod complaints;
 mod coverage;
 mod deleted_topics;
 mod ends;

@@ -166,7 +166,7 @@ async fn lost_response_is_not_mistaken_for_a_conflict() {
 }
 
 #[tokio::test]
-async fn only_transient_errors_are_retried() {
+async fn r16_r17_only_transient_errors_are_retried() {
     let (store, bucket) = faulty();
     store.plan(On::Put, "", [Some(Fault::Before), Some(Fault::SlowDown)]);
     bucket.put("k", Bytes::from_static(b"x")).await.unwrap();
@@ -283,7 +283,7 @@ async fn upload_succeeds_if_the_completion_response_is_lost() {
 }
 
 #[tokio::test]
-async fn probe_rejects_unsuitable_stores() {
+async fn a1_x4_probe_rejects_unsuitable_stores() {
     let over =
         |store: Arc<FaultyStore>| Bucket::over_store(store, options(), &mut Registry::default());
     let error = over(FaultyStore::ignoring_conditions())

@@ -481,7 +481,7 @@ proptest! {
 
 // A fetch whose budget ends inside a sealed segment must not jump to the next one.
 #[test]
-fn every_record_is_counted_over_many_tiny_segments_at_every_fetch_size() {
+fn kr1_every_record_is_counted_over_many_tiny_segments_at_every_fetch_size() {
     for tail in [0, 1 << 20] {
         let mut world = World::new(
             LogConfig {

@@ -246,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn cache_evicts_the_least_recently_used_list() {
+    fn r6_cache_evicts_the_least_recently_used_list() {
         let mut slots = Slots::new(0);
         let uuid = |n: usize| Uuid::from_u128(n as u128);
         let room = MIN_CACHED_SEGMENTS / 1000;

@@ -13,7 +13,7 @@ async fn open(bucket: &Arc<strandline_bucket::Bucket>, epoch: i32) -> Leader {
 }
 
 #[tokio::test]
-async fn committed_segments_are_visible_to_the_next_process() {
+async fn r6_committed_segments_are_visible_to_the_next_process() {
     for (bucket, _dir) in stores() {
         let log = Log::regular(11, 3);
         let first = open(&bucket, 0).await;
@@ -42,7 +42,7 @@ async fn committed_segments_are_visible_to_the_next_process() {
 
 // T-1
 #[tokio::test]
-async fn overlaps_and_gaps_are_rejected() {
+async fn k2_overlaps_and_gaps_are_rejected() {
     for (bucket, _dir) in stores() {
         let log = Log::regular(4, 2);
         let partition = open(&bucket, 0).await;
@@ -63,7 +63,7 @@ async fn overlaps_and_gaps_are_rejected() {
 
 // T-3
 #[tokio::test]
-async fn a_deposed_leader_is_fenced() {
+async fn r19_deposed_leader_is_fenced() {
     for (bucket, _dir) in stores() {
         let log = Log::regular(4, 2);
         let old = open(&bucket, 3).await;
@@ -103,7 +103,7 @@ async fn a_deposed_leader_is_fenced() {
 }
 
 #[tokio::test]
-async fn new_leader_adopts_a_late_commit_of_the_old_leader() {
+async fn k2_r20_new_leader_adopts_a_late_commit_of_the_old_leader() {
     for (bucket, _dir) in stores() {
         let log = Log::regular(4, 2);
         let old = open(&bucket, 0).await;

@@ -31,7 +31,7 @@ async fn replay(store: &FaultyStore, tier: &RemoteTier, log: &Log) -> u64 {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn disk_cache_survives_a_restart_and_treats_corruption_as_a_miss() {
+async fn k18_disk_cache_survives_a_restart_and_treats_corruption_as_a_miss() {
     let dir = tempfile::tempdir().unwrap();
     let (store, bucket) = faulty();
     let log = Log::regular(3, 12);

@@ -9,7 +9,7 @@ use strandline_types::{BrokerId, TopicName, TopicPartition};
 use crate::support::{Spec, batch, id, lead, small, stores, tier};
 
 #[tokio::test]
-async fn uploaded_ranges_read_back_unchanged() {
+async fn r2_uploaded_ranges_read_back_unchanged() {
     let dir = tempfile::tempdir().unwrap();
     let tail = TailBudget::new(1 << 20);
     let logs = LogDir::open(dir.path(), LogDirOptions::new("cluster", BrokerId(1), tail)).unwrap();

@@ -31,7 +31,7 @@ proptest! {
 
     // O-5, O-9: looks up every timestamp in a log with unordered timestamps.
     #[test]
-    fn timestamp_lookups_match_the_model(
+    fn r14_timestamp_lookups_match_the_model(
         segments in prop::collection::vec(
             prop::collection::vec((1_usize..5, 0_i64..60), 1..8),
             1..7,
@@ -168,7 +168,7 @@ async fn epochs_are_derived_from_the_batches() {
 
 // F-31…F-34
 #[tokio::test]
-async fn aborted_transactions_are_found_across_segments() {
+async fn k15_r15_aborted_transactions_are_found_across_segments() {
     let (_, bucket) = faulty();
     let log = Log::regular(6, 2);
     let partition = lead(&tier(small(&bucket)), id(0), 0).await;

@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used, reason = "test helpers may panic")]
 
 mod chain;
+mod complaints;
 mod disk_cache;
 mod faults;
 mod hot_log;

@@ -9,7 +9,7 @@ use crate::support::{
 };
 
 #[tokio::test]
-async fn merged_segment_has_the_records_and_indexes_of_its_parts() {
+async fn r18_x2_merged_segment_has_the_records_and_indexes_of_its_parts() {
     let bucket = bucket("memory:");
     let leader = lead(&tier(small(&bucket)), id(0), 5).await;
     let log = Log::new(&[(1, 100), (1, 300), (4, 200)].map(|(epoch, time)| {

@@ -76,7 +76,7 @@ proptest! {
 
     // A replay with a fixed read size, like a consumer's, returns each batch once.
     #[test]
-    fn sequential_reads_match_the_model(
+    fn kr1_sequential_reads_match_the_model(
         log in log(),
         max_bytes in 1_usize..6000,
         memory in prop_oneof![Just(0_u64), Just(1 << 20)],
@@ -215,7 +215,7 @@ async fn two_hundred_readers_fetch_each_chunk_once() {
 
 // The download (fill) must continue, because other readers may be waiting for it.
 #[tokio::test]
-async fn fill_continues_after_its_reader_is_cancelled() {
+async fn k8_fill_continues_after_its_reader_is_cancelled() {
     let (store, bucket) = faulty();
     let log = Log::regular(1, 2);
     let partition = lead(&tier(small(&bucket)), id(0), 0).await;
@@ -235,7 +235,7 @@ async fn fill_continues_after_its_reader_is_cancelled() {
 
 // Read-ahead fetches the next segment's chunks before a sequential reader reaches them.
 #[tokio::test]
-async fn read_ahead_crosses_segments() {
+async fn p1_read_ahead_crosses_segments() {
     let (store, bucket) = faulty();
     let log = Log::regular(6, 8);
     let mut options = small(&bucket);
@@ -261,7 +261,7 @@ async fn read_ahead_crosses_segments() {
 
 // Small reads of one chunk do not fetch it again and again, even without a cache.
 #[tokio::test]
-async fn a_replay_fetches_each_chunk_once_without_cache() {
+async fn kr3_replay_fetches_each_chunk_once_without_cache() {
     let (store, bucket) = faulty();
     let log = Log::regular(4, 12);
     let mut options = small(&bucket);
@@ -299,7 +299,7 @@ async fn replay(
 // F-60: a read over many small objects returns the data that has arrived, instead of waiting for
 // `max_bytes`.
 #[tokio::test(start_paused = true)]
-async fn small_segments_are_fetched_concurrently() {
+async fn p1_small_segments_are_fetched_concurrently() {
     let (store, bucket) = faulty();
     let log = Log::regular(40, 1);
     let mut options = small(&bucket);
@@ -371,7 +371,7 @@ async fn read_ahead_of_small_segments_is_bounded() {
 
 // Consecutive chunks are fetched in one request, and no chunk is fetched twice.
 #[tokio::test]
-async fn replay_fetches_several_chunks_per_request() {
+async fn k9_replay_fetches_several_chunks_per_request() {
     let (store, bucket) = faulty();
     let log = Log::regular(4, 64);
     let chunks: u64 = (0..4)

@@ -191,7 +191,7 @@ async fn uploads_continue_after_all_segments_expire() {
 }
 
 #[tokio::test]
-async fn old_manifests_are_pruned_after_their_grace() {
+async fn k23_old_manifests_are_pruned_after_their_grace() {
     let (_, bucket) = faulty();
     let log = Log::regular(60, 1);
     let mut options = small(&bucket);

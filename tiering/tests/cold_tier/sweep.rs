@@ -25,7 +25,7 @@ async fn all_keys(bucket: &Bucket) -> Vec<String> {
 }
 
 #[tokio::test]
-async fn sweep_deletes_only_redundant_objects_and_abandoned_uploads() {
+async fn r4_x1_sweep_deletes_only_redundant_objects_and_abandoned_uploads() {
     let dir = tempfile::tempdir().unwrap();
     let bucket = bucket(&format!("file://{}", dir.path().display()));
     let leader = lead(&tier(small(&bucket)), id(0), 3).await;

@@ -40,7 +40,7 @@ async fn world_after_drop() -> World {
 }
 
 #[tokio::test]
-async fn older_history_survives_a_drop_and_a_crash() {
+async fn k4_older_history_survives_a_drop_and_a_crash() {
     for loses_log_start in [false, true] {
         let mut world = world_after_drop().await;
         if loses_log_start {

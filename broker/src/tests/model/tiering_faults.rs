@@ -71,7 +71,7 @@ async fn upload_by_age_does_not_roll_the_segment() {
 }
 
 #[tokio::test]
-async fn idle_topic_deletes_expired_objects() {
+async fn r22_idle_topic_deletes_expired_objects() {
     let world = world_of(Setup {
         retention_bytes: 1,
         ..SETUP

@@ -208,7 +208,7 @@ async fn topic_metrics_are_removed_with_the_last_partition() {
 
 // F-26
 #[tokio::test]
-async fn a_follower_reads_the_manifest_again_when_an_object_is_new_or_gone() {
+async fn r18_follower_reads_the_manifest_again_when_an_object_is_new_or_gone() {
     let world = world_of(SETUP).await;
     let partition = world.partition(TIERED);
     write(&world, TIERED, 1).await;

@@ -446,3 +446,17 @@ fn waiting_for_silent_static_members_does_not_spin() {
     harness.run_for(10_000);
     assert_eq!(harness.state(), GroupState::Empty);
 }
+
+#[test]
+fn g5_large_group_admits_many_members_in_one_rebalance() {
+    let mut harness = Harness::new();
+    let (ids, generation) = harness.stable_group(250);
+    let mut joins = Vec::new();
+    for id in &ids {
+        joins.push(harness.park(join("")));
+        joins.push(harness.send(Request::Join(join(id))));
+    }
+    let replies = joins.into_iter().map(|id| harness.join_reply(id)).collect();
+    let (ids, next) = harness.sync_all(replies);
+    assert_eq!((ids.len(), next), (500, generation + 1));
+}

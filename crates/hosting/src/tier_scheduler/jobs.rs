@@ -124,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn oldest_records_go_first_unless_a_partition_has_waited_too_long() {
+    fn k12_oldest_records_go_first_unless_a_partition_has_waited_too_long() {
         let mut jobs = Jobs::default();
         for (index, oldest_ms, now_ms) in
             [(0, 99, 0), (1, 30, 1), (2, 10, 1), (3, 20, 1), (2, 5, 1)]

@@ -385,7 +385,7 @@ fn files(dir: &TempDir) -> Vec<PathBuf> {
 }
 
 #[tokio::test]
-async fn a_purge_removes_whole_files_and_the_state_survives() {
+async fn a5_purge_removes_whole_files_and_the_state_survives() {
     let dir = tempfile::tempdir().unwrap();
     let mut store = filled(&dir, SMALL, 100).await;
     let vote = Vote {

@@ -1,0 +1,181 @@
+//! Tests for failures that users of other systems reported. `docs/complaints.md` explains the
+//! numbers.
+
+use std::fs;
+
+use bytes::Bytes;
+use strandline_hosting::LeaderOffsets;
+use strandline_records::{BatchBuilder, Compression};
+use strandline_types::{BrokerId, TimestampType};
+
+use crate::tests::model::leadership::change_partition;
+use crate::tests::model::plan::{APPEND_TIME, Setup, TIERED, TOPICS};
+use crate::tests::model::situations::{SETUP, plain_record, tier_all, world_of, write};
+use crate::tests::model::tiering_situations::tier_once;
+use crate::tests::model::world::World;
+
+const KEEP_LOCAL: Setup = Setup {
+    local_retention_bytes: -1,
+    ..SETUP
+};
+
+async fn write_at(world: &World, timestamp: i64) {
+    let mut builder = BatchBuilder::new(Compression::None, TimestampType::CreateTime, 0);
+    builder
+        .append(timestamp, Some(b"k"), Some(b"v"), &[])
+        .unwrap();
+    let batch = builder.build().unwrap().to_bytes();
+    assert_eq!(world.produce(9, None, TIERED, batch).await.0, 0);
+}
+
+/// Tiers all written records without rolling the active segment.
+async fn tier_by_age(world: &World) {
+    while tier_once(world).await {}
+    world.advance(2 * 3_600_000);
+    while tier_once(world).await {}
+}
+
+#[tokio::test]
+async fn k1_size_retention_counts_each_offset_once_after_a_restart() {
+    let limit = 3 * plain_record().len() as i64;
+    let mut world = world_of(Setup {
+        retention_bytes: limit,
+        local_retention_bytes: limit,
+        ..SETUP
+    })
+    .await;
+    // One sealed segment and half of the active segment are in both tiers.
+    write(&world, TIERED, 1).await;
+    tier_all(&world, TIERED).await;
+    write(&world, TIERED, 1).await;
+    tier_by_age(&world).await;
+    assert_eq!(world.partition(TIERED).remote.highest_offset(), Some(1));
+    write(&world, TIERED, 1).await;
+    world.restart().await;
+    let partition = world.partition(TIERED);
+    partition.apply_local_retention(world.now_ms()).unwrap();
+    tier_once(&world).await;
+    assert_eq!(partition.log.log_start_offset(), 0);
+    write(&world, TIERED, 1).await;
+    world.advance(10);
+    tier_once(&world).await;
+    assert_eq!(partition.log.log_start_offset(), 1);
+}
+
+#[tokio::test]
+async fn k5_k12_tier_lag_is_exact_at_a_segment_boundary_and_shows_its_age() {
+    let world = world_of(KEEP_LOCAL).await;
+    let size = plain_record().len() as u64;
+    let lag = || {
+        let lag = world.partition(TIERED).tier_lag(world.now_ms());
+        (lag.bytes, lag.age_ms)
+    };
+    for _ in 0..2 {
+        write(&world, TIERED, 1).await;
+        assert_eq!(lag(), (size, 0));
+        world.advance(5000);
+        assert_eq!(lag(), (size, 5000));
+        tier_all(&world, TIERED).await;
+        assert_eq!(lag(), (0, 0));
+    }
+}
+
+#[tokio::test]
+async fn k6_local_retention_needs_no_further_upload_or_restart() {
+    let world = world_of(KEEP_LOCAL).await;
+    write(&world, TIERED, 2).await;
+    tier_all(&world, TIERED).await;
+    let partition = world.partition(TIERED);
+    assert_eq!(partition.log.local_log_start_offset(), 0);
+    world
+        .set_config(2, TOPICS[TIERED], "local.retention.bytes", 0)
+        .await;
+    partition.apply_local_retention(world.now_ms()).unwrap();
+    let offsets = partition.log.offsets();
+    assert_eq!((offsets.log_start, offsets.local_log_start), (0, 2));
+}
+
+#[tokio::test]
+async fn k7_follower_deletes_the_segments_that_its_leader_has_tiered() {
+    let world = world_of(SETUP).await;
+    write(&world, TIERED, 3).await;
+    let partition = world.partition(TIERED);
+    partition.log.roll(world.now_ms()).unwrap();
+    world.wait_until_sealed(TIERED);
+    let (image, other) = (world.broker().metadata.image(), BrokerId(9));
+    let replicas = || Some([world.broker().node_id, other].into_iter().collect());
+    change_partition(&world, &image, TOPICS[TIERED], |change| {
+        (change.replicas, change.isr) = (replicas(), replicas());
+        change.leader = Some(Some(other));
+    })
+    .await;
+    let position = partition.follower_position().unwrap();
+    for (tiered_end, local_start) in [(None, 0), (Some(2), 0), (Some(3), 3)] {
+        let offsets = LeaderOffsets {
+            high_watermark: 3,
+            log_start: 0,
+            tiered_end,
+        };
+        partition
+            .append_fetched(&position, Bytes::new(), &offsets, 0)
+            .unwrap();
+        partition.apply_local_retention(world.now_ms()).unwrap();
+        assert_eq!(partition.log.local_log_start_offset(), local_start);
+    }
+}
+
+#[tokio::test]
+async fn k16_k17_r11_fetch_reads_as_many_cold_partitions_as_its_budget_allows() {
+    let world = world_of(SETUP).await;
+    for topic in [TIERED, APPEND_TIME] {
+        write(&world, topic, 2).await;
+        tier_all(&world, topic).await;
+        // Fill the cache, so that no fetch times out on a busy machine.
+        let partition = world.partition(topic);
+        partition.read_remote(0, 1 << 20, true).await.unwrap();
+    }
+    let size = plain_record().len() as i32;
+    let metrics = world.broker().replicas.tier().unwrap().metrics();
+    let topics = [(TIERED, 0), (APPEND_TIME, 0)];
+    for (budget, batches, reads) in [(4, [2, 2], 2), (3, [2, 1], 2), (2, [2, 0], 1)] {
+        let before = metrics.cold_reads.get();
+        let limits = (2 * size, budget * size);
+        let read = world.fetch_of(&topics, false, limits).await;
+        assert_eq!([read[0].batches.len(), read[1].batches.len()], batches);
+        assert_eq!(metrics.cold_reads.get() - before, reads, "{limits:?}");
+    }
+}
+
+#[tokio::test]
+async fn k19_corrupt_local_time_index_does_not_reach_the_bucket() {
+    let world = world_of(SETUP).await;
+    for at in 0..10 {
+        write_at(&world, 100 + at).await;
+    }
+    let partition = world.partition(TIERED);
+    partition.log.roll(world.now_ms()).unwrap();
+    world.wait_until_sealed(TIERED);
+    // This entry claims that no timestamp up to offset 9 exceeds 1.
+    let mut entry = 1_i64.to_be_bytes().to_vec();
+    entry.extend(9_u32.to_be_bytes());
+    let index = partition.log.folder().join(format!("{:020}.timeindex", 0));
+    assert!(index.is_file());
+    fs::write(index, entry).unwrap();
+    tier_all(&world, TIERED).await;
+    assert_eq!(partition.log.local_log_start_offset(), 10);
+    assert_eq!(world.list_offset(TIERED, false, 105).await, (5, 105));
+}
+
+#[tokio::test]
+async fn k21_max_timestamp_is_found_in_either_tier() {
+    const MAX_TIMESTAMP: i64 = -3;
+    let world = world_of(SETUP).await;
+    write_at(&world, 200).await;
+    tier_all(&world, TIERED).await;
+    assert_eq!(world.partition(TIERED).log.local_log_start_offset(), 1);
+    for (timestamp, expected) in [(100, (0, 200)), (300, (2, 300))] {
+        write_at(&world, timestamp).await;
+        let found = world.list_offset(TIERED, false, MAX_TIMESTAMP).await;
+        assert_eq!(found, expected);
+    }
+}
