@@ -8,6 +8,7 @@ uploads and local deletions run.
 """
 
 import argparse
+import json
 import random
 import sys
 import threading
@@ -39,13 +40,18 @@ class Writer(threading.Thread):
         self.producer = load.producer(broker.bootstrap, compression_type="lz4", delivery_timeout_ms=300_000,
                                       queue_buffering_max_messages=30_000, retry_backoff_ms=20, retry_backoff_max_ms=100,
                                       request_timeout_ms=request_timeout_ms, socket_timeout_ms=request_timeout_ms + 500, error_cb=self.error,
-                                      **settings)
+                                      stats_cb=self.statistics, statistics_interval_ms=1000, **settings)
+        self.epoch = 0
         self.stopping = threading.Event()
         self.acknowledged, self.failures, self.sent = {}, [], 0
 
     def error(self, error):
         if error.fatal():
             self.failures.append(f"fatal: {error}")
+
+    def statistics(self, text):
+        """Tracks the producer's epoch. librdkafka raises it after a sequence error, which can cause duplicates."""
+        self.epoch = max(self.epoch, json.loads(text)["eos"]["producer_epoch"])
 
     def note(self, number):
         def callback(error, message):
@@ -103,7 +109,7 @@ def verify(broker, writer):
         equal(offset, following[partition], f"offset in partition {partition}")
         following[partition] += 1
         number = int(data[:10])
-        require(number not in places, f"record {number} is at {places.get(number)} and at {(partition, offset)}")
+        require(number not in places, f"record {number} is at {places.get(number)} and at {(partition, offset)}; producer epoch {writer.epoch}")
         require(data == value(number).encode(), f"record {number} at {(partition, offset)} has another value")
         places[number] = (partition, offset)
     lost = [number for number in writer.acknowledged if number not in places]

@@ -4,6 +4,7 @@ import shutil
 import signal
 import struct
 import sys
+import time
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
@@ -139,6 +140,21 @@ def leads_again(cluster):
     wait_until(lambda: partition(cluster, "balanced").leader == first, "the preferred replica to lead again", 30)
 
 
+def overtaking_batch_is_retried(cluster):
+    def codes(*sequences):
+        with wire.Connection(cluster.brokers[partition(cluster, "overtaken").leader].bootstrap) as connection:
+            batches = [wire.batch(wire.record(0, b"key", b"value"), base_timestamp=int(time.time() * 1000), producer=(7, 0, n)) for n in sequences]
+            return [wire.produce(connection, "overtaken", 0, batch)[0] for batch in batches]
+
+    create(cluster, "overtaken", remote_storage_enable="false")
+    wait_until(lambda: codes(0) == [0], "the first batch", 30)
+    first = partition(cluster, "overtaken").leader
+    cluster.brokers[first].terminate()
+    cluster.start(first)
+    # The first request is a duplicate. It shows that the leader is ready.
+    wait_until(lambda: codes(0, 2, 3, 2) == [0, 19, 19, 45], "retriable errors, and a sequence error only for the retry", 30)
+
+
 def comes_back_from_the_bucket(cluster):
     create(cluster, "kept", strandline_tier_max_delay_ms="500")
     produce(cluster, "kept", 30, lambda batch: [(None, f"{batch * 100 + n}") for n in range(100)])
@@ -160,6 +176,7 @@ def main():
                             ("a replica catches up from a log start in the middle of a batch", begins_within_a_batch),
                             ("a follower's Produce response contains the leader's address", follower_returns_leader_address),
                             ("the preferred replica leads again after a restart", leads_again),
+                            ("a batch that overtakes a retry after a leader change gets a retriable error", overtaking_batch_is_retried),
                             ("deleted records stay deleted at the next leader", deletion_waits_for_followers),
                             ("followers apply changed defaults, and kafka-log-dirs lists them", followers_get_new_defaults),
                             ("a topic that is created again while the coordinator is frozen has no offsets", inherits_no_offsets),

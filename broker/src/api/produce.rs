@@ -24,7 +24,7 @@ use uuid::Uuid;
 use crate::api::context::{RequestContext, text};
 use crate::api::produce::job::{Job, PartitionResult, ValidatedBatch};
 use crate::api::produce::response::Topics;
-use crate::api::produce::retries::{AwaitedRetries, Sequences};
+use crate::api::produce::retries::{Attempt, AwaitedRetries, Sequences};
 use crate::error_codes;
 
 /// A compressed batch above this size is decompressed by the CPU pool, not by the connection's task.
@@ -57,13 +57,11 @@ pub(super) async fn start(
     let acks = acks.unwrap_or(RequiredAcks::Leader);
     let now_ms = context.broker.clock.now_ms();
     let mut results = Vec::with_capacity(jobs.len());
-    for mut job in jobs {
+    for job in jobs {
         let (topic, index, sequences) = (job.topic, job.index, job.sequences);
         let partition = (topics.get(topic), index);
-        if let Some(code) = sequences.and_then(|batch| retries.take_error(partition, batch)) {
-            job.state = job.state.and(Err(PartitionResult::error(code)));
-        }
-        let result = append(&context, acks, job, now_ms).await;
+        let attempt = sequences.map_or(Attempt::First, |batch| retries.begin(partition, batch));
+        let result = append(&context, acks, job, attempt, now_ms).await;
         if let Some(batch) = sequences {
             retries.record(partition, batch, result.code);
         }
@@ -217,12 +215,16 @@ async fn append(
     context: &RequestContext,
     acks: RequiredAcks,
     job: Job,
+    attempt: Attempt,
     now_ms: i64,
 ) -> PartitionResult {
     let (partition, checked) = match job.state {
         Ok(found) => found,
         Err(result) => return result,
     };
+    if let Attempt::Follows(code) = attempt {
+        return PartitionResult::error(code);
+    }
     if acks == RequiredAcks::All && !partition.has_enough_in_sync() {
         return PartitionResult::error(ErrorCode::NotEnoughReplicas);
     }
@@ -256,6 +258,10 @@ async fn append(
                 appended,
                 ..PartitionResult::error(ErrorCode::None)
             }
+        }
+        // Every client retries after this code and keeps its sequence numbers.
+        Err(e) if attempt == Attempt::First && partition.may_have_overtaken(&e) => {
+            PartitionResult::error(ErrorCode::NotEnoughReplicas)
         }
         Err(e) => PartitionResult {
             message: Some(e.to_string()),

@@ -238,6 +238,23 @@ impl Partition {
         Ok(appended)
     }
 
+    /// Returns `true` if the rejected batch may have overtaken one that went to the previous leader.
+    pub fn may_have_overtaken(&self, error: &AppendError) -> bool {
+        let AppendError::OutOfOrderSequence {
+            producer_id,
+            sequence,
+            expected,
+            ..
+        } = *error
+        else {
+            return false;
+        };
+        let last = self.log.last_offset_of(producer_id);
+        sequence > expected
+            && self.replicas.load().assigned > 1
+            && last.is_some_and(|last| self.log.epoch_for_offset(last) < Some(self.leader_epoch()))
+    }
+
     /// Wakes `notify` at the next change that readers can see (F-6).
     pub fn watch(&self, notify: &Arc<Notify>) {
         self.waiters.watch(notify);

@@ -265,6 +265,18 @@ impl Log {
         self.state.lock().producers.entries().clone()
     }
 
+    /// Returns the offset of a producer's last record, if it has one in its current epoch.
+    pub fn last_offset_of(&self, producer_id: ProducerId) -> Option<Offset> {
+        let state = self.state.lock();
+        let batch = state
+            .producers
+            .entries()
+            .get(&producer_id)?
+            .batches()
+            .last()?;
+        Some(batch.last_offset)
+    }
+
     /// Removes producers that were idle for `producer.id.expiration.ms` and returns their number
     /// (P-59).
     pub fn expire_producers(&self, now_ms: i64) -> usize {

@@ -72,6 +72,24 @@ fn deleting_all_segments_keeps_the_log_end_offset() {
     assert_eq!(nothing.deleted_segments, 1);
 }
 
+// P-60
+#[test]
+fn retention_rebuilds_a_lost_snapshot_before_it_deletes_the_batches() {
+    let mut fixture = filled(LogConfig {
+        retention_bytes: 0,
+        ..small()
+    });
+    fixture.log().roll(0).unwrap();
+    until("the roll", || fixture.log().is_sealed_to_active());
+    let snapshot = fixture.log().folder().join(format!("{:020}.snapshot", 60));
+    std::fs::write(snapshot, []).unwrap();
+    fixture.log().apply_retention(0, None).unwrap();
+    until("removal", || fixture.files_with(".deleted").is_empty());
+    fixture.reopen_after_crash();
+    assert_eq!(fixture.segment_files(), [60]);
+    assert_eq!(fixture.log().last_offset_of(1), Some(59));
+}
+
 // L-31
 #[test]
 fn retention_stops_at_the_high_watermark() {

@@ -8,7 +8,10 @@
 //! - If the log does not know the producer yet, it accepts the second batch (P-55). librdkafka then
 //!   reports the first batch as delivered, although it was never stored.
 //!
-//! Each batch fails at most once for this reason. Its retry gets the usual checks.
+//! After a leader change, a batch can also reach the new leader before the retry of its predecessor.
+//! It gets a retriable error too.
+//!
+//! Each batch fails at most once for these reasons. Its retry gets the usual checks.
 
 use std::collections::HashMap;
 use std::hash::{BuildHasher, Hash};
@@ -41,6 +44,15 @@ impl Sequences {
     }
 }
 
+/// How a batch relates to the last batch that was rejected on its connection.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Attempt {
+    First,
+    Retry,
+    /// The batch directly follows the one that got this error.
+    Follows(ErrorCode),
+}
+
 /// The batches of one connection that were rejected and that their producer will retry.
 #[derive(Debug, Default)]
 pub(crate) struct AwaitedRetries {
@@ -49,17 +61,17 @@ pub(crate) struct AwaitedRetries {
 }
 
 impl AwaitedRetries {
-    /// Returns the error of the previous batch if `batch` directly follows it.
-    pub(super) fn take_error(
-        &mut self,
-        partition: impl Hash,
-        batch: Sequences,
-    ) -> Option<ErrorCode> {
+    /// Classifies a batch before its append.
+    pub(super) fn begin(&mut self, partition: impl Hash, batch: Sequences) -> Attempt {
         if self.rejected.is_empty() {
-            return None;
+            return Attempt::First;
         }
-        let (code, next) = self.rejected.remove(&self.key(partition, batch))?;
-        (batch.first == next).then_some(code)
+        match self.rejected.remove(&self.key(partition, batch)) {
+            Some((code, next)) if batch.first == next => Attempt::Follows(code),
+            // Sequence numbers wrap after 31 bits.
+            Some((_, next)) if batch.first.wrapping_sub(next) << 1 < 0 => Attempt::Retry,
+            _ => Attempt::First,
+        }
     }
 
     /// Records the result of an append.

@@ -8,6 +8,8 @@ use super::{Log, LogState, Status};
 use crate::error::LogError;
 use crate::janitor::Task;
 use crate::leader_epochs::LeaderEpochs;
+use crate::producer_snapshot;
+use crate::replay::{self, Extent};
 use crate::retention::{self, LogFacts, SegmentFacts};
 use crate::segment::{Segment, SegmentFile};
 use crate::sys;
@@ -304,6 +306,17 @@ impl Log {
         removed
     }
 
+    /// Rebuilds the snapshot at the `end` of `segments` if a power loss has destroyed it.
+    fn repair_snapshot(&self, segments: &[Segment], end: Offset) -> Result<(), LogError> {
+        let (path, None) = replay::read_snapshot(&self.folder, end)? else {
+            return Ok(());
+        };
+        let ends = segments.iter().skip(1).map(|s| s.base_offset).chain([end]);
+        let extents: Vec<_> = segments.iter().zip(ends).map(Extent::of).collect();
+        let producers = replay::producers_before(&self.folder, &extents, end)?;
+        sys::replace_file(&path, &producer_snapshot::encode(&producers), true)
+    }
+
     /// Renames the files of `segments` and schedules their removal (L-32).
     fn mark_deleted(&self, segments: &[Segment]) -> Result<(), LogError> {
         let (is_remote, delay_ms, first_kept) = {
@@ -315,6 +328,9 @@ impl Log {
             // L-26: without this checkpoint, recovery would take the first local segment as the
             // start of the whole log.
             self.dir.write_log_start_checkpoint()?;
+        }
+        if let Err(error) = self.repair_snapshot(segments, first_kept) {
+            tracing::warn!(partition = %self.partition, %error, "cannot rebuild a lost producer snapshot: a restart may forget idle producers");
         }
         // P-60: flush the snapshot first. Once a producer's batches are deleted, its state can only
         // be recovered from the snapshot.
