@@ -118,6 +118,11 @@ impl RemotePartition {
         self.chain.has_written()
     }
 
+    /// Returns `true` if another writer has continued the chain after this process.
+    pub fn was_taken_over(&self) -> bool {
+        self.has_written() && self.chain.manifest().writer_id != self.shared.writer_id
+    }
+
     /// Fences the previous leader by writing a manifest with `epoch`, if the newest manifest has a
     /// lower epoch.
     pub async fn take_over(&self, epoch: LeaderEpoch, now_ms: i64) -> Result<(), TieringError> {

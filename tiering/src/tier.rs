@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use prometheus_client::registry::Registry;
-use strandline_bucket::{Bucket, StoreKind};
+use strandline_bucket::{Bucket, Op, StoreKind};
 use strandline_env::random_uuid;
 use strandline_types::BrokerId;
 use uuid::Uuid;
@@ -143,7 +143,7 @@ pub(crate) struct Shared {
     pub(crate) max_pending_deletes: usize,
     cluster_id: String,
     node_id: BrokerId,
-    writer_id: Uuid,
+    pub(crate) writer_id: Uuid,
     is_locked: AtomicBool,
 }
 
@@ -246,14 +246,26 @@ impl RemoteTier {
     }
 
     /// Writes and lists an empty object, to find out whether uploads can succeed.
-    pub async fn test_write(&self) -> Result<(), TieringError> {
+    pub async fn accepts_uploads(&self, timeout: Duration) -> bool {
         if self.is_locked() {
-            return Err(TieringError::Locked);
+            return false;
         }
-        let key = format!("probe/broker-{}", self.shared.node_id);
-        self.bucket().put(&key, bytes::Bytes::new()).await?;
-        self.bucket().list_page("probe", None).await?;
-        Ok(())
+        let (bucket, before) = (self.bucket(), self.written_bytes());
+        let test = async {
+            let key = format!("probe/broker-{}", self.shared.node_id);
+            bucket.put(&key, bytes::Bytes::new()).await?;
+            bucket.list_page("probe", None).await
+        };
+        match bucket.clock().timeout(timeout, test).await {
+            Ok(result) => result.is_ok(),
+            // The test may only have waited for other uploads.
+            Err(_) => self.written_bytes() > before,
+        }
+    }
+
+    /// Returns the total size of this broker's successful writes to the store.
+    pub fn written_bytes(&self) -> u64 {
+        self.bucket().metrics().bytes(Op::Put)
     }
 
     /// Returns the tier's metrics.

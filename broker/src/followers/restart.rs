@@ -112,7 +112,7 @@ async fn restart(
     let in_bucket = broker.replicas.end_in_bucket(partition).await;
     let in_bucket = in_bucket.map_err(|error| error.to_string())?;
     let start = in_bucket.filter(|start| start.next_offset >= on_leader.next_offset);
-    if start.is_none() && partition.is_uploading() {
+    if start.is_none() && partition.remote.exists() && partition.config().remote_storage_enable {
         // Unless all earlier records were deleted (S-20), the new log would hide the tiered ones.
         let earliest = start_on_leader(broker, partition, position.leader, EARLIEST).await?;
         if earliest.next_offset < on_leader.next_offset {

@@ -72,8 +72,7 @@ impl Watermark {
         loop {
             clock.sleep(CHECK_INTERVAL).await;
             if is_down || self.is_exceeded.load(Ordering::Relaxed) {
-                let written = clock.timeout(TEST_TIMEOUT, self.tier.test_write()).await;
-                is_down = !matches!(written, Ok(Ok(())));
+                is_down = !self.tier.accepts_uploads(TEST_TIMEOUT).await;
                 self.is_store_down.store(is_down, Ordering::Relaxed);
                 if !is_down {
                     clock.sleep(TEST_INTERVAL).await;
@@ -146,7 +145,8 @@ impl Watermark {
         }
         let mut partitions = 0;
         for p in self.host.replicas.led_and_followed() {
-            let refuses = dirs.contains(&p.log.log_dir()) && p.is_uploading() && !p.may_drop();
+            let refuses =
+                dirs.contains(&p.log.log_dir()) && p.is_uploading() && !p.can_drop_enough();
             p.set_refusing(refuses);
             partitions += i64::from(refuses);
         }

@@ -193,6 +193,9 @@ impl Partition {
     /// Applies new settings.
     pub fn set_config(&self, config: Arc<TopicConfig>, log: LogConfig) {
         self.log.update_config(log);
+        if !config.remote_storage_enable {
+            self.remote.earlier_end.store(0, Ordering::Release);
+        }
         self.config.store(config);
         // `min.insync.replicas` may have been lowered.
         self.commit_written();

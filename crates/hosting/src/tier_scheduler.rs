@@ -5,6 +5,7 @@
 //! tiered in its own task, so a failing or hanging request does not block other partitions.
 
 mod jobs;
+mod pace;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,6 +20,7 @@ use crate::host::Host;
 use crate::partition::Partition;
 use crate::replica_manager::Stopped;
 use jobs::{BACKOFF, Jobs};
+use pace::Pace;
 
 /// Upper limit of the configured scan interval. Checking a partition is very cheap.
 const MAX_INTERVAL: Duration = Duration::from_secs(1);
@@ -49,8 +51,17 @@ pub fn start(host: &Host, shutdown: &Shutdown) {
 async fn run(host: Host, interval: Duration, shutdown: Shutdown) {
     let (mut jobs, mut running) = (Jobs::default(), FuturesUnordered::new());
     let mut next_scan = host.clock.after(interval);
+    let mut pace = Pace::default();
     loop {
-        while running.len() < host.config.copiers()
+        let written = host.replicas.tier().map_or(0, |tier| tier.written_bytes());
+        let rate = host
+            .config
+            .get()
+            .settings
+            .remote_log_manager_copy_max_bytes_per_second;
+        let may_start = pace.allows(written, rate, host.clock.monotonic_ms());
+        while may_start
+            && running.len() < host.config.copiers()
             && let Some((topic_id, index)) = jobs.pop()
         {
             match host.replicas.by_id(topic_id, index) {

@@ -3,6 +3,7 @@
 
 mod load;
 mod restore;
+mod space;
 mod strays;
 
 use std::fmt;
@@ -27,7 +28,7 @@ use crate::loader;
 use crate::log::{Log, LogParts, marked_name};
 use crate::offsets::LogOffsets;
 use crate::producer_state::ProducerState;
-use crate::reserve::{self, DiskReserve};
+use crate::reserve::DiskReserve;
 use crate::segment::{Segment, SegmentFile};
 use crate::segments::Segments;
 use crate::stop_summary::StopSummary;
@@ -165,38 +166,6 @@ impl LogDir {
     /// Returns the budget of the in-memory tail.
     pub fn tail(&self) -> &Arc<TailBudget> {
         &self.shared.tail
-    }
-
-    /// Returns the total and available bytes of the file system, if known.
-    pub fn space(&self) -> Option<(u64, u64)> {
-        reserve::space(self.path())
-    }
-
-    /// Returns true while the disk is full: appends fail until there is space again.
-    pub fn is_full(&self) -> bool {
-        self.shared.reserve.is_full()
-    }
-
-    /// Checks the free space with [`DiskReserve::refresh`]. If the disk is full, removes deleted files
-    /// immediately and returns true.
-    ///
-    /// Call this every few seconds, because other programs can also fill the disk.
-    pub fn poll_disk_full(&self) -> bool {
-        let is_full = self.shared.reserve.refresh();
-        if is_full {
-            self.shared.janitor.remove_now();
-        }
-        is_full
-    }
-
-    /// Returns the bytes by which the disk's usage exceeds `percent`. If it does, this first removes
-    /// the files of deleted segments. Blocks on the disk.
-    pub fn bytes_above(&self, percent: u64) -> u64 {
-        if reserve::bytes_above(self.path(), percent) == 0 {
-            return 0;
-        }
-        self.shared.janitor.remove_now();
-        reserve::bytes_above(self.path(), percent)
     }
 
     /// Returns the directory id in Kafka's format.

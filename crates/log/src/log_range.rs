@@ -110,8 +110,21 @@ impl Log {
         matches!(verified, Err(WalkError::Damaged { .. }))
     }
 
-    /// Returns the position of the first written batch at or after `offset`, if any.
+    /// Returns the position of the first written batch at or after `offset`, if any. For the
+    /// written end offset, returns the position of the next batch.
     pub fn position_of(&self, offset: Offset) -> Result<Option<LogPosition>, LogError> {
+        let state = self.lock_state();
+        if offset == self.written_end_offset() {
+            return Ok(state
+                .segments
+                .floor(offset)
+                .map(|(segment, _)| LogPosition {
+                    offset,
+                    segment_base: segment.base_offset,
+                    position: segment.written_size,
+                }));
+        }
+        drop(state);
         let slice = self.written_slice(offset, Offset::MAX)?;
         let state = self.lock_state();
         let segment = state.segments.floor(offset);

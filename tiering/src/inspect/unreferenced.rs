@@ -31,6 +31,9 @@ impl Unreferenced<'_> {
             if base_offset.is_none() && !key::is_sealed_list(self.name(object)) {
                 let detail = "Strandline does not write objects with such a name";
                 findings.push(Finding::new(FindingKind::Foreign, &object.key, detail));
+            } else if base_offset.is_some_and(|offset| self.is_in_gap(offset)) {
+                let detail = "it is not part of the log, but has records of a recorded gap";
+                findings.push(Finding::new(FindingKind::Gap, &object.key, detail));
             } else if !head.is_err_and(|error| error.is_not_found()) {
                 // Retention has not deleted the object since the listing.
                 base_offsets.extend(base_offset);
@@ -75,6 +78,11 @@ impl Unreferenced<'_> {
 
     fn base_offset(&self, object: &ObjectInfo) -> Option<i64> {
         SegmentName::parse(self.name(object)).map(|name| name.base_offset)
+    }
+
+    fn is_in_gap(&self, offset: i64) -> bool {
+        let mut segments = self.snapshot.iter().flat_map(|snapshot| &snapshot.segments);
+        segments.any(|s| s.is_gap() && (s.base_offset..=s.last_offset).contains(&offset))
     }
 
     fn reason(&self, base_offset: Option<i64>) -> &'static str {

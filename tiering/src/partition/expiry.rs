@@ -21,7 +21,7 @@ impl RemotePartition {
     /// objects after the grace period. Call this periodically even if retention is unlimited.
     pub async fn expire(
         &self,
-        request: ExpireRequest,
+        mut request: ExpireRequest,
         epoch: LeaderEpoch,
         now_ms: i64,
     ) -> Result<Expired, TieringError> {
@@ -31,9 +31,14 @@ impl RemotePartition {
             now_ms
         };
         self.chain.check_leader(epoch)?;
+        let end_offset = self.view().end_offset();
         let deleted = self.delete_due(self.view().manifest(), due_by_ms).await;
         loop {
             let view = self.view();
+            if view.end_offset() != end_offset {
+                // A late commit has tiered some of these bytes, and they must not count twice.
+                request.local_unuploaded_bytes = 0;
+            }
             let planned = self.plan_expiry(&view, &request, &deleted, now_ms).await;
             if planned.as_ref().is_err_and(TieringError::is_gone) {
                 // A deposed leader may have expired the sealed list.

@@ -125,7 +125,7 @@ async fn r1_deposed_leader_cannot_overwrite_the_records_of_its_successor() {
     let diverged = Log::new(&[vec![Spec::plain(10, 20, 999)]]);
     let late = upload(&old, &diverged, 0).await;
     assert!(matches!(late, Err(TieringError::Fenced { .. })), "{late:?}");
-    assert_reads(&open(&bucket, 2).await, &log, 0, 1, true).await;
+    assert_reads(&*open(&bucket, 2).await, &log, 0, 1, true).await;
 }
 
 #[tokio::test]
@@ -245,4 +245,21 @@ async fn p2_p3_missing_or_truncated_object_does_not_count_as_tiered() {
         upload(&leader, &log, 0).await.unwrap();
         assert_reads(&leader, &log, 0, 1, true).await;
     }
+}
+
+#[tokio::test]
+async fn k1_late_commit_does_not_count_twice_for_size_retention() {
+    let (_, bucket) = faulty();
+    let (old, log) = (open(&bucket, 0).await, Log::regular(3, 1));
+    upload(&old, &log, 0).await.unwrap();
+    upload(&old, &log, 1).await.unwrap();
+    let new = open(&bucket, 1).await;
+    upload(&old, &log, 2).await.unwrap();
+    let size = log.source(0).bytes.len() as u64;
+    let request = ExpireRequest {
+        retention_bytes: 2 * size as i64,
+        local_unuploaded_bytes: size,
+        ..expire_below(0)
+    };
+    assert!(new.expire(0, request).await.unwrap().log_start_offset <= 10);
 }

@@ -179,3 +179,33 @@ async fn k21_max_timestamp_is_found_in_either_tier() {
         assert_eq!(found, expected);
     }
 }
+
+#[tokio::test]
+async fn k5_tier_lag_excludes_the_tiered_part_of_the_active_segment() {
+    let world = world_of(KEEP_LOCAL).await;
+    write(&world, TIERED, 3).await;
+    tier_by_age(&world).await;
+    write(&world, TIERED, 1).await;
+    let lag = world.partition(TIERED).tier_lag(world.now_ms());
+    assert_eq!(lag.bytes, plain_record().len() as u64);
+}
+
+#[tokio::test]
+async fn k1_append_just_before_retention_does_not_count_tiered_records_twice() {
+    let limit = 4 * plain_record().len() as i64;
+    let world = world_of(Setup {
+        retention_bytes: limit,
+        local_retention_bytes: limit,
+        ..SETUP
+    })
+    .await;
+    write(&world, TIERED, 3).await;
+    tier_by_age(&world).await;
+    // The record arrives after the tiering run has looked for the tiered end.
+    write(&world, TIERED, 1).await;
+    let partition = world.partition(TIERED);
+    let (remote, epoch) = (partition.remote.get().unwrap(), partition.leader_epoch());
+    let expired = partition.expire_or_wait(&remote, epoch, &world.broker().io, world.clock());
+    expired.await.unwrap();
+    assert_eq!(partition.log.log_start_offset(), 0);
+}

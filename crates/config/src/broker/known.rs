@@ -143,7 +143,6 @@ pub(crate) const KNOWN_TO_KAFKA: &[&str] = &[
     "quota.window.size.seconds",
     "remote.log.index.file.cache.total.size.bytes",
     "remote.log.index.file.cache.ttl.ms",
-    "remote.log.manager.copy.max.bytes.per.second",
     "remote.log.manager.copy.quota.window.num",
     "remote.log.manager.copy.quota.window.size.seconds",
     "remote.log.manager.expiration.thread.pool.size",

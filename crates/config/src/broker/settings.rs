@@ -191,6 +191,8 @@ settings! {
     remote_log_manager_task_interval_ms: i64 = long("remote.log.manager.task.interval.ms", "30000").at_least(1);
     "Maximum number of concurrent uploads."
     remote_log_manager_copier_thread_pool_size: i32 = int("remote.log.manager.copier.thread.pool.size", "10").at_least(1).dynamic();
+    "Maximum average upload rate of this broker, in bytes per second. The broker pauses between segments."
+    remote_log_manager_copy_max_bytes_per_second: u64 = long("remote.log.manager.copy.max.bytes.per.second", "9223372036854775807").at_least(1).dynamic();
     "Maximum time that a Fetch request waits for the cold tier, in ms."
     remote_fetch_max_wait_ms: i32 = int("remote.fetch.max.wait.ms", "500").at_least(1).dynamic();
     "Maximum time that a ListOffsets request waits for the cold tier, in ms."

@@ -57,6 +57,8 @@ pub struct RemoteState {
     /// On a follower, the offset after the last tiered record as reported by the leader, or 0 if
     /// unknown.
     followed_end: AtomicI64,
+    /// The tiered end before the last leader change, or 0.
+    pub(super) earlier_end: AtomicI64,
     pub(super) sweeps: Periodic,
     pub(super) is_refusing: AtomicBool,
     /// Offset after the records that this process has dropped before their upload.
@@ -94,6 +96,7 @@ impl RemoteState {
             id.topic_id.0.as_fields().0 ^ id.partition.cast_unsigned().wrapping_mul(0x9e37_79b9);
         Self {
             sweeps: Periodic::new(phase_ms),
+            earlier_end: AtomicI64::new(0),
             is_refusing: AtomicBool::new(false),
             dropped_end: AtomicI64::new(0),
             tier,
@@ -186,6 +189,8 @@ impl RemoteState {
     /// Ends the leadership and clears the cached state, because the next leader will change the
     /// bucket.
     pub(crate) fn end_leadership(&self) {
+        self.earlier_end
+            .store(self.last_known_end(), Ordering::Release);
         self.leadership.end();
         self.reset();
     }
@@ -244,13 +249,26 @@ impl RemoteState {
             return (end > 0).then(|| end - 1);
         }
         let remote = self.get()?;
-        let is_of_this_log = !self.is_ahead.load(Ordering::Acquire);
+        let is_of_this_log = !self.is_ahead.load(Ordering::Acquire) && !remote.was_taken_over();
         remote.highest_offset().filter(|_| is_of_this_log)
+    }
+
+    /// Returns the offset after the tiered records. If a new leader cannot reach the store, this is
+    /// the last value from its predecessor.
+    pub(super) fn last_known_end(&self) -> Offset {
+        match self.highest_offset() {
+            Some(highest) => highest + 1,
+            None if self.leadership.epoch().is_some() && self.get().is_some() => 0,
+            None => self.earlier_end.load(Ordering::Acquire),
+        }
     }
 
     /// Stores the end of the tiered records as reported by the leader.
     pub(super) fn set_followed_end(&self, end: Offset) {
         self.followed_end.store(end, Ordering::Release);
+        if end > 0 {
+            self.earlier_end.store(end, Ordering::Release);
+        }
     }
 
     /// Returns `true` if the error is about a missing segment object that the manifest still lists.

@@ -18,7 +18,7 @@ const MIN_ROLL_BYTES: u64 = 4 << 20;
 
 impl Partition {
     /// Returns `true` if the topic's records are uploaded before they are deleted locally.
-    pub fn is_uploading(&self) -> bool {
+    pub(crate) fn is_uploading(&self) -> bool {
         let config = self.config.load();
         self.remote.exists() && config.remote_storage_enable && !config.remote_log_copy_disable
     }
@@ -32,16 +32,9 @@ impl Partition {
         self.remote.is_refusing.store(refuses, Ordering::Relaxed);
     }
 
-    /// Returns the offset after the records that are known to be tiered.
-    pub(super) fn tiered_end(&self) -> Offset {
-        self.remote
-            .highest_offset()
-            .map_or(0, |highest| highest + 1)
-    }
-
     /// Returns the sealed local segments that are also in the bucket.
     pub(crate) fn tiered_copies(&self) -> Vec<SegmentStatus> {
-        self.sealed_below(self.tiered_end())
+        self.sealed_below(self.remote.last_known_end())
     }
 
     fn sealed_below(&self, end: Offset) -> Vec<SegmentStatus> {
@@ -55,11 +48,22 @@ impl Partition {
     ///
     /// It must not if they include an abort marker. The transaction may have tiered records, which
     /// would look committed without the marker.
-    pub(crate) fn may_drop(&self) -> bool {
-        let end = self.tiered_end();
+    fn may_drop(&self) -> bool {
+        let end = self.remote.last_known_end();
         let is_needed = |segment: &SegmentStatus| segment.has_aborts && segment.next_offset > end;
         self.config().strandline_tier_outage_policy == OutagePolicy::Drop
             && !self.log.segment_statuses().iter().any(is_needed)
+    }
+
+    /// Returns `true` if dropping limits the size of the log. A long transaction prevents that.
+    pub(crate) fn can_drop_enough(&self) -> bool {
+        let offsets = self.log.offsets();
+        let committed = self.sealed_below(offsets.high_watermark).into_iter();
+        self.may_drop()
+            && committed
+                .filter(|s| s.next_offset > offsets.last_stable)
+                .count()
+                < 2
     }
 
     /// Returns the segments that the outage policy allows this replica to delete.
@@ -84,7 +88,10 @@ impl Partition {
 
     /// Deletes un-tiered segments, and returns their size. Blocks on the disk.
     pub fn drop_below(&self, end: Offset) -> u64 {
-        let from = self.log.local_log_start_offset().max(self.tiered_end());
+        let from = self
+            .log
+            .local_log_start_offset()
+            .max(self.remote.last_known_end());
         self.remote.dropped_end.fetch_max(end, Ordering::AcqRel);
         let bytes = self.delete_local_below(end);
         let to = self.log.local_log_start_offset();

@@ -15,16 +15,26 @@ impl Partition {
         self.remote.sweeps.is_due(interval_ms, now_ms, &self.clock)
     }
 
-    pub(super) async fn sweep_if_due(&self, remote: &RemotePartition, epoch: LeaderEpoch) {
+    pub(super) async fn sweep_if_due(
+        &self,
+        remote: &RemotePartition,
+        epoch: LeaderEpoch,
+    ) -> Result<(), TieringError> {
         let now_ms = self.clock.now_ms();
-        if self.is_sweep_due(now_ms) {
-            self.report(remote.sweep(epoch, now_ms).await, "the sweep");
-            self.remote.sweeps.done(self.clock.now_ms());
+        if !self.is_sweep_due(now_ms) {
+            return Ok(());
         }
+        let swept = remote.sweep(epoch, now_ms).await;
+        self.remote.sweeps.done(self.clock.now_ms());
+        self.report(swept, "the sweep")
     }
 
     /// Merges small segments, up to the size and time span of a local segment.
-    pub(super) async fn merge(&self, remote: &RemotePartition, epoch: LeaderEpoch) {
+    pub(super) async fn merge(
+        &self,
+        remote: &RemotePartition,
+        epoch: LeaderEpoch,
+    ) -> Result<(), TieringError> {
         let config = self.config();
         let limits = MergeLimits {
             segments: MERGE_SEGMENTS,
@@ -32,19 +42,21 @@ impl Partition {
             span_ms: config.segment_ms,
         };
         let merged = remote.merge(limits, epoch, self.clock.now_ms()).await;
-        self.report(merged, "merging small segments");
+        self.report(merged, "merging small segments")
     }
 
-    fn report(&self, result: Result<(), TieringError>, work: &str) {
+    /// Logs a failure, unless it ends this broker's work on the partition.
+    fn report(&self, result: Result<(), TieringError>, work: &str) -> Result<(), TieringError> {
         match result {
             Ok(())
             | Err(
                 TieringError::LeadershipOver { .. }
                 | TieringError::Fenced { .. }
                 | TieringError::Deleted,
-            ) => {}
+            ) => result,
             Err(error) => {
-                tracing::warn!(partition = %self.id, %error, "{work} failed, will try again")
+                tracing::warn!(partition = %self.id, %error, "{work} failed, will try again");
+                Ok(())
             }
         }
     }

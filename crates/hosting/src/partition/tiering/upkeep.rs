@@ -1,4 +1,4 @@
-//! Uploads a partition's records to the bucket and applies retention to both tiers.
+//! Uploads a partition's records to the bucket and applies local retention.
 
 use std::io;
 use std::sync::Arc;
@@ -6,13 +6,10 @@ use std::sync::atomic::Ordering;
 
 use strandline_env::{Clock, Pool};
 use strandline_log::{Damage, LogError, LogPosition, LogRange, RetentionOutcome, waits_too_long};
-use strandline_tiering::{ExpireRequest, RemotePartition, TieringError};
+use strandline_tiering::{RemotePartition, TieringError};
 use strandline_types::{LeaderEpoch, Offset};
 
 use crate::partition::Partition;
-
-/// Maximum delay before failed retention in the bucket is retried.
-const MAX_EXPIRY_WAIT_MS: i64 = 30_000;
 
 /// The size and age of a partition's un-tiered records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -29,7 +26,7 @@ fn as_io(error: LogError) -> io::Error {
 impl Partition {
     /// Returns the size and age of the un-tiered records.
     pub fn tier_lag(&self, now_ms: i64) -> TierLag {
-        let from = self.tiered_end();
+        let from = self.remote.last_known_end();
         let waiting = self.log.suffix_from(from);
         let is_here =
             |place: &LogPosition| place.offset == from && place.segment_base == waiting.first_base;
@@ -47,7 +44,9 @@ impl Partition {
 
     /// Returns when the oldest segment with un-tiered records got its first record, in ms.
     pub(crate) fn oldest_untiered_ms(&self) -> Option<i64> {
-        self.log.suffix_from(self.tiered_end()).first_append_ms
+        self.log
+            .suffix_from(self.remote.last_known_end())
+            .first_append_ms
     }
 
     /// Returns `true` if the oldest un-tiered record has waited longer than
@@ -82,52 +81,8 @@ impl Partition {
         !config.remote_log_copy_disable && (is_sealed || is_late)
             || self.log.log_start_offset() < remote.view().log_start_offset()
             || self.expiry_is_due(&remote, now_ms)
+            || next < self.log.local_log_start_offset()
             || self.is_sweep_due(now_ms)
-    }
-
-    /// Returns `true` if retention may have something to do in the bucket.
-    pub fn expiry_is_due(&self, remote: &RemotePartition, now_ms: i64) -> bool {
-        let config = self.config();
-        let view = remote.view();
-        let next_ms = self.remote.next_expiry_ms.load(Ordering::Relaxed);
-        let is_full = self.is_store_full();
-        // A deadline too far in the future means that the clock was set back.
-        let is_time = is_full
-            || now_ms >= next_ms
-            || next_ms.saturating_sub(now_ms) > self.remote.expiry_interval_ms;
-        let has_failed = self.remote.has_expiry_failed.load(Ordering::Relaxed);
-        if !is_time && (has_failed && !self.must_expire_first(remote)) {
-            return false;
-        }
-        let has_segments = view.base_offset().is_some();
-        if has_segments && self.log.log_start_offset() > view.log_start_offset() {
-            return true;
-        }
-        if !is_time {
-            return false;
-        }
-        // Decide from the cached manifest, so an idle partition causes no store requests.
-        let is_deleting = has_segments && config.cleanup_policy.delete;
-        let is_too_old = || {
-            config.retention_ms >= 0
-                && view.may_hold_older_than(now_ms.saturating_sub(config.retention_ms))
-        };
-        // This can be true even if nothing can expire. Retention deletes only whole segments, so a
-        // log usually stays slightly above its size limit.
-        let is_too_large = || {
-            u64::try_from(config.retention_bytes)
-                .is_ok_and(|limit| view.size_in_bytes() + self.tier_lag(now_ms).bytes > limit)
-        };
-        // Object deletions can be pending even if no segment is left.
-        let delete_ms = if is_full { i64::MAX } else { now_ms };
-        remote.has_due_deletes(delete_ms) || is_deleting && (is_too_old() || is_too_large())
-    }
-
-    /// Returns `true` if DeleteRecords moved the log start past the end of the tiered records.
-    /// Retention must then update the manifest first, or the next upload would leave a gap.
-    fn must_expire_first(&self, remote: &RemotePartition) -> bool {
-        let end = remote.view().end_offset();
-        end.is_some_and(|end| self.log.log_start_offset() > end)
     }
 
     /// Applies retention to the bucket, uploads the next due range and applies local retention.
@@ -153,17 +108,20 @@ impl Partition {
         self.follow_log_start(&remote, io).await?;
         self.expire_or_wait(&remote, epoch, io, clock).await?;
         let mut has_uploaded = false;
-        if !self.config().remote_log_copy_disable && !self.is_store_full() {
+        if !self.is_store_full() {
             self.record_dropped(&remote, epoch).await?;
-            has_uploaded = self.upload_next(&remote, epoch, io, clock).await?;
+            has_uploaded =
+                self.is_uploading() && self.upload_next(&remote, epoch, io, clock).await?;
         }
+        if has_uploaded {
+            self.merge(&remote, epoch).await?;
+        }
+        self.sweep_if_due(&remote, epoch).await?;
+        // The steps above may have loaded another writer's manifests.
+        self.remote.check_matches_log(&remote, &self.log)?;
         let (partition, now_ms) = (Arc::clone(self), clock.now_ms());
         self.run(io, move || partition.apply_sealed_retention(now_ms))
             .await?;
-        if has_uploaded {
-            self.merge(&remote, epoch).await;
-        }
-        self.sweep_if_due(&remote, epoch).await;
         Ok(has_uploaded)
     }
 
@@ -353,7 +311,7 @@ impl Partition {
 
     /// Moves the log start and persists it immediately. Otherwise the log start could point to
     /// deleted records after a crash.
-    async fn save_log_start(
+    pub(super) async fn save_log_start(
         self: &Arc<Self>,
         start: Offset,
         io: &Pool,
@@ -393,83 +351,5 @@ impl Partition {
             tracing::debug!(%partition, segments, bytes, "local segments deleted");
             self.waiters.wake_readers();
         }
-    }
-
-    /// Applies retention to the bucket. A failure only schedules a retry, unless the next upload
-    /// depends on retention.
-    pub async fn expire_or_wait(
-        self: &Arc<Self>,
-        remote: &Arc<RemotePartition>,
-        epoch: LeaderEpoch,
-        io: &Pool,
-        clock: &Clock,
-    ) -> Result<(), TieringError> {
-        let expired = self.expire(remote, epoch, io, clock).await;
-        match expired {
-            // A leader change or a deleted topic is not a failure of retention.
-            Err(
-                TieringError::LeadershipOver { .. }
-                | TieringError::Fenced { .. }
-                | TieringError::Deleted,
-            ) => expired,
-            Err(error) if !self.must_expire_first(remote) => {
-                self.remote.has_expiry_failed.store(true, Ordering::Relaxed);
-                let wait_ms = self.remote.expiry_interval_ms.min(MAX_EXPIRY_WAIT_MS);
-                let next_ms = clock.now_ms().saturating_add(wait_ms);
-                self.remote.next_expiry_ms.store(next_ms, Ordering::Relaxed);
-                let partition = &self.id;
-                tracing::warn!(%partition, %error, wait_ms, "retention in the bucket failed, will try again");
-                Ok(())
-            }
-            other => other,
-        }
-    }
-
-    /// Expires tiered segments that are below the log start or past retention, and then advances
-    /// the log start (S-21, S-22).
-    async fn expire(
-        self: &Arc<Self>,
-        remote: &Arc<RemotePartition>,
-        epoch: LeaderEpoch,
-        io: &Pool,
-        clock: &Clock,
-    ) -> Result<(), TieringError> {
-        let now_ms = clock.now_ms();
-        if !self.expiry_is_due(remote, now_ms) {
-            return Ok(());
-        }
-        let config = self.config();
-        let is_deleting = config.cleanup_policy.delete;
-        let request = ExpireRequest {
-            log_start_offset: self.log.log_start_offset(),
-            retention_ms: if is_deleting { config.retention_ms } else { -1 },
-            retention_bytes: if is_deleting {
-                config.retention_bytes
-            } else {
-                -1
-            },
-            local_unuploaded_bytes: self.tier_lag(now_ms).bytes,
-            without_grace: self.is_store_full(),
-        };
-        let expired = remote.expire(request, epoch, now_ms).await?;
-        let has_more = expired.has_more && expired.segments > 0;
-        let wait_ms = if has_more {
-            0
-        } else {
-            self.remote.expiry_interval_ms
-        };
-        let next_ms = now_ms.saturating_add(wait_ms);
-        self.remote.next_expiry_ms.store(next_ms, Ordering::Relaxed);
-        let has_failed = &self.remote.has_expiry_failed;
-        has_failed.store(false, Ordering::Relaxed);
-        if expired.segments > 0 {
-            let partition = &self.id;
-            let (segments, start) = (expired.segments, expired.log_start_offset);
-            tracing::debug!(%partition, segments, log_start_offset = start, "tiered segments expired");
-        }
-        if expired.log_start_offset <= self.log.log_start_offset() {
-            return Ok(());
-        }
-        self.save_log_start(expired.log_start_offset, io).await
     }
 }
