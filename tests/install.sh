@@ -66,6 +66,13 @@ install_node() {
   (cd "$tests/clients/node" && npm ci --silent --ignore-scripts --no-audit --no-fund)
 }
 
+# Newer versions of Azurite add telemetry libraries, and take much longer to install.
+install_azurite() {
+  mkdir -p "$tools/azurite"
+  cp "$tests"/azurite/package*.json "$tools/azurite"
+  (cd "$tools/azurite" && npm ci --silent --ignore-scripts --no-audit --no-fund)
+}
+
 install_go() {
   mkdir -p "$tools/bin"
   (cd "$tests/clients/go" && go build -o "$tools/bin/franz-go-client" .)
@@ -91,6 +98,9 @@ if ! command -v kcat >/dev/null || [ ! -e /usr/include/librdkafka/rdkafka.h ] ||
   apt-get install -qq -y "${packages[@]}" >/dev/null || { apt-get update -qq && apt-get install -qq -y "${packages[@]}" >/dev/null; }
 fi
 step python "$tests/requirements.txt"
+# Azurite has many small packages, so download them during the other steps.
+step azurite "$tests/azurite/package-lock.json" &
+azurite=$!
 step kafka "$tests/kafka/pom.xml"
 step kafka_classes "$tests/kafka/pom.xml"
 step kafka_connect "$tests/kafka/pom.xml"
@@ -101,3 +111,4 @@ step node "$tests/clients/node/package-lock.json"
 step bench "$tests"/bench/load/*
 step clock "$tests/stories/histories/clock.c"
 step go "$tests"/clients/go/*.go "$tests/clients/go/go.sum"
+wait "$azurite"

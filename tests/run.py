@@ -61,6 +61,8 @@ SUITES = [
     Suite("dump-log", "stories/dump_log.py", quick=False, **READS_ALL_LOGS),
     Suite("compaction", "stories/compaction.py", limit=400, quick=False, **NOTHING_COLD, **READS_ALL_LOGS),
     Suite("connect", "stories/connect.py", limit=500, quick=False, **NOTHING_COLD),
+    *(Suite(f"flights-{each}", "stories/flights.py", "--store", each, limit=400, quick=False, **ours("Kafka has no built-in cloud tier"),
+            cluster="it copies the bucket of a single node") for each in ("gcs", "azure")),
     Suite("flights-file", "stories/flights.py", "--store", "file", limit=400, **NO_COLD_TIER),
     Suite("flights-s3", "stories/flights.py", "--store", "s3", limit=400, quick=False, **ours("Kafka has no built-in S3 tier")),
     Suite("cluster-faults", "stories/cluster_faults.py", limit=300, **ours("it tests Strandline's quorum"),

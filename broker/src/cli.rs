@@ -40,7 +40,7 @@ enum Command {
     ///
     /// First stop every broker that uses the source, and keep them stopped until the command
     /// succeeds. If the command is interrupted, run it again to resume. The source is not changed.
-    /// Both URLs have the format of strandline.store.url, and the strandline.store.s3.* settings
+    /// Both URLs have the format of strandline.store.url, and the strandline.store.* settings
     /// apply to both.
     ///
     /// The exit code is 0 only if the copy is complete. Then set strandline.store.url to the target

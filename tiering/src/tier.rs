@@ -113,7 +113,7 @@ impl RemoteTierOptions {
 
     fn run_bytes(&self) -> u64 {
         let default = match self.bucket.kind() {
-            StoreKind::S3 => 16 << 20,
+            StoreKind::S3 | StoreKind::Gcs | StoreKind::Azure => 16 << 20,
             // Requests to local stores are free.
             StoreKind::LocalDirectory | StoreKind::Memory => 0,
         };
@@ -122,7 +122,7 @@ impl RemoteTierOptions {
 
     fn disk_bytes(&self) -> u64 {
         let default = match self.bucket.kind() {
-            StoreKind::S3 => 1 << 30,
+            StoreKind::S3 | StoreKind::Gcs | StoreKind::Azure => 1 << 30,
             // The page cache already caches a local store.
             StoreKind::LocalDirectory | StoreKind::Memory => 0,
         };

@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use strandline_bucket::{Bucket, BucketOptions, S3Options, ServerSideEncryption};
+use strandline_bucket::{
+    AzureOptions, Bucket, BucketOptions, GcsOptions, S3Options, ServerSideEncryption,
+};
 use strandline_config::BrokerConfig;
 use strandline_env::Clock;
 use strandline_telemetry::MetricsRegistry;
@@ -56,6 +58,16 @@ pub(crate) fn bucket_options(config: &BrokerConfig, clock: &Clock) -> BucketOpti
                 .parse()
                 .unwrap_or(ServerSideEncryption::None),
         },
+        gcs: GcsOptions {
+            endpoint: ours.store_gcs_endpoint.clone(),
+            kms_key: ours.store_gcs_kms_key.clone(),
+        },
+        azure: AzureOptions {
+            account: ours.store_azure_account.clone(),
+            endpoint: ours.store_azure_endpoint.clone(),
+            encryption_scope: ours.store_azure_encryption_scope.clone(),
+        },
+        proxy: ours.store_proxy_url.clone(),
         ..BucketOptions::default()
     }
 }

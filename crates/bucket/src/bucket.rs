@@ -6,16 +6,16 @@
 //! not. **Cancellation**: a cancelled write may still take effect.
 
 use std::fmt;
-use std::future::Future;
+use std::future::{Future, ready};
 use std::ops::Range;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use object_store::multipart::MultipartStore;
 use object_store::path::Path;
 use object_store::{GetOptions, GetRange, ObjectStore, ObjectStoreExt, PutMode, PutPayload};
+use parking_lot::Mutex;
 use strandline_env::Clock;
 
 use crate::body;
@@ -24,6 +24,7 @@ use crate::error::{BucketError, BucketErrorKind, Outcome};
 use crate::in_flight::InFlight;
 use crate::metrics::{BucketMetrics, Op};
 use crate::options::StoreKind;
+use crate::protection::Protection;
 use crate::rest::Rest;
 use crate::retry::{RetryPolicies, RetryPolicy};
 
@@ -49,9 +50,6 @@ pub struct ObjectPage {
     pub is_last: bool,
 }
 
-/// Objects per page of a listing. This is S3's maximum.
-const PAGE_OBJECTS: usize = 1000;
-
 /// The result of a range read.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RangeRead {
@@ -68,7 +66,8 @@ pub struct Bucket {
     pub(crate) parts: Option<Arc<dyn MultipartStore>>,
     /// `None` unless the store is remote.
     pub(crate) rest: Option<Rest>,
-    pub(crate) has_logged_protection: AtomicBool,
+    /// The settings that an earlier probe has logged.
+    pub(crate) logged_protections: Mutex<Vec<Protection>>,
     pub(crate) prefix: Path,
     pub(crate) kind: StoreKind,
     pub(crate) url: String,
@@ -218,6 +217,11 @@ impl Bucket {
 
     /// Reads the last `len` bytes of an object, or all of it if it is smaller.
     pub async fn get_suffix(&self, key: &str, len: u64) -> Result<RangeRead, BucketError> {
+        if self.kind == StoreKind::Azure {
+            // Azure has no suffix ranges.
+            let size = self.head(key).await?.size;
+            return self.get_range(key, size.saturating_sub(len)..size).await;
+        }
         self.get_part(key, GetRange::Suffix(len)).await
     }
 
@@ -302,10 +306,7 @@ impl Bucket {
     ) -> Result<ObjectPage, BucketError> {
         let path = self.path(prefix);
         let offset = start_after.map(|key| self.path(key));
-        let limit = match self.kind {
-            StoreKind::S3 => PAGE_OBJECTS,
-            StoreKind::LocalDirectory | StoreKind::Memory => usize::MAX,
-        };
+        let limit = self.kind.page_objects();
         let mut found = self
             .retrying(Op::List, prefix, self.retry.list, || {
                 let (path, offset) = (&path, &offset);
@@ -314,6 +315,9 @@ impl Bucket {
                         Some(offset) => self.store.list_with_offset(Some(path), offset),
                         None => self.store.list(Some(path)),
                     };
+                    // Older versions of Azure's API ignore the offset.
+                    let listing =
+                        listing.try_filter(|meta| ready(Some(&meta.location) > offset.as_ref()));
                     let found: Vec<_> = listing.take(limit).try_collect().await?;
                     Ok((found, 0))
                 }
@@ -329,8 +333,8 @@ impl Bucket {
     ///
     /// Returns only the first error, but several objects may remain. Retry with all the keys.
     pub async fn delete_many(&self, keys: &[String]) -> Result<(), BucketError> {
-        if self.kind == StoreKind::S3 {
-            for some in keys.chunks(1000) {
+        if let Some(limit) = self.kind.bulk_delete_objects() {
+            for some in keys.chunks(limit) {
                 self.delete_bulk(some).await?;
             }
             return Ok(());

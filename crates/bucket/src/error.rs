@@ -42,14 +42,17 @@ impl BucketErrorKind {
     /// Classifies the HTTP response that is quoted in an error message. Returns `None` if the
     /// message does not quote a response.
     pub fn from_response(message: &str) -> Option<Self> {
-        // S3 reports clock skew as 403, but the request succeeds once the clock is corrected.
-        if message.contains("<Code>RequestTimeTooSkewed</Code>") {
+        // S3 and Azure report clock skew as 403, but a retry succeeds once the clock is corrected.
+        if message.contains("<Code>RequestTimeTooSkewed</Code>")
+            || message.contains("Request date header too old")
+        {
             return Some(Self::ClockSkew);
         }
         Some(match http_status(message)? {
             429 | 503 => Self::Throttled,
             401 | 403 => Self::Denied,
             404 => Self::NotFound,
+            409 | 412 => Self::Conflict,
             408 => Self::Timeout,
             400 if message.contains("<Code>RequestTimeout</Code>") => Self::Timeout,
             400 if message.contains("<Code>IncompleteBody</Code>") => Self::Server,
@@ -261,6 +264,10 @@ fn classify_source(store: &str, source: &(dyn StdError + 'static)) -> BucketErro
     match BucketErrorKind::from_response(&text) {
         Some(kind) => kind,
         None if text.contains("SlowDown") => BucketErrorKind::Throttled,
+        // A bulk deletion reports a code for each object.
+        None if text.contains("(code: AccessDenied)") || text.contains("(code: 403)") => {
+            BucketErrorKind::Denied
+        }
         // Credential providers report errors only as text.
         None if text.contains("credential") => BucketErrorKind::Denied,
         None if store == "LocalFileSystem" || store == "InMemory" => BucketErrorKind::Invalid,

@@ -26,6 +26,7 @@ mod protection;
 mod put_new;
 mod rest;
 mod retry;
+mod storage_class;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 mod transport;
@@ -39,7 +40,8 @@ pub use metrics::{BucketMetrics, Op};
 pub use multipart::{PART_BYTES, SINGLE_PUT_BYTES};
 pub use open::OpenBucketError;
 pub use options::{
-    BucketOptions, ParseServerSideEncryptionError, S3Options, ServerSideEncryption, StoreKind,
+    AzureOptions, BucketOptions, GcsOptions, ParseServerSideEncryptionError, S3Options,
+    ServerSideEncryption, StoreKind,
 };
 pub use put_new::PutNew;
 pub use retry::{RetryPolicies, RetryPolicy};

@@ -163,7 +163,7 @@ impl Bucket {
             Ok(_) => Ok(()),
             // An earlier attempt may have completed the upload although its response was lost. The
             // store then no longer knows the upload id, so check whether the object exists.
-            Err(error) if error.is_not_found() && error.outcome() == Outcome::MaybeDone => {
+            Err(error) if is_unknown_upload(&error) && error.outcome() == Outcome::MaybeDone => {
                 self.head(key).await.map(|_| ()).map_err(|_| error)
             }
             Err(error) => Err(error),
@@ -205,6 +205,11 @@ struct Upload<'a> {
     key: &'a str,
     path: &'a Path,
     id: &'a MultipartId,
+}
+
+/// Azure has no upload ids, and rejects the list of parts as invalid instead.
+fn is_unknown_upload(error: &BucketError) -> bool {
+    error.is_not_found() || error.kind() == BucketErrorKind::Invalid
 }
 
 fn failed_source(key: &str, error: impl Into<Box<dyn StdError + Send + Sync>>) -> BucketError {

@@ -1,15 +1,18 @@
-//! Opens a store from its URL: `file:///path`, `s3://bucket/prefix` or `memory:`.
+//! Opens a store from its URL: `file://`, `s3://`, `gs://`, `az://` or `memory:`.
 
+mod azure;
+mod encryption;
+mod gcs;
 mod s3;
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 
 use object_store::ObjectStore;
 use object_store::local::LocalFileSystem;
 use object_store::memory::InMemory;
 use object_store::multipart::MultipartStore;
 use object_store::path::Path;
+use parking_lot::Mutex;
 use prometheus_client::registry::Registry;
 
 use crate::bucket::Bucket;
@@ -22,14 +25,11 @@ use crate::rest::Rest;
 /// An error from opening a bucket. No request was sent.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenBucketError {
-    /// The scheme is known but not supported yet.
-    #[error("the store '{url}' is not supported yet: use file:///path or s3://bucket/prefix")]
-    Unsupported {
-        /// The URL as given.
-        url: String,
-    },
     /// The URL is invalid.
-    #[error("'{url}' is not the URL of a store: {why}; use file:///path or s3://bucket/prefix")]
+    #[error(
+        "'{url}' is not the URL of a store: {why}; use file:///path, s3://bucket/prefix, \
+         gs://bucket/prefix or az://container/prefix"
+    )]
     Url {
         /// The URL as given.
         url: String,
@@ -130,7 +130,7 @@ impl Bucket {
             store: opened.store,
             parts: opened.parts,
             rest: opened.rest,
-            has_logged_protection: AtomicBool::new(false),
+            logged_protections: Mutex::default(),
             prefix: opened.prefix,
             kind: opened.kind,
             url: url.to_owned(),
@@ -194,28 +194,47 @@ fn open_store(
             prefix: Path::ROOT,
             kind: StoreKind::LocalDirectory,
         }),
-        "s3" => {
-            let (bucket, prefix) = rest.split_once('/').unwrap_or((rest, ""));
-            if bucket.is_empty() {
-                return Err(wrong("it has no bucket name"));
-            }
-            let prefix = Path::parse(prefix.trim_end_matches('/'))
-                .map_err(|_| wrong("its prefix is not a path"))?;
-            let settings = |source| OpenBucketError::Settings {
-                url: url.to_owned(),
-                source,
-            };
-            let (store, rest) = s3::open(bucket, options, buffers).map_err(settings)?;
-            Ok(Opened {
-                rest: Some(rest),
-                ..Opened::with_multipart(Arc::new(store), prefix, StoreKind::S3)
-            })
-        }
-        "gs" | "az" | "abfs" | "abfss" => Err(OpenBucketError::Unsupported {
-            url: url.to_owned(),
+        "s3" => open_remote(url, rest, StoreKind::S3, |name| {
+            s3::open(name, options, buffers)
+        }),
+        "gs" => open_remote(url, rest, StoreKind::Gcs, |name| {
+            gcs::open(name, options, buffers)
+        }),
+        "az" => open_remote(url, rest, StoreKind::Azure, |name| {
+            azure::open(name, options, buffers)
         }),
         _ => Err(wrong("its scheme is unknown")),
     }
+}
+
+/// Opens a remote store. `location` is the URL without its scheme. `open` gets the bucket's name.
+fn open_remote<S: ObjectStore + MultipartStore>(
+    url: &str,
+    location: &str,
+    kind: StoreKind,
+    open: impl FnOnce(&str) -> object_store::Result<(S, Rest)>,
+) -> Result<Opened, OpenBucketError> {
+    let wrong = |why| OpenBucketError::Url {
+        url: url.to_owned(),
+        why,
+    };
+    let (name, prefix) = location.split_once('/').unwrap_or((location, ""));
+    if name.is_empty() {
+        return Err(wrong("it has no bucket name"));
+    }
+    if name.contains(['@', '?', '#']) {
+        return Err(wrong("its bucket name is invalid"));
+    }
+    let prefix =
+        Path::parse(prefix.trim_end_matches('/')).map_err(|_| wrong("its prefix is not a path"))?;
+    let (store, rest) = open(name).map_err(|source| OpenBucketError::Settings {
+        url: url.to_owned(),
+        source,
+    })?;
+    Ok(Opened {
+        rest: Some(rest),
+        ..Opened::with_multipart(Arc::new(store), prefix, kind)
+    })
 }
 
 fn open_directory(url: &str, path: &str) -> Result<LocalFileSystem, OpenBucketError> {
@@ -254,15 +273,14 @@ mod tests {
         assert_eq!(bucket.kind(), StoreKind::LocalDirectory);
         assert!(path.is_dir());
         assert_eq!(open("memory:").unwrap().kind(), StoreKind::Memory);
-        assert!(matches!(
-            open("gs://b/p"),
-            Err(OpenBucketError::Unsupported { .. })
-        ));
-        assert!(matches!(
-            open("az://b/p"),
-            Err(OpenBucketError::Unsupported { .. })
-        ));
-        for wrong in ["/path", "file://relative", "s3:///x", "ftp://x"] {
+        for wrong in [
+            "/path",
+            "file://relative",
+            "s3:///x",
+            "gs://",
+            "az://a@b/c",
+            "ftp://x",
+        ] {
             assert!(
                 matches!(open(wrong), Err(OpenBucketError::Url { .. })),
                 "{wrong}"

@@ -14,8 +14,49 @@ pub enum StoreKind {
     LocalDirectory,
     /// S3 or an S3-compatible store (`s3://bucket/prefix`).
     S3,
+    /// Google Cloud Storage (`gs://bucket/prefix`).
+    Gcs,
+    /// Azure Blob Storage (`az://container/prefix`).
+    Azure,
     /// Memory of this process (`memory:`), for tests.
     Memory,
+}
+
+impl StoreKind {
+    /// Returns the storage classes whose objects can be read without a restore.
+    pub fn instant_access_classes(self) -> &'static [&'static str] {
+        match self {
+            Self::S3 | Self::Memory => &[
+                "STANDARD",
+                "STANDARD_IA",
+                "ONEZONE_IA",
+                "INTELLIGENT_TIERING",
+                "GLACIER_IR",
+            ],
+            Self::Gcs => &["STANDARD", "NEARLINE", "COLDLINE", "ARCHIVE"],
+            Self::Azure => &["Hot", "Cool", "Cold"],
+            Self::LocalDirectory => &[],
+        }
+    }
+
+    /// Returns the maximum number of objects that one request lists.
+    pub(crate) fn page_objects(self) -> usize {
+        match self {
+            Self::S3 | Self::Gcs => 1000,
+            // A page has 5000 entries, but starts with the last object of the previous page.
+            Self::Azure => 4999,
+            Self::LocalDirectory | Self::Memory => usize::MAX,
+        }
+    }
+
+    /// Returns the maximum number of objects in a bulk deletion, if the store has that request.
+    pub(crate) fn bulk_delete_objects(self) -> Option<usize> {
+        match self {
+            Self::S3 => Some(1000),
+            Self::Azure => Some(256),
+            Self::Gcs | Self::LocalDirectory | Self::Memory => None,
+        }
+    }
 }
 
 /// Server-side encryption of S3 objects (`strandline.store.s3.server.side.encryption`).
@@ -73,6 +114,28 @@ pub struct S3Options {
     pub server_side_encryption: ServerSideEncryption,
 }
 
+/// How to reach a GCS bucket (`strandline.store.gcs.*`). Credentials come from
+/// `GOOGLE_APPLICATION_CREDENTIALS`, the login of `gcloud`, or the metadata server.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct GcsOptions {
+    /// The `http://` or `https://` address. Defaults to Google's public endpoint.
+    pub endpoint: Option<String>,
+    /// The resource name of the Cloud KMS key for new objects. Defaults to the bucket's key.
+    pub kms_key: Option<String>,
+}
+
+/// How to reach an Azure container (`strandline.store.azure.*`). Credentials come from the
+/// `AZURE_…` variables, or the managed identity.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct AzureOptions {
+    /// The storage account. Defaults to the account in the environment.
+    pub account: Option<String>,
+    /// The `http://` or `https://` address of the account's Blob service.
+    pub endpoint: Option<String>,
+    /// The encryption scope for new objects. Defaults to the container's scope.
+    pub encryption_scope: Option<String>,
+}
+
 /// Settings of a bucket.
 #[derive(Debug, Clone)]
 pub struct BucketOptions {
@@ -82,6 +145,12 @@ pub struct BucketOptions {
     pub environment: Environment,
     /// Settings for `s3://` URLs.
     pub s3: S3Options,
+    /// Settings for `gs://` URLs.
+    pub gcs: GcsOptions,
+    /// Settings for `az://` URLs.
+    pub azure: AzureOptions,
+    /// The URL of an HTTP proxy. Defaults to the process's `HTTPS_PROXY` or `HTTP_PROXY`.
+    pub proxy: Option<String>,
     /// Retries and timeouts.
     pub retry: RetryPolicies,
     /// Maximum number of concurrent read requests (GET, HEAD, LIST).
@@ -98,6 +167,9 @@ impl Default for BucketOptions {
             clock: Clock::system(),
             environment: Environment::of_process(),
             s3: S3Options::default(),
+            gcs: GcsOptions::default(),
+            azure: AzureOptions::default(),
+            proxy: None,
             retry: RetryPolicies::default(),
             max_concurrent_reads: 64,
             max_concurrent_writes: 32,

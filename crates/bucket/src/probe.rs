@@ -6,6 +6,7 @@ use strandline_env::random_uuid;
 use crate::bucket::{Bucket, ObjectInfo};
 use crate::error::{BucketError, BucketErrorKind, Outcome};
 use crate::metrics::Op;
+use crate::options::StoreKind;
 
 /// Age in ms after which an object written by another probe counts as abandoned and is deleted.
 const ABANDONED_AFTER_MS: i64 = 3_600_000;
@@ -46,6 +47,7 @@ impl Bucket {
         let first = Bytes::from(format!("first of {key}"));
         let second = Bytes::from(format!("second of {key}"));
         self.put_new(key, first.clone()).await?;
+        self.check_object_protection(key).await?;
         self.probe_condition(key, &second).await?;
         let read = self.get_range(key, 1..5).await?;
         if read.bytes != first.slice(1..5) || read.object_size != first.len() as u64 {
@@ -89,9 +91,15 @@ impl Bucket {
                 }
                 Err(error) => return Err(error),
                 Ok(()) => {
-                    let why = "it ignores the condition of a put-if-absent (If-None-Match: *), \
-                               so two brokers could overwrite each other";
-                    return Err(unsuitable(Op::Put, key, why));
+                    let condition = match self.kind {
+                        StoreKind::Gcs => "x-goog-if-generation-match: 0",
+                        _ => "If-None-Match: *",
+                    };
+                    let why = format!(
+                        "it ignores the condition of a put-if-absent ({condition}), \
+                         so two brokers could overwrite each other"
+                    );
+                    return Err(unsuitable(Op::Put, key, &why));
                 }
             }
         }

@@ -4,14 +4,15 @@
 //! listings and put-if-absent. A lock prevents retention from removing records, so the probe
 //! rejects it. A setting that the broker cannot read counts as disabled.
 
+mod azure;
+mod gcs;
 mod s3;
 mod settings;
-
-use std::sync::atomic::Ordering;
 
 use crate::bucket::Bucket;
 use crate::error::{BucketError, BucketErrorKind};
 use crate::metrics::Op;
+use crate::options::StoreKind;
 use crate::rest::Signer;
 use settings::SETTINGS_KEY;
 pub(crate) use settings::{OldVersions, Protection};
@@ -19,7 +20,20 @@ pub(crate) use settings::{OldVersions, Protection};
 impl Bucket {
     /// Fails if the bucket locks new objects. Logs the other settings once. Writes nothing.
     pub(crate) async fn check_protection(&self) -> Result<(), BucketError> {
-        let protection = self.protection().await?;
+        self.accept(self.protection().await?)
+    }
+
+    /// Like [`Bucket::check_protection`], for settings that only the new object `key` reveals.
+    pub(crate) async fn check_object_protection(&self, key: &str) -> Result<(), BucketError> {
+        match &self.rest {
+            Some(rest) if self.kind == StoreKind::Azure => {
+                self.accept(azure::read_from_object(self, rest, key).await?)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn accept(&self, protection: Protection) -> Result<(), BucketError> {
         if let Some(lock) = protection.lock {
             let why = format!(
                 "the bucket has {lock}, so expired records and deleted topics could not be \
@@ -28,10 +42,10 @@ impl Bucket {
             let kind = BucketErrorKind::Unsuitable;
             return Err(BucketError::new(Op::Get, SETTINGS_KEY, kind, why));
         }
-        if protection != Protection::default()
-            && !self.has_logged_protection.swap(true, Ordering::Relaxed)
-        {
+        let mut logged = self.logged_protections.lock();
+        if !logged.contains(&protection) {
             log(&self.url, &protection);
+            logged.push(protection);
         }
         Ok(())
     }
@@ -42,11 +56,19 @@ impl Bucket {
         };
         match rest.signer {
             Signer::S3 { .. } => s3::read(self, rest).await,
+            Signer::Gcs { .. } => gcs::read(self, rest).await,
+            Signer::Azure { .. } => azure::read(self, rest).await,
         }
     }
 }
 
 fn log(url: &str, protection: &Protection) {
+    if protection.soft_delete_days > 0 {
+        tracing::info!(
+            %url, days = protection.soft_delete_days,
+            "the bucket uses soft delete: deleted records are stored and billed until its period ends"
+        );
+    }
     match protection.old_versions {
         None | Some(OldVersions::Expire) => {}
         Some(OldVersions::Remain) => tracing::warn!(

@@ -4,11 +4,13 @@
 
 use bytes::Bytes;
 use http::request::Builder;
-use http::{Request, Response};
+use http::{Request, Response, header};
 use object_store::Result;
 use object_store::aws::{AwsAuthorizer, AwsCredentialProvider};
-use object_store::client::{HttpClient, HttpRequest, HttpRequestBody};
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use object_store::azure::{AzureAuthorizer, AzureCredentialProvider};
+use object_store::client::{HttpClient, HttpRequest};
+use object_store::gcp::GcpCredentialProvider;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, PercentEncode, utf8_percent_encode};
 use serde::de::DeserializeOwned;
 
 use crate::transport::failure;
@@ -25,6 +27,9 @@ const ESCAPED_IN_PATH: &AsciiSet = &ESCAPED_IN_QUERY.remove(b'/');
 pub(crate) struct Rest {
     pub(crate) client: HttpClient,
     pub(crate) signer: Signer,
+    /// The HTTP URL of the service, without a trailing slash.
+    pub(crate) endpoint: String,
+    pub(crate) bucket_name: String,
     /// The HTTP URL of the bucket, without a trailing slash.
     pub(crate) bucket_url: String,
 }
@@ -36,6 +41,13 @@ pub(crate) enum Signer {
         credentials: AwsCredentialProvider,
         region: String,
     },
+    Gcs {
+        credentials: GcpCredentialProvider,
+    },
+    Azure {
+        credentials: AzureCredentialProvider,
+        account: String,
+    },
 }
 
 impl Rest {
@@ -44,18 +56,31 @@ impl Rest {
         let mut url = self.bucket_url.clone();
         if !path.is_empty() {
             url.push('/');
-            url.extend(utf8_percent_encode(path, ESCAPED_IN_PATH));
+            url.extend(escape_path(path));
         }
         for (at, (name, value)) in query.iter().enumerate() {
             url.extend([if at == 0 { "?" } else { "&" }, name, "="]);
-            url.extend(utf8_percent_encode(value, ESCAPED_IN_QUERY));
+            url.extend(escape(value));
         }
         url
     }
 
     /// Sends a request without a body. Any status other than 2xx is an error.
     pub(crate) async fn send(&self, request: Builder) -> Result<Response<Bytes>> {
-        let mut request = request.body(HttpRequestBody::empty()).map_err(failure)?;
+        self.send_body(request, String::new()).await
+    }
+
+    /// Like [`Rest::send`], but with a body.
+    pub(crate) async fn send_body(
+        &self,
+        mut request: Builder,
+        body: String,
+    ) -> Result<Response<Bytes>> {
+        // The stores require a length even for an empty body.
+        if request.method_ref().is_some_and(|method| !method.is_safe()) {
+            request = request.header(header::CONTENT_LENGTH, body.len());
+        }
+        let mut request: HttpRequest = request.body(body.into()).map_err(failure)?;
         // Signing may add a secret to the URL.
         let name = format!("{} {}", request.method(), request.uri());
         self.signer.sign(&mut request).await?;
@@ -72,6 +97,11 @@ impl Rest {
             return Err(failure(format!("{name}: status code: {status}: {text}")));
         }
         Ok(Response::from_parts(head, body))
+    }
+
+    /// Reads a JSON document.
+    pub(crate) async fn get_json<T: DeserializeOwned>(&self, url: &str) -> Result<T> {
+        serde_json::from_slice(self.send(Request::get(url)).await?.body()).map_err(failure)
     }
 
     /// Reads an XML document.
@@ -91,8 +121,31 @@ impl Signer {
                 let credential = credentials.get_credential().await?;
                 AwsAuthorizer::new(&credential, "s3", region).try_authorize(request, None)
             }
+            Self::Gcs { credentials } => {
+                let token = format!("Bearer {}", credentials.get_credential().await?.bearer);
+                let token = token.parse().map_err(failure)?;
+                request.headers_mut().insert(header::AUTHORIZATION, token);
+                Ok(())
+            }
+            Self::Azure {
+                credentials,
+                account,
+            } => {
+                let credential = credentials.get_credential().await?;
+                AzureAuthorizer::new(&credential, account).try_authorize(request)
+            }
         }
     }
+}
+
+/// Escapes a query value or one segment of a path.
+pub(crate) fn escape(value: &str) -> PercentEncode<'_> {
+    utf8_percent_encode(value, ESCAPED_IN_QUERY)
+}
+
+/// Escapes a path, but keeps its slashes.
+pub(crate) fn escape_path(path: &str) -> PercentEncode<'_> {
+    utf8_percent_encode(path, ESCAPED_IN_PATH)
 }
 
 /// Parses the body of a response.

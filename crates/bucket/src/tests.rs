@@ -1,8 +1,10 @@
 //! Tests of the bucket with in-memory, local-directory and faulty stores.
 
+mod clouds;
 mod http_faults;
 mod protection;
 mod server;
+mod storage_class;
 mod unfinished;
 
 use std::sync::Arc;

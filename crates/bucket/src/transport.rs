@@ -23,6 +23,8 @@ use crate::options::BucketOptions;
 
 /// The timeout of one page, for listings that fetch many pages in one attempt.
 const PAGE_TIMEOUT: Duration = Duration::from_secs(30);
+/// These hosts issue the credentials of this machine, so requests must not come from a proxy.
+const METADATA_SERVERS: &str = "169.254.0.0/16,fd00:ec2::/32,metadata.google.internal";
 
 /// An HTTP client with its settings. Clones share their connections.
 #[derive(Debug, Clone)]
@@ -43,12 +45,20 @@ impl Transport {
         endpoint.parse::<http::Uri>().map_err(failure)?;
         let is_plain = endpoint.starts_with("http://");
         // Each retry policy has its own timeout.
-        let options = ClientOptions::new()
+        let mut options = ClientOptions::new()
             .with_allow_http(is_plain)
             .with_connect_timeout(Duration::from_secs(5))
             .with_timeout_disabled();
+        if let Some(proxy) = &settings.proxy {
+            let env = &settings.environment;
+            let direct = env.get("NO_PROXY").or_else(|| env.get("no_proxy"));
+            let direct = format!("{METADATA_SERVERS},{}", direct.unwrap_or_default());
+            options = options
+                .with_proxy_url(proxy)
+                .with_proxy_excludes(direct.trim_end_matches(','));
+        }
         let clock = settings.clock.clone();
-        let inner = if is_plain {
+        let inner = if is_plain && settings.proxy.is_none() {
             let (pool, clock) = (buffers.clone(), clock.clone());
             DirectConnector { pool, clock }.connect(&options)?
         } else {
@@ -84,7 +94,7 @@ pub(crate) fn failure(
     source: impl Into<Box<dyn std::error::Error + Send + Sync>>,
 ) -> object_store::Error {
     object_store::Error::Generic {
-        store: "store",
+        store: "object store",
         source: source.into(),
     }
 }

@@ -1,6 +1,8 @@
 //! Lists and aborts unfinished uploads, which other listings hide.
 //!
-//! These are multipart uploads in a remote store, and files `<key>#<number>` in a directory.
+//! These are multipart uploads in S3 and GCS, and files `<key>#<number>` in a directory. Azure
+//! cannot abort an upload, and discards its parts after a week. Its listing is always empty.
+//!
 //! **Consistency**: a listed upload may still be running. An abort makes it fail, and never removes
 //! a finished object. **Retries**: each page of a listing is retried separately.
 
@@ -17,6 +19,7 @@ use serde::Deserialize;
 use crate::bucket::Bucket;
 use crate::error::{BucketError, BucketErrorKind};
 use crate::metrics::Op;
+use crate::options::StoreKind;
 use crate::rest::Rest;
 use crate::transport::failure;
 
@@ -62,6 +65,7 @@ impl Bucket {
         prefix: &str,
     ) -> Result<Vec<UnfinishedUpload>, BucketError> {
         let mut found = match &self.rest {
+            Some(_) if self.kind == StoreKind::Azure => Vec::new(),
             Some(rest) => self.list_multipart(rest, prefix).await?,
             None => {
                 let list = |root: PathBuf, prefix: String| directory::list(&root, &prefix);
@@ -91,6 +95,9 @@ impl Bucket {
             let name = format!("{key}#{id}");
             return self.in_directory(Op::Delete, &name, remove).await;
         };
+        if self.kind == StoreKind::Azure {
+            return Ok(());
+        }
         let url = &rest.url(&(self.path_prefix("") + key), &[("uploadId", id)]);
         let abort = || async move { Ok((rest.send(Request::delete(url)).await?, 0)) };
         match self

@@ -18,8 +18,8 @@ settings! {
     cluster_id: Option<String> = optional("strandline.cluster.id", Text).check("STRING, 22 characters of URL-safe base64, not all zero", is_cluster_id);
     "Shared secret of the cluster. Nodes without the secret cannot join. If not set, only nodes with loopback or private addresses can join."
     cluster_secret: Option<String> = optional("strandline.cluster.secret", Password);
-    "URL of the bucket: `file:///directory` or `s3://bucket/prefix`."
-    store_url: String = derived("strandline.store.url", Text, "`file://<strandline.data.dir>/bucket`").check("`file:///directory` or `s3://bucket/prefix` (other schemes are not supported yet); a bucket name has 3 to 63 letters, digits, `.`, `_` or `-`", is_store_url);
+    "URL of the bucket: `file:///directory`, `s3://bucket/prefix`, `gs://bucket/prefix` or `az://container/prefix`."
+    store_url: String = derived("strandline.store.url", Text, "`file://<strandline.data.dir>/bucket`").check("`file:///directory`, `s3://bucket/prefix`, `gs://bucket/prefix` or `az://container/prefix`; a bucket name has 3 to 63 letters, digits, `.`, `_` or `-`", is_store_url);
     "URL of an S3-compatible server to use instead of Amazon S3."
     store_s3_endpoint: Option<String> = optional("strandline.store.s3.endpoint", Text).check("`http://` or `https://` URL", is_http_url);
     "Region of the bucket. Defaults to the region from the environment or the AWS profile."
@@ -28,6 +28,18 @@ settings! {
     store_s3_path_style_access: bool = boolean("strandline.store.s3.path.style.access", "false");
     "S3 server-side encryption. `none` uses the bucket's own configuration. `aws:kms` without a key uses the account's default key."
     store_s3_server_side_encryption: String = string("strandline.store.s3.server.side.encryption", "none").check("one of none, AES256, aws:kms, aws:kms:<key id or ARN>", is_encryption);
+    "URL to use instead of the public endpoint of Google Cloud Storage."
+    store_gcs_endpoint: Option<String> = optional("strandline.store.gcs.endpoint", Text).check("`http://` or `https://` URL", is_http_url);
+    "Cloud KMS key that encrypts new objects: `projects/…/cryptoKeys/…`. Defaults to the bucket's own configuration."
+    store_gcs_kms_key: Option<String> = optional("strandline.store.gcs.kms.key", Text).check("STRING, not empty", is_not_empty);
+    "Azure storage account of the container. Defaults to `AZURE_STORAGE_ACCOUNT` or the account in `AZURE_STORAGE_CONNECTION_STRING`."
+    store_azure_account: Option<String> = optional("strandline.store.azure.account", Text).check("STRING, not empty", is_not_empty);
+    "URL to use instead of the storage account's public Blob endpoint."
+    store_azure_endpoint: Option<String> = optional("strandline.store.azure.endpoint", Text).check("`http://` or `https://` URL", is_http_url);
+    "Azure encryption scope of new objects. Defaults to the container's own configuration."
+    store_azure_encryption_scope: Option<String> = optional("strandline.store.azure.encryption.scope", Text).check("STRING, not empty", is_not_empty);
+    "HTTP proxy for requests to the store. The URL may contain a user and a password. Defaults to `HTTPS_PROXY` or `HTTP_PROXY`. Hosts in `NO_PROXY` are reached directly."
+    store_proxy_url: Option<String> = optional("strandline.store.proxy.url", Password).check("`http://` or `https://` URL", is_http_url);
     "Whether topics are tiered by default. A topic can override this with `remote.storage.enable`. Compacted and internal topics are never tiered."
     remote_storage_enable: bool = boolean("strandline.remote.storage.enable", "true");
     "Maximum time before a record is uploaded to the bucket, in ms. With 0, records are uploaded only after their segment is rolled."
@@ -87,10 +99,12 @@ fn is_store_url(text: &str) -> bool {
             || path.starts_with("./")
             || path.starts_with("../");
     }
-    text.strip_prefix("s3://").is_some_and(|rest| {
+    text.split_once("://").is_some_and(|(scheme, rest)| {
         let bucket = rest.split('/').next().unwrap_or_default();
         let legal = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'_' | b'-');
-        (3..=63).contains(&bucket.len()) && bucket.bytes().all(legal)
+        matches!(scheme, "s3" | "gs" | "az")
+            && (3..=63).contains(&bucket.len())
+            && bucket.bytes().all(legal)
     })
 }
 
@@ -115,6 +129,8 @@ mod tests {
             "file:///a/b",
             "file://./data/bucket",
             "s3://bucket",
+            "gs://bucket",
+            "az://container/a",
             "s3://my-bucket/a/b",
         ] {
             assert!(is_store_url(good), "{good}");
@@ -125,7 +141,7 @@ mod tests {
             "s3://",
             "s3:///x",
             "s3://xy/prefix",
-            "gs://bucket",
+            "ftp://bucket",
             "S3://bucket",
         ] {
             assert!(!is_store_url(bad), "{bad}");

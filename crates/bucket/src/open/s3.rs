@@ -45,7 +45,7 @@ pub(super) fn open(
     let store = builder
         .with_bucket_name(bucket)
         .with_region(&region)
-        .with_config(AmazonS3ConfigKey::S3Endpoint, endpoint)
+        .with_config(AmazonS3ConfigKey::S3Endpoint, &endpoint)
         .with_virtual_hosted_style_request(is_virtual_hosted)
         .with_client_options(transport.options.clone())
         .with_http_connector(transport.clone())
@@ -57,6 +57,8 @@ pub(super) fn open(
             credentials: Arc::clone(store.credentials()),
             region,
         },
+        endpoint,
+        bucket_name: bucket.to_owned(),
         bucket_url,
     };
     Ok((store, rest))

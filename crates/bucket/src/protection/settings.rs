@@ -14,6 +14,8 @@ pub(crate) struct Protection {
     pub(crate) lock: Option<&'static str>,
     /// `None` without versioning.
     pub(crate) old_versions: Option<OldVersions>,
+    /// 0 without soft delete.
+    pub(crate) soft_delete_days: u64,
 }
 
 /// The effect of the lifecycle rules on noncurrent versions.

@@ -1,6 +1,8 @@
 //! Tests of the detection of versioning, soft delete and object lock.
 
-use super::server::{error, reply, store};
+use serde_json::json;
+
+use super::server::{error, object, reply, store, with_headers};
 use crate::BucketErrorKind;
 use crate::protection::OldVersions::{Expire, Remain, Unknown};
 
@@ -57,4 +59,68 @@ async fn lifecycle_rule_counts_only_if_it_expires_all_our_old_versions() {
         let found = bucket.protection().await.unwrap().old_versions;
         assert_eq!(found, Some(expected), "{lifecycle:?}");
     }
+}
+
+#[tokio::test]
+async fn gcs_and_azure_locks_are_rejected() {
+    let header = |name| with_headers(200, &format!("{name}: true\r\n"), "");
+    for (scheme, request, response) in [
+        (
+            "gs",
+            "/v1/b/b",
+            reply(200, r#"{"retentionPolicy":{"retentionPeriod":"1"}}"#),
+        ),
+        (
+            "gs",
+            "/v1/b/b",
+            reply(200, r#"{"defaultEventBasedHold":true}"#),
+        ),
+        ("az", "=container", header("x-ms-has-immutability-policy")),
+        ("az", "=container", header("x-ms-has-legal-hold")),
+        ("az", "HEAD", header("x-ms-immutability-policy-until-date")),
+    ] {
+        let (server, bucket) = store(scheme).await;
+        bucket.check_protection().await.unwrap();
+        server.on(request, [response]);
+        server.on("PUT /", [object("")]);
+        assert_eq!(
+            bucket.probe().await.unwrap_err().kind(),
+            BucketErrorKind::Unsuitable
+        );
+        assert_eq!(server.requests("PUT /").is_empty(), request != "HEAD");
+    }
+}
+
+#[tokio::test]
+async fn gcs_versioning_and_soft_delete_are_detected() {
+    let (server, bucket) = store("gs").await;
+    for (condition, expected) in [
+        (
+            json!({"daysSinceNoncurrentTime": 7, "matchesPrefix": ["q", "p/"]}),
+            Expire,
+        ),
+        (json!({"isLive": false, "matchesPrefix": ["q"]}), Remain),
+        (json!({"numNewerVersions": 1}), Remain),
+    ] {
+        let settings = json!({
+            "versioning": {"enabled": true},
+            "softDeletePolicy": {"retentionDurationSeconds": "604800"},
+            "lifecycle": {"rule": [{"action": {"type": "Delete"}, "condition": condition}]},
+        });
+        server.on("/v1/b/b", [reply(200, &settings.to_string())]);
+        let found = bucket.protection().await.unwrap();
+        assert_eq!(
+            (found.old_versions, found.soft_delete_days),
+            (Some(expected), 7)
+        );
+    }
+}
+
+#[tokio::test]
+async fn azure_soft_delete_is_detected() {
+    let (server, bucket) = store("az").await;
+    let settings = "\u{feff}<S><DeleteRetentionPolicy><Enabled>true</Enabled><Days>3</Days>\
+        </DeleteRetentionPolicy></S>";
+    server.on("=service", [reply(200, settings)]);
+    assert_eq!(bucket.protection().await.unwrap().soft_delete_days, 3);
 }

@@ -64,16 +64,23 @@ impl Server {
 
     /// Opens a bucket on this server.
     pub(super) fn open(&self, url: &str, change: impl FnOnce(&mut BucketOptions)) -> Arc<Bucket> {
+        let azure = format!(
+            "AccountName=a;AccountKey=a2V5cw==;BlobEndpoint={}/",
+            self.endpoint
+        );
         let variables = [
             ("AWS_ENDPOINT_URL", &*self.endpoint),
             ("AWS_ACCESS_KEY_ID", "id"),
             ("AWS_SECRET_ACCESS_KEY", "secret"),
+            ("GOOGLE_BEARER_TOKEN", "token"),
+            ("AZURE_STORAGE_CONNECTION_STRING", &azure),
         ];
         let mut options = BucketOptions {
             retry: RetryPolicies::eager(),
             environment: variables.into_iter().collect(),
             ..BucketOptions::default()
         };
+        options.gcs.endpoint = Some(self.endpoint.clone());
         change(&mut options);
         Bucket::open(url, options, &mut Registry::default()).unwrap()
     }

@@ -1,0 +1,60 @@
+//! Reads the retention, versioning, lifecycle and soft delete settings of a GCS bucket.
+
+use serde_json::Value;
+
+use super::settings::{OldVersions, Protection, read_setting};
+use crate::bucket::Bucket;
+use crate::error::BucketError;
+use crate::rest::Rest;
+
+const SECONDS_PER_DAY: u64 = 86_400;
+
+pub(super) async fn read(bucket: &Bucket, rest: &Rest) -> Result<Protection, BucketError> {
+    // The XML API does not report soft delete.
+    let url = format!("{}/storage/v1/b/{}", rest.endpoint, rest.bucket_name);
+    let settings = read_setting(bucket, || rest.get_json(&url)).await?;
+    let settings: Value = settings.unwrap_or_default();
+    let mut protection = Protection::default();
+    if number(&settings["retentionPolicy"]["retentionPeriod"]) > 0 {
+        protection.lock = Some("a retention policy");
+    } else if settings["defaultEventBasedHold"] == true {
+        protection.lock = Some("a default event-based hold");
+    }
+    if settings["versioning"]["enabled"] == true {
+        let prefix = bucket.path_prefix("");
+        let expires =
+            items(&settings["lifecycle"]["rule"]).any(|r| expires_old_versions(r, &prefix));
+        protection.old_versions = Some(if expires {
+            OldVersions::Expire
+        } else {
+            OldVersions::Remain
+        });
+    }
+    let seconds = number(&settings["softDeletePolicy"]["retentionDurationSeconds"]);
+    protection.soft_delete_days = seconds.div_ceil(SECONDS_PER_DAY);
+    Ok(protection)
+}
+
+/// Returns `true` if every deleted object under `prefix` eventually meets all conditions.
+fn expires_old_versions(rule: &Value, prefix: &str) -> bool {
+    let mut conditions = rule["condition"].as_object().into_iter().flatten();
+    rule["action"]["type"] == "Delete"
+        && conditions.all(|(name, value)| match name.as_str() {
+            "age" | "daysSinceNoncurrentTime" => true,
+            "isLive" => *value == false,
+            "matchesPrefix" => items(value)
+                .filter_map(Value::as_str)
+                .any(|p| prefix.starts_with(p)),
+            _ => false,
+        })
+}
+
+fn items(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
+}
+
+/// The API sends 64-bit numbers as strings.
+fn number(value: &Value) -> u64 {
+    let parsed = value.as_str().and_then(|text| text.parse().ok());
+    parsed.or(value.as_u64()).unwrap_or(0)
+}

@@ -1,0 +1,94 @@
+//! Tests of the differences between S3, GCS and Azure, and of proxies.
+
+use bytes::Bytes;
+
+use super::http_faults::upload;
+use super::server::{Server, error, object, reply, store, with_headers};
+use crate::PutNew;
+
+#[tokio::test]
+async fn put_if_absent_uses_each_stores_condition() {
+    for (scheme, condition, status) in [
+        ("s3", "if-none-match: *", 412),
+        ("gs", "x-goog-if-generation-match: 0", 412),
+        ("az", "if-none-match: *", 409),
+    ] {
+        let (server, bucket) = store(scheme).await;
+        server.on(condition, [error(status, "Exists")]);
+        server.on("GET", [object("theirs")]);
+        let put = bucket.put_new("k", Bytes::from("ours")).await.unwrap();
+        assert_eq!(put, PutNew::Theirs("theirs".into()));
+    }
+}
+
+#[tokio::test]
+async fn all_stores_use_the_proxy_even_for_large_reads() {
+    let (server, proxy) = (Server::start().await, Server::start().await);
+    for url in ["s3://b", "gs://b", "az://b"] {
+        let bucket = server.open(url, |options| options.proxy = Some(proxy.endpoint.clone()));
+        assert!(
+            bucket
+                .get_range("k", 0..1 << 20)
+                .await
+                .unwrap_err()
+                .is_denied()
+        );
+    }
+    assert_eq!(
+        proxy
+            .requests(&format!("GET {}/b/k", server.endpoint))
+            .len(),
+        3
+    );
+}
+
+#[tokio::test]
+async fn azure_suffix_is_read_as_a_bounded_range() {
+    let (server, bucket) = store("az").await;
+    let headers = "etag: e\r\ncontent-range: bytes 3-4/5\r\n";
+    server.on("HEAD", [object("12345")]);
+    server.on("range: bytes=3-4", [with_headers(206, headers, "45")]);
+    assert_eq!(bucket.get_suffix("k", 2).await.unwrap().bytes, "45");
+}
+
+#[tokio::test]
+async fn azure_listing_is_right_if_the_store_ignores_its_start() {
+    let (server, bucket) = store("az").await;
+    let blob = |name| {
+        format!(
+            "<Blob><Name>p/{name}</Name><Properties><Content-Length>1</Content-Length>\
+             <Last-Modified>Thu, 01 Jan 2026 00:00:00 GMT</Last-Modified>\
+             <Content-Type>x</Content-Type></Properties></Blob>"
+        )
+    };
+    let page = |names: [u8; 2], next| {
+        let blobs = names.map(blob).concat();
+        reply(
+            200,
+            &format!("<R><Blobs>{blobs}</Blobs><NextMarker>{next}</NextMarker></R>"),
+        )
+    };
+    server.on("comp=list", [page([1, 2], "more"), page([3, 4], "")]);
+    let listed = bucket.list("", Some("2")).await.unwrap();
+    assert_eq!(
+        listed.iter().map(|o| &*o.key).collect::<Vec<_>>(),
+        ["3", "4"]
+    );
+}
+
+#[tokio::test]
+async fn azure_upload_has_its_scope_and_survives_a_lost_completion() {
+    let server = Server::start().await;
+    let bucket = server.open("az://b", |o| o.azure.encryption_scope = Some("s".into()));
+    server.on("blockid", [reply(201, "")]);
+    server.on(
+        "blocklist",
+        [error(500, "InternalError"), error(400, "InvalidBlockList")],
+    );
+    server.on("HEAD", [object("")]);
+    upload(&bucket).await.unwrap();
+    assert_eq!(
+        server.requests("x-ms-encryption-scope: s"),
+        server.requests("PUT /")
+    );
+}

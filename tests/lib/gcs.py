@@ -1,0 +1,233 @@
+"""A strict in-memory emulator of the XML API of Google Cloud Storage, with a metadata server that issues its token.
+
+The public emulators ignore `x-goog-if-generation-match`, so the broker rejects them. This one also rejects unknown requests, small parts,
+and objects without the KMS key. Its pages are short, as GCS permits, so that small tests need several.
+"""
+
+import itertools
+import json
+import multiprocessing
+import re
+import sys
+import threading
+import time
+import urllib.request
+from collections import namedtuple
+from email.utils import formatdate
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from urllib.parse import parse_qsl, unquote
+from xml.etree import ElementTree
+from xml.sax.saxutils import escape
+
+from broker import die_with_parent
+
+BUCKET, TOKEN = "strandline", "strandline-tests-token"
+KMS_HEADER, KMS_KEY = "x-goog-encryption-kms-key-name", "projects/p/locations/l/keyRings/r/cryptoKeys/k"
+CONDITION = "x-goog-if-generation-match"
+PAGE_ENTRIES, MIN_PART_BYTES = 7, 5 << 20
+
+Object = namedtuple("Object", "data generation time")
+Upload = namedtuple("Upload", "key time parts")
+Request = namedtuple("Request", "key query headers body")
+
+
+class Gcs:
+    def __enter__(self):
+        def serve():
+            die_with_parent()
+            server.serve_forever()
+
+        # A thread would have to wait for the interpreter lock while the test is busy.
+        with Server(("127.0.0.1", 0), Handler) as server:
+            server.store, server.lock = Store(), threading.Lock()
+            self.address = f"127.0.0.1:{server.server_port}"
+            self.process = multiprocessing.get_context("fork").Process(target=serve, daemon=True)
+            self.process.start()
+        return self
+
+    def __exit__(self, *_):
+        self.process.kill()
+        self.process.join()
+
+    def settings(self):
+        return {"strandline.store.url": f"gs://{BUCKET}/tests", "strandline.store.gcs.endpoint": f"http://{self.address}",
+                "strandline.store.gcs.kms.key": KMS_KEY}
+
+    def environment(self, is_valid=True):
+        """Returns variables that hide the developer's own credentials, and select our metadata server."""
+        return {"GCE_METADATA_HOST": self.address, "GCE_METADATA_IP": self.address, "HOME": "/nonexistent",
+                "GOOGLE_APPLICATION_CREDENTIALS": "", "GOOGLE_BEARER_TOKEN": "" if is_valid else "wrong"}
+
+    def start_upload(self, key):
+        headers = {"authorization": f"Bearer {TOKEN}", KMS_HEADER: KMS_KEY}
+        urllib.request.urlopen(urllib.request.Request(f"http://{self.address}/{BUCKET}/{key}?uploads", b"", headers), timeout=60).close()
+
+
+class Rejected(Exception):
+    """Its arguments are the status and the error code."""
+
+
+def check(condition, status, code):
+    if not condition:
+        raise Rejected(status, code)
+
+
+def xml(name, *children, **fields):
+    return "".join([f"<{name}>", *children, *(f"<{tag}>{escape(str(value))}</{tag}>" for tag, value in fields.items()), f"</{name}>"])
+
+
+def iso(seconds):
+    return time.strftime("%Y-%m-%dT%H:%M:%S.000Z", time.gmtime(seconds))
+
+
+def e_tag(found):
+    return f'"{found.generation:032x}"'
+
+
+def described(found):
+    return {"etag": e_tag(found), "x-goog-generation": found.generation, "last-modified": formatdate(found.time, usegmt=True)}
+
+
+class Store:
+    """One bucket. Each operation returns (status, headers, body)."""
+
+    def __init__(self):
+        self.objects, self.uploads, self.numbers = {}, {}, itertools.count(1)
+
+    def serve(self, method, path, query, headers, body):
+        if path == "/computeMetadata/v1/instance/service-accounts/default/token":
+            check(headers["metadata-flavor"] == "Google", 403, "AccessDenied")
+            return 200, {}, json.dumps({"access_token": TOKEN, "expires_in": 3600, "token_type": "Bearer"})
+        check(headers["authorization"] == f"Bearer {TOKEN}", 401, "AuthenticationRequired")
+        check(method not in ("PUT", "POST") or "content-length" in headers, 411, "MissingContentLength")
+        if (method, path) == ("GET", f"/storage/v1/b/{BUCKET}"):
+            return 200, {}, json.dumps({"name": BUCKET, "softDeletePolicy": {"retentionDurationSeconds": "604800"}})
+        bucket, _, key = path[1:].partition("/")
+        check(bucket == BUCKET, 404, "NoSuchBucket")
+        operation = self.route(method, key, query)
+        check(operation, 400, "InvalidArgument")
+        check(headers[KMS_HEADER] == (KMS_KEY if operation in (self.put, self.start) else None), 400, "InvalidArgument")
+        check("if-none-match" not in headers and (operation == self.put or CONDITION not in headers), 400, "NotImplemented")
+        return operation(Request(key, query, headers, body))
+
+    def route(self, method, key, query):
+        if key:
+            return {"GET": self.get, "HEAD": self.get, "PUT": self.put, "DELETE": self.delete, "POST uploads": self.start,
+                    "PUT partNumber uploadId": self.put_part, "POST uploadId": self.complete,
+                    "DELETE uploadId": self.abort}.get(" ".join([method, *sorted(query)]))
+        if method == "GET" and query.keys() - {"prefix", "max-uploads"} == {"uploads"}:
+            return self.list_uploads
+        if method == "GET" and query.keys() - {"prefix", "delimiter", "start-after", "continuation-token"} == {"list-type"}:
+            return self.list_objects
+        return None
+
+    def new(self, data):
+        return Object(data, next(self.numbers), time.time())
+
+    def put(self, request):
+        generation = self.objects[request.key].generation if request.key in self.objects else 0
+        check(request.headers[CONDITION] in (None, str(generation)), 412, "PreconditionFailed")
+        self.objects[request.key] = created = self.new(request.body)
+        return 200, described(created), ""
+
+    def get(self, request):
+        found = self.objects.get(request.key)
+        check(found, 404, "NoSuchKey")
+        if "range" not in request.headers:
+            return 200, described(found), found.data
+        first, last = re.fullmatch(r"bytes=(\d*)-(\d*)", request.headers["range"]).groups()
+        size = len(found.data)
+        start, end = (int(first), min(size, int(last or size) + 1)) if first else (max(0, size - int(last)), size)
+        check(start < end, 416, "InvalidRange")
+        return 206, {**described(found), "content-range": f"bytes {start}-{end - 1}/{size}"}, found.data[start:end]
+
+    def delete(self, request):
+        check(self.objects.pop(request.key, None), 404, "NoSuchKey")
+        return 204, {}, ""
+
+    def list_objects(self, request):
+        prefix, delimiter = request.query.get("prefix", ""), request.query.get("delimiter")
+        after = bytes.fromhex(request.query.get("continuation-token", "")).decode() or request.query.get("start-after", "")
+        entries = {}
+        for key in (key for key in self.objects if key.startswith(prefix)):
+            if delimiter and delimiter in key[len(prefix):]:
+                common = key[:key.index(delimiter, len(prefix)) + 1]
+                entries[common] = xml("CommonPrefixes", Prefix=common)
+            else:
+                found = self.objects[key]
+                entries[key] = xml("Contents", Key=key, LastModified=iso(found.time), ETag=e_tag(found), Size=len(found.data))
+        names = sorted(name for name in entries if name > after)
+        page = names[:PAGE_ENTRIES]
+        end = {"IsTruncated": "false"} if page == names else {"IsTruncated": "true", "NextContinuationToken": page[-1].encode().hex()}
+        return 200, {}, xml("ListBucketResult", *map(entries.get, page), **end)
+
+    def start(self, request):
+        upload_id = f"upload+{next(self.numbers)}="
+        self.uploads[upload_id] = Upload(request.key, time.time(), {})
+        return 200, {}, xml("InitiateMultipartUploadResult", UploadId=upload_id)
+
+    def upload(self, request):
+        found = self.uploads.get(request.query["uploadId"])
+        check(found and found.key == request.key, 404, "NoSuchUpload")
+        return found
+
+    def put_part(self, request):
+        number = int(request.query["partNumber"])
+        check(1 <= number <= 10_000, 400, "InvalidArgument")
+        self.upload(request).parts[number] = part = self.new(request.body)
+        return 200, {"etag": e_tag(part)}, ""
+
+    def complete(self, request):
+        parts = self.upload(request).parts
+        listed = [(int(each.findtext("PartNumber")), each.findtext("ETag")) for each in ElementTree.fromstring(request.body)]
+        check(listed and listed == sorted(set(listed)), 400, "InvalidPartOrder")
+        check(all(number in parts and e_tag(parts[number]) == tag for number, tag in listed), 400, "InvalidPart")
+        pieces = [parts[number].data for number, _ in listed]
+        check(all(len(piece) >= MIN_PART_BYTES for piece in pieces[:-1]), 400, "EntityTooSmall")
+        del self.uploads[request.query["uploadId"]]
+        self.objects[request.key] = created = self.new(b"".join(pieces))
+        return 200, described(created), xml("CompleteMultipartUploadResult", ETag=e_tag(created))
+
+    def abort(self, request):
+        self.upload(request)
+        del self.uploads[request.query["uploadId"]]
+        return 204, {}, ""
+
+    def list_uploads(self, request):
+        entries = [xml("Upload", Key=each.key, UploadId=upload_id, Initiated=iso(each.time))
+                   for upload_id, each in self.uploads.items() if each.key.startswith(request.query.get("prefix", ""))]
+        return 200, {}, xml("ListMultipartUploadsResult", *entries, IsTruncated="false")
+
+
+class Server(ThreadingHTTPServer):
+    request_queue_size = 256
+
+    def handle_error(self, *arguments):
+        # Tests kill brokers in the middle of requests.
+        if not isinstance(sys.exception(), ConnectionError):
+            super().handle_error(*arguments)
+
+
+class Handler(BaseHTTPRequestHandler):
+    protocol_version, disable_nagle_algorithm = "HTTP/1.1", True
+
+    def respond(self):
+        length = int(self.headers.get("content-length", 0))
+        body = self.rfile.read(length)
+        path, _, query = self.path.partition("?")
+        query = dict(parse_qsl(query, keep_blank_values=True))
+        try:
+            check(len(body) == length, 400, "IncompleteBody")
+            with self.server.lock:
+                status, headers, body = self.server.store.serve(self.command, unquote(path), query, self.headers, body)
+        except Rejected as error:
+            status, headers, body = error.args[0], {}, xml("Error", Code=error.args[1])
+        body = body.encode() if isinstance(body, str) else body
+        self.send_response_only(status)
+        for name, value in {**headers, "content-length": len(body)}.items():
+            self.send_header(name, str(value))
+        self.end_headers()
+        if self.command != "HEAD":
+            self.wfile.write(body)
+
+    do_GET = do_HEAD = do_PUT = do_POST = do_DELETE = respond
