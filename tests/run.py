@@ -43,6 +43,7 @@ def ours(what):
 
 READS_ALL_LOGS = {"few_replicas": "it reads all partitions from the disk of one broker"}
 OWN_CLUSTER = {**ours("it tests Strandline's replication"), "cluster": "it starts a cluster of its own"}
+OWN_STORE = {**ours("it tests Strandline's use of the bucket"), "cluster": "it starts brokers of its own"}
 
 
 SUITES = [
@@ -74,6 +75,12 @@ SUITES = [
     Suite("reassignment", "stories/reassignment.py", **OWN_CLUSTER),
     Suite("rack-reads", "stories/rack_reads.py", **OWN_CLUSTER),
     Suite("fault-histories", "stories/fault_histories.py", "--seed", "139", limit=900, quick=False, **OWN_CLUSTER),
+    Suite("cluster-flights-full", "stories/cluster_flights.py", limit=900, quick=False, **OWN_STORE),
+    Suite("cluster-flights-faulty", "stories/cluster_flights.py", "--faulty", "--small", limit=900, quick=False, **OWN_STORE),
+    Suite("cluster-flights-moto", "stories/cluster_flights.py", "--store", "moto", "--small", limit=500, quick=False, **OWN_STORE),
+    Suite("sweep", "stories/sweep.py", limit=500, quick=False, **OWN_STORE),
+    Suite("store-outage", "stories/store_outage.py", limit=900, quick=False, **OWN_STORE),
+    Suite("bad-input-bucket", "stories/bad_input_bucket.py", limit=500, quick=False, **OWN_STORE),
     Suite("kill-loop", "stories/kill_loop.py", "--kills", "10", limit=400),
     Suite("rebalance", "stories/rebalance.py", quick=False),
     Suite("everyday", "stories/everyday.py"),

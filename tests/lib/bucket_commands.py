@@ -1,6 +1,7 @@
 """Runs `strandline verify` and `strandline tier` on a bucket."""
 
 import json
+import re
 import subprocess
 
 from broker import inherited
@@ -34,6 +35,24 @@ class BucketCommands:
         found = [(each["kind"], each["key"]) for each in report["findings"] if each["kind"] != "recent"]
         equal(sorted(found), sorted(problems), "findings of verify")
         return report
+
+    def findings(self):
+        """Returns the report of verify as sorted (kind, key) pairs. All unreferenced objects count as orphans."""
+        done = self.verify("--json", "--orphan-age-minutes", "0")
+        require(done.stdout, f"exit code {done.returncode}: {done.stderr}")
+        return sorted((each["kind"], each["key"]) for each in json.loads(done.stdout)["findings"])
+
+    def segments(self, topic):
+        """Returns the topic's segment objects and gaps, as `tier` prints them."""
+        return [each for partition in parsed(self.tier(topic, "--json", "--segments"))["partitions"] for each in partition["ranges"]]
+
+    def segment_keys(self, *topics):
+        return {each["location"] for topic in topics for each in self.segments(topic) if each["location"]}
+
+
+def segment_keys(keys):
+    """Returns the keys that name segment objects."""
+    return {key for key in keys if re.search(r"/\d{20}-\d{10}-[^/]+$", key)}
 
 
 def parsed(done, code=0):

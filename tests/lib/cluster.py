@@ -5,6 +5,7 @@ import shutil
 import tempfile
 from pathlib import Path
 
+import wire
 from broker import free_ports
 from checks import Failed, wait_until
 from strandline import Strandline
@@ -67,7 +68,7 @@ class Cluster:
 
     kind = "cluster"
 
-    def __init__(self, size=3, settings=None, hosts=None, roles=None):
+    def __init__(self, size=3, settings=None, hosts=None, roles=None, env=None):
         self.bucket = Path(tempfile.mkdtemp(prefix="strandline-bucket-"))
         ports = free_ports(3 * size)
         clients, http, controllers = ports[:size], ports[size:2 * size], ports[2 * size:]
@@ -81,7 +82,7 @@ class Cluster:
             listeners = {"broker": f"PLAINTEXT://{address}:{clients[node - 1]}", "controller": f"CONTROLLER://{address}:{controllers[node - 1]}"}
             own = ",".join(listeners[role] for role in roles[node].split(","))
             broker = Node({"node.id": str(node), "process.roles": roles[node], "listeners": own, "controller.quorum.voters": voters,
-                           "strandline.store.url": f"file://{self.bucket}", **(settings or {})})
+                           "strandline.store.url": f"file://{self.bucket}", **(settings or {})}, env)
             broker.port, broker.second_port = clients[node - 1], http[node - 1]
             broker.address, broker.inside = address, hosts.inside(node) if hosts else ()
             self.brokers[node] = broker
@@ -110,6 +111,30 @@ class Cluster:
     def kill(self, node):
         """Sends SIGKILL to one node."""
         self.brokers[node].kill()
+
+    def live(self):
+        return [broker for broker in self.brokers.values() if broker.running]
+
+    def leader(self, topic, partition=0):
+        """Waits until all running nodes name the same running leader, and returns its id."""
+        def agreed():
+            [leader] = {wire.partitions(broker.bootstrap)[topic, partition].leader for broker in self.live()}
+            return self.brokers[leader].running and leader
+
+        return wait_until(agreed, f"a leader of {topic}-{partition}", 120)
+
+    def await_in_sync(self):
+        """Waits until the replicas on all running nodes are in sync."""
+        live = {node for node, broker in self.brokers.items() if broker.running}
+        wait_until(lambda: all(set(each.isr) == live & set(each.replicas) for broker in self.live()
+                               for each in wire.partitions(broker.bootstrap).values()), "the replicas to be in sync", 120, 0.1)
+
+    def metric(self, name, **labels):
+        """Returns the sum over the running nodes."""
+        return sum(broker.metric(name, **labels) or 0 for broker in self.live())
+
+    def logged(self, *parts):
+        return [line for broker in self.brokers.values() for line in broker.logged(*parts)]
 
     def complaints(self, allow=()):
         """Returns the unexpected log lines of all nodes."""

@@ -1,5 +1,6 @@
 """A small tmpfs that tests can fill, resize and make read-only. Needs root."""
 
+import shutil
 import subprocess
 import tempfile
 from pathlib import Path
@@ -12,6 +13,10 @@ class SmallDisk:
 
     def resize(self, mib):
         self._mount("-o", f"remount,size={mib}m", str(self.path))
+
+    def used_percent(self):
+        usage = shutil.disk_usage(self.path)
+        return 100 * usage.used / usage.total
 
     def read_only(self):
         self._mount("-o", "remount,ro", str(self.path))

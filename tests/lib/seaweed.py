@@ -1,24 +1,17 @@
 """Runs SeaweedFS on free loopback ports as the tests' S3 server."""
 
-import datetime
-import hashlib
-import hmac
 import json
 import shutil
 import subprocess
 import tempfile
-import urllib.error
-import urllib.request
 from pathlib import Path
-from urllib.parse import quote
 
 from broker import TOOLS, die_with_parent, end_quietly, free_ports
 from checks import Failed, wait_until
+from s3_server import ACCESS_KEY, SECRET_KEY, S3Server
 
-ACCESS_KEY, SECRET_KEY, REGION = "strandline-tests", "strandline-tests-secret", "us-east-1"
 
-
-class SeaweedFS:
+class SeaweedFS(S3Server):
     def __init__(self, buckets=("strandline",), directory=None, ports=None):
         self.buckets = buckets
         self.dir = Path(directory or tempfile.mkdtemp(prefix="strandline-s3-"))
@@ -58,48 +51,10 @@ class SeaweedFS:
         end_quietly(self.process)
 
     def close(self):
-        self.stop()
+        end_quietly(self.process, timeout=0)
         shutil.rmtree(self.dir, ignore_errors=True)
 
     __enter__ = start
 
     def __exit__(self, *_):
         self.close()
-
-    def settings(self, url="s3://strandline/tests"):
-        return {"strandline.store.url": url, "strandline.store.s3.endpoint": self.endpoint,
-                "strandline.store.s3.region": REGION, "strandline.store.s3.path.style.access": "true"}
-
-    @staticmethod
-    def environment(access_key="writer", secret_key="writer-secret"):
-        return {"AWS_ACCESS_KEY_ID": access_key, "AWS_SECRET_ACCESS_KEY": secret_key, "AWS_EC2_METADATA_DISABLED": "true"}
-
-    def signed_headers(self, method, path, body=b""):
-        """Returns headers signed with AWS Signature Version 4. `path` may include a query."""
-        now = datetime.datetime.now(datetime.timezone.utc)
-        stamp, day = now.strftime("%Y%m%dT%H%M%SZ"), now.strftime("%Y%m%d")
-        path, _, query = path.partition("?")
-        digest = hashlib.sha256(body).hexdigest()
-        host = self.endpoint.split("//")[1]
-        headers = {"host": host, "x-amz-content-sha256": digest, "x-amz-date": stamp}
-        names = ";".join(sorted(headers))
-        canonical = "\n".join([method, quote(path), query, *(f"{k}:{headers[k]}" for k in sorted(headers)), "", names, digest])
-        scope = f"{day}/{REGION}/s3/aws4_request"
-        to_sign = "\n".join(["AWS4-HMAC-SHA256", stamp, scope, hashlib.sha256(canonical.encode()).hexdigest()])
-        key = f"AWS4{SECRET_KEY}".encode()
-        for part in (day, REGION, "s3", "aws4_request"):
-            key = hmac.new(key, part.encode(), hashlib.sha256).digest()
-        signature = hmac.new(key, to_sign.encode(), hashlib.sha256).hexdigest()
-        headers["authorization"] = f"AWS4-HMAC-SHA256 Credential={ACCESS_KEY}/{scope}, SignedHeaders={names}, Signature={signature}"
-        return headers
-
-    def request(self, method, path, body=b""):
-        """Sends one signed request; returns (status, body)."""
-        headers = self.signed_headers(method, path, body)
-        path, _, query = path.partition("?")
-        url = self.endpoint + quote(path) + (f"?{query}" if query else "")
-        try:
-            with urllib.request.urlopen(urllib.request.Request(url, data=body or None, method=method, headers=headers), timeout=10) as answer:
-                return answer.status, answer.read()
-        except urllib.error.HTTPError as error:
-            return error.code, error.read()

@@ -112,6 +112,11 @@ class Strandline(Broker):
                             if name not in types and known.sub("", name, count=1) not in types})
         return problems + [f"an empty label: {each}" for each in samples if '=""' in each]
 
+    def logged(self, *parts):
+        """Returns the log lines that contain all of these texts."""
+        lines = ANSI.sub("", self.log_path.read_text(errors="replace")).splitlines()
+        return [line for line in lines if all(part in line for part in parts)]
+
     def complaints(self, allow=()):
         """Returns the WARN, ERROR and panic lines that match no allowed pattern."""
         torn = [TORN_BY_A_KILL] if self.was_killed else []

@@ -184,7 +184,7 @@ class OffsetError(Exception):
         self.code = code
 
 
-NOT_LEADER_OR_FOLLOWER, NOT_COORDINATOR = 6, 16
+NOT_LEADER_OR_FOLLOWER, NOT_COORDINATOR, KAFKA_STORAGE_ERROR = 6, 16, 56
 
 
 def list_offset(address, topic, partition, timestamp, isolation=0, version=9, want_timestamp=False):
@@ -243,6 +243,15 @@ def delete_topic(address, topic):
         reader.uvarint()
         reader.compact()
         return reader.int16()
+
+
+def set_topic_config(address, topic, name, value):
+    """Sends IncrementalAlterConfigs to one broker and returns the error code."""
+    body = struct.pack(">ib", 1, 2) + string(topic) + struct.pack(">i", 1) + string(name) + b"\0" + string(str(value)) + b"\0"
+    with Connection(address, timeout=31) as connection:
+        reader = connection.ask(44, 0, body)
+    reader.take(8)
+    return reader.int16()
 
 
 def controller(address, timeout=5):
