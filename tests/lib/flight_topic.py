@@ -56,6 +56,8 @@ class FlightTopic:
                 failures.append(f"partition {message.partition()}, offset {offset}: {error or message.offset()}")
 
         producer = load.producer(self.broker.bootstrap, batch_size=MIB // 4, queue_buffering_max_kbytes=32 << 10, delivery_timeout_ms=1000 * LIMIT_S)
+        # Otherwise librdkafka may wait for a second before it requests the metadata.
+        wait_until(lambda: producer.list_topics(self.name, 10), f"the metadata of {self.name}", LIMIT_S)
         for _ in range(int(mib * RECORDS_PER_MIB)):
             for partition in partitions or self.partitions:
                 offset = self.ends[partition]

@@ -82,10 +82,9 @@ def objects(suite, s3, bucket):
 
     with Strandline({**s3.settings(bucket.url), **SETTINGS}, s3.environment()) as broker:
         with suite.check("verify finds each damaged object", needed=True):
-            topics = {name: FlightTopic(broker, name, local_retention_ms=1).send(2.5) for name in ("intact", *DAMAGE)}
+            topics = {name: FlightTopic(broker, name, local_retention_ms=1).send(2) for name in ("intact", *DAMAGE)}
             for topic in topics.values():
                 topic.make_cold()
-            await_sweeps(broker, 1)
             broker.terminate()
             keys, segments = s3.keys(bucket.url), {name: bucket.segments(name) for name in topics}
             originals = {name: s3.call("GET", path(target(name, name))) for name in DAMAGE}

@@ -1,6 +1,6 @@
 """Brokers with small disks work without the store, apply each topic's outage policy, and catch up afterwards. Needs root.
 
-    store_outage.py [--only refuse|drop|order]
+    store_outage.py [--only refuse|drop|order|stop]
 """
 
 import argparse
@@ -18,7 +18,7 @@ from bucket_commands import BucketCommands, parsed, says  # noqa: E402
 from checks import Suite, equal, require, wait_until  # noqa: E402
 from cluster import EXPECTED_AFTER_FAULTS, Cluster  # noqa: E402
 from confluent_kafka import Consumer, TopicPartition  # noqa: E402
-from faulty_store import EXPECTED_WITHOUT_THE_STORE, FaultyStore  # noqa: E402
+from faulty_store import EXPECTED_WITHOUT_THE_STORE, HANG, FaultyStore  # noqa: E402
 from flight_topic import LIMIT_S, RECORDS_PER_MIB, SWEEPING, FlightTopic  # noqa: E402
 from mounts import SmallDisk  # noqa: E402
 from seaweed import SeaweedFS  # noqa: E402
@@ -94,9 +94,10 @@ def refuse(suite, proxy, bucket):
             topic.send(2).replay(history)
             cluster.start(victim).await_in_sync()
             untiered = FlightTopic(cluster, "untiered", remote_storage_enable="false", local_retention_bytes=-2).send(2)
-        with suite.check("refuse: producers continue up to the watermark, and then get KAFKA_STORAGE_ERROR", needed=True):
+        with suite.check("K4, X1: refuse: producers continue up to the watermark, and then get KAFKA_STORAGE_ERROR", needed=True):
             leader = cluster.brokers[cluster.leader(topic.name)]
-            while topic.ends[0] - history < DISK_MIB * WATERMARK / 100 * RECORDS_PER_MIB and not topic.offer(leader):
+            topic.send(12)
+            while topic.ends[0] - history + untiered.ends[0] < DISK_MIB * WATERMARK / 100 * RECORDS_PER_MIB and not topic.offer(leader):
                 pass
             await_produce_error(cluster, topic, wire.KAFKA_STORAGE_ERROR)
             require(WATERMARK - 1 <= leader.disk.used_percent() < 90, f"the disk is {leader.disk.used_percent():.0f} % full")
@@ -191,8 +192,8 @@ def order(suite, proxy, bucket):
             topic = FlightTopic(broker, "ordered", len(oldest_first)).send(0.25).make_cold()
             proxy.down()
             for partition in oldest_first:
-                topic.send(6, [partition])
-            wait_until(lambda: broker.logged("tiering failed"), "a failed upload", LIMIT_S)
+                topic.send(3.5, [partition])
+            wait_until(lambda: all(broker.logged("tiering failed", f"ordered-{each}") for each in oldest_first), "failed uploads", LIMIT_S)
             since = len(proxy.requests)
             proxy.heal()
             wait_until(lambda: all(len(files) == 1 for files in broker.log_files(topic.name).values()), "the uploads", LIMIT_S, 0.2)
@@ -203,8 +204,25 @@ def order(suite, proxy, bucket):
         brokers.check_log(suite, broker, EXPECTED_WITHOUT_THE_STORE)
 
 
+def stop(suite, proxy, bucket):
+    with Strandline(proxy.settings(bucket.url), proxy.environment()) as broker:
+        with suite.check("R13: SIGTERM stops the broker during a hanging upload and read"):
+            topic = FlightTopic(broker, "stopped").send(1).make_cold()
+            proxy.hook = lambda _: HANG
+            topic.send(2)
+            with wire.Connection(broker.bootstrap) as connection:
+                connection.send(1, 12, wire.fetch_body(topic.name, max_wait=60_000))
+                wait_until(lambda: {each.operation for each in proxy.seen(fault=HANG)} >= {"upload", "download"}, "hanging requests", LIMIT_S)
+                # An upload times out only after 30 s.
+                equal(broker.terminate(timeout=25), 0, "exit code")
+            proxy.heal()
+            broker.start()
+            topic.make_cold().replay()
+        brokers.check_log(suite, broker, EXPECTED_WITHOUT_THE_STORE)
+
+
 def main():
-    parts = {each.__name__: each for each in (refuse, drop, order)}
+    parts = {each.__name__: each for each in (refuse, drop, order, stop)}
     options = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     options.add_argument("--only", choices=parts, action="append")
     chosen, suite = options.parse_args(), Suite("store-outage")

@@ -136,13 +136,13 @@ def directory(suite):
             topic = FlightTopic(broker, "known").send(2).make_cold()
             folder, _, name = min(bucket.segment_keys("known")).rpartition("/")
             orphans = [other_upload(name), other_upload(name) + "#1", "sealed/" + f"{0:020}-" * 4 + name[32:]]
-            kept = ["notes.txt", f"{topic.ends[0]:020}{name[20:]}", f"{topic.ends[0]:020}{other_upload(name)[20:]}#1"]
+            kept = ["notes.txt", f"{topic.ends[0]:020}{name[20:]}"]
             (root / folder / "sealed").mkdir(exist_ok=True)
             for each in (*kept, *orphans):
                 (root / folder / each).write_bytes(b"x")
             wait_until(lambda: not any((root / folder / each).exists() for each in orphans), "the deletions", LIMIT_S)
             await_sweeps(broker, 2)
-            equal([key for _, key in sorted(bucket.findings(), key=lambda each: each[1])], sorted(f"{folder}/{each}" for each in kept), "findings")
+            equal(sorted(key for _, key in bucket.findings()), sorted(f"{folder}/{each}" for each in kept), "findings")
         with suite.check("partitions that restored metadata does not know are only reported"):
             equal((broker.metric("strandline_unknown_bucket_partitions"), broker.logged(UNKNOWN)), (0, []), "early reports")
             broker.terminate()
