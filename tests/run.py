@@ -75,7 +75,7 @@ SUITES = [
     Suite("reassignment", "stories/reassignment.py", **OWN_CLUSTER),
     Suite("rack-reads", "stories/rack_reads.py", **OWN_CLUSTER),
     Suite("fault-histories", "stories/fault_histories.py", "--seed", "139", limit=900, quick=False, **OWN_CLUSTER),
-    Suite("cluster-flights-full", "stories/cluster_flights.py", limit=900, quick=False, **OWN_STORE),
+    Suite("cluster-flights-seaweedfs", "stories/cluster_flights.py", "--mib", "480", "--kills", "5", limit=900, quick=False, **OWN_STORE),
     Suite("cluster-flights-faulty", "stories/cluster_flights.py", "--faulty", "--small", limit=900, quick=False, **OWN_STORE),
     Suite("cluster-flights-moto", "stories/cluster_flights.py", "--store", "moto", "--small", limit=500, quick=False, **OWN_STORE),
     Suite("sweep", "stories/sweep.py", limit=500, quick=False, **OWN_STORE),
