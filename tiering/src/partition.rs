@@ -5,6 +5,7 @@ mod expiry;
 mod lookups;
 mod merge;
 mod reading;
+mod storage_class;
 mod sweep;
 mod uploading;
 

@@ -20,8 +20,12 @@ impl TaggedFields {
     }
 
     pub(crate) fn set(&mut self, tag: u16, value: Bytes) {
-        self.0.retain(|field| field.0 != tag);
+        self.remove(tag);
         self.0.push((tag, value));
+    }
+
+    pub(crate) fn remove(&mut self, tag: u16) {
+        self.0.retain(|field| field.0 != tag);
     }
 
     pub(crate) fn encode(&self, out: &mut BytesMut) {

@@ -23,6 +23,7 @@ mod properties;
 mod quorum;
 mod reference;
 mod rules;
+mod storage_class;
 mod strandline;
 mod table;
 mod throttled;

@@ -9,8 +9,8 @@ use crate::broker::{BrokerConfig, unsupported};
 use crate::error::{ConfigError, Conflict};
 use crate::layers::{DynamicFor, Layers};
 use crate::listeners::ResolvedListeners;
+use crate::storage_class;
 use crate::table::Given;
-
 use crate::topic::{Overrides, TOPIC_SETTINGS, TopicConfig, TopicKind, inherited, topic_setting};
 
 /// Checks the broker's static settings against each other.
@@ -250,6 +250,12 @@ pub(crate) fn check_topic(
     }
     if config.remote_storage_enable && overrides.contains_key("remote.storage.enable") {
         errors.extend(check_may_be_tiered(config, broker, kind));
+    }
+    if overrides.contains_key(storage_class::NAME) {
+        errors.extend(storage_class::check(
+            &config.strandline_tier_storage_class,
+            &broker.store_url,
+        ));
     }
     let is_tiered = config.remote_storage_enable && may_be_tiered(config, broker, kind);
     if is_tiered {

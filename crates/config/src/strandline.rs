@@ -2,6 +2,7 @@
 
 use crate::def::ConfigType::{Long, Password, String as Text};
 use crate::def::{boolean, derived, long, one_of, optional, string};
+use crate::storage_class;
 use crate::table::settings;
 use crate::value::{LogLineFormat, OutagePolicy, ProduceCheck};
 
@@ -46,6 +47,10 @@ settings! {
     tier_max_delay_ms: i64 = long("strandline.tier.max.delay.ms", "3600000").at_least(0).dynamic();
     "Default of the topic setting `strandline.tier.outage.policy`."
     tier_outage_policy: OutagePolicy = one_of("strandline.tier.outage.policy", "refuse", &["refuse", "drop"]).dynamic();
+    "Default of the topic setting `strandline.tier.storage.class`."
+    tier_storage_class: String = string("strandline.tier.storage.class", "none").check(storage_class::ALLOWED, storage_class::is_known).dynamic();
+    "Default of the topic setting `strandline.tier.storage.class.after.ms`."
+    tier_storage_class_after_ms: i64 = long("strandline.tier.storage.class.after.ms", "2592000000").at_least(0).dynamic();
     "How often the brokers remove unreferenced objects and unfinished uploads from the bucket, in ms. 0 disables the sweep."
     tier_sweep_interval_ms: i64 = long("strandline.tier.sweep.interval.ms", "86400000").at_least(0).dynamic();
     "How long an expired, merged or swept object stays in the bucket, in ms. Reads in progress can finish during this time."

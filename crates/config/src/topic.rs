@@ -8,11 +8,12 @@ use strandline_types::{TimestampType, TopicName};
 
 use crate::broker::BrokerConfig;
 use crate::def::ConfigType::Int;
-use crate::def::{Setting, Synonym, boolean, derived, fraction, int, list, long, one_of};
+use crate::def::{Setting, Synonym, boolean, derived, fraction, int, list, long, one_of, string};
 use crate::error::{ConfigError, ConfigErrors, Origin, quote};
 use crate::layers::Layers;
 use crate::nearest::nearest;
 use crate::rules::{check_topic, check_transition};
+use crate::storage_class;
 use crate::table::{Given, Reader, settings};
 use crate::throttled;
 use crate::value::{CleanupPolicy, CompressionType, OutagePolicy};
@@ -127,6 +128,10 @@ settings! {
     strandline_tier_max_delay_ms: i64 = long("strandline.tier.max.delay.ms", "3600000").at_least(0).inherits(&[same("strandline.tier.max.delay.ms")]);
     "What happens if the object store is down and the disk is above `strandline.disk.watermark.percent`. `refuse` rejects new records. `drop` deletes the oldest un-tiered records, although they were acknowledged."
     strandline_tier_outage_policy: OutagePolicy = one_of("strandline.tier.outage.policy", "refuse", &["refuse", "drop"]).inherits(&[same("strandline.tier.outage.policy")]);
+    "Storage class to which old segment objects of at least 128 KiB move. These classes charge for reads and for a minimum storage time."
+    strandline_tier_storage_class: String = string("strandline.tier.storage.class", "none").check(storage_class::ALLOWED, storage_class::is_known).inherits(&[same("strandline.tier.storage.class")]);
+    "Time after its upload at which an object moves to `strandline.tier.storage.class`, in ms. The move can be late by a quarter of this time, and at most by a day."
+    strandline_tier_storage_class_after_ms: i64 = long("strandline.tier.storage.class.after.ms", "2592000000").at_least(0).inherits(&[same("strandline.tier.storage.class.after.ms")]);
     "Whether an out-of-sync replica can become leader when no other replica is available. Committed records that it does not have are lost."
     unclean_leader_election_enable: bool = boolean("unclean.leader.election.enable", "false").inherits(&[same("unclean.leader.election.enable")]);
 }

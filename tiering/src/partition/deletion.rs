@@ -9,6 +9,7 @@ use std::collections::HashSet;
 use strandline_types::LeaderEpoch;
 
 use super::RemotePartition;
+use super::storage_class::MOVED_TAG;
 use super::sweep::Orphans;
 use crate::error::TieringError;
 use crate::manifest::Manifest;
@@ -97,4 +98,5 @@ fn drop_segments(manifest: &mut Manifest) {
     manifest.sealed.clear();
     manifest.inline.clear();
     manifest.epochs.clear();
+    manifest.tagged.remove(MOVED_TAG);
 }

@@ -15,6 +15,7 @@ mod model;
 mod read;
 mod released;
 mod retention;
+mod storage_class;
 mod support;
 mod sweep;
 

@@ -60,6 +60,7 @@ pub struct RemoteState {
     /// The tiered end before the last leader change, or 0.
     pub(super) earlier_end: AtomicI64,
     pub(super) sweeps: Periodic,
+    pub(super) class_changes: Periodic,
     pub(super) is_refusing: AtomicBool,
     /// Offset after the records that this process has dropped before their upload.
     pub(super) dropped_end: AtomicI64,
@@ -96,6 +97,7 @@ impl RemoteState {
             id.topic_id.0.as_fields().0 ^ id.partition.cast_unsigned().wrapping_mul(0x9e37_79b9);
         Self {
             sweeps: Periodic::new(phase_ms),
+            class_changes: Periodic::new(phase_ms),
             earlier_end: AtomicI64::new(0),
             is_refusing: AtomicBool::new(false),
             dropped_end: AtomicI64::new(0),
@@ -207,6 +209,7 @@ impl RemoteState {
     fn reset(&self) {
         self.forget();
         self.sweeps.reset();
+        self.class_changes.reset();
         *self.tiered_to.lock() = None;
         self.waiting_since_ms.store(UNKNOWN, Ordering::Relaxed);
         for flag in [&self.is_purged, &self.is_ahead, &self.is_contested] {

@@ -97,7 +97,9 @@ impl Schedule for Exhaustive {
             u64::from(request > 0) + 2 * u64::from(outcome != Outcome::Success)
         };
         let outcomes = [Outcome::Success].into_iter().chain(Outcome::FAULTS);
+        // A 503 differs from a 500 only in its number of retries.
         let options: Vec<_> = outcomes
+            .filter(|outcome| *outcome != Outcome::Throttled)
             .flat_map(|outcome| (0..count).map(move |request| (request, outcome)))
             .filter(|option| self.spent + cost(*option) <= self.budget)
             .collect();

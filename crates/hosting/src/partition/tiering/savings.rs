@@ -1,5 +1,5 @@
-//! Runs the work that only lowers the bucket's cost: merges and sweeps. A failure does not delay
-//! uploads.
+//! Runs the work that only lowers the bucket's cost: merges, sweeps and changes of storage class.
+//! A failure does not delay uploads.
 
 use strandline_tiering::{MergeLimits, RemotePartition, TieringError};
 use strandline_types::LeaderEpoch;
@@ -8,6 +8,7 @@ use crate::partition::Partition;
 
 /// With the default upload delay, a quiet partition keeps one object per day.
 const MERGE_SEGMENTS: usize = 24;
+const DAY_MS: i64 = 86_400_000;
 
 impl Partition {
     pub(super) fn is_sweep_due(&self, now_ms: i64) -> bool {
@@ -27,6 +28,35 @@ impl Partition {
         let swept = remote.sweep(epoch, now_ms).await;
         self.remote.sweeps.done(self.clock.now_ms());
         self.report(swept, "the sweep")
+    }
+
+    pub(super) fn is_class_change_due(&self, now_ms: i64) -> bool {
+        let config = self.config.load();
+        // Each run commits a manifest, so it should move several objects.
+        let interval_ms = (config.strandline_tier_storage_class_after_ms / 4).clamp(1000, DAY_MS);
+        config.strandline_tier_storage_class != "none"
+            && self
+                .remote
+                .class_changes
+                .is_due(interval_ms, now_ms, &self.clock)
+    }
+
+    pub(super) async fn change_class_if_due(
+        &self,
+        remote: &RemotePartition,
+        epoch: LeaderEpoch,
+    ) -> Result<(), TieringError> {
+        let (config, now_ms) = (self.config(), self.clock.now_ms());
+        if !self.is_class_change_due(now_ms) {
+            return Ok(());
+        }
+        let after_ms = config.strandline_tier_storage_class_after_ms;
+        let class = &config.strandline_tier_storage_class;
+        let has_more = remote.move_to_class(class, after_ms, epoch, now_ms).await;
+        if !matches!(has_more, Ok(true)) {
+            self.remote.class_changes.done(now_ms);
+        }
+        self.report(has_more.map(drop), "changing the storage class")
     }
 
     /// Merges small segments, up to the size and time span of a local segment.

@@ -83,6 +83,7 @@ impl Partition {
             || self.expiry_is_due(&remote, now_ms)
             || next < self.log.local_log_start_offset()
             || self.is_sweep_due(now_ms)
+            || self.is_class_change_due(now_ms)
     }
 
     /// Applies retention to the bucket, uploads the next due range and applies local retention.
@@ -117,6 +118,7 @@ impl Partition {
             self.merge(&remote, epoch).await?;
         }
         self.sweep_if_due(&remote, epoch).await?;
+        self.change_class_if_due(&remote, epoch).await?;
         // The steps above may have loaded another writer's manifests.
         self.remote.check_matches_log(&remote, &self.log)?;
         let (partition, now_ms) = (Arc::clone(self), clock.now_ms());

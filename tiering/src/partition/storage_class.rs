@@ -1,0 +1,67 @@
+//! Moves a partition's old segment objects to a cheaper storage class.
+//!
+//! **Crash safety**: the manifest records the offset up to which objects were moved. It is
+//! committed after the moves, and a repeated move has no effect. **Consistency**: a move keeps the
+//! key and the content, so readers and stale writers cannot notice it.
+
+use bytes::Bytes;
+use strandline_types::{LeaderEpoch, Offset};
+
+use super::RemotePartition;
+use crate::error::TieringError;
+use crate::manifest::Manifest;
+use crate::manifest::chain::Verdict;
+
+/// Tag of the manifest's field with the offset after the moved objects, and their class.
+pub(super) const MOVED_TAG: u16 = 1;
+/// The cheaper classes charge for at least this size.
+const MIN_OBJECT_BYTES: u64 = 128 << 10;
+/// Limits of one call, so that the partition's uploads do not wait long.
+const MAX_OBJECTS: usize = 100;
+const MAX_BYTES: u64 = 1 << 30;
+
+impl RemotePartition {
+    /// Moves some objects that were uploaded at least `after_ms` ago to `class`. Returns `true` if
+    /// more may be due.
+    pub async fn move_to_class(
+        &self,
+        class: &str,
+        after_ms: i64,
+        epoch: LeaderEpoch,
+        now_ms: i64,
+    ) -> Result<bool, TieringError> {
+        self.chain.check_leader(epoch)?;
+        let view = self.view();
+        let mut end = moved_end(view.manifest(), class).unwrap_or(0);
+        let (mut objects, mut bytes, mut has_more) = (0, 0, false);
+        while !has_more
+            && let Some(entry) = view.segment_for_offset(end).await?
+            && now_ms.saturating_sub(entry.created_ms) >= after_ms
+        {
+            if entry.object_bytes >= MIN_OBJECT_BYTES {
+                let key = self.keys.segment(&entry.name());
+                self.bucket()
+                    .set_storage_class(&key, entry.object_bytes, class)
+                    .await?;
+                objects += 1;
+                bytes += entry.object_bytes;
+            }
+            end = entry.next_offset();
+            has_more = objects >= MAX_OBJECTS || bytes >= MAX_BYTES;
+        }
+        if objects > 0 {
+            let field = Bytes::from([&end.to_be_bytes(), class.as_bytes()].concat());
+            self.commit(epoch, now_ms, |manifest| {
+                manifest.tagged.set(MOVED_TAG, field.clone());
+                Ok(Verdict::Write)
+            })
+            .await?;
+        }
+        Ok(has_more)
+    }
+}
+
+fn moved_end(manifest: &Manifest, class: &str) -> Option<Offset> {
+    let (end, moved_to) = manifest.tagged.get(MOVED_TAG)?.split_first_chunk()?;
+    (moved_to == class.as_bytes()).then(|| Offset::from_be_bytes(*end))
+}
