@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use prometheus_client::registry::Registry;
 use strandline_bucket::{Bucket, Op, StoreKind};
-use strandline_env::random_uuid;
+use strandline_env::{Background, random_uuid};
 use strandline_types::BrokerId;
 use uuid::Uuid;
 
@@ -29,6 +29,8 @@ use crate::segment_object::{BLOCK_BYTES, WriterOptions};
 pub struct RemoteTierOptions {
     /// The bucket that stores the cold tier.
     pub bucket: Arc<Bucket>,
+    /// Runs downloads and verifies their checksums.
+    pub downloads: Background,
     /// Cluster of this broker; a part of every key.
     pub cluster_id: String,
     /// Id of this broker.
@@ -89,6 +91,7 @@ impl RemoteTierOptions {
     ) -> Self {
         Self {
             bucket,
+            downloads: Background::default(),
             cluster_id: cluster_id.to_owned(),
             node_id,
             cache_dir,
@@ -180,6 +183,7 @@ impl RemoteTier {
             dir: options.cache_dir.clone(),
             memory_bytes: options.cache_memory_bytes,
             disk_bytes: options.disk_bytes(),
+            background: options.downloads.clone(),
         };
         // The sealed list cache uses memory in addition to the chunk cache. Derive its size from
         // the chunk cache size, which scales with the machine.

@@ -6,7 +6,7 @@ use strandline_bucket::{
     AzureOptions, Bucket, BucketOptions, GcsOptions, S3Options, ServerSideEncryption,
 };
 use strandline_config::BrokerConfig;
-use strandline_env::Clock;
+use strandline_env::{Background, Clock};
 use strandline_telemetry::MetricsRegistry;
 use strandline_tiering::{RemoteTier, RemoteTierOptions};
 use strandline_types::BrokerId;
@@ -25,7 +25,9 @@ pub(super) fn open_tier(
         return Ok(None);
     }
     let raw = registry.raw();
-    let options = bucket_options(config, clock);
+    let mut options = bucket_options(config, clock);
+    let downloads = background("store", clock);
+    options.background = downloads.clone();
     let url = config.store_url.clone();
     let bucket =
         Bucket::open(&url, options, &mut raw.lock()).map_err(|source| ServerError::OpenBucket {
@@ -35,12 +37,22 @@ pub(super) fn open_tier(
     let node_id = BrokerId(config.settings.node_id);
     let ours = &config.strandline;
     let mut options = RemoteTierOptions::new(bucket, cluster_id, node_id, config.cache_dir.clone());
+    options.downloads = downloads;
     options.cache_memory_bytes = ours.cache_memory_bytes;
     options.cache_disk_bytes = Some(ours.cache_disk_bytes);
     options.delete_grace_ms = ours.tier_delete_delay_ms;
     let tier = RemoteTier::open(options, &mut raw.lock())?;
     tier.set_locked(true);
     Ok(Some(Arc::new(tier)))
+}
+
+/// Returns low-priority threads (F-67). A test that controls the time keeps the work on its own runtime.
+fn background(name: &'static str, clock: &Clock) -> Background {
+    if clock.is_manual() {
+        Background::default()
+    } else {
+        Background::threads(name)
+    }
 }
 
 /// Builds the bucket's connection options from the settings.

@@ -16,7 +16,7 @@ use object_store::multipart::MultipartStore;
 use object_store::path::Path;
 use object_store::{GetOptions, GetRange, ObjectStore, ObjectStoreExt, PutMode, PutPayload};
 use parking_lot::Mutex;
-use strandline_env::Clock;
+use strandline_env::{Background, Clock};
 
 use crate::body;
 use crate::buffers::BufferPool;
@@ -78,6 +78,7 @@ pub struct Bucket {
     pub(crate) multipart_concurrency: usize,
     pub(crate) buffers: BufferPool,
     pub(crate) clock: Clock,
+    pub(crate) background: Background,
 }
 
 impl fmt::Debug for Bucket {
@@ -426,7 +427,9 @@ impl Bucket {
             };
             let slot = in_flight.acquire().await;
             let started = self.clock.instant();
-            let response = self.clock.timeout(policy.request_timeout, attempt());
+            // Connections are pooled, so a small request may open one that later carries bulk data.
+            let response = self.background.attach(Box::pin(attempt()));
+            let response = self.clock.timeout(policy.request_timeout, response);
             let (response, took) = (response.await, self.clock.since(started));
             let error = match response {
                 Ok(Ok((value, bytes))) => {

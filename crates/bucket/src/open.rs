@@ -141,6 +141,10 @@ impl Bucket {
             multipart_concurrency: options.multipart_concurrency.max(1),
             buffers,
             clock: options.clock,
+            background: match opened.kind {
+                StoreKind::LocalDirectory => strandline_env::Background::default(),
+                _ => options.background,
+            },
         }
     }
 }

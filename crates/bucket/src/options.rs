@@ -2,7 +2,7 @@
 
 use std::str::FromStr;
 
-use strandline_env::Clock;
+use strandline_env::{Background, Clock};
 
 use crate::environment::Environment;
 use crate::retry::RetryPolicies;
@@ -159,6 +159,8 @@ pub struct BucketOptions {
     pub max_concurrent_writes: usize,
     /// Parts in flight per large object.
     pub multipart_concurrency: usize,
+    /// Runs the connections to a remote store.
+    pub background: Background,
 }
 
 impl Default for BucketOptions {
@@ -174,6 +176,7 @@ impl Default for BucketOptions {
             max_concurrent_reads: 64,
             max_concurrent_writes: 32,
             multipart_concurrency: 4,
+            background: Background::default(),
         }
     }
 }

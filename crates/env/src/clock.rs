@@ -82,6 +82,11 @@ impl Clock {
         (clock, ManualClock(manual))
     }
 
+    /// Returns `true` if a test controls this clock.
+    pub fn is_manual(&self) -> bool {
+        self.manual.is_some()
+    }
+
     /// Returns the wall time in ms since the Unix epoch, for timestamps. It may jump in either
     /// direction.
     pub fn now_ms(&self) -> i64 {

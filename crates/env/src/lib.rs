@@ -8,6 +8,7 @@
     allow(clippy::disallowed_methods, reason = "tests may use the real time")
 )]
 
+mod background;
 mod clock;
 pub mod freed_memory;
 pub mod huge_pages;
@@ -19,6 +20,7 @@ mod retry;
 mod shutdown;
 mod tasks;
 
+pub use background::{Background, yield_processor};
 pub use clock::{Clock, ManualClock, TimedOut};
 pub use machine::{disk_free_bytes, host_name, memory_bytes, open_file_limit};
 pub use pools::{Pool, PoolError, PoolOptions};

@@ -194,7 +194,7 @@ impl Shared {
 }
 
 /// Lowers the priority of the calling thread. On Linux the nice value is per thread.
-fn lower_priority(niceness: i32) {
+pub(crate) fn lower_priority(niceness: i32) {
     #[cfg(target_os = "linux")]
     if niceness > 0
         && let Err(error) = rustix::process::setpriority_process(None, niceness)

@@ -14,6 +14,9 @@ use crate::response::Part;
 const MAX_SLICES: usize = 1024;
 /// Maximum number of bytes per `sendfile` call.
 const MAX_SENDFILE_BYTES: usize = 1 << 20;
+/// Maximum number of plain bytes per write. Records from the bucket come in parts of several
+/// megabytes, and copying them at once would delay the other connections of the thread.
+const MAX_PLAIN_BYTES: usize = 256 << 10;
 
 /// Response parts waiting to be written to the socket.
 #[derive(Debug, Default)]
@@ -115,13 +118,17 @@ impl PartQueue {
 
     /// Collects slices of the in-memory parts before the next file range.
     fn memory_slices<'a>(&'a self, slices: &mut Vec<IoSlice<'a>>) {
-        let mut skip = self.sent;
+        let (mut skip, mut room) = (self.sent, MAX_PLAIN_BYTES);
         for part in &self.parts {
-            if slices.len() + 2 > MAX_SLICES {
+            if slices.len() + 2 > MAX_SLICES || room == 0 {
                 return;
             }
             match part {
-                Part::Bytes(bytes) => slices.push(IoSlice::new(&bytes[skip..])),
+                Part::Bytes(bytes) => {
+                    let len = (bytes.len() - skip).min(room);
+                    slices.push(IoSlice::new(&bytes[skip..skip + len]));
+                    room -= len;
+                }
                 Part::Batch(batch) => {
                     let head = batch.head();
                     if skip < head.len() {
@@ -198,7 +205,7 @@ mod tests {
         let mut queue = PartQueue::default();
         let mut expected = Vec::new();
         for round in 0..40_usize {
-            let own = Bytes::from(vec![round as u8; round * 1000 + 1]);
+            let own = Bytes::from(vec![round as u8; round * 10_000 + 1]);
             let tail = batch(vec![round as u8 ^ 0x55; round * 2000]);
             let (position, len) = (round as u64 * 777, round * 50_001);
             expected.extend_from_slice(&own);

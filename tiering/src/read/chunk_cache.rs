@@ -20,6 +20,7 @@ use foyer::{
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared};
 use parking_lot::Mutex;
+use strandline_env::Background;
 use tokio::sync::OnceCell;
 use tokio::task::unconstrained;
 
@@ -34,6 +35,8 @@ pub(crate) struct ChunkCacheOptions {
     pub(crate) dir: PathBuf,
     pub(crate) memory_bytes: u64,
     pub(crate) disk_bytes: u64,
+    /// Runs the fills.
+    pub(crate) background: Background,
 }
 
 type Hybrid = HybridCache<ChunkKey, Bytes>;
@@ -107,6 +110,11 @@ impl ChunkCache {
         }
     }
 
+    /// Returns the runtime for downloads.
+    pub(crate) fn background(&self) -> &Background {
+        &self.inner.options.background
+    }
+
     /// Returns `true` if the chunk appears to be cached or is being fetched. Does no I/O.
     pub(crate) fn is_cached_or_pending(&self, key: &ChunkKey) -> bool {
         let cached = |hybrid: &Hybrid| hybrid.contains(key);
@@ -133,7 +141,7 @@ impl ChunkCache {
             return ChunkHandle::Pending(fill.clone());
         }
         let fill = Self::fill(Arc::clone(&self.inner), key, fetch());
-        let task = strandline_env::spawn("fetch a chunk", fill);
+        let task = self.background().spawn("fetch a chunk", fill);
         let fill = async move {
             match task.join().await {
                 Some(Ok(filled)) => filled,

@@ -52,7 +52,7 @@ impl Fetcher {
         let end = ends.max().unwrap_or_default();
         let (fetcher, key) = (self.clone(), Arc::clone(&segment.key));
         let piece_bytes = segment.layout.chunk_bytes;
-        strandline_env::spawn("fetch a run of chunks", async move {
+        self.cache.background().spawn("fetch a run of chunks", async move {
             // Reserve memory once for the whole run. If each chunk reserved its own, the waiting
             // chunks could exhaust the budget before their run starts.
             let _share = fetcher.fill_budget.acquire(end - start).await;

@@ -119,6 +119,7 @@ impl SegmentTail {
         let block_bytes = self.footer.block_bytes;
         let first = (position / u64::from(block_bytes)) as usize;
         for (i, block) in bytes.chunks(block_bytes as usize).enumerate() {
+            strandline_env::yield_processor();
             let mut reader = Reader::new(
                 self.block_checksums
                     .get((first + i) * 4..)

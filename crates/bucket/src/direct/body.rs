@@ -15,6 +15,8 @@ use crate::buffers::{BufferPool, ReadBuffer};
 /// The body is yielded in pieces of this size. The cold tier reads chunks of the same size, so it
 /// can use each piece without copying.
 const PIECE_BYTES: u64 = 4 << 20;
+/// Maximum size of one read from the socket. Other threads can run between two reads.
+const READ_BYTES: usize = 256 << 10;
 
 /// An HTTP body that yields pooled buffers.
 #[derive(Debug)]
@@ -62,9 +64,13 @@ impl DirectBody {
                 *filled += size;
                 continue;
             }
-            match connection.socket.try_read(room) {
+            let size = room.len().min(READ_BYTES);
+            match connection.socket.try_read(&mut room[..size]) {
                 Ok(0) => return Poll::Ready(Err(io::ErrorKind::UnexpectedEof.into())),
-                Ok(size) => *filled += size,
+                Ok(size) => {
+                    *filled += size;
+                    strandline_env::yield_processor();
+                }
                 Err(e) if e.kind() == io::ErrorKind::WouldBlock => {
                     ready!(connection.socket.poll_read_ready(cx))?;
                 }

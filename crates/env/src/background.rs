@@ -1,0 +1,180 @@
+//! Low-priority async runtimes for bulk work that must not delay clients.
+//!
+//! A lower priority is not enough, because the kernel lets a running thread finish its time slice.
+//! Bulk work therefore also calls [`yield_processor`] between small steps.
+
+use std::cell::Cell;
+use std::future::poll_fn;
+use std::pin::pin;
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
+
+use futures::future::Either;
+use tokio::runtime::{Builder, Handle, Runtime};
+use tokio::sync::oneshot;
+
+use crate::clock::system_instant;
+use crate::pools::lower_priority;
+use crate::tasks::{Task, spawn};
+
+/// With this nice value, a thread still gets a quarter of a processor next to a busy thread.
+const NICENESS: i32 = 5;
+const MAX_THREADS: usize = 8;
+/// If a yield takes this long, the processor is saturated, and further yields would starve the thread.
+const SLOW_YIELD: Duration = Duration::from_millis(2);
+/// After a slow yield, the thread does not yield for this multiple of the lost time.
+const PAUSE_FACTOR: u32 = 4;
+
+thread_local! {
+    /// The earliest time of the next yield. `None` unless this is a background thread.
+    static NEXT_YIELD: Cell<Option<Instant>> = const { Cell::new(None) };
+}
+
+/// A runtime for bulk work. Cheap to clone. The default value uses the caller's runtime.
+#[derive(Debug, Clone, Default)]
+pub struct Background(Option<Arc<Threads>>);
+
+#[derive(Debug)]
+struct Threads {
+    name: &'static str,
+    niceness: i32,
+    runtime: OnceLock<Option<Runtime>>,
+}
+
+impl Background {
+    /// Creates a runtime with one thread per two processors. The threads start on first use.
+    pub fn threads(name: &'static str) -> Self {
+        let own = rustix::process::getpriority_process(None).unwrap_or(0);
+        Self(Some(Arc::new(Threads {
+            name,
+            niceness: own + NICENESS,
+            runtime: OnceLock::new(),
+        })))
+    }
+
+    /// Like [`spawn`], but on this runtime.
+    pub fn spawn<F>(&self, name: &'static str, future: F) -> Task<F::Output>
+    where
+        F: Future + Send + 'static,
+        F::Output: Send + 'static,
+    {
+        let _entered = self.handle().map(Handle::enter);
+        spawn(name, future)
+    }
+
+    /// Runs `future` on this runtime. Returns `None` if its task panicked. Dropping the call cancels the work.
+    pub async fn run<F>(&self, name: &'static str, future: F) -> Option<F::Output>
+    where
+        F: Future + Send + 'static,
+        F::Output: Send + 'static,
+    {
+        let future = Box::pin(future);
+        if self.0.is_none() {
+            return Some(future.await);
+        }
+        let (_is_wanted, cancelled) = oneshot::channel::<()>();
+        let task = self.spawn(name, async move {
+            match futures::future::select(cancelled, future).await {
+                Either::Left(_) => None,
+                Either::Right((output, _)) => Some(output),
+            }
+        });
+        task.join().await?.ok()?
+    }
+
+    /// Polls `future` in the caller's task, but attaches its new sockets and tasks to this runtime.
+    pub async fn attach<F: Future>(&self, future: F) -> F::Output {
+        let mut future = pin!(future);
+        poll_fn(|context| {
+            let _entered = self.handle().map(Handle::enter);
+            future.as_mut().poll(context)
+        })
+        .await
+    }
+
+    fn handle(&self) -> Option<&Handle> {
+        let threads = self.0.as_ref()?;
+        let runtime = threads.runtime.get_or_init(|| threads.start());
+        runtime.as_ref().map(Runtime::handle)
+    }
+}
+
+impl Threads {
+    fn start(&self) -> Option<Runtime> {
+        let processors = std::thread::available_parallelism().map_or(1, usize::from);
+        let niceness = self.niceness;
+        Builder::new_multi_thread()
+            .enable_all()
+            .worker_threads((processors / 2).clamp(1, MAX_THREADS))
+            .thread_name(self.name)
+            .on_thread_start(move || {
+                lower_priority(niceness);
+                NEXT_YIELD.set(Some(system_instant()));
+            })
+            .build()
+            .inspect_err(|error| {
+                tracing::warn!(%error, name = self.name, "cannot start background threads; their work may delay clients");
+            })
+            .ok()
+    }
+}
+
+impl Drop for Threads {
+    fn drop(&mut self) {
+        if let Some(Some(runtime)) = self.runtime.take() {
+            runtime.shutdown_background();
+        }
+    }
+}
+
+/// Lets waiting threads run first. Does nothing outside a [`Background`] thread.
+pub fn yield_processor() {
+    let Some(next) = NEXT_YIELD.get() else { return };
+    let before = system_instant();
+    if before < next {
+        return;
+    }
+    std::thread::yield_now();
+    let after = system_instant();
+    let lost = after.saturating_duration_since(before);
+    if lost >= SLOW_YIELD {
+        NEXT_YIELD.set(Some(after + lost * PAUSE_FACTOR));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    async fn is_in_background() -> bool {
+        std::thread::current().name() == Some("bulk")
+    }
+
+    #[tokio::test]
+    async fn work_and_attached_tasks_leave_the_thread_of_the_caller() {
+        for (background, leaves) in [
+            (Background::threads("bulk"), true),
+            (Background::default(), false),
+        ] {
+            assert_eq!(
+                background.run("test", is_in_background()).await,
+                Some(leaves)
+            );
+            let spawns = async { spawn("test", is_in_background()).join().await };
+            assert_eq!(background.attach(spawns).await, Some(Ok(leaves)));
+        }
+    }
+
+    #[tokio::test]
+    async fn dropping_the_call_cancels_the_work() {
+        let background = Background::threads("bulk");
+        let (alive, ended) = oneshot::channel::<()>();
+        let mut call = Box::pin(background.run("test", async move {
+            let _alive = alive;
+            std::future::pending::<()>().await;
+        }));
+        assert!(futures::poll!(&mut call).is_pending());
+        drop(call);
+        assert!(ended.await.is_err());
+    }
+}
