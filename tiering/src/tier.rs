@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use prometheus_client::registry::Registry;
-use strandline_bucket::{Bucket, Op, StoreKind};
+use strandline_bucket::{Bucket, Op, SINGLE_PUT_BYTES, StoreKind};
 use strandline_env::{Background, random_uuid};
 use strandline_types::BrokerId;
 use uuid::Uuid;
@@ -23,6 +23,7 @@ use crate::read::budget::ByteBudget;
 use crate::read::chunk_cache::{ChunkCache, ChunkCacheOptions};
 use crate::read::fill::{Fetcher, TailCache};
 use crate::segment_object::{BLOCK_BYTES, WriterOptions};
+use crate::upload::Transfers;
 
 /// Settings of the cold tier. [`RemoteTierOptions::new`] fills in the defaults.
 #[derive(Debug, Clone)]
@@ -31,6 +32,12 @@ pub struct RemoteTierOptions {
     pub bucket: Arc<Bucket>,
     /// Runs downloads and verifies their checksums.
     pub downloads: Background,
+    /// Runs uploads. Signing a large request occupies a thread, so downloads use another runtime.
+    pub uploads: Background,
+    /// Memory for the requests of all uploads, in bytes. A remote store needs at least 32 MiB.
+    pub upload_memory_bytes: u64,
+    /// Maximum size of the batches in one PUT, in bytes.
+    pub max_put_bytes: u64,
     /// Cluster of this broker; a part of every key.
     pub cluster_id: String,
     /// Id of this broker.
@@ -89,8 +96,17 @@ impl RemoteTierOptions {
         node_id: BrokerId,
         cache_dir: PathBuf,
     ) -> Self {
+        // Requests to local stores are free and fast, so large requests would only waste memory.
+        let is_local = matches!(bucket.kind(), StoreKind::LocalDirectory | StoreKind::Memory);
         Self {
             bucket,
+            uploads: Background::default(),
+            upload_memory_bytes: 512 << 20,
+            max_put_bytes: if is_local {
+                SINGLE_PUT_BYTES
+            } else {
+                128 << 20
+            },
             downloads: Background::default(),
             cluster_id: cluster_id.to_owned(),
             node_id,
@@ -137,6 +153,7 @@ impl RemoteTierOptions {
 #[derive(Debug)]
 pub(crate) struct Shared {
     pub(crate) fetcher: Fetcher,
+    pub(crate) transfers: Transfers,
     pub(crate) lists: Arc<SealedLists>,
     pub(crate) read_ahead_budget: ByteBudget,
     pub(crate) read_ahead_max_bytes: u64,
@@ -201,6 +218,11 @@ impl RemoteTier {
         };
         let shared = Shared {
             fetcher,
+            transfers: Transfers::new(
+                options.upload_memory_bytes,
+                options.max_put_bytes,
+                options.uploads,
+            ),
             lists: Arc::new(SealedLists::new(options.bucket, list_bytes)),
             read_ahead_budget: ByteBudget::new(options.read_ahead_budget_bytes),
             read_ahead_max_bytes: options.read_ahead_max_bytes,

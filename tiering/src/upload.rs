@@ -4,23 +4,24 @@
 //! **Retries**: the caller starts again with a new object name. **Cancellation**: has the same
 //! effect as a crash.
 
+mod transfer;
+
 use std::io;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use futures::stream;
-use strandline_bucket::{Bucket, PART_BYTES, SINGLE_PUT_BYTES};
+use strandline_bucket::Bucket;
 use strandline_env::random_uuid;
 use strandline_types::{Offset, TopicId};
-use tokio::sync::Mutex;
 
 use crate::error::TieringError;
 use crate::key::{PartitionKeys, SegmentName};
 use crate::manifest::{Encoding, SegmentEntry};
 use crate::segment_object::{
-    AbortedTransaction, EpochStart, Extras, SegmentObjectWriter, SegmentSummary, WriterOptions,
+    AbortedTransaction, EpochStart, SegmentObjectWriter, SegmentSummary, WriterOptions,
 };
 use crate::wire::TaggedFields;
+pub(crate) use transfer::Transfers;
 
 /// A range of consecutive batches already written to the local log. Its methods may block on the
 /// disk, so they are called on a blocking thread.
@@ -57,6 +58,7 @@ pub(crate) struct Uploader<'a> {
     pub(crate) topic_id: TopicId,
     pub(crate) partition: i32,
     pub(crate) options: WriterOptions,
+    pub(crate) transfers: &'a Transfers,
 }
 
 impl Uploader<'_> {
@@ -76,89 +78,9 @@ impl Uploader<'_> {
         let key = self.keys.segment(&name);
         let writer =
             SegmentObjectWriter::new(self.options, self.topic_id, self.partition, base_offset);
-        let summary = if source.size_in_bytes() <= SINGLE_PUT_BYTES {
-            self.put_small(&key, source, writer).await?
-        } else {
-            self.put_large(&key, source, writer).await?
-        };
+        let bucket = Arc::clone(self.bucket);
+        let summary = self.transfers.send(bucket, key, source, writer).await?;
         Ok((entry(name, &summary, now_ms), summary))
-    }
-
-    async fn put_small(
-        &self,
-        key: &str,
-        source: Arc<dyn SegmentSource>,
-        writer: SegmentObjectWriter,
-    ) -> Result<SegmentSummary, TieringError> {
-        let (pieces, summary) = blocking(move || {
-            let mut reading = PartReader {
-                source,
-                writer: Some(writer),
-                position: 0,
-                summary: None,
-            };
-            let mut pieces = Vec::new();
-            while let Some(piece) = reading.next()? {
-                pieces.push(piece);
-            }
-            Ok((pieces, reading.summary))
-        })
-        .await?;
-        self.bucket.put(key, pieces).await?;
-        summary.ok_or(TieringError::Cancelled)
-    }
-
-    async fn put_large(
-        &self,
-        key: &str,
-        source: Arc<dyn SegmentSource>,
-        writer: SegmentObjectWriter,
-    ) -> Result<SegmentSummary, TieringError> {
-        let reading = PartReader {
-            source,
-            writer: Some(writer),
-            position: 0,
-            summary: None,
-        };
-        let reading = Arc::new(Mutex::new(Some(reading)));
-        // `put_parts` turns an error of the local log into a bucket error. Save the original error,
-        // so that it can be returned instead.
-        let failed = Arc::new(parking_lot::Mutex::new(None));
-        let parts = stream::try_unfold((), |()| {
-            let (reading, failed) = (Arc::clone(&reading), Arc::clone(&failed));
-            async move {
-                let mut slot = reading.lock().await;
-                let Some(mut reader) = slot.take() else {
-                    return Err("the source is no longer available".to_owned());
-                };
-                let (reader, part) = blocking(move || {
-                    let part = reader.next();
-                    Ok((reader, part))
-                })
-                .await
-                .map_err(|error| error.to_string())?;
-                *slot = Some(reader);
-                match part {
-                    Ok(part) => Ok(part.map(|part| (part, ()))),
-                    Err(error) => {
-                        let text = error.to_string();
-                        *failed.lock() = Some(error);
-                        Err(text)
-                    }
-                }
-            }
-        });
-        let put = self.bucket.put_parts(key, parts).await;
-        if let Some(error) = failed.lock().take() {
-            return Err(error);
-        }
-        put?;
-        let summary = reading
-            .lock()
-            .await
-            .take()
-            .and_then(|reading| reading.summary);
-        summary.ok_or(TieringError::Cancelled)
     }
 
     /// Checks the object's size and footer with one ranged GET.
@@ -214,57 +136,4 @@ fn entry(name: SegmentName, summary: &SegmentSummary, now_ms: i64) -> SegmentEnt
         location: 0,
         tagged: TaggedFields::default(),
     }
-}
-
-/// Produces the object's bytes as upload parts.
-struct PartReader {
-    source: Arc<dyn SegmentSource>,
-    writer: Option<SegmentObjectWriter>,
-    position: u64,
-    summary: Option<SegmentSummary>,
-}
-
-impl PartReader {
-    /// Returns the next part. Blocks on the disk.
-    fn next(&mut self) -> Result<Option<Bytes>, TieringError> {
-        let Some(mut writer) = self.writer.take() else {
-            return Ok(None);
-        };
-        let left = self.source.size_in_bytes() - self.position;
-        let len = usize::try_from(left).unwrap_or(usize::MAX).min(PART_BYTES);
-        let bytes = self.source.read_at(self.position, len)?;
-        writer.push(&bytes).map_err(|why| self.damaged(why))?;
-        self.position += len as u64;
-        if (len as u64) < left {
-            self.writer = Some(writer);
-            return Ok(Some(bytes));
-        }
-        let extras = Extras {
-            aborted: self.source.aborted_transactions()?,
-            epochs: self.source.leader_epochs(),
-            producer_snapshot: self.source.producer_snapshot()?,
-        };
-        let finished = writer.finish(self.source.next_offset(), extras);
-        let (tail, summary) = finished.map_err(|why| self.damaged(why))?;
-        self.summary = Some(summary);
-        let mut last = Vec::with_capacity(bytes.len() + tail.len());
-        last.extend_from_slice(&bytes);
-        last.extend_from_slice(&tail);
-        Ok(Some(last.into()))
-    }
-
-    fn damaged(&self, why: String) -> TieringError {
-        TieringError::DamagedSource {
-            base_offset: self.source.base_offset(),
-            why,
-        }
-    }
-}
-
-async fn blocking<T: Send + 'static>(
-    work: impl FnOnce() -> Result<T, TieringError> + Send + 'static,
-) -> Result<T, TieringError> {
-    tokio::task::spawn_blocking(work)
-        .await
-        .map_err(|_| TieringError::Cancelled)?
 }

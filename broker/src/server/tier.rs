@@ -38,6 +38,8 @@ pub(super) fn open_tier(
     let ours = &config.strandline;
     let mut options = RemoteTierOptions::new(bucket, cluster_id, node_id, config.cache_dir.clone());
     options.downloads = downloads;
+    options.uploads = background("upload", clock);
+    options.upload_memory_bytes = ours.upload_memory_bytes;
     options.cache_memory_bytes = ours.cache_memory_bytes;
     options.cache_disk_bytes = Some(ours.cache_disk_bytes);
     options.delete_grace_ms = ours.tier_delete_delay_ms;

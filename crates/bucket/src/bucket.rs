@@ -25,6 +25,7 @@ use crate::in_flight::InFlight;
 use crate::metrics::{BucketMetrics, Op};
 use crate::options::StoreKind;
 use crate::protection::Protection;
+use crate::put_body::PutBody;
 use crate::rest::Rest;
 use crate::retry::{RetryPolicies, RetryPolicy};
 
@@ -141,8 +142,8 @@ impl Bucket {
         let body: PutBody = body.into();
         let path = self.path(key);
         let bytes = body.len() as u64;
-        self.retrying(Op::Put, key, self.retry.write, || {
-            let payload: PutPayload = body.0.iter().cloned().collect();
+        self.retrying(Op::Put, key, self.retry.write.for_size(bytes), || {
+            let payload = body.payload();
             let path = &path;
             async move { Ok((self.store.put(path, payload).await.map(|_| ())?, bytes)) }
         })
@@ -468,33 +469,5 @@ impl Bucket {
     pub(crate) async fn back_off(&self, policy: RetryPolicy, attempt: u32) {
         let wait = policy.backoff(attempt, strandline_env::random());
         self.clock.sleep(wait).await;
-    }
-}
-
-/// The body of a PUT request. Its pieces are sent without being concatenated.
-#[derive(Debug, Clone, Default)]
-pub struct PutBody(pub(crate) Vec<Bytes>);
-
-impl PutBody {
-    /// Returns the size in bytes.
-    pub fn len(&self) -> usize {
-        self.0.iter().map(Bytes::len).sum()
-    }
-
-    /// Returns `true` if the body has no bytes.
-    pub fn is_empty(&self) -> bool {
-        self.len() == 0
-    }
-}
-
-impl From<Bytes> for PutBody {
-    fn from(bytes: Bytes) -> Self {
-        Self(vec![bytes])
-    }
-}
-
-impl From<Vec<Bytes>> for PutBody {
-    fn from(pieces: Vec<Bytes>) -> Self {
-        Self(pieces)
     }
 }

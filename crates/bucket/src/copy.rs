@@ -6,9 +6,10 @@
 use bytes::Bytes;
 use futures::{Stream, TryStreamExt, stream};
 
-use crate::bucket::{Bucket, ObjectInfo, PutBody};
+use crate::bucket::{Bucket, ObjectInfo};
 use crate::error::BucketError;
 use crate::multipart::{PART_BYTES, SINGLE_PUT_BYTES};
+use crate::put_body::PutBody;
 
 /// Number of bytes that [`Bucket::has_copy`] compares at the end of an object and its copy.
 const COMPARED_BYTES: u64 = 64 * 1024;

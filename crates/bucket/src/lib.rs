@@ -23,6 +23,7 @@ mod options;
 mod probe;
 mod profile;
 mod protection;
+mod put_body;
 mod put_new;
 mod rest;
 mod retry;
@@ -33,8 +34,8 @@ mod transport;
 mod unfinished;
 
 pub use browse::Children;
-pub use bucket::{Bucket, ObjectInfo, ObjectPage, PutBody, RangeRead};
 pub use environment::Environment;
+pub use bucket::{Bucket, ObjectInfo, ObjectPage, RangeRead};
 pub use error::{BucketError, BucketErrorKind, Outcome};
 pub use metrics::{BucketMetrics, Op};
 pub use multipart::{PART_BYTES, SINGLE_PUT_BYTES};
@@ -43,6 +44,7 @@ pub use options::{
     AzureOptions, BucketOptions, GcsOptions, ParseServerSideEncryptionError, S3Options,
     ServerSideEncryption, StoreKind,
 };
+pub use put_body::PutBody;
 pub use put_new::PutNew;
 pub use retry::{RetryPolicies, RetryPolicy};
 pub use unfinished::UnfinishedUpload;

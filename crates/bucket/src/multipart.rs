@@ -7,26 +7,25 @@
 
 use std::error::Error as StdError;
 
-use bytes::Bytes;
-use futures::stream::FuturesUnordered;
-use futures::{Stream, StreamExt};
+use futures::{Stream, StreamExt, TryStreamExt};
 use object_store::multipart::{MultipartStore, PartId};
 use object_store::path::Path;
-use object_store::{MultipartId, ObjectStoreExt, PutPayload};
+use object_store::{MultipartId, ObjectStoreExt};
 
 use crate::bucket::Bucket;
 use crate::error::{BucketError, BucketErrorKind, Outcome};
 use crate::metrics::Op;
+use crate::put_body::PutBody;
 use crate::retry::RetryPolicy;
 
-/// Size in bytes of every part of a multipart upload except the last.
+/// A small part size in bytes that all stores accept.
 pub const PART_BYTES: usize = 8 * 1024 * 1024;
-/// Objects up to this size in bytes are uploaded in a single request.
+/// Objects up to this size in bytes are always uploaded in a single request.
 pub const SINGLE_PUT_BYTES: u64 = 16 * 1024 * 1024;
 
 impl Bucket {
-    /// Writes a large object from a stream of parts. Every part except the last must be
-    /// [`PART_BYTES`] long.
+    /// Writes a large object from a stream of parts. Every part except the last must have
+    /// the same size, at least [`PART_BYTES`].
     ///
     /// An error from the stream aborts the upload and is returned as [`BucketErrorKind::Io`] with
     /// [`Outcome::NotDone`]. Only single parts are retried. If the upload fails, start again with a
@@ -34,11 +33,12 @@ impl Bucket {
     pub async fn put_parts<E>(
         &self,
         key: &str,
-        parts: impl Stream<Item = Result<Bytes, E>>,
+        parts: impl Stream<Item = Result<impl Into<PutBody>, E>>,
     ) -> Result<(), BucketError>
     where
         E: Into<Box<dyn StdError + Send + Sync>>,
     {
+        let parts = parts.map_ok(Into::into);
         match &self.parts {
             Some(store) => self.put_to_parts(store.as_ref(), key, parts).await,
             None => self.put_to_file(key, parts).await,
@@ -49,7 +49,7 @@ impl Bucket {
         &self,
         store: &dyn MultipartStore,
         key: &str,
-        parts: impl Stream<Item = Result<Bytes, E>>,
+        parts: impl Stream<Item = Result<PutBody, E>>,
     ) -> Result<(), BucketError>
     where
         E: Into<Box<dyn StdError + Send + Sync>>,
@@ -102,26 +102,19 @@ impl Bucket {
     async fn send_parts<E>(
         &self,
         upload: Upload<'_>,
-        parts: impl Stream<Item = Result<Bytes, E>>,
+        parts: impl Stream<Item = Result<PutBody, E>>,
     ) -> Result<Vec<PartId>, BucketError>
     where
         E: Into<Box<dyn StdError + Send + Sync>>,
     {
-        let mut parts = std::pin::pin!(parts.enumerate());
-        let mut in_flight = FuturesUnordered::new();
-        let mut sent = Vec::new();
-        while let Some((number, part)) = parts.next().await {
-            let part = part.map_err(|error| failed_source(upload.key, error))?;
-            if in_flight.len() >= self.multipart_concurrency
-                && let Some(done) = in_flight.next().await
-            {
-                sent.push(done?);
-            }
-            in_flight.push(self.send_part(upload, number, part));
-        }
-        while let Some(done) = in_flight.next().await {
-            sent.push(done?);
-        }
+        // Keep sending while the stream waits: it may need the memory of the parts in flight.
+        let mut sent: Vec<_> = parts
+            .map_err(|error| failed_source(upload.key, error))
+            .enumerate()
+            .map(|(number, part)| async move { self.send_part(upload, number, part?).await })
+            .buffer_unordered(self.multipart_concurrency)
+            .try_collect()
+            .await?;
         sent.sort_unstable_by_key(|(number, _)| *number);
         Ok(sent.into_iter().map(|(_, id)| id).collect())
     }
@@ -130,7 +123,7 @@ impl Bucket {
         &self,
         upload: Upload<'_>,
         number: usize,
-        part: Bytes,
+        part: PutBody,
     ) -> Result<(usize, PartId), BucketError> {
         let Upload {
             store,
@@ -139,8 +132,8 @@ impl Bucket {
             id,
         } = upload;
         let len = part.len() as u64;
-        let sent = self.retrying(Op::Put, key, self.retry.part, || {
-            let payload = PutPayload::from_bytes(part.clone());
+        let sent = self.retrying(Op::Put, key, self.retry.part.for_size(len), || {
+            let payload = part.payload();
             async move { Ok((store.put_part(path, id, number, payload).await?, len)) }
         });
         Ok((number, sent.await.map_err(not_done)?))
@@ -173,7 +166,7 @@ impl Bucket {
     async fn put_to_file<E>(
         &self,
         key: &str,
-        parts: impl Stream<Item = Result<Bytes, E>>,
+        parts: impl Stream<Item = Result<PutBody, E>>,
     ) -> Result<(), BucketError>
     where
         E: Into<Box<dyn StdError + Send + Sync>>,
@@ -184,7 +177,7 @@ impl Bucket {
         let mut parts = std::pin::pin!(parts);
         while let Some(part) = parts.next().await {
             let sent = match part {
-                Ok(part) => upload.put_part(part.into()).await.map_err(fail),
+                Ok(part) => upload.put_part(part.payload()).await.map_err(fail),
                 Err(error) => Err(failed_source(key, error)),
             };
             if let Err(error) = sent {

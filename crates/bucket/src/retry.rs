@@ -34,6 +34,15 @@ impl RetryPolicy {
         kind.is_retriable() && attempt < self.attempts.saturating_add(extra)
     }
 
+    /// Returns the policy for a request that sends `bytes`. The timeout applies per 16 MiB.
+    pub(crate) fn for_size(self, bytes: u64) -> Self {
+        let factor = u32::try_from(bytes.div_ceil(16 << 20)).unwrap_or(u32::MAX);
+        Self {
+            request_timeout: self.request_timeout.saturating_mul(factor.max(1)),
+            ..self
+        }
+    }
+
     /// Returns the delay after a failed attempt. `attempt` counts from 1. `jitter` is a random
     /// number from 0 to 1. It scales the delay to 50-150 % of the mean, so that brokers do not
     /// retry at the same time.
@@ -138,6 +147,18 @@ impl RetryPolicies {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn timeout_grows_with_the_size() {
+        let seconds = |bytes| {
+            RetryPolicies::default()
+                .write
+                .for_size(bytes)
+                .request_timeout
+                .as_secs()
+        };
+        assert_eq!([0, 16 << 20, 128 << 20].map(seconds), [30, 30, 240]);
+    }
 
     #[test]
     fn waits_grow_and_stay_bounded() {

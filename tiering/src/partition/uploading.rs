@@ -101,6 +101,7 @@ impl RemotePartition {
             topic_id: self.id.topic_id,
             partition: self.id.partition,
             options: self.shared.writer_options,
+            transfers: &self.shared.transfers,
         }
     }
 

@@ -1,4 +1,4 @@
-//! Broker-wide memory budgets for cold reads.
+//! Broker-wide memory budgets for cold reads and uploads.
 
 use std::sync::Arc;
 

@@ -1,0 +1,53 @@
+//! The body of a PUT request, and the memory reservation for it.
+
+use std::any::Any;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use object_store::PutPayload;
+
+/// The body of a PUT request. Its pieces are sent without being concatenated.
+#[derive(Debug, Clone, Default)]
+pub struct PutBody {
+    pieces: Vec<Bytes>,
+    _reservation: Option<Arc<dyn Any + Send + Sync>>,
+}
+
+impl PutBody {
+    /// Creates a body that drops `reservation` when its request has ended.
+    pub fn reserved(pieces: Vec<Bytes>, reservation: impl Any + Send + Sync) -> Self {
+        Self {
+            pieces,
+            _reservation: Some(Arc::new(reservation)),
+        }
+    }
+
+    /// Returns the size in bytes.
+    pub fn len(&self) -> usize {
+        self.pieces.iter().map(Bytes::len).sum()
+    }
+
+    /// Returns `true` if the body has no bytes.
+    pub fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
+    pub(crate) fn payload(&self) -> PutPayload {
+        self.pieces.iter().cloned().collect()
+    }
+}
+
+impl From<Bytes> for PutBody {
+    fn from(bytes: Bytes) -> Self {
+        vec![bytes].into()
+    }
+}
+
+impl From<Vec<Bytes>> for PutBody {
+    fn from(pieces: Vec<Bytes>) -> Self {
+        Self {
+            pieces,
+            _reservation: None,
+        }
+    }
+}
