@@ -12,3 +12,5 @@ pub(crate) mod plan;
 pub(crate) mod read_ahead;
 pub(crate) mod reader;
 pub(crate) mod run;
+pub(crate) mod stream;
+pub(crate) mod window;

@@ -10,6 +10,7 @@ use prometheus_client::registry::Registry;
 use strandline_bucket::{Bucket, Op, SINGLE_PUT_BYTES, StoreKind};
 use strandline_env::{Background, random_uuid};
 use strandline_types::BrokerId;
+use tokio::sync::Semaphore;
 use uuid::Uuid;
 
 use crate::error::TieringError;
@@ -22,6 +23,7 @@ use crate::partition::{RemotePartition, RemotePartitionId};
 use crate::read::budget::ByteBudget;
 use crate::read::chunk_cache::{ChunkCache, ChunkCacheOptions};
 use crate::read::fill::{Fetcher, TailCache};
+use crate::read::read_ahead::ReadAheadBudget;
 use crate::segment_object::{BLOCK_BYTES, WriterOptions};
 use crate::upload::Transfers;
 
@@ -53,7 +55,7 @@ pub struct RemoteTierOptions {
     /// Size of the pieces that are fetched and cached, in bytes.
     pub chunk_bytes: u64,
     /// Maximum size of one read-ahead request in bytes. A value below two chunks disables
-    /// multi-chunk requests. `None` means 16 MiB for S3, and disabled for local stores.
+    /// multi-chunk requests. `None` means 32 MiB for S3, and disabled for local stores.
     pub run_bytes: Option<u64>,
     /// Size of the cache of parsed indexes, in bytes.
     pub index_cache_bytes: usize,
@@ -61,7 +63,7 @@ pub struct RemoteTierOptions {
     pub read_ahead_max_bytes: u64,
     /// Maximum total read-ahead of this broker, in bytes.
     pub read_ahead_budget_bytes: u64,
-    /// Maximum bytes being downloaded at the same time.
+    /// Maximum bytes being downloaded for waiting readers.
     pub fill_budget_bytes: u64,
     /// A response that holds a slice of a chunk keeps the whole chunk in memory. This setting
     /// limits that overhead, in bytes. At the limit, responses copy their data unless the slice is
@@ -87,6 +89,9 @@ pub struct RemoteTierOptions {
 
 /// Maximum size of the sealed list cache, in bytes.
 const MAX_LIST_BYTES: u64 = 32 << 20;
+
+/// Concurrent requests of read-ahead. By default, this leaves 16 of the bucket's slots to other reads.
+const PREFETCH_REQUESTS: usize = 48;
 
 impl RemoteTierOptions {
     /// Creates options with default values.
@@ -116,8 +121,8 @@ impl RemoteTierOptions {
             chunk_bytes: 4 << 20,
             run_bytes: None,
             index_cache_bytes: 32 << 20,
-            read_ahead_max_bytes: 32 << 20,
-            read_ahead_budget_bytes: 128 << 20,
+            read_ahead_max_bytes: if is_local { 32 << 20 } else { u64::MAX },
+            read_ahead_budget_bytes: 1 << 30,
             fill_budget_bytes: 128 << 20,
             response_budget_bytes: 128 << 20,
             delete_grace_ms: 600_000,
@@ -132,7 +137,7 @@ impl RemoteTierOptions {
 
     fn run_bytes(&self) -> u64 {
         let default = match self.bucket.kind() {
-            StoreKind::S3 | StoreKind::Gcs | StoreKind::Azure => 16 << 20,
+            StoreKind::S3 | StoreKind::Gcs | StoreKind::Azure => 32 << 20,
             // Requests to local stores are free.
             StoreKind::LocalDirectory | StoreKind::Memory => 0,
         };
@@ -155,7 +160,7 @@ pub(crate) struct Shared {
     pub(crate) fetcher: Fetcher,
     pub(crate) transfers: Transfers,
     pub(crate) lists: Arc<SealedLists>,
-    pub(crate) read_ahead_budget: ByteBudget,
+    pub(crate) read_ahead_budget: ReadAheadBudget,
     pub(crate) read_ahead_max_bytes: u64,
     pub(crate) chain_options: ChainOptions,
     pub(crate) writer_options: WriterOptions,
@@ -214,6 +219,9 @@ impl RemoteTier {
             response_budget: ByteBudget::new(options.response_budget_bytes),
             chunk_bytes: options.chunk_bytes.max(1),
             run_bytes: options.run_bytes(),
+            // Two chunks and their indexes, unless requests are free.
+            whole_bytes: options.run_bytes().min(options.chunk_bytes * 9 / 4),
+            prefetch_slots: Arc::new(Semaphore::new(PREFETCH_REQUESTS)),
             metrics,
         };
         let shared = Shared {
@@ -224,7 +232,7 @@ impl RemoteTier {
                 options.uploads,
             ),
             lists: Arc::new(SealedLists::new(options.bucket, list_bytes)),
-            read_ahead_budget: ByteBudget::new(options.read_ahead_budget_bytes),
+            read_ahead_budget: ReadAheadBudget::new(options.read_ahead_budget_bytes),
             read_ahead_max_bytes: options.read_ahead_max_bytes,
             chain_options: ChainOptions {
                 seal_segments: options.seal_segments,

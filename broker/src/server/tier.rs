@@ -40,6 +40,10 @@ pub(super) fn open_tier(
     options.downloads = downloads;
     options.uploads = background("upload", clock);
     options.upload_memory_bytes = ours.upload_memory_bytes;
+    options.read_ahead_budget_bytes = ours.read_ahead_memory_bytes;
+    // Each reader needs the indexes of its segment.
+    let index_bytes = usize::try_from(ours.read_ahead_memory_bytes / 8).unwrap_or(usize::MAX);
+    options.index_cache_bytes = options.index_cache_bytes.max(index_bytes);
     options.cache_memory_bytes = ours.cache_memory_bytes;
     options.cache_disk_bytes = Some(ours.cache_disk_bytes);
     options.delete_grace_ms = ours.tier_delete_delay_ms;

@@ -14,7 +14,7 @@ use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use object_store::multipart::MultipartStore;
 use object_store::path::Path;
-use object_store::{GetOptions, GetRange, ObjectStore, ObjectStoreExt, PutMode, PutPayload};
+use object_store::{GetRange, ObjectStore, ObjectStoreExt, PutMode, PutPayload};
 use parking_lot::Mutex;
 use strandline_env::{Background, Clock};
 
@@ -79,6 +79,7 @@ pub struct Bucket {
     pub(crate) multipart_concurrency: usize,
     pub(crate) buffers: BufferPool,
     pub(crate) clock: Clock,
+    pub(crate) latency: Mutex<Option<std::time::Duration>>,
     pub(crate) background: Background,
 }
 
@@ -176,47 +177,6 @@ impl Bucket {
         self.get_part(key, GetRange::Bounded(range)).await
     }
 
-    /// Reads `range` in one request and calls `deliver` as soon as each piece of `piece_bytes` has
-    /// arrived. The range must be inside the object.
-    ///
-    /// The request is not retried. After an error, read the missing pieces with
-    /// [`Bucket::get_range`]. The timeout is the read timeout multiplied by the number of pieces.
-    pub async fn get_pieces(
-        &self,
-        key: &str,
-        range: Range<u64>,
-        piece_bytes: u64,
-        deliver: &(dyn Fn(RangeRead) + Sync),
-    ) -> Result<(), BucketError> {
-        let path = self.path(key);
-        let len = range.end.saturating_sub(range.start);
-        let pieces = u32::try_from(len.div_ceil(piece_bytes.max(1))).unwrap_or(u32::MAX);
-        let policy = RetryPolicy {
-            attempts: 1,
-            request_timeout: self
-                .retry
-                .read
-                .request_timeout
-                .saturating_mul(pieces.max(1)),
-            ..self.retry.read
-        };
-        self.retrying(Op::Get, key, policy, || {
-            let options = GetOptions {
-                range: Some(GetRange::Bounded(range.clone())),
-                ..GetOptions::default()
-            };
-            let path = &path;
-            async move {
-                let result = self.store.get_opts(path, options).await?;
-                let object_size = result.meta.size;
-                let deliver = |bytes| deliver(RangeRead { bytes, object_size });
-                body::collect_pieces(result, &self.buffers, piece_bytes, deliver).await?;
-                Ok(((), len))
-            }
-        })
-        .await
-    }
-
     /// Reads the last `len` bytes of an object, or all of it if it is smaller.
     pub async fn get_suffix(&self, key: &str, len: u64) -> Result<RangeRead, BucketError> {
         if self.kind == StoreKind::Azure {
@@ -232,11 +192,7 @@ impl Bucket {
         self.retrying(Op::Get, key, self.retry.read, || {
             let (path, range) = (&path, range.clone());
             async move {
-                let options = GetOptions {
-                    range: Some(range),
-                    ..GetOptions::default()
-                };
-                let result = self.store.get_opts(path, options).await?;
+                let result = self.begin_get(path, range).await?;
                 let object_size = result.meta.size;
                 let bytes = body::collect(result, &self.buffers).await?;
                 let len = bytes.len() as u64;

@@ -20,6 +20,7 @@ mod metrics;
 mod multipart;
 mod open;
 mod options;
+mod pieces;
 mod probe;
 mod profile;
 mod protection;

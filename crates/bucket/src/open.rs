@@ -141,6 +141,7 @@ impl Bucket {
             multipart_concurrency: options.multipart_concurrency.max(1),
             buffers,
             clock: options.clock,
+            latency: parking_lot::Mutex::default(),
             background: match opened.kind {
                 StoreKind::LocalDirectory => strandline_env::Background::default(),
                 _ => options.background,

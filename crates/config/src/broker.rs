@@ -300,6 +300,10 @@ fn derive(layers: &mut Layers, machine: &Machine<'_>) {
         ),
         ("strandline.cache.disk.bytes", disk.to_string()),
         (
+            "strandline.read.ahead.memory.bytes",
+            (memory / 16).clamp(128 * MIB, GIB).to_string(),
+        ),
+        (
             "strandline.upload.memory.bytes",
             (memory / 16).clamp(32 * MIB, 512 * MIB).to_string(),
         ),

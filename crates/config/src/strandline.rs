@@ -63,6 +63,8 @@ settings! {
     cache_disk_bytes: u64 = derived("strandline.cache.disk.bytes", Long, "10 % of the free disk, at most 64 GiB; 0 for a bucket in a local directory").at_least(0);
     "Memory for all uploads to the bucket, in bytes. Below 256 MiB, uploads need more requests."
     upload_memory_bytes: u64 = derived("strandline.upload.memory.bytes", Long, "1/16 of the memory, at least 32 MiB and at most 512 MiB").at_least(33_554_432);
+    "Memory for data that the broker prefetches from the bucket, in bytes. Readers get equal shares, and one reader gets at most half."
+    read_ahead_memory_bytes: u64 = derived("strandline.read.ahead.memory.bytes", Long, "1/16 of the memory, at least 128 MiB and at most 1 GiB").at_least(0);
     "Total memory for caching the newest batches of all partitions, in bytes."
     tail_memory_bytes: u64 = derived("strandline.tail.memory.bytes", Long, "1/128 of the memory, at least 16 MiB and at most 64 MiB").at_least(0);
     "How the broker validates compressed batches from producers. `full` decompresses the batch and checks every record, as Kafka does. `header` checks only the header and the checksum; use it only with trusted producers."

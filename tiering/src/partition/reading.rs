@@ -7,12 +7,8 @@ use crate::error::TieringError;
 use crate::manifest::ManifestView;
 use crate::read::collector::{Collector, RemoteRead};
 use crate::read::fill::SegmentRef;
-use crate::read::read_ahead::{ReadEnd, Stream};
 use crate::read::reader::SegmentReader;
-
-/// A read of at least this size is assumed to be sequential, so it starts read-ahead immediately.
-/// By default, consumers fetch 1 MiB per partition.
-const LARGE_READ_BYTES: usize = 512 << 10;
+use crate::read::stream::{ReadEnd, Stream};
 
 impl RemotePartition {
     /// Reads up to `max_bytes` of whole batches, starting with the batch that contains `offset`.
@@ -47,24 +43,24 @@ impl RemotePartition {
         let end_offset = self.check_range(view, offset)?;
         let fetcher = &self.shared.fetcher;
         let mut collector = Collector::new(offset, max_bytes, min_one);
-        let stream = self.read_ahead.begin(offset);
-        let mut waited = false;
+        let mut stream = self.read_ahead.begin(offset);
         let mut last = None;
         let mut next = view.segment_for_offset(offset).await?;
+        if let Some(entry) = &next {
+            stream.choose_chunks(fetcher.part_bytes(entry));
+        }
         while let Some(entry) = next {
             let after = entry.next_offset();
-            let segment = fetcher.segment(&self.keys, entry);
+            let segment = stream.segment(fetcher, &self.keys, entry);
             let position = self.position(&segment, offset, &stream).await?;
             let mut reader = SegmentReader::new(fetcher, &segment, Some(&*stream), position);
             // Return the batches read so far instead of waiting for the next segment. With many
             // small segments the waits would add up, and a fetch that times out would get nothing
             // (F-60). The read still waits for a sealed list.
             if !reader.begin(&collector) && collector.read.size_in_bytes > 0 {
-                waited = true;
                 break;
             }
             let failed = reader.collect(&mut collector).await.err();
-            waited |= reader.waited;
             let (position, handles) = (reader.position, reader.into_handles());
             last = Some((segment, position, handles));
             // Return the good batches before a failure. The next read starts there and reports the
@@ -92,17 +88,13 @@ impl RemotePartition {
                 next_offset: read.end_offset,
                 segment: &segment,
                 position,
-                is_large: read.size_in_bytes >= LARGE_READ_BYTES,
-                waited,
+                bytes: read.size_in_bytes as u64,
                 handles,
+                fetcher,
+                keys: &self.keys,
+                view,
             };
-            let ahead = self
-                .read_ahead
-                .end(stream, fetcher, &self.keys, view, ended)
-                .await;
-            if let Err(error) = ahead {
-                tracing::debug!(%error, "read-ahead failed");
-            }
+            self.read_ahead.end(stream, &ended);
         }
         Ok(read)
     }

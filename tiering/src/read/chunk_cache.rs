@@ -61,6 +61,11 @@ impl ChunkHandle {
         }
     }
 
+    /// Returns `true` if a reader has received an error from this fetch.
+    pub(crate) fn has_failed(&self) -> bool {
+        matches!(self, Self::Pending(fill) if fill.peek().is_some_and(Result::is_err))
+    }
+
     pub(crate) async fn get(self) -> Result<Bytes, TieringError> {
         match self {
             Self::Ready(bytes) => Ok(bytes),

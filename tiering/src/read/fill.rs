@@ -12,6 +12,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use strandline_bucket::{Bucket, BucketErrorKind, RangeRead};
+use tokio::sync::Semaphore;
 use uuid::Uuid;
 
 use super::budget::ByteBudget;
@@ -31,7 +32,11 @@ pub(crate) struct Fetcher {
     pub(crate) bucket: Arc<Bucket>,
     pub(crate) cache: ChunkCache,
     pub(crate) tails: Arc<TailCache>,
-    /// Limits the bytes being downloaded.
+    /// Limits the requests of read-ahead, so that waiting readers do not queue after them.
+    pub(crate) prefetch_slots: Arc<Semaphore>,
+    /// Objects up to this size are fetched whole, even if they exceed a chunk.
+    pub(crate) whole_bytes: u64,
+    /// Limits the bytes being downloaded for waiting readers. Read-ahead has its own budget.
     pub(crate) fill_budget: ByteBudget,
     /// A response that holds a slice of a chunk keeps the whole chunk in memory. This budget limits
     /// that overhead.
@@ -40,6 +45,15 @@ pub(crate) struct Fetcher {
     /// Maximum size of a request for several chunks.
     pub(crate) run_bytes: u64,
     pub(crate) metrics: TieringMetrics,
+}
+
+/// Why a part is downloaded.
+#[derive(Debug)]
+pub(crate) enum Purpose {
+    /// A reader waits for it.
+    Read,
+    /// Read-ahead wants it, possibly as a piece of a multi-chunk request.
+    Prefetch(Option<Piece>),
 }
 
 /// One segment object to read from.
@@ -103,30 +117,32 @@ impl SegmentRef {
 
 impl Fetcher {
     pub(crate) fn segment(&self, keys: &PartitionKeys, entry: SegmentEntry) -> SegmentRef {
-        SegmentRef::new(keys, entry, self.chunk_bytes)
+        let chunk_bytes = self.part_bytes(&entry);
+        SegmentRef::new(keys, entry, chunk_bytes)
+    }
+
+    /// Returns the chunk size for a segment. A small object is one chunk.
+    pub(crate) fn part_bytes(&self, entry: &SegmentEntry) -> u64 {
+        if (self.chunk_bytes..=self.whole_bytes).contains(&entry.object_bytes) {
+            entry
+                .object_bytes
+                .next_multiple_of(entry.block_bytes.max(1).into())
+        } else {
+            self.chunk_bytes
+        }
     }
 
     /// Returns a handle to the verified bytes of a part, and fetches them if necessary.
     pub(crate) fn part(&self, segment: &SegmentRef, part: Part) -> ChunkHandle {
-        self.handle(segment, part, None)
+        self.handle(segment, part, Purpose::Read)
     }
 
-    /// Like `part`, but a cache miss takes the bytes from a multi-chunk request.
-    pub(crate) fn part_of_run(
-        &self,
-        segment: &SegmentRef,
-        part: Part,
-        piece: Piece,
-    ) -> ChunkHandle {
-        self.handle(segment, part, Some(piece))
-    }
-
-    fn handle(&self, segment: &SegmentRef, part: Part, piece: Option<Piece>) -> ChunkHandle {
+    pub(crate) fn handle(&self, segment: &SegmentRef, part: Part, purpose: Purpose) -> ChunkHandle {
         let this = self.clone();
         let segment = segment.clone();
         self.cache
             .get(segment.layout.key(part), move || async move {
-                this.fetch(segment, part, piece).await
+                this.fetch(segment, part, purpose).await
             })
     }
 
@@ -161,12 +177,12 @@ impl Fetcher {
         self,
         segment: SegmentRef,
         part: Part,
-        mut piece: Option<Piece>,
+        mut purpose: Purpose,
     ) -> BoxFuture<'static, Result<Bytes, TieringError>> {
         async move {
             let mut damage = None;
             for _ in 0..2 {
-                match self.fetch_once(&segment, part, piece.take()).await? {
+                match self.fetch_once(&segment, part, &mut purpose).await? {
                     Ok(bytes) => return Ok(bytes),
                     Err(error) => {
                         tracing::warn!(key = %segment.key, ?part, %error, "received corrupt data from the store; the read fails if both attempts are corrupt");
@@ -183,19 +199,23 @@ impl Fetcher {
     }
 
     /// Returns the unverified bytes of `part`. Takes them from the multi-chunk request that
-    /// delivers `piece`. If there is no such request or it failed, sends a separate request.
+    /// delivers it. If there is no such request or it failed, sends a separate request.
     async fn bytes(
         &self,
         segment: &SegmentRef,
         part: Part,
-        piece: Option<Piece>,
+        purpose: &mut Purpose,
     ) -> Result<Result<RangeRead, DecodeError>, TieringError> {
-        if let Some(piece) = piece
-            && let Ok(read) = piece.await
-        {
-            return Ok(Ok(read));
-        }
         let range = segment.layout.range(part);
+        if let Purpose::Prefetch(piece) = purpose {
+            if let Some(piece) = piece.take()
+                && let Ok(read) = piece.await
+            {
+                return Ok(Ok(read));
+            }
+            let _slot = self.prefetch_slots.acquire().await;
+            return segment.read(&self.bucket, range).await;
+        }
         // The tail does not wait for the budget, because chunks cannot be verified without its
         // checksums.
         let _share = match part {
@@ -213,9 +233,9 @@ impl Fetcher {
         &self,
         segment: &SegmentRef,
         part: Part,
-        piece: Option<Piece>,
+        purpose: &mut Purpose,
     ) -> Result<Result<Bytes, DecodeError>, TieringError> {
-        let read = self.bytes(segment, part, piece);
+        let read = self.bytes(segment, part, purpose);
         let (read, tail) = match part {
             // Fetch the chunk and the tail concurrently, so that the first read of a segment waits
             // for only one round trip.
@@ -270,8 +290,8 @@ fn parse_tail(entry: &SegmentEntry, end: &Bytes) -> Result<SegmentTail, DecodeEr
         && footer.log_bytes == entry.log_bytes
         && footer.log_crc == entry.log_crc
         && footer.block_bytes == entry.block_bytes
-// This also covers the topic id and the partition.
-&& tail.footer_crc == entry.footer_crc;
+        // This also covers the topic id and the partition.
+        && tail.footer_crc == entry.footer_crc;
     if same {
         Ok(tail)
     } else {

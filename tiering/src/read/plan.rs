@@ -118,6 +118,12 @@ impl ChunkLayout {
         }
     }
 
+    /// Returns the size of a part in bytes.
+    pub(crate) fn size(&self, part: Part) -> u64 {
+        let range = self.range(part);
+        range.end.saturating_sub(range.start)
+    }
+
     /// Returns the parts that cover up to `bytes` bytes starting at `position`.
     pub(crate) fn parts(&self, position: u64, bytes: u64) -> Vec<Part> {
         let end = position.saturating_add(bytes.max(1)).min(self.log_bytes);

@@ -12,7 +12,7 @@ use super::collector::{Choice, Collector};
 use super::fill::{Fetcher, SegmentRef};
 use super::piece::piece;
 use super::plan::Part;
-use super::read_ahead::Stream;
+use super::stream::Stream;
 use crate::error::TieringError;
 
 /// Maximum number of chunks that one read fetches concurrently.
@@ -36,8 +36,6 @@ pub(crate) struct SegmentReader<'a> {
     next_offset: Offset,
     started: VecDeque<(Part, ChunkHandle, bool)>,
     current: Option<Current>,
-    /// Whether the reader had to wait for a chunk.
-    pub(crate) waited: bool,
 }
 
 impl<'a> SegmentReader<'a> {
@@ -56,7 +54,6 @@ impl<'a> SegmentReader<'a> {
             next_offset,
             started: VecDeque::new(),
             current: None,
-            waited: false,
         }
     }
 
@@ -156,7 +153,6 @@ impl<'a> SegmentReader<'a> {
             Some((_, handle, held)) => (handle, held),
             None => self.handle(part),
         };
-        self.waited |= !handle.is_ready();
         let whole = match handle.get().await {
             Ok(bytes) => bytes,
             // The prefetch failed, but the store may have recovered since then.

@@ -13,7 +13,7 @@ use strandline_bucket::RangeRead;
 use tokio::sync::oneshot;
 
 use super::chunk_cache::ChunkHandle;
-use super::fill::{Fetcher, SegmentRef};
+use super::fill::{Fetcher, Purpose, SegmentRef};
 use super::plan::Part;
 
 /// Receives one chunk of a run, or an error if the run fails before that chunk.
@@ -22,7 +22,7 @@ pub(crate) type Piece = oneshot::Receiver<RangeRead>;
 impl Fetcher {
     /// Returns handles to consecutive chunks. Fetches the uncached chunks in as few requests as
     /// possible.
-    pub(crate) fn parts(&self, segment: &SegmentRef, parts: &[Part]) -> Vec<ChunkHandle> {
+    pub(crate) fn prefetch(&self, segment: &SegmentRef, parts: &[Part]) -> Vec<ChunkHandle> {
         let mut handles = Vec::with_capacity(parts.len());
         let mut rest = parts;
         while let [first, ..] = rest {
@@ -33,7 +33,7 @@ impl Fetcher {
                 handles.extend(self.run(segment, &rest[..absent]));
                 rest = &rest[absent..];
             } else {
-                handles.push(self.part(segment, *first));
+                handles.push(self.handle(segment, *first, Purpose::Prefetch(None)));
                 rest = &rest[1..];
             }
         }
@@ -44,7 +44,7 @@ impl Fetcher {
         let (senders, pieces): (Vec<_>, Vec<_>) = parts.iter().map(|_| oneshot::channel()).unzip();
         let handles = parts.iter().zip(pieces);
         let handles = handles
-            .map(|(part, piece)| self.part_of_run(segment, *part, piece))
+            .map(|(part, piece)| self.handle(segment, *part, Purpose::Prefetch(Some(piece))))
             .collect();
         let starts = parts.iter().map(|part| segment.layout.range(*part).start);
         let ends = parts.iter().map(|part| segment.layout.range(*part).end);
@@ -53,10 +53,8 @@ impl Fetcher {
         let (fetcher, key) = (self.clone(), Arc::clone(&segment.key));
         let piece_bytes = segment.layout.chunk_bytes;
         self.cache.background().spawn("fetch a run of chunks", async move {
-            // Reserve memory once for the whole run. If each chunk reserved its own, the waiting
-            // chunks could exhaust the budget before their run starts.
-            let _share = fetcher.fill_budget.acquire(end - start).await;
-            let senders = Mutex::new(senders.into_iter());
+            let _slot = fetcher.prefetch_slots.acquire().await;
+let senders = Mutex::new(senders.into_iter());
             let deliver = |read: RangeRead| {
                 if let Some(sender) = senders.lock().next() {
                     // The receiver is gone if another fetch delivered the chunk first.

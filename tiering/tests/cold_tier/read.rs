@@ -234,7 +234,7 @@ async fn k8_fill_continues_after_its_reader_is_cancelled() {
 }
 
 // Read-ahead fetches the next segment's chunks before a sequential reader reaches them.
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn p1_read_ahead_crosses_segments() {
     let (store, bucket) = faulty();
     let log = Log::regular(6, 8);
@@ -260,7 +260,7 @@ async fn p1_read_ahead_crosses_segments() {
 }
 
 // Small reads of one chunk do not fetch it again and again, even without a cache.
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn kr3_replay_fetches_each_chunk_once_without_cache() {
     let (store, bucket) = faulty();
     let log = Log::regular(4, 12);
@@ -325,7 +325,7 @@ async fn p1_small_segments_are_fetched_concurrently() {
 }
 
 // A prefetched chunk counts as ready even if no reader has awaited it.
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn one_read_returns_all_prefetched_small_segments() {
     for memory in [0, 1 << 20] {
         let (_, bucket) = faulty();
@@ -370,7 +370,7 @@ async fn read_ahead_of_small_segments_is_bounded() {
 }
 
 // Consecutive chunks are fetched in one request, and no chunk is fetched twice.
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn k9_replay_fetches_several_chunks_per_request() {
     let (store, bucket) = faulty();
     let log = Log::regular(4, 64);
@@ -408,7 +408,7 @@ async fn k9_replay_fetches_several_chunks_per_request() {
 }
 
 // If a request for several chunks (a run) fails, reads still succeed.
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn failed_run_falls_back_to_single_chunks() {
     for fault in [Fault::Before, Fault::Cut, Fault::Damage] {
         let (store, bucket) = faulty();

@@ -1,0 +1,89 @@
+//! Reads a long range piece by piece, and measures the store's latency for read-ahead.
+
+use std::ops::Range;
+use std::time::Duration;
+
+use object_store::path::Path;
+use object_store::{Error, GetOptions, GetRange, GetResult};
+use tokio::sync::Notify;
+
+use crate::body;
+use crate::bucket::{Bucket, RangeRead};
+use crate::error::BucketError;
+use crate::metrics::Op;
+use crate::retry::RetryPolicy;
+
+/// A request has stalled if no piece arrives within this multiple of the read timeout.
+const STALL_FACTOR: u32 = 2;
+
+impl Bucket {
+    /// Reads `range` in one request and calls `deliver` as soon as each piece of `piece_bytes` has
+    /// arrived. The range must be inside the object.
+    ///
+    /// The request is not retried. After an error, read the missing pieces with
+    /// [`Bucket::get_range`]. The timeout is the read timeout multiplied by the number of pieces,
+    /// but a stalled request fails earlier.
+    pub async fn get_pieces(
+        &self,
+        key: &str,
+        range: Range<u64>,
+        piece_bytes: u64,
+        deliver: &(dyn Fn(RangeRead) + Sync),
+    ) -> Result<(), BucketError> {
+        let (path, range, progress) = (&self.path(key), &range, &Notify::new());
+        let len = range.end.saturating_sub(range.start);
+        let pieces = u32::try_from(len.div_ceil(piece_bytes.max(1))).unwrap_or(u32::MAX);
+        let timeout = self.retry.read.request_timeout;
+        let policy = RetryPolicy {
+            attempts: 1,
+            request_timeout: timeout.saturating_mul(pieces.max(1)),
+            ..self.retry.read
+        };
+        self.retrying(Op::Get, key, policy, || async move {
+            let read = async {
+                let result = self
+                    .begin_get(path, GetRange::Bounded(range.clone()))
+                    .await?;
+                let object_size = result.meta.size;
+                let deliver = |bytes| {
+                    progress.notify_one();
+                    deliver(RangeRead { bytes, object_size });
+                };
+                body::collect_pieces(result, &self.buffers, piece_bytes, deliver).await
+            };
+            tokio::select! {
+                biased;
+                read = read => read.map(|()| ((), len)),
+                error = self.stalled(progress, timeout * STALL_FACTOR) => Err(error),
+            }
+        })
+        .await
+    }
+
+    /// Returns the recent mean time until the store starts to respond to a ranged GET.
+    pub fn latency(&self) -> Duration {
+        self.latency.lock().unwrap_or_default()
+    }
+
+    /// Sends a ranged GET and waits for the head of the response.
+    pub(crate) async fn begin_get(&self, path: &Path, range: GetRange) -> Result<GetResult, Error> {
+        let options = GetOptions {
+            range: Some(range),
+            ..GetOptions::default()
+        };
+        let began = self.clock.instant();
+        let result = self.store.get_opts(path, options).await?;
+        let took = self.clock.since(began);
+        let mut mean = self.latency.lock();
+        *mean = Some(mean.map_or(took, |mean| (mean * 3 + took) / 4));
+        Ok(result)
+    }
+
+    async fn stalled(&self, progress: &Notify, limit: Duration) -> Error {
+        while self.clock.timeout(limit, progress.notified()).await.is_ok() {}
+        Error::Generic {
+            store: "the store",
+            source: format!("the response stalled for {limit:?}").into(),
+        }
+    }
+}
