@@ -12,5 +12,6 @@ pub(crate) mod plan;
 pub(crate) mod read_ahead;
 pub(crate) mod reader;
 pub(crate) mod run;
+pub(crate) mod seek;
 pub(crate) mod stream;
 pub(crate) mod window;

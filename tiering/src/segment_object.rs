@@ -5,6 +5,7 @@
 
 pub(crate) mod footer;
 mod reader;
+pub(crate) mod seek_hints;
 mod walker;
 mod writer;
 

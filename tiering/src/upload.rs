@@ -17,6 +17,7 @@ use strandline_types::{Offset, TopicId};
 use crate::error::TieringError;
 use crate::key::{PartitionKeys, SegmentName};
 use crate::manifest::{Encoding, SegmentEntry};
+use crate::segment_object::seek_hints::SEEK_HINTS_TAG;
 use crate::segment_object::{
     AbortedTransaction, EpochStart, SegmentObjectWriter, SegmentSummary, WriterOptions,
 };
@@ -76,8 +77,8 @@ impl Uploader<'_> {
             uuid: random_uuid(),
         };
         let key = self.keys.segment(&name);
-        let writer =
-            SegmentObjectWriter::new(self.options, self.topic_id, self.partition, base_offset);
+        let options = self.options.for_size(source.size_in_bytes());
+        let writer = SegmentObjectWriter::new(options, self.topic_id, self.partition, base_offset);
         let bucket = Arc::clone(self.bucket);
         let summary = self.transfers.send(bucket, key, source, writer).await?;
         Ok((entry(name, &summary, now_ms), summary))
@@ -114,6 +115,10 @@ impl Uploader<'_> {
 
 fn entry(name: SegmentName, summary: &SegmentSummary, now_ms: i64) -> SegmentEntry {
     let footer = &summary.footer;
+    let mut tagged = TaggedFields::default();
+    if let Some(hints) = &summary.seek_hints {
+        tagged.set(SEEK_HINTS_TAG, hints.clone());
+    }
     SegmentEntry {
         base_offset: name.base_offset,
         last_offset: footer.last_offset,
@@ -134,6 +139,6 @@ fn entry(name: SegmentName, summary: &SegmentSummary, now_ms: i64) -> SegmentEnt
         logical_bytes: footer.log_bytes,
         records: footer.records,
         location: 0,
-        tagged: TaggedFields::default(),
+        tagged,
     }
 }

@@ -8,6 +8,7 @@ use crate::manifest::ManifestView;
 use crate::read::collector::{Collector, RemoteRead};
 use crate::read::fill::SegmentRef;
 use crate::read::reader::SegmentReader;
+use crate::read::seek::{Start, Target};
 use crate::read::stream::{ReadEnd, Stream};
 
 impl RemotePartition {
@@ -52,8 +53,10 @@ impl RemotePartition {
         while let Some(entry) = next {
             let after = entry.next_offset();
             let segment = stream.segment(fetcher, &self.keys, entry);
-            let position = self.position(&segment, offset, &stream).await?;
-            let mut reader = SegmentReader::new(fetcher, &segment, Some(&*stream), position);
+            let start = self
+                .start(&segment, offset, collector.wanted(), &stream)
+                .await?;
+            let mut reader = SegmentReader::new(fetcher, &segment, Some(&*stream), start);
             // Return the batches read so far instead of waiting for the next segment. With many
             // small segments the waits would add up, and a fetch that times out would get nothing
             // (F-60). The read still waits for a sealed list.
@@ -112,23 +115,20 @@ impl RemotePartition {
         Ok(end_offset)
     }
 
-    async fn position(
+    async fn start(
         &self,
         segment: &SegmentRef,
         offset: Offset,
+        bytes: u64,
         stream: &Stream,
-    ) -> Result<u64, TieringError> {
+    ) -> Result<Start, TieringError> {
         if offset <= segment.entry.base_offset || segment.entry.is_gap() {
-            return Ok(0);
+            return Ok(Start::at(0));
         }
         if let Some(position) = stream.position_in(segment) {
-            return Ok(position);
+            return Ok(Start::at(position));
         }
-        Ok(self
-            .shared
-            .fetcher
-            .tail(segment)
-            .await?
-            .position_for_offset(offset))
+        let fetcher = &self.shared.fetcher;
+        fetcher.seek(segment, Target::Offset(offset), bytes).await
     }
 }

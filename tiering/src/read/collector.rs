@@ -91,7 +91,7 @@ impl Collector {
         self.read.end_offset = mark.end_offset;
     }
 
-    pub(super) fn wanted(&self) -> u64 {
+    pub(crate) fn wanted(&self) -> u64 {
         let left = self.max_bytes.saturating_sub(self.read.size_in_bytes) as u64;
         left.max(u64::from(self.min_one))
     }

@@ -151,6 +151,15 @@ impl Fetcher {
         &self,
         segment: &SegmentRef,
     ) -> Result<Arc<SegmentTail>, TieringError> {
+        self.tail_from(segment, None).await
+    }
+
+    /// Like `tail`. The caller passes the part that contains the tail, if it has requested that part.
+    pub(super) async fn tail_from(
+        &self,
+        segment: &SegmentRef,
+        handle: Option<ChunkHandle>,
+    ) -> Result<Arc<SegmentTail>, TieringError> {
         if let Some(tail) = self.tails.get(segment.entry.uuid) {
             return Ok(tail);
         }
@@ -159,7 +168,8 @@ impl Fetcher {
         } else {
             Part::Tail
         };
-        let mut bytes = self.part(segment, part).get().await?;
+        let handle = handle.unwrap_or_else(|| self.part(segment, part));
+        let mut bytes = handle.get().await?;
         if part == Part::Whole {
             // Copy the indexes, so that they do not keep the batches in memory.
             let start = usize::try_from(segment.entry.log_bytes).unwrap_or(usize::MAX);
@@ -323,7 +333,7 @@ impl TailCache {
         }
     }
 
-    fn get(&self, uuid: Uuid) -> Option<Arc<SegmentTail>> {
+    pub(super) fn get(&self, uuid: Uuid) -> Option<Arc<SegmentTail>> {
         let mut state = self.state.lock();
         state.clock += 1;
         let now = state.clock;

@@ -9,6 +9,7 @@ use strandline_types::{LeaderEpoch, NO_TIMESTAMP, Offset};
 
 use super::fill::{Fetcher, SegmentRef};
 use super::reader::SegmentReader;
+use super::seek::{Start, Target};
 use crate::error::TieringError;
 use crate::key::PartitionKeys;
 use crate::manifest::{ManifestView, SegmentEntry};
@@ -37,11 +38,10 @@ pub(crate) async fn offset_for_timestamp(
     while let Some(entry) = view.segment_for_timestamp(timestamp, from).await? {
         let next = entry.next_offset();
         let segment = fetcher.segment(keys, entry);
-        let position = fetcher
-            .tail(&segment)
-            .await?
-            .position_for_timestamp(timestamp);
-        let mut reader = SegmentReader::new(fetcher, &segment, None, position);
+        let start = fetcher
+            .seek(&segment, Target::Timestamp(timestamp), 0)
+            .await?;
+        let mut reader = SegmentReader::new(fetcher, &segment, None, start);
         let fits = |header: &BatchHeader| {
             header.max_timestamp >= timestamp && header.last_offset() >= from
         };
@@ -97,13 +97,14 @@ async fn max_timestamp_in_segment(
 ) -> Result<Option<TimestampedOffset>, TieringError> {
     let (greatest, is_whole) = (entry.max_timestamp, entry.base_offset >= from);
     let segment = fetcher.segment(keys, entry);
-    let position = if is_whole {
-        let tail = fetcher.tail(&segment).await?;
-        tail.position_for_timestamp(greatest)
+    let start = if is_whole {
+        fetcher
+            .seek(&segment, Target::Timestamp(greatest), 0)
+            .await?
     } else {
-        0
+        Start::at(0)
     };
-    let mut reader = SegmentReader::new(fetcher, &segment, None, position);
+    let mut reader = SegmentReader::new(fetcher, &segment, None, start);
     let mut best: Option<TimestampedOffset> = None;
     loop {
         let so_far = best.map_or(NO_TIMESTAMP, |found| found.timestamp);

@@ -12,6 +12,7 @@ use super::collector::{Choice, Collector};
 use super::fill::{Fetcher, SegmentRef};
 use super::piece::piece;
 use super::plan::Part;
+use super::seek::Start;
 use super::stream::Stream;
 use crate::error::TieringError;
 
@@ -34,6 +35,8 @@ pub(crate) struct SegmentReader<'a> {
     stream: Option<&'a Stream>,
     pub(crate) position: u64,
     next_offset: Offset,
+    /// The chunks that the seek requested.
+    likely: Vec<(Part, ChunkHandle)>,
     started: VecDeque<(Part, ChunkHandle, bool)>,
     current: Option<Current>,
 }
@@ -43,14 +46,15 @@ impl<'a> SegmentReader<'a> {
         fetcher: &'a Fetcher,
         segment: &'a SegmentRef,
         stream: Option<&'a Stream>,
-        position: u64,
+        start: Start,
     ) -> Self {
         let next_offset = segment.entry.base_offset;
         Self {
             fetcher,
             segment,
             stream,
-            position,
+            position: start.position,
+            likely: start.handles,
             next_offset,
             started: VecDeque::new(),
             current: None,
@@ -127,6 +131,9 @@ impl<'a> SegmentReader<'a> {
 
     /// Returns a handle to the part, and whether the read-ahead window already held it.
     fn handle(&self, part: Part) -> (ChunkHandle, bool) {
+        if let Some((_, handle)) = self.likely.iter().find(|(likely, _)| *likely == part) {
+            return (handle.clone(), false);
+        }
         match self
             .stream
             .and_then(|stream| stream.held(self.segment, part))

@@ -4,9 +4,15 @@ use bytes::{BufMut, Bytes, BytesMut};
 use strandline_types::{NO_TIMESTAMP, Offset, TopicId};
 
 use super::footer::{Footer, Section, SectionKind};
+use super::seek_hints::SeekHints;
 use super::walker::{BatchWalker, ValidatedBatch};
 use super::{AbortedTransaction, EpochStart};
 use crate::wire::TaggedFields;
+
+/// Larger segments get sparser indexes, because a reader downloads and caches them whole.
+const MAX_INDEX_ENTRIES: u64 = 4096;
+/// The acceptable error of seek hints, in checksum blocks. By default, this is half a chunk.
+const HINT_BLOCKS: u64 = 8;
 
 /// How a segment object is written.
 #[derive(Debug, Clone, Copy)]
@@ -15,6 +21,14 @@ pub(crate) struct WriterOptions {
     pub(crate) block_bytes: u32,
     /// Bytes between two index entries.
     pub(crate) index_interval_bytes: u64,
+}
+
+impl WriterOptions {
+    /// Returns the options for a segment with `log_bytes` of batches.
+    pub(crate) fn for_size(mut self, log_bytes: u64) -> Self {
+        self.index_interval_bytes = self.index_interval_bytes.max(log_bytes / MAX_INDEX_ENTRIES);
+        self
+    }
 }
 
 /// Segment metadata that is stored with the batches.
@@ -37,6 +51,7 @@ pub(crate) struct SegmentSummary {
     pub(crate) footer_crc: u32,
     /// Bytes of footer and trailer.
     pub(crate) footer_bytes: u64,
+    pub(crate) seek_hints: Option<Bytes>,
 }
 
 /// Consumes the batches in pieces of any size, then produces the tail (the indexes and footer).
@@ -141,16 +156,16 @@ impl SegmentObjectWriter {
         let end = footer.encode();
         let footer_crc = crc32c::crc32c(&end);
         tail.put_slice(&end);
-        let object_bytes = self.log_bytes + tail.len() as u64;
-        let has_aborted = !extras.aborted.is_empty();
-        let footer_bytes = end.len() as u64;
+        let tolerance = HINT_BLOCKS * u64::from(self.options.block_bytes);
+        let (offsets, times) = (&self.index.offsets, &self.index.times);
         let summary = SegmentSummary {
             footer,
             epochs,
-            has_aborted,
-            object_bytes,
+            has_aborted: !extras.aborted.is_empty(),
+            object_bytes: self.log_bytes + tail.len() as u64,
             footer_crc,
-            footer_bytes,
+            footer_bytes: end.len() as u64,
+            seek_hints: SeekHints::encode(offsets, times, self.log_bytes, tolerance),
         };
         Ok((tail.freeze(), summary))
     }
