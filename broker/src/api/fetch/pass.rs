@@ -4,7 +4,7 @@
 
 mod remote;
 
-use strandline_hosting::{ReadPlan, ReadRequest, Visible};
+use strandline_hosting::{PartitionError, ReadPlan, ReadRequest, Visible};
 use strandline_net::{FREE_BYTES, Part, Share};
 use strandline_types::IsolationLevel;
 use strandline_wire::ErrorCode;
@@ -369,55 +369,55 @@ fn read_memory(
                 budget.spend(read.size_in_bytes);
                 reads.push(PartitionRead::local(visible, read));
             }
+            Some(Err(PartitionError::Moved)) | None => return Err((reads, at, budget)),
             Some(Err(error)) => reads.push(PartitionRead::from_error(error)),
-            None => return Err((reads, at, budget)),
         }
     }
     Ok(reads)
 }
 
 fn read_disk(wanted: &[RequestedPartition], limits: &Limits, mut budget: Budget) -> Vec<DiskRead> {
-    let mut out = Vec::with_capacity(wanted.len());
-    for w in wanted {
-        let plan = plan(w, limits);
-        if let Some(read) = immediate_result(&plan) {
-            out.push(DiskRead::done(read));
-            continue;
-        }
-        let (Ok((visible, plan)), Ok(partition)) = (plan, &w.partition) else {
-            let read = PartitionRead::error(ErrorCode::UnknownServerError);
-            out.push(DiskRead::done(read));
-            continue;
+    let read = |w| {
+        let read = match read_partition(w, limits, &mut budget) {
+            // Local retention deleted the records after the tier was chosen. Choose again, because
+            // an error would make the consumer pause and refresh its metadata.
+            Err(PartitionError::Moved) => read_partition(w, limits, &mut budget),
+            read => read,
         };
-        if plan == ReadPlan::Remote {
-            let share = RemoteShare {
-                max_bytes: budget.limit(w.fetch.max_bytes),
-                min_one: budget.is_first,
-            };
-            budget.spend(share.max_bytes.max(usize::from(share.min_one)));
-            out.push(DiskRead {
-                read: PartitionRead::empty(visible),
-                rest: Remaining::Bucket(w.fetch.fetch_offset, share),
-            });
-            continue;
-        }
-        let limit = budget.limit(w.fetch.max_bytes);
-        let offset = w.fetch.fetch_offset;
-        let (min_one, may_hold) = (budget.is_first, limits.may_hold_batches);
-        let read = match partition.read_local(offset, limit, visible.upper, min_one, may_hold) {
-            Ok(read) => {
-                budget.spend(read.size_in_bytes);
-                PartitionRead::local(visible, read)
-            }
-            Err(error) => PartitionRead::from_error(error),
-        };
-        let is_starved = read.code == ErrorCode::None && read.bytes == 0;
-        let rest = if is_starved {
-            Remaining::NeedsBudget(offset)
-        } else {
-            Remaining::Nothing
-        };
-        out.push(DiskRead { read, rest });
+        read.unwrap_or_else(|error| DiskRead::done(PartitionRead::from_error(error)))
+    };
+    wanted.iter().map(read).collect()
+}
+
+/// Reads one partition from the disk, or reserves its part of the budget for a remote read.
+fn read_partition(
+    wanted: &RequestedPartition,
+    limits: &Limits,
+    budget: &mut Budget,
+) -> Result<DiskRead, PartitionError> {
+    let plan = plan(wanted, limits);
+    if let Some(read) = immediate_result(&plan) {
+        return Ok(DiskRead::done(read));
     }
-    out
+    let (Ok((visible, plan)), Ok(partition)) = (plan, &wanted.partition) else {
+        let read = PartitionRead::error(ErrorCode::UnknownServerError);
+        return Ok(DiskRead::done(read));
+    };
+    let (max_bytes, min_one) = (budget.limit(wanted.fetch.max_bytes), budget.is_first);
+    let (offset, may_hold) = (wanted.fetch.fetch_offset, limits.may_hold_batches);
+    if plan == ReadPlan::Remote {
+        budget.spend(max_bytes.max(usize::from(min_one)));
+        return Ok(DiskRead {
+            read: PartitionRead::empty(visible),
+            rest: Remaining::Bucket(offset, RemoteShare { max_bytes, min_one }),
+        });
+    }
+    let read = partition.read_local(offset, max_bytes, visible.upper, min_one, may_hold)?;
+    budget.spend(read.size_in_bytes);
+    let rest = match read.size_in_bytes {
+        0 => Remaining::NeedsBudget(offset),
+        _ => Remaining::Nothing,
+    };
+    let read = PartitionRead::local(visible, read);
+    Ok(DiskRead { read, rest })
 }

@@ -51,6 +51,26 @@ async fn damaged_local_batch_does_not_block_later_uploads() {
     assert_eq!(offsets(&world).await, [0, 1, 3, 4, 5]);
 }
 
+#[tokio::test]
+async fn consumer_gets_records_in_every_fetch_while_it_changes_tiers() {
+    let world = world_of(SETUP).await;
+    const BROKER: i8 = 4;
+    world
+        .set_config(BROKER, "", "remote.fetch.max.wait.ms", 600_000)
+        .await;
+    write(&world, TIERED, 4).await;
+    for offset in 0..6 {
+        if offset == 2 {
+            tier_all(&world, TIERED).await;
+            assert_eq!(world.partition(TIERED).log.local_log_start_offset(), 4);
+            write(&world, TIERED, 2).await;
+        }
+        let fetched = world.fetch(TIERED, false, offset, 1).await;
+        let first = fetched.batches.first().map(|b| b.header().base_offset);
+        assert_eq!((fetched.code, first), (0, Some(offset)));
+    }
+}
+
 // A quiet partition must not roll a segment for every upload.
 #[tokio::test]
 async fn upload_by_age_does_not_roll_the_segment() {

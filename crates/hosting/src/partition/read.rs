@@ -180,8 +180,8 @@ impl Partition {
 
 fn read_error(error: LogError) -> PartitionError {
     match error {
-        // The records were deleted from the disk after `plan_read`. The client retries, and its
-        // read is planned again (F-21).
+        // The records were deleted from the disk after `plan_read`. The caller must plan the
+        // read again (F-21).
         LogError::OffsetOutOfRange { .. } => PartitionError::Moved,
         other => other.into(),
     }
