@@ -69,6 +69,11 @@ pub(crate) fn parse(key: &str) -> Option<(&str, ObjectKind)> {
     Some((cluster_id, kind))
 }
 
+/// Returns the topic id in a key or prefix, if it has one.
+pub(crate) fn topic_id(key: &str) -> Option<TopicId> {
+    key.split('/').nth(2)?.parse().ok()
+}
+
 /// Returns `true` if `name` can be the first part of a key.
 pub(crate) fn is_hash(name: &str) -> bool {
     name.len() == 4 && name.bytes().all(|b| b.is_ascii_hexdigit())

@@ -6,6 +6,7 @@
 
 mod bucket_id;
 mod copy;
+mod cost;
 mod error;
 mod expire;
 mod inspect;
@@ -16,6 +17,7 @@ mod leadership;
 mod manifest;
 mod metrics;
 mod partition;
+mod prices;
 mod read;
 mod segment_object;
 mod source;
@@ -43,6 +45,7 @@ pub use manifest::{
 };
 pub use metrics::{TieringMetrics, TopicLabel};
 pub use partition::{MergeLimits, RemotePartition, RemotePartitionId};
+pub use prices::{ParsePricesError, Prices};
 pub use read::collector::RemoteRead;
 pub use read::lookup::TimestampedOffset;
 pub use segment_object::{AbortedTransaction, BLOCK_BYTES, EpochStart};

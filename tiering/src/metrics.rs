@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 
 use parking_lot::Mutex;
 use prometheus_client::encoding::EncodeLabelSet;
@@ -9,6 +10,8 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
+
+use crate::prices::Prices;
 
 /// Label of the per-topic metrics.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -42,6 +45,9 @@ pub struct TieringMetrics {
     pub cache_misses: Counter,
     /// Bytes of batches in the bucket.
     pub tiered_bytes: Family<TopicLabel, Gauge>,
+    /// Monthly fee for the tiered bytes.
+    storage_cost: Family<TopicLabel, Gauge<f64, AtomicU64>>,
+    byte_month_price: f64,
     /// The number of open partitions and their tiered bytes, by topic.
     open: Arc<Mutex<HashMap<String, TopicState>>>,
     /// Segments committed.
@@ -83,6 +89,8 @@ impl TieringMetrics {
             open.bytes += change;
             let gauge = self.tiered_bytes.get_or_create(&TopicLabel::of(topic));
             gauge.set(open.bytes);
+            let cost = self.storage_cost.get_or_create(&TopicLabel::of(topic));
+            cost.set(open.bytes as f64 * self.byte_month_price);
         }
     }
 
@@ -99,6 +107,7 @@ impl TieringMetrics {
         all.remove(topic);
         let label = TopicLabel::of(topic);
         self.tiered_bytes.remove(&label);
+        self.storage_cost.remove(&label);
         self.uploaded_segments.remove(&label);
         self.uploaded_bytes.remove(&label);
         self.upload_errors.remove(&label);
@@ -106,8 +115,20 @@ impl TieringMetrics {
     }
 
     /// Creates the metrics and registers them under their full names (`strandline_…`).
-    pub fn register(registry: &mut Registry) -> Self {
-        let m = Self::default();
+    pub fn register(registry: &mut Registry, prices: &Prices) -> Self {
+        let m = Self {
+            byte_month_price: prices.byte_month(),
+            ..Self::default()
+        };
+        registry.register(
+            "strandline_topic_storage_cost_per_month",
+            "Monthly fee for the tiered bytes, in the currency of the price list",
+            m.storage_cost.clone(),
+        );
+        Self::register_counts(m, registry)
+    }
+
+    fn register_counts(m: Self, registry: &mut Registry) -> Self {
         let counters = [
             (
                 "cold_fetch_bytes",

@@ -17,6 +17,7 @@ use strandline_bucket::Bucket;
 use strandline_types::{LeaderEpoch, Offset, TopicId};
 use tokio::sync::RwLock;
 
+use crate::cost::Account;
 use crate::error::TieringError;
 use crate::key::PartitionKeys;
 use crate::leadership::Leadership;
@@ -47,6 +48,7 @@ pub struct RemotePartition {
     shared: Arc<Shared>,
     keys: Arc<PartitionKeys>,
     chain: Chain,
+    _account: Account,
     read_ahead: Arc<ReadAhead>,
     /// Uploads hold a read lock. `delete_all` takes the write lock to wait for them.
     uploads: RwLock<()>,
@@ -63,6 +65,7 @@ impl RemotePartition {
         leadership: Leadership,
     ) -> Result<Arc<Self>, TieringError> {
         let keys = Arc::new(shared.keys(&id)?);
+        let account = shared.costs.open(id.topic_id, &id.topic);
         let chain = Chain::open(
             Arc::clone(&shared.fetcher.bucket),
             Arc::clone(&keys),
@@ -82,6 +85,7 @@ impl RemotePartition {
             shared,
             keys,
             chain,
+            _account: account,
             read_ahead,
             uploads: RwLock::default(),
             written: Mutex::default(),

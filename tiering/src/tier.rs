@@ -13,6 +13,7 @@ use strandline_types::BrokerId;
 use tokio::sync::Semaphore;
 use uuid::Uuid;
 
+use crate::cost::Costs;
 use crate::error::TieringError;
 use crate::key::{self, PartitionKeys};
 use crate::leadership::Leadership;
@@ -20,6 +21,7 @@ use crate::manifest::SealedLists;
 use crate::manifest::chain::{ChainIdentity, ChainOptions};
 use crate::metrics::TieringMetrics;
 use crate::partition::{RemotePartition, RemotePartitionId};
+use crate::prices::Prices;
 use crate::read::budget::ByteBudget;
 use crate::read::chunk_cache::{ChunkCache, ChunkCacheOptions};
 use crate::read::fill::{Fetcher, TailCache};
@@ -40,6 +42,8 @@ pub struct RemoteTierOptions {
     pub upload_memory_bytes: u64,
     /// Maximum size of the batches in one PUT, in bytes.
     pub max_put_bytes: u64,
+    /// The price list for the cost metrics.
+    pub prices: Prices,
     /// Cluster of this broker; a part of every key.
     pub cluster_id: String,
     /// Id of this broker.
@@ -105,6 +109,7 @@ impl RemoteTierOptions {
         let is_local = matches!(bucket.kind(), StoreKind::LocalDirectory | StoreKind::Memory);
         Self {
             bucket,
+            prices: Prices::default(),
             uploads: Background::default(),
             upload_memory_bytes: 512 << 20,
             max_put_bytes: if is_local {
@@ -158,6 +163,7 @@ impl RemoteTierOptions {
 #[derive(Debug)]
 pub(crate) struct Shared {
     pub(crate) fetcher: Fetcher,
+    pub(crate) costs: Arc<Costs>,
     pub(crate) transfers: Transfers,
     pub(crate) lists: Arc<SealedLists>,
     pub(crate) read_ahead_budget: ReadAheadBudget,
@@ -200,7 +206,9 @@ impl RemoteTier {
     /// `registry` under their full names. Fails if the cluster id is not valid in a key.
     pub fn open(options: RemoteTierOptions, registry: &mut Registry) -> Result<Self, TieringError> {
         PartitionKeys::new(&options.cluster_id, strandline_types::TopicId::ZERO, 0)?;
-        let metrics = TieringMetrics::register(registry);
+        let metrics = TieringMetrics::register(registry, &options.prices);
+        let costs = Costs::register(options.prices.clone(), registry);
+        options.bucket.metrics().set_observer(costs.clone());
         let cache = ChunkCacheOptions {
             dir: options.cache_dir.clone(),
             memory_bytes: options.cache_memory_bytes,
@@ -226,6 +234,7 @@ impl RemoteTier {
         };
         let shared = Shared {
             fetcher,
+            costs,
             transfers: Transfers::new(
                 options.upload_memory_bytes,
                 options.max_put_bytes,

@@ -31,6 +31,11 @@ pub(crate) enum ServerError {
     },
     #[error("cannot use the object store {url}")]
     Bucket { url: String, source: BucketError },
+    #[error("cannot use the price list {path} (strandline.store.prices.file)")]
+    Prices {
+        path: String,
+        source: std::io::Error,
+    },
     #[error("cannot open the cold tier")]
     Tier(#[from] TieringError),
     #[error(

@@ -47,6 +47,11 @@ pub(super) fn open_tier(
     options.cache_memory_bytes = ours.cache_memory_bytes;
     options.cache_disk_bytes = Some(ours.cache_disk_bytes);
     options.delete_grace_ms = ours.tier_delete_delay_ms;
+    if let Some(path) = ours.store_prices_file.clone() {
+        let prices = std::fs::read_to_string(&path)
+            .and_then(|text| text.parse().map_err(std::io::Error::other));
+        options.prices = prices.map_err(|source| ServerError::Prices { path, source })?;
+    }
     let tier = RemoteTier::open(options, &mut raw.lock())?;
     tier.set_locked(true);
     Ok(Some(Arc::new(tier)))

@@ -391,7 +391,7 @@ impl Bucket {
             let error = match response {
                 Ok(Ok((value, bytes))) => {
                     slot.succeeded(bytes, policy.request_timeout);
-                    self.metrics.observe(op, "ok", bytes, took);
+                    self.metrics.observe(op, key, "ok", bytes, took);
                     return Ok(value);
                 }
                 Ok(Err(error)) => BucketError::from_store(op, key, error),
@@ -404,7 +404,7 @@ impl Bucket {
                 BucketErrorKind::Timeout | BucketErrorKind::Throttled => slot.overloaded(),
                 _ => drop(slot),
             }
-            self.metrics.observe(op, error.kind().label(), 0, took);
+            self.metrics.observe(op, key, error.kind().label(), 0, took);
             maybe_done |= error.outcome() == Outcome::MaybeDone;
             // Retrying is safe: PUT of the same bytes and DELETE are idempotent.
             if !policy.may_retry(error.kind(), number) {

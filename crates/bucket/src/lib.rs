@@ -35,10 +35,10 @@ mod transport;
 mod unfinished;
 
 pub use browse::Children;
-pub use environment::Environment;
 pub use bucket::{Bucket, ObjectInfo, ObjectPage, RangeRead};
+pub use environment::Environment;
 pub use error::{BucketError, BucketErrorKind, Outcome};
-pub use metrics::{BucketMetrics, Op};
+pub use metrics::{BucketMetrics, Op, RequestObserver};
 pub use multipart::{PART_BYTES, SINGLE_PUT_BYTES};
 pub use open::OpenBucketError;
 pub use options::{

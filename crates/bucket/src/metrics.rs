@@ -1,7 +1,9 @@
 //! Metrics of store requests: counts, bytes and durations by operation and outcome.
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::RwLock;
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
@@ -53,12 +55,19 @@ struct RequestLabels {
 
 type HistogramFamily = Family<OpLabel, Histogram, fn() -> Histogram>;
 
+/// Receives every finished attempt of a request.
+pub trait RequestObserver: std::fmt::Debug + Send + Sync {
+    /// Records an attempt and its payload. `key` is the prefix of a listing, or the first key of a bulk deletion.
+    fn observe(&self, op: Op, key: &str, bytes: u64);
+}
+
 /// The bucket's metrics; cheap to clone.
 #[derive(Debug, Clone)]
 pub struct BucketMetrics {
     requests: Family<RequestLabels, Counter>,
     bytes: Family<OpLabel, Counter>,
     durations: HistogramFamily,
+    observer: Arc<RwLock<Option<Arc<dyn RequestObserver>>>>,
 }
 
 fn duration_histogram() -> Histogram {
@@ -72,6 +81,7 @@ impl BucketMetrics {
     pub fn register(registry: &mut Registry) -> Self {
         let metrics = Self {
             requests: Family::default(),
+            observer: Arc::default(),
             bytes: Family::default(),
             durations: Family::new_with_constructor(duration_histogram as fn() -> Histogram),
         };
@@ -94,7 +104,22 @@ impl BucketMetrics {
         metrics
     }
 
-    pub(crate) fn observe(&self, op: Op, outcome: &'static str, bytes: u64, took: Duration) {
+    /// Reports all later requests to `observer`, instead of the previous observer.
+    pub fn set_observer(&self, observer: Arc<dyn RequestObserver>) {
+        *self.observer.write() = Some(observer);
+    }
+
+    pub(crate) fn observe(
+        &self,
+        op: Op,
+        key: &str,
+        outcome: &'static str,
+        bytes: u64,
+        took: Duration,
+    ) {
+        if let Some(observer) = &*self.observer.read() {
+            observer.observe(op, key, bytes);
+        }
         let label = OpLabel { op: op.label() };
         self.requests
             .get_or_create(&RequestLabels {

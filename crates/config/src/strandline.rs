@@ -65,6 +65,8 @@ settings! {
     upload_memory_bytes: u64 = derived("strandline.upload.memory.bytes", Long, "1/16 of the memory, at least 32 MiB and at most 512 MiB").at_least(33_554_432);
     "Memory for data that the broker prefetches from the bucket, in bytes. Readers get equal shares, and one reader gets at most half."
     read_ahead_memory_bytes: u64 = derived("strandline.read.ahead.memory.bytes", Long, "1/16 of the memory, at least 128 MiB and at most 1 GiB").at_least(0);
+    "File with the store's price list, for the cost metrics. If not set, the prices of S3 Standard apply. See `docs/operations/cost.md`."
+    store_prices_file: Option<String> = optional("strandline.store.prices.file", Text).check("STRING, not empty", is_not_empty);
     "Total memory for caching the newest batches of all partitions, in bytes."
     tail_memory_bytes: u64 = derived("strandline.tail.memory.bytes", Long, "1/128 of the memory, at least 16 MiB and at most 64 MiB").at_least(0);
     "How the broker validates compressed batches from producers. `full` decompresses the batch and checks every record, as Kafka does. `header` checks only the header and the checksum; use it only with trusted producers."

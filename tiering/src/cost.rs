@@ -1,0 +1,131 @@
+//! Counts the store's requests, bytes and fees per topic and operation.
+//!
+//! A request belongs to the topic whose id is in its key. A topic's series exist while one of its
+//! partitions is open.
+
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+
+use parking_lot::Mutex;
+use prometheus_client::encoding::EncodeLabelSet;
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::registry::Registry;
+use strandline_bucket::{Op, RequestObserver};
+use strandline_types::TopicId;
+
+use crate::key;
+use crate::prices::Prices;
+
+/// The label of requests outside all open partitions. It is not a legal topic name.
+const NO_TOPIC: &str = "(none)";
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct Labels {
+    topic: String,
+    op: &'static str,
+}
+
+/// The cost metrics of a broker.
+#[derive(Debug, Default)]
+pub(crate) struct Costs {
+    prices: Prices,
+    state: Mutex<State>,
+    requests: Family<Labels, Counter>,
+    bytes: Family<Labels, Counter>,
+    money: Family<Labels, Counter<f64, AtomicU64>>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    /// The name of each topic, and the number of its accounts.
+    topics: HashMap<TopicId, (String, usize)>,
+    /// The operations that may have series.
+    ops: HashSet<&'static str>,
+}
+
+/// Attributes requests to a topic until it is dropped.
+#[derive(Debug)]
+pub(crate) struct Account {
+    costs: Arc<Costs>,
+    topic_id: TopicId,
+}
+
+impl Costs {
+    pub(crate) fn register(prices: Prices, registry: &mut Registry) -> Arc<Self> {
+        let costs = Self {
+            prices,
+            ..Self::default()
+        };
+        registry.register(
+            "strandline_topic_store_requests",
+            "Requests to the object store by topic and operation",
+            costs.requests.clone(),
+        );
+        registry.register(
+            "strandline_topic_store_bytes",
+            "Payload bytes of these requests",
+            costs.bytes.clone(),
+        );
+        registry.register(
+            "strandline_topic_store_cost",
+            "Fees for these requests and bytes, in the currency of the price list",
+            costs.money.clone(),
+        );
+        Arc::new(costs)
+    }
+
+    pub(crate) fn open(self: &Arc<Self>, topic_id: TopicId, name: &str) -> Account {
+        let topics = &mut self.state.lock().topics;
+        topics.entry(topic_id).or_insert((name.to_owned(), 0)).1 += 1;
+        Account {
+            costs: Arc::clone(self),
+            topic_id,
+        }
+    }
+}
+
+impl RequestObserver for Costs {
+    fn observe(&self, op: Op, key: &str, bytes: u64) {
+        let (topic_id, price) = (key::topic_id(key), self.prices.request(op, bytes));
+        let mut state = self.state.lock();
+        state.ops.insert(op.label());
+        let topic = topic_id.and_then(|id| state.topics.get(&id));
+        let labels = Labels {
+            topic: topic.map_or(NO_TOPIC, |(name, _)| name).to_owned(),
+            op: op.label(),
+        };
+        self.requests.get_or_create(&labels).inc();
+        self.money.get_or_create(&labels).inc_by(price);
+        if bytes > 0 {
+            self.bytes.get_or_create(&labels).inc_by(bytes);
+        }
+    }
+}
+
+impl Drop for Account {
+    fn drop(&mut self) {
+        let mut state = self.costs.state.lock();
+        let Some((topic, accounts)) = state.topics.remove(&self.topic_id) else {
+            return;
+        };
+        if accounts > 1 {
+            state.topics.insert(self.topic_id, (topic, accounts - 1));
+            return;
+        }
+        // A recreated topic continues the series.
+        if state.topics.values().any(|(name, _)| *name == topic) {
+            return;
+        }
+        for op in &state.ops {
+            let labels = Labels {
+                topic: topic.clone(),
+                op,
+            };
+            self.costs.requests.remove(&labels);
+            self.costs.bytes.remove(&labels);
+            self.costs.money.remove(&labels);
+        }
+    }
+}
