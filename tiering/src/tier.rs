@@ -58,8 +58,8 @@ pub struct RemoteTierOptions {
     pub cache_disk_bytes: Option<u64>,
     /// Size of the pieces that are fetched and cached, in bytes.
     pub chunk_bytes: u64,
-    /// Maximum size of one read-ahead request in bytes. A value below two chunks disables
-    /// multi-chunk requests. `None` means 32 MiB for S3, and disabled for local stores.
+    /// Maximum size of one read-ahead request in bytes. `None` or a value below two chunks
+    /// disables multi-chunk requests.
     pub run_bytes: Option<u64>,
     /// Size of the cache of parsed indexes, in bytes.
     pub index_cache_bytes: usize,
@@ -105,18 +105,13 @@ impl RemoteTierOptions {
         node_id: BrokerId,
         cache_dir: PathBuf,
     ) -> Self {
-        // Requests to local stores are free and fast, so large requests would only waste memory.
         let is_local = matches!(bucket.kind(), StoreKind::LocalDirectory | StoreKind::Memory);
-        Self {
+        let options = Self {
             bucket,
             prices: Prices::default(),
             uploads: Background::default(),
             upload_memory_bytes: 512 << 20,
-            max_put_bytes: if is_local {
-                SINGLE_PUT_BYTES
-            } else {
-                128 << 20
-            },
+            max_put_bytes: SINGLE_PUT_BYTES,
             downloads: Background::default(),
             cluster_id: cluster_id.to_owned(),
             node_id,
@@ -126,7 +121,7 @@ impl RemoteTierOptions {
             chunk_bytes: 4 << 20,
             run_bytes: None,
             index_cache_bytes: 32 << 20,
-            read_ahead_max_bytes: if is_local { 32 << 20 } else { u64::MAX },
+            read_ahead_max_bytes: 32 << 20,
             read_ahead_budget_bytes: 1 << 30,
             fill_budget_bytes: 128 << 20,
             response_budget_bytes: 128 << 20,
@@ -137,16 +132,27 @@ impl RemoteTierOptions {
             seal_segments: 1000,
             block_bytes: BLOCK_BYTES,
             index_interval_bytes: 32 << 10,
+        };
+        // Requests to local stores are free and fast, so large requests would only waste memory.
+        if is_local {
+            options
+        } else {
+            options.for_remote_store()
+        }
+    }
+
+    /// Selects the large requests and the long read-ahead that are the default for remote stores.
+    pub fn for_remote_store(self) -> Self {
+        Self {
+            max_put_bytes: 128 << 20,
+            run_bytes: Some(32 << 20),
+            read_ahead_max_bytes: u64::MAX,
+            ..self
         }
     }
 
     fn run_bytes(&self) -> u64 {
-        let default = match self.bucket.kind() {
-            StoreKind::S3 | StoreKind::Gcs | StoreKind::Azure => 32 << 20,
-            // Requests to local stores are free.
-            StoreKind::LocalDirectory | StoreKind::Memory => 0,
-        };
-        self.run_bytes.unwrap_or(default)
+        self.run_bytes.unwrap_or(0)
     }
 
     fn disk_bytes(&self) -> u64 {

@@ -1,0 +1,124 @@
+//! Tests the speed of replays and seeks on a simulated link. The clock is paused, so the results do
+//! not depend on the machine.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use strandline_bucket::Op;
+use strandline_bucket::testing::{Fault, FaultyStore, On};
+use strandline_tiering::{RemotePartition, RemoteTierOptions};
+use tokio::time::{Instant, sleep};
+
+use crate::scaled::{LINK_SPEED, MIB, consume, distant, log_of, scaled};
+use crate::support::{Log, Spec, assert_reads, faulty, id, lead, tier};
+
+const MS: Duration = Duration::from_millis(1);
+
+async fn stored(log: &Log, partitions: i32) -> Arc<FaultyStore> {
+    let (store, bucket) = faulty();
+    let tier = tier(scaled(&bucket));
+    for index in 0..partitions {
+        log.upload(&lead(&tier, id(index), 0).await).await;
+    }
+    store
+}
+
+async fn open(options: RemoteTierOptions, partitions: i32) -> Vec<Arc<RemotePartition>> {
+    let tier = tier(options);
+    let all = (0..partitions).map(async |index| lead(&tier, id(index), 0).await.partition);
+    futures::future::join_all(all).await
+}
+
+async fn timed<T>(work: impl Future<Output = T>) -> Duration {
+    let began = Instant::now();
+    work.await;
+    began.elapsed()
+}
+
+#[tokio::test(start_paused = true)]
+async fn replay_fills_the_link() {
+    for (partitions, segment_mib) in [(1, 8), (1, 1024), (4, 128), (64, 64)] {
+        let log = log_of(4096 / partitions as u64 / segment_mib, segment_mib);
+        let store = stored(&log, partitions).await;
+        for latency in [MS * 50, MS * 600] {
+            let bucket = distant(&store, latency);
+            let readers = open(scaled(&bucket), partitions).await;
+            let took = timed(consume(&readers, 0, log.next)).await;
+            let mib = bucket.metrics().bytes(Op::Get) / MIB;
+            // The window needs a few round trips to open.
+            let speed = mib as f64 / (took - latency * 4).as_secs_f64();
+            let case =
+                format!("{partitions} × {segment_mib} MiB, {latency:?}: {mib} MiB in {took:?}");
+            assert!(speed > 0.9 * f64::from(LINK_SPEED) && mib < 4300, "{case}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn readers_that_are_short_of_memory_download_little_twice() {
+    let log = log_of(1, 32);
+    let bucket = distant(&stored(&log, 60).await, MS * 50);
+    let mut options = scaled(&bucket);
+    options.read_ahead_budget_bytes = 128 * MIB;
+    consume(&open(options, 60).await, 0, log.next).await;
+    let mib = bucket.metrics().bytes(Op::Get) / MIB;
+    assert!(mib < 60 * 32 * 11 / 10, "{mib}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn replay_leaves_room_for_another_reader() {
+    let log = log_of(32, 128);
+    let readers = open(scaled(&distant(&stored(&log, 2).await, MS * 50)), 2).await;
+    let other = async {
+        sleep(MS * 3000).await;
+        let first = timed(consume(&readers[1..], 100, 101)).await;
+        (first, timed(consume(&readers[1..], 104, 4200)).await)
+    };
+    let ((), (first, gib)) = futures::join!(consume(&readers[..1], 0, log.next), other);
+    // The new reader gets at least a quarter of the link.
+    assert!(first < MS * 300 && gib < MS * 13_600, "{first:?}, {gib:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn stalled_request_for_many_chunks_is_replaced() {
+    let log = log_of(1, 512);
+    let store = stored(&log, 1).await;
+    let readers = open(scaled(&distant(&store, MS * 50)), 1).await;
+    consume(&readers, 0, 400).await;
+    store.plan(On::Get, "", [Some(Fault::Slow(MS * 1_000_000))]);
+    let took = timed(consume(&readers, 400, log.next)).await;
+    assert!(
+        store.all_faults_injected() && took < MS * 25_000,
+        "{took:?}"
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn seek_takes_one_round_trip() {
+    // Record sizes and traffic change within the segment, so a straight line would not do.
+    let spec = |at: i64| {
+        let records = [1, 8, 3][at as usize / 150 % 3];
+        Spec::plain(records, 900 / records, at * 10 + at / 170 * 50_000)
+    };
+    let log = Log::new(&[
+        (0..1000).map(spec).collect(),
+        (1000..1030).map(spec).collect(),
+    ]);
+    let (store, latency) = (stored(&log, 1).await, MS * 1000);
+    for header in log.batches().step_by(13).map(|batch| batch.header()) {
+        for is_by_time in [false, true] {
+            let reader = &open(scaled(&distant(&store, latency)), 1).await[0];
+            let (began, before) = (Instant::now(), store.gets());
+            if is_by_time {
+                let found = reader.offset_for_timestamp(header.max_timestamp, 0).await;
+                assert_eq!(found.unwrap().unwrap().offset, header.last_offset());
+            } else {
+                assert_reads(reader, &log, header.last_offset(), MIB as usize, true).await;
+            }
+            assert!(
+                began.elapsed() < latency * 2 && store.gets() - before <= 4,
+                "{header:?}"
+            );
+        }
+    }
+}

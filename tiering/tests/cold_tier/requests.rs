@@ -1,0 +1,84 @@
+//! Tests the number of requests for fixed histories, and their cost. A rise costs users money.
+
+use std::sync::Arc;
+
+use prometheus_client::registry::Registry;
+use strandline_bucket::Op;
+use strandline_tiering::RemoteTier;
+
+use crate::scaled::{MIB, consume, log_of, scaled};
+use crate::support::{assert_reads, faulty, id, lead, tier};
+
+#[tokio::test(start_paused = true)]
+async fn requests_per_gib_do_not_rise() {
+    let mut counted = Vec::new();
+    for segment_mib in [8, 128, 1024] {
+        let (_, bucket) = faulty();
+        let requests = |op| bucket.metrics().requests(op, "ok");
+        let log = log_of(1024 / segment_mib, segment_mib);
+        let leader = lead(&tier(scaled(&bucket)), id(0), 0).await;
+        log.upload(&leader).await;
+        let [puts, lists, checks] = [Op::Put, Op::List, Op::Get].map(requests);
+        consume(&[leader.partition], 0, log.next).await;
+        counted.push([puts, lists, checks, requests(Op::Get) - checks]);
+    }
+    // PUTs, LISTs and GETs of the upload, then GETs of the replay.
+    assert_eq!(
+        counted,
+        [[256, 129, 128, 128], [16, 9, 8, 43], [19, 2, 1, 36]]
+    );
+}
+
+#[tokio::test]
+async fn concurrent_uploads_share_a_small_memory() {
+    let (_, bucket) = faulty();
+    let mut options = scaled(&bucket);
+    options.upload_memory_bytes = 32 * MIB;
+    let (tier, log) = (tier(options), log_of(1, 80));
+    let uploads = (0..6).map(async |index| {
+        let leader = lead(&tier, id(index), 0).await;
+        log.upload(&leader).await;
+        assert_reads(&leader, &log, 0, usize::MAX, true).await;
+    });
+    futures::future::join_all(uploads).await;
+    // Each has ten parts of 8 MiB, a begin, a completion and a manifest.
+    assert_eq!(bucket.metrics().requests(Op::Put, "ok"), 6 * 13);
+}
+
+#[tokio::test]
+async fn cost_is_reported_while_a_topic_is_open() {
+    let ((_, bucket), mut registry) = (faulty(), Registry::default());
+    let mut options = scaled(&bucket);
+    options.prices = "put.per.1000.requests=250\nstorage.per.gib.month=262144"
+        .parse()
+        .unwrap();
+    let tier = RemoteTier::open(options, &mut registry).unwrap();
+    let (leader, log) = (lead(&tier, id(0), 0).await, log_of(1, 3));
+    leader
+        .upload(Arc::new(log.source(0)), log.next, 0)
+        .await
+        .unwrap();
+    drop(lead(&tier, id(1), 0).await);
+    bucket.list("", None).await.unwrap();
+    let page = || {
+        let mut text = String::new();
+        prometheus_client::encoding::text::encode(&mut text, &registry).unwrap();
+        text
+    };
+    let sent = bucket.metrics().bytes(Op::Put);
+    for line in [
+        r#"store_requests_total{topic="flights",op="put"} 2"#,
+        r#"store_requests_total{topic="(none)",op="list"} 1"#,
+        &format!(r#"store_bytes_total{{topic="flights",op="put"}} {sent}"#),
+        r#"store_cost_total{topic="flights",op="put"} 0.5"#,
+        r#"storage_cost_per_month{topic="flights"} 3.0"#,
+    ] {
+        assert!(
+            page().contains(&format!("strandline_topic_{line}\n")),
+            "{line} in {}",
+            page()
+        );
+    }
+    drop(leader);
+    assert!(!page().contains("flights"));
+}
