@@ -83,7 +83,8 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 22] = [
 /// Third-party crates, each with the only workspace crate that may import it.
 const RESTRICTED: [(&str, &[&str]); 5] = [
     ("kafka-protocol", &["wire"]),
-    ("object_store", &["bucket"]),
+    // The baseline of a replay uses the library without our code.
+    ("object_store", &["bucket", "bench"]),
     ("foyer", &["tiering"]),
     ("openraft", &["metadata"]),
     ("axum", &["broker"]),

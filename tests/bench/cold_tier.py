@@ -1,0 +1,142 @@
+#!/usr/bin/env python3
+"""Measures the cold tier on SeaweedFS: requests per GiB, replay speed, and produce latency beside a replay."""
+
+import argparse
+import contextlib
+import json
+import os
+import statistics
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+from pathlib import Path
+
+sys.path[:0] = [str(Path(__file__).resolve().parents[1] / "lib"), str(Path(__file__).resolve().parent)]
+
+from checks import require  # noqa: E402
+from harness import clients, subjects  # noqa: E402
+from harness.link import Link  # noqa: E402
+from harness.scenarios.cold import SETTINGS, requests  # noqa: E402
+from seaweed import REGION, SeaweedFS  # noqa: E402
+
+MIB = 1 << 20
+FIGURES = ("requests", "replay", "isolation")
+TOPIC = "cold"
+
+
+def report(text, is_met):
+    print(f"{'met   ' if is_met else 'MISSED'} {text}", flush=True)
+
+
+@contextlib.contextmanager
+def filled(server, prefix, segment_bytes, segments):
+    """Yields a broker with one partition whose full segments are only in the bucket, and their record count."""
+    with tempfile.TemporaryDirectory(prefix="strandline-cold-") as folder:
+        settings = {**SETTINGS, **server.settings(f"s3://strandline/{prefix}"), "strandline.cache.disk.bytes": "0"}
+        broker = subjects.make("strandline", Path(folder), settings, server.environment())
+        try:
+            broker.start()
+            clients.create(broker, TOPIC, 1, segment_bytes=segment_bytes, local_retention_bytes=1, file_delete_delay_ms=100)
+            clients.produce(broker, TOPIC, segment_bytes * segments, properties=("batch.size=65536",))
+            yield broker, broker.wait_cold(TOPIC, timeout=300)[0][0]
+        finally:
+            subjects.discard(broker)
+
+
+def consumer(broker, records):
+    # librdkafka pauses for a second whenever its queue is full.
+    queue = ("queued.min.messages=1000000", "queued.max.messages.kbytes=1000000")
+    return clients.Load("consume", broker, TOPIC, 300, queue, size=1024, messages=records)
+
+
+def count_requests(server, scale):
+    for mib, max_puts, max_gets in ((8, 256, 130), (128, 20, 68), (1024, 20, 66)):
+        size = min(mib, 1024 // scale)
+        with filled(server, f"requests-{mib}", size * MIB, 1024 // scale // size) as (broker, records):
+            # A segment counts with its configured size. It is smaller by less than one batch.
+            gib = broker.metric("strandline_uploaded_segments_total", topic=TOPIC) * size / 1024
+            puts, before = broker.metric("strandline_topic_store_requests_total", topic=TOPIC, op="put") / gib, requests(broker, "get")
+            consumer(broker, records).result()
+            gets = (requests(broker, "get") - before) / gib
+            report(f"segments of {size} MiB, per GiB: {puts:.1f} PUT (goal {max_puts}), {gets:.1f} GET (goal {max_gets})",
+                   puts <= max_puts and gets <= max_gets)
+
+
+def replay(server, link, broker, records):
+    env = {**server.environment(), "AWS_ENDPOINT": link.endpoint, "AWS_ALLOW_HTTP": "true", "AWS_REGION": REGION}
+    for latency_ms in (0, 100):
+        link.bytes_per_s, link.latency_s = 300e6, latency_ms / 1000
+        loop = json.loads(subprocess.check_output([*clients.program("gets"), "strandline", "replay"], env=env, timeout=300))
+        broker.restart()
+        # Both download the same objects, so both speeds count the bytes of the objects.
+        ours, plain = (loop["bytes"] / 1e6 / run["seconds"] for run in (consumer(broker, records).result(), loop))
+        report(f"replay of {loop['bytes'] / 1e9:.2f} GB, {latency_ms} ms added: {ours:.0f} MB/s, plain loop {plain:.0f} MB/s, "
+               f"ratio {ours / plain:.2f} (goal 0.9)", ours >= 0.9 * plain)
+
+
+def confine(pid, processor):
+    """Moves the threads of a process to one processor, where the latency driver has priority."""
+    for thread in {int(name) for name in os.listdir(f"/proc/{pid}/task")} - {threading.get_native_id()}:
+        with contextlib.suppress(ProcessLookupError):
+            os.sched_setaffinity(thread, {processor})
+            os.sched_setscheduler(thread, os.SCHED_IDLE, os.sched_param(0))
+
+
+def isolation(server, link, broker, records, scale, rounds):
+    ours, theirs = sorted(os.sched_getaffinity(0))[:2]
+    link.bytes_per_s, link.latency_s = 200e6 / scale, 0
+    for pid in (server.process.pid, os.getpid()):
+        confine(pid, theirs)
+    clients.create_hot(broker, "hot", 6)
+
+    def p99():
+        found = clients.produce_at_fixed_times(broker, "hot", 8 if scale == 1 else 1, 2, partitions=6, rate=10_000_000 // scale).result()
+        return found["latency_ms"]["p99"], found["late_ms"]["p99"]
+
+    ratios = []
+    for _ in range(rounds):
+        os.sched_setaffinity(0, {ours})
+        broker.restart()
+        os.sched_setaffinity(0, {theirs})
+        clients.wait_partitions_ready(broker, "hot", 6)
+        alone, late_alone = p99()
+        reader = consumer(broker, records)
+        reader.wait_ready()
+        confine(reader.process.pid, theirs)
+        began = time.monotonic()
+        beside, late = p99()
+        speed = broker.metric("strandline_cold_fetch_bytes_total") / 1e6 / (time.monotonic() - began)
+        require(reader.process.poll() is None, "the replay ended before the measurement")
+        reader.process.kill()
+        reader.process.communicate()
+        ratios.append(beside / alone)
+        print(f"       p99 {alone:.2f} ms alone, {beside:.2f} ms beside {speed:.0f} MB/s (driver late: {late_alone:.2f} and {late:.2f} ms)", flush=True)
+    ratio = statistics.median(ratios)
+    report(f"produce p99 beside a replay: median ratio {ratio:.2f} (goal 1.5)", ratio <= 1.5)
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--only", choices=FIGURES, action="append", help="measure only this figure; may be repeated")
+    parser.add_argument("--rounds", type=int, default=3, help="rounds of the isolation figure")
+    parser.add_argument("--smoke", action="store_true", help="use 1/64 of the data; the figures mean nothing")
+    options = parser.parse_args()
+    figures, scale = options.only or FIGURES, 64 if options.smoke else 1
+    with SeaweedFS() as server:
+        if "requests" in figures:
+            count_requests(server, scale)
+        if {"replay", "isolation"} & set(figures):
+            with filled(server, "replay", 128 * MIB // scale, 30) as (broker, records):
+                link = Link(server.ports["s3.port"])
+                broker.settings["strandline.store.s3.endpoint"] = link.endpoint
+                os.sync()
+                if "replay" in figures:
+                    replay(server, link, broker, records)
+                if "isolation" in figures:
+                    isolation(server, link, broker, records, scale, options.rounds)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,57 @@
+"""A proxy on loopback that delays GET requests and limits the total speed of all responses."""
+
+import contextlib
+import fcntl
+import os
+import socket
+import threading
+import time
+
+PIECE_BYTES = 256 << 10
+# The link may catch up this much after its threads were not scheduled.
+BURST_S = 0.02
+
+
+class Link:
+    def __init__(self, port):
+        self.port, self.bytes_per_s, self.latency_s = port, float("inf"), 0
+        self.lock, self.free_at = threading.Lock(), 0
+        self.listener = socket.create_server(("127.0.0.1", 0), backlog=256)
+        self.endpoint = f"http://127.0.0.1:{self.listener.getsockname()[1]}"
+        threading.Thread(target=self.accept, daemon=True).start()
+
+    def accept(self):
+        while True:
+            threading.Thread(target=self.serve, args=(self.listener.accept()[0],), daemon=True).start()
+
+    def serve(self, client):
+        with client, socket.create_connection(("127.0.0.1", self.port)) as server:
+            for side in (client, server):
+                side.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            responses = threading.Thread(target=self.respond, args=(server, client), daemon=True)
+            responses.start()
+            with contextlib.suppress(OSError):
+                while data := client.recv(PIECE_BYTES):
+                    if data.startswith(b"GET /"):
+                        time.sleep(self.latency_s)
+                    server.sendall(data)
+            with contextlib.suppress(OSError):
+                server.shutdown(socket.SHUT_RDWR)
+            responses.join()
+
+    def respond(self, server, client):
+        """Moves the responses through a pipe, which avoids copying them."""
+        out, into = os.pipe()
+        with contextlib.suppress(OSError):
+            fcntl.fcntl(into, fcntl.F_SETPIPE_SZ, PIECE_BYTES)
+            while size := os.splice(server.fileno(), into, PIECE_BYTES):
+                with self.lock:
+                    now = time.monotonic()
+                    self.free_at = due = max(self.free_at, now - BURST_S) + size / self.bytes_per_s
+                if due > now:
+                    time.sleep(due - now)
+                while size:
+                    size -= os.splice(out, client.fileno(), size)
+            client.shutdown(socket.SHUT_WR)
+        os.close(out)
+        os.close(into)
