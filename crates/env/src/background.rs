@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn work_and_attached_tasks_leave_the_thread_of_the_caller() {
+    async fn r10_work_and_attached_tasks_leave_the_thread_of_the_caller() {
         for (background, leaves) in [
             (Background::threads("bulk"), true),
             (Background::default(), false),

@@ -36,7 +36,7 @@ async fn timed<T>(work: impl Future<Output = T>) -> Duration {
 }
 
 #[tokio::test(start_paused = true)]
-async fn replay_fills_the_link() {
+async fn p1_replay_fills_the_link() {
     for (partitions, segment_mib) in [(1, 8), (1, 1024), (4, 128), (64, 64)] {
         let log = log_of(4096 / partitions as u64 / segment_mib, segment_mib);
         let store = stored(&log, partitions).await;
@@ -94,7 +94,7 @@ async fn stalled_request_for_many_chunks_is_replaced() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn seek_takes_one_round_trip() {
+async fn r14_seek_takes_one_round_trip() {
     // Record sizes and traffic change within the segment, so a straight line would not do.
     let spec = |at: i64| {
         let records = [1, 8, 3][at as usize / 150 % 3];
@@ -121,4 +121,15 @@ async fn seek_takes_one_round_trip() {
             );
         }
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn r12_downloads_end_soon_after_their_reader_has_left() {
+    let log = log_of(16, 128);
+    let bucket = distant(&stored(&log, 1).await, MS * 50);
+    let readers = open(scaled(&bucket), 1).await;
+    consume(&readers, 0, log.next / 16).await;
+    sleep(MS * 60_000).await;
+    let mib = bucket.metrics().bytes(Op::Get) / MIB;
+    assert!(mib < 512, "{mib} MiB for a reader of 128 MiB");
 }

@@ -7,10 +7,10 @@ use strandline_bucket::Op;
 use strandline_tiering::RemoteTier;
 
 use crate::scaled::{MIB, consume, log_of, scaled};
-use crate::support::{assert_reads, faulty, id, lead, tier};
+use crate::support::{assert_reads, expire_below, faulty, id, lead, tier};
 
 #[tokio::test(start_paused = true)]
-async fn requests_per_gib_do_not_rise() {
+async fn k9_requests_per_gib_do_not_rise() {
     let mut counted = Vec::new();
     for segment_mib in [8, 128, 1024] {
         let (_, bucket) = faulty();
@@ -46,7 +46,7 @@ async fn concurrent_uploads_share_a_small_memory() {
 }
 
 #[tokio::test]
-async fn cost_is_reported_while_a_topic_is_open() {
+async fn x3_cost_is_reported_while_a_topic_is_open() {
     let ((_, bucket), mut registry) = (faulty(), Registry::default());
     let mut options = scaled(&bucket);
     options.prices = "put.per.1000.requests=250\nstorage.per.gib.month=262144"
@@ -81,4 +81,16 @@ async fn cost_is_reported_while_a_topic_is_open() {
     }
     drop(leader);
     assert!(!page().contains("flights"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn retention_sends_no_request_until_a_segment_expires() {
+    let (_, bucket) = faulty();
+    let leader = lead(&tier(scaled(&bucket)), id(0), 0).await;
+    log_of(2, 8).upload(&leader).await;
+    let requests = || [Op::Put, Op::List, Op::Get].map(|op| bucket.metrics().requests(op, "ok"));
+    let before = requests();
+    tokio::time::advance(std::time::Duration::from_hours(1)).await;
+    leader.expire(0, expire_below(0)).await.unwrap();
+    assert_eq!(requests(), before);
 }
