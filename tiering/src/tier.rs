@@ -26,6 +26,7 @@ use crate::read::budget::ByteBudget;
 use crate::read::chunk_cache::{ChunkCache, ChunkCacheOptions};
 use crate::read::fill::{Fetcher, TailCache};
 use crate::read::read_ahead::ReadAheadBudget;
+use crate::read::run::PREFETCH_REQUESTS;
 use crate::segment_object::{BLOCK_BYTES, WriterOptions};
 use crate::upload::Transfers;
 
@@ -93,9 +94,6 @@ pub struct RemoteTierOptions {
 
 /// Maximum size of the sealed list cache, in bytes.
 const MAX_LIST_BYTES: u64 = 32 << 20;
-
-/// Concurrent requests of read-ahead. By default, this leaves 16 of the bucket's slots to other reads.
-const PREFETCH_REQUESTS: usize = 48;
 
 impl RemoteTierOptions {
     /// Creates options with default values.
@@ -307,7 +305,7 @@ impl RemoteTier {
         };
         match bucket.clock().timeout(timeout, test).await {
             Ok(result) => result.is_ok(),
-            // The test may only have waited for other uploads.
+            // Uploads may saturate the network.
             Err(_) => self.written_bytes() > before,
         }
     }

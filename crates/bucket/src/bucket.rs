@@ -76,6 +76,8 @@ pub struct Bucket {
     pub(crate) metrics: BucketMetrics,
     pub(crate) reads: InFlight,
     pub(crate) writes: InFlight,
+    /// Tests of the store must not wait for other requests, or a busy store would count as down.
+    pub(crate) probes: InFlight,
     pub(crate) multipart_concurrency: usize,
     pub(crate) buffers: BufferPool,
     pub(crate) clock: Clock,
@@ -377,7 +379,9 @@ impl Bucket {
     {
         let mut maybe_done = false;
         for number in 1.. {
-            let in_flight = if op.is_write() {
+            let in_flight = if key.starts_with("probe") {
+                &self.probes
+            } else if op.is_write() {
                 &self.writes
             } else {
                 &self.reads

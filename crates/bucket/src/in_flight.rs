@@ -75,7 +75,6 @@ impl InFlight {
     }
 
     /// Returns the current limit.
-    #[cfg(test)]
     pub(crate) fn limit(&self) -> usize {
         self.state.lock().limit
     }

@@ -137,6 +137,7 @@ impl Bucket {
             retry: options.retry,
             metrics: BucketMetrics::register(registry),
             reads: InFlight::new(options.max_concurrent_reads, options.clock.clone()),
+            probes: InFlight::new(2, options.clock.clone()),
             writes: InFlight::new(options.max_concurrent_writes, options.clock.clone()),
             multipart_concurrency: options.multipart_concurrency.max(1),
             buffers,

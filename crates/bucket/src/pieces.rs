@@ -65,6 +65,11 @@ impl Bucket {
         self.latency.lock().unwrap_or_default()
     }
 
+    /// Returns how many reads may be in flight. The number falls while the store is overloaded.
+    pub fn read_limit(&self) -> usize {
+        self.reads.limit()
+    }
+
     /// Sends a ranged GET and waits for the head of the response.
     pub(crate) async fn begin_get(&self, path: &Path, range: GetRange) -> Result<GetResult, Error> {
         let options = GetOptions {

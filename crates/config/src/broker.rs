@@ -20,6 +20,7 @@ use crate::layers::{DynamicConfigs, Layers, Sources};
 use crate::listeners::{HostPort, Listener, ListenerSettings};
 use crate::quorum::{check_quorum, read_voters};
 use crate::rules::{check_broker, check_inter_broker_listener};
+use crate::storage_class;
 use crate::strandline::{STRANDLINE_SETTINGS, StrandlineSettings};
 use crate::table::{Given, Reader};
 use strandline_types::VoterAddress;
@@ -114,6 +115,10 @@ impl BrokerConfig {
         let (settings, strandline, read_errors) = read(&layers);
         errors.0.extend(read_errors.0);
         errors.0.extend(check_broker(&layers, &settings));
+        errors.0.extend(storage_class::check(
+            &strandline.tier_storage_class,
+            &strandline.store_url,
+        ));
         let (voters, wrong) = read_voters(&settings);
         errors.0.extend(wrong);
         let listeners = ListenerSettings::of(&settings, &machine.host_name).resolve();

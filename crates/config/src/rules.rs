@@ -156,6 +156,9 @@ pub(crate) fn check_change(
         return Vec::new();
     }
     let mut errors = Vec::new();
+    if let Some(class) = wanted.get(storage_class::NAME) {
+        errors.extend(storage_class::check(class, &broker.store_url));
+    }
     for name in THREADS {
         let number = |text: &str| text.trim().parse::<i64>().ok();
         let now = broker.layers.value(name).map(|given| given.text);

@@ -253,7 +253,8 @@ impl Partition {
             return false;
         };
         let last = self.log.last_offset_of(producer_id);
-        sequence > expected
+        // Sequence numbers wrap after 31 bits.
+        sequence.wrapping_sub(expected) << 1 > 0
             && self.replicas.load().assigned > 1
             && last.is_some_and(|last| self.log.epoch_for_offset(last) < Some(self.leader_epoch()))
     }

@@ -59,13 +59,12 @@ async fn run(host: Host, interval: Duration, shutdown: Shutdown) {
             .get()
             .settings
             .remote_log_manager_copy_max_bytes_per_second;
-        let may_start = pace.allows(written, rate, host.clock.monotonic_ms());
-        while may_start
-            && running.len() < host.config.copiers()
+        let may_upload = pace.allows(written, rate, host.clock.monotonic_ms());
+        while running.len() < host.config.copiers()
             && let Some((topic_id, index)) = jobs.pop()
         {
             match host.replicas.by_id(topic_id, index) {
-                Ok(partition) => running.push(take_turn(&host, partition, &shutdown)),
+                Ok(partition) => running.push(take_turn(&host, partition, may_upload, &shutdown)),
                 Err(_) => jobs.finished((topic_id, index)),
             }
         }
@@ -125,6 +124,7 @@ fn pause(interval: Duration, took: Duration, partitions: usize) -> Duration {
 async fn take_turn(
     host: &Host,
     partition: Arc<Partition>,
+    may_upload: bool,
     shutdown: &Shutdown,
 ) -> (Arc<Partition>, Result<bool, TieringError>) {
     let (host, shutdown, tiered) = (host.clone(), shutdown.clone(), Arc::clone(&partition));
@@ -132,7 +132,7 @@ async fn take_turn(
         // Cancelling an upload at shutdown is safe, because uploads commit atomically.
         tokio::select! {
             () = shutdown.cancelled() => Ok(false),
-            result = work(&host, &tiered) => result,
+            result = work(&host, &tiered, may_upload) => result,
         }
     });
     // A panic is logged, and the partition is scheduled again.
@@ -140,8 +140,12 @@ async fn take_turn(
     (partition, result.unwrap_or(Ok(false)))
 }
 
-async fn work(host: &Host, partition: &Arc<Partition>) -> Result<bool, TieringError> {
-    let tiered = partition.tier(&host.io, &host.clock).await;
+async fn work(
+    host: &Host,
+    partition: &Arc<Partition>,
+    may_upload: bool,
+) -> Result<bool, TieringError> {
+    let tiered = partition.tier_with(may_upload, &host.io, &host.clock).await;
     if tiered.as_ref().is_err_and(TieringError::is_gone) {
         // Another broker may have learned of the topic's deletion first.
         host.controller.has_newest_metadata().await;

@@ -223,7 +223,7 @@ impl Fetcher {
             {
                 return Ok(Ok(read));
             }
-            let _slot = self.prefetch_slots.acquire().await;
+            let _slot = self.prefetch_slot().await;
             return segment.read(&self.bucket, range).await;
         }
         // The tail does not wait for the budget, because chunks cannot be verified without its

@@ -10,11 +10,14 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use strandline_bucket::RangeRead;
-use tokio::sync::oneshot;
+use tokio::sync::{SemaphorePermit, oneshot};
 
 use super::chunk_cache::ChunkHandle;
 use super::fill::{Fetcher, Purpose, SegmentRef};
 use super::plan::Part;
+
+/// Concurrent requests of read-ahead. By default, this leaves 16 of the bucket's slots to other reads.
+pub(crate) const PREFETCH_REQUESTS: usize = 48;
 
 /// Receives one chunk of a run, or an error if the run fails before that chunk.
 pub(crate) type Piece = oneshot::Receiver<RangeRead>;
@@ -40,6 +43,13 @@ impl Fetcher {
         handles
     }
 
+    /// Waits until another prefetch may start. A quarter of the bucket's reads stays free for others.
+    pub(super) async fn prefetch_slot(&self) -> Option<SemaphorePermit<'_>> {
+        let allowed = (self.bucket.read_limit() * 3 / 4).max(1);
+        let weight = PREFETCH_REQUESTS.div_ceil(allowed) as u32;
+        self.prefetch_slots.acquire_many(weight).await.ok()
+    }
+
     fn run(&self, segment: &SegmentRef, parts: &[Part]) -> Vec<ChunkHandle> {
         let (senders, pieces): (Vec<_>, Vec<_>) = parts.iter().map(|_| oneshot::channel()).unzip();
         let handles = parts.iter().zip(pieces);
@@ -53,8 +63,8 @@ impl Fetcher {
         let (fetcher, key) = (self.clone(), Arc::clone(&segment.key));
         let piece_bytes = segment.layout.chunk_bytes;
         self.cache.background().spawn("fetch a run of chunks", async move {
-            let _slot = fetcher.prefetch_slots.acquire().await;
-let senders = Mutex::new(senders.into_iter());
+            let _slot = fetcher.prefetch_slot().await;
+            let senders = Mutex::new(senders.into_iter());
             let deliver = |read: RangeRead| {
                 if let Some(sender) = senders.lock().next() {
                     // The receiver is gone if another fetch delivered the chunk first.

@@ -38,7 +38,7 @@ struct Held {
     segment: SegmentRef,
     part: Part,
     handle: ChunkHandle,
-    _permit: BytePermit,
+    _permit: Arc<BytePermit>,
 }
 
 /// How a read ended.
@@ -136,7 +136,7 @@ impl Stream {
                 && self.held(segment, *part).is_none()
                 && let Some(permit) = budget.try_acquire(segment.layout.size(*part))
             {
-                self.hold(segment, *part, handle.clone(), permit);
+                self.hold(segment, *part, handle.clone(), Arc::new(permit));
             }
         }
     }
@@ -191,12 +191,26 @@ impl Stream {
             let handles = read.fetcher.prefetch(&segment, &parts);
             for ((part, handle), permit) in parts.into_iter().zip(handles).zip(permits) {
                 position = layout.range(part).end;
-                self.hold(&segment, part, handle, permit);
+                // The download uses its memory even if the reader leaves.
+                let (download, permit) = (handle.clone(), Arc::new(permit));
+                self.hold(&segment, part, handle, Arc::clone(&permit));
+                read.fetcher
+                    .cache
+                    .background()
+                    .spawn("reserve a prefetch", async move {
+                        drop((download.get().await, permit));
+                    });
             }
         }
     }
 
-    fn hold(&mut self, segment: &SegmentRef, part: Part, handle: ChunkHandle, permit: BytePermit) {
+    fn hold(
+        &mut self,
+        segment: &SegmentRef,
+        part: Part,
+        handle: ChunkHandle,
+        permit: Arc<BytePermit>,
+    ) {
         self.held.push(Held {
             segment: segment.clone(),
             part,

@@ -90,6 +90,16 @@ impl Partition {
     /// Returns `true` if there may be more to upload. Fails if the current leadership ends during
     /// the call.
     pub async fn tier(self: &Arc<Self>, io: &Pool, clock: &Clock) -> Result<bool, TieringError> {
+        self.tier_with(true, io, clock).await
+    }
+
+    /// Like [`Partition::tier`], but skips the upload unless `may_upload` is set.
+    pub(crate) async fn tier_with(
+        self: &Arc<Self>,
+        may_upload: bool,
+        io: &Pool,
+        clock: &Clock,
+    ) -> Result<bool, TieringError> {
         let epoch = self.leader_epoch();
         if self.remote.leadership.epoch().is_none() {
             return Err(TieringError::LeadershipOver { epoch });
@@ -111,8 +121,9 @@ impl Partition {
         let mut has_uploaded = false;
         if !self.is_store_full() {
             self.record_dropped(&remote, epoch).await?;
-            has_uploaded =
-                self.is_uploading() && self.upload_next(&remote, epoch, io, clock).await?;
+            has_uploaded = may_upload
+                && self.is_uploading()
+                && self.upload_next(&remote, epoch, io, clock).await?;
         }
         if has_uploaded {
             self.merge(&remote, epoch).await?;
