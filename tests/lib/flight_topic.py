@@ -20,6 +20,8 @@ LIMIT_S = 180
 
 # Broker settings for frequent sweeps with a short grace period.
 SWEEPING = {"strandline.tier.sweep.interval.ms": "2000", "strandline.tier.delete.delay.ms": "500"}
+# With these broker settings, objects above 16 MiB are uploaded in parts of 8 MiB.
+SMALL_PARTS = {"strandline.upload.memory.bytes": str(32 * MIB)}
 
 
 @functools.cache

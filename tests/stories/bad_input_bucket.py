@@ -22,7 +22,7 @@ from bucket_commands import BucketCommands, parsed, says, segment_keys  # noqa: 
 from checks import Suite, equal, require, wait_until  # noqa: E402
 from crc32c import crc32c  # noqa: E402
 from faulty_store import DENY, EXPECTED_WITHOUT_THE_STORE, HANG, FaultyStore  # noqa: E402
-from flight_topic import LIMIT_S, MIB, SWEEPING, FlightTopic  # noqa: E402
+from flight_topic import LIMIT_S, MIB, SMALL_PARTS, SWEEPING, FlightTopic  # noqa: E402
 from seaweed import SeaweedFS  # noqa: E402
 from strandline import Strandline  # noqa: E402
 from sweep import INTERVAL, UNKNOWN, await_sweeps  # noqa: E402
@@ -193,6 +193,8 @@ def cloned_cluster(suite, s3, bucket):
             await_sweeps(clone, 2)
             for each in (topic, cloned, private):
                 each.replay()
+            # A cold read must not continue into the clone's segments.
+            topic.replay(common - 1)
             equal(committed - segment_keys(s3.keys(bucket.url)), set(), "deleted objects")
             bucket.expect()
         for broker in (first, clone):
@@ -202,7 +204,7 @@ def cloned_cluster(suite, s3, bucket):
 @contextlib.contextmanager
 def hanging_part(suite, s3):
     """The broker needs 30 s to time out, so other checks run in the meantime."""
-    with FaultyStore(s3) as proxy, Strandline({**proxy.settings(), **SETTINGS}, s3.environment()) as broker:
+    with FaultyStore(s3) as proxy, Strandline({**proxy.settings(), **SETTINGS, **SMALL_PARTS}, s3.environment()) as broker:
         faults = [HANG]
         proxy.hook = lambda request: faults.pop() if request.operation == "part" and faults else None
         topic = FlightTopic(broker, "large", segment_bytes=17 * MIB).send(18)

@@ -21,14 +21,14 @@ from bucket_commands import BucketCommands, parsed, segment_keys  # noqa: E402
 from checks import Suite, equal, require, wait_until  # noqa: E402
 from cluster import EXPECTED_AFTER_FAULTS, Cluster  # noqa: E402
 from faulty_store import EXPECTED_WITHOUT_THE_STORE, FaultyStore, SeededFaults  # noqa: E402
-from flight_topic import LIMIT_S, MIB, RECORDS_PER_MIB, SWEEPING, FlightTopic  # noqa: E402
+from flight_topic import LIMIT_S, MIB, RECORDS_PER_MIB, SMALL_PARTS, SWEEPING, FlightTopic  # noqa: E402
 from moto_s3 import Moto  # noqa: E402
 from seaweed import SeaweedFS  # noqa: E402
 
 PARTITIONS = 24
 LARGE_SEGMENT_MIB, LARGE_MIB_PER_KILL = 17, 12
 STORES = {"seaweedfs": SeaweedFS, "moto": Moto}
-SETTINGS = {**SWEEPING, "strandline.tier.sweep.interval.ms": "5000", "broker.heartbeat.interval.ms": "500"}
+SETTINGS = {**SWEEPING, **SMALL_PARTS, "strandline.tier.sweep.interval.ms": "5000", "broker.heartbeat.interval.ms": "500"}
 
 
 def produce_and_kill(cluster, flights, large, chosen):

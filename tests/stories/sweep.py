@@ -19,15 +19,15 @@ from bucket_commands import BucketCommands, parsed, segment_keys  # noqa: E402
 from checks import Suite, equal, require, wait_until  # noqa: E402
 from cluster import EXPECTED_AFTER_FAULTS, Cluster  # noqa: E402
 from faulty_store import EXPECTED_WITHOUT_THE_STORE, HANG, HANG_AFTER_SUCCESS, FaultyStore  # noqa: E402
-from flight_topic import LIMIT_S, MIB, SWEEPING, FlightTopic  # noqa: E402
+from flight_topic import LIMIT_S, MIB, SMALL_PARTS, SWEEPING, FlightTopic  # noqa: E402
 from moto_s3 import Moto  # noqa: E402
 from seaweed import SeaweedFS  # noqa: E402
 from strandline import Strandline  # noqa: E402
 
 INTERVAL, GRACE = "strandline.tier.sweep.interval.ms", "strandline.tier.delete.delay.ms"
 UNKNOWN = "the bucket has partitions that the metadata does not know"
-# The number of partitions that upload with one request, and with several parts.
-SMALL, LARGE = 8, 2
+# The number of partitions that upload with one request, and with several parts. Together, they fit into the upload memory.
+SMALL, LARGE = 9, 1
 
 
 def await_sweeps(broker, count):
@@ -50,7 +50,7 @@ def stall_uploads(request):
 
 def killed_uploads(suite, s3, count):
     kills, bucket = math.ceil(count / (SMALL + LARGE)), BucketCommands(s3.settings(), s3.environment())
-    with FaultyStore(s3) as proxy, Strandline({**proxy.settings(), INTERVAL: "0"}, s3.environment()) as broker:
+    with FaultyStore(s3) as proxy, Strandline({**proxy.settings(), **SMALL_PARTS, INTERVAL: "0"}, s3.environment()) as broker:
         def stalled():
             return {each.key.removeprefix("tests/") for each in proxy.seen(fault=HANG_AFTER_SUCCESS, status=200)}
 
