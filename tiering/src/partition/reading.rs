@@ -1,5 +1,7 @@
 //! Reads batches from a partition's cold tier. Rules: F-4, F-64, F-66.
 
+use std::ops::Range;
+
 use strandline_types::Offset;
 
 use super::RemotePartition;
@@ -24,10 +26,21 @@ impl RemotePartition {
         max_bytes: usize,
         min_one: bool,
     ) -> Result<RemoteRead, TieringError> {
+        self.read_range(offset..Offset::MAX, max_bytes, min_one)
+            .await
+    }
+
+    /// Like [`RemotePartition::read`], but does not continue into a segment that starts after `offsets`.
+    pub async fn read_range(
+        &self,
+        offsets: Range<Offset>,
+        max_bytes: usize,
+        min_one: bool,
+    ) -> Result<RemoteRead, TieringError> {
         let metrics = &self.shared.fetcher.metrics;
         metrics.cold_reads.inc();
         let view = self.view();
-        let read = self.read_in(&view, offset, max_bytes, min_one).await;
+        let read = self.read_in(&view, offsets, max_bytes, min_one).await;
         if read.is_err() {
             metrics.cold_read_errors.inc();
         }
@@ -37,10 +50,11 @@ impl RemotePartition {
     async fn read_in(
         &self,
         view: &ManifestView,
-        offset: Offset,
+        offsets: Range<Offset>,
         max_bytes: usize,
         min_one: bool,
     ) -> Result<RemoteRead, TieringError> {
+        let offset = offsets.start;
         let end_offset = self.check_range(view, offset)?;
         let fetcher = &self.shared.fetcher;
         let mut collector = Collector::new(offset, max_bytes, min_one);
@@ -76,7 +90,7 @@ impl RemotePartition {
             }
             // F-66: the segment has no more batches, so skip the rest of its offset range.
             collector.read.end_offset = after;
-            if collector.read.size_in_bytes >= max_bytes {
+            if collector.read.size_in_bytes >= max_bytes || after >= offsets.end {
                 break;
             }
             next = match view.segment_for_offset(after).await {

@@ -22,9 +22,11 @@ impl Partition {
         max_bytes: usize,
         min_one: bool,
     ) -> Result<RemoteRead, PartitionError> {
+        // Later segments may come from another cluster that uses the same prefix by mistake.
+        let end = self.log.local_log_start_offset();
         let read = self
             .remote
-            .read(|remote| async move { remote.read(offset, max_bytes, min_one).await });
+            .read(|remote| async move { remote.read_range(offset..end, max_bytes, min_one).await });
         read.await.map_err(|e| self.remote_error(&e))
     }
 
