@@ -196,7 +196,8 @@ def cloned_cluster(suite, s3, bucket):
             # A cold read must not continue into the clone's segments.
             topic.replay(common - 1)
             equal(committed - segment_keys(s3.keys(bucket.url)), set(), "deleted objects")
-            bucket.expect()
+        with suite.check("verify reports the partition that both have written"):
+            bucket.expect([("contested", min(bucket.segment_keys("shared")).rpartition("/")[0] + "/contested")])
         for broker in (first, clone):
             brokers.check_log(suite, broker, brokers.ONLY_PANICS)
 

@@ -6,8 +6,9 @@
 //! - segment objects: `<base offset>-<leader epoch>-<uuid>`
 //! - manifests: `manifest/<number>`
 //! - sealed lists: `sealed/<base>-<last>-<min time>-<max time>-<uuid>`
+//! - `contested`, an empty object, if two clusters have written to the chain
 //!
-//! Names are never reused. The only object that a broker overwrites is
+//! Names are never reused. The only other object that a broker overwrites is
 //! `<4 hex digits>/<cluster id>/broker-<id>/last-run`.
 
 use strandline_types::{BrokerId, LeaderEpoch, Offset, TopicId};
@@ -125,6 +126,11 @@ impl PartitionKeys {
     /// Returns the name of `key` relative to the prefix, or `None` for a key outside the prefix.
     pub(crate) fn relative<'a>(&self, key: &'a str) -> Option<&'a str> {
         key.strip_prefix(&self.prefix)?.strip_prefix('/')
+    }
+
+    /// Returns the key of the object that reports a second cluster under this prefix.
+    pub(crate) fn contested(&self) -> String {
+        self.absolute("contested")
     }
 
     /// Returns the prefix of the manifests.

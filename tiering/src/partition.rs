@@ -128,6 +128,14 @@ impl RemotePartition {
         self.has_written() && self.chain.manifest().writer_id != self.shared.writer_id
     }
 
+    /// Records that another cluster also writes to this chain, so that a verification reports it.
+    pub async fn report_contested(&self) -> Result<(), TieringError> {
+        Ok(self
+            .bucket()
+            .put(&self.keys.contested(), bytes::Bytes::new())
+            .await?)
+    }
+
     /// Fences the previous leader by writing a manifest with `epoch`, if the newest manifest has a
     /// lower epoch.
     pub async fn take_over(&self, epoch: LeaderEpoch, now_ms: i64) -> Result<(), TieringError> {

@@ -213,6 +213,11 @@ pub async fn on_fenced(host: &Host, partition: &Arc<Partition>, by_epoch: Leader
              Give each cluster a bucket or prefix of its own"
         );
         partition.remote.mark_contested();
+        if let Some(remote) = partition.remote.get()
+            && let Err(error) = remote.report_contested().await
+        {
+            tracing::warn!(partition = %id, %error, "cannot record the conflict in the bucket");
+        }
         return;
     }
     let by = by_epoch.saturating_sub(epoch).saturating_add(1);

@@ -37,6 +37,8 @@ pub enum FindingKind {
     Unreadable,
     /// The bucket is an unfinished copy.
     UnfinishedCopy,
+    /// Two clusters with the same id have written to one chain.
+    Contested,
     /// An object under a partition's prefix has a name that Strandline does not use.
     Foreign,
     /// No manifest references an old object.
@@ -70,6 +72,7 @@ impl FindingKind {
             Self::NewerVersion => "newer_version",
             Self::Unreadable => "unreadable",
             Self::UnfinishedCopy => "unfinished_copy",
+            Self::Contested => "contested",
             Self::Foreign => "foreign",
             Self::Orphan => "orphan",
             Self::Gap => "gap",

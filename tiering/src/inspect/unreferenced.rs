@@ -28,7 +28,10 @@ impl Unreferenced<'_> {
             .buffer_unordered(PARALLEL_READS);
         while let Some((head, object)) = heads.next().await {
             let base_offset = self.base_offset(object);
-            if base_offset.is_none() && !key::is_sealed_list(self.name(object)) {
+            if object.key == self.keys.contested() {
+                let detail = "two clusters with the same id have written to this partition";
+                findings.push(Finding::new(FindingKind::Contested, &object.key, detail));
+            } else if base_offset.is_none() && !key::is_sealed_list(self.name(object)) {
                 let detail = "Strandline does not write objects with such a name";
                 findings.push(Finding::new(FindingKind::Foreign, &object.key, detail));
             } else if base_offset.is_some_and(|offset| self.is_in_gap(offset)) {
