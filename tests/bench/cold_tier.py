@@ -19,7 +19,8 @@ from checks import require  # noqa: E402
 from harness import clients, subjects  # noqa: E402
 from harness.link import Link  # noqa: E402
 from harness.scenarios.cold import SETTINGS, requests  # noqa: E402
-from seaweed import REGION, SeaweedFS  # noqa: E402
+from s3_server import REGION  # noqa: E402
+from seaweed import SeaweedFS  # noqa: E402
 
 MIB = 1 << 20
 FIGURES = ("requests", "replay", "isolation")
