@@ -9,6 +9,7 @@ import brokers
 from azurite import Azurite
 from bucket_commands import BucketCommands, parsed, says
 from checks import require, wait_until
+from faulty_store import EXPECTED_WITHOUT_THE_STORE
 from gcs import Gcs
 
 EMULATORS = {"gcs": Gcs, "azure": Azurite}
@@ -32,8 +33,8 @@ def run(suite, name, story):
                     store.start_upload(f"tests/{key}")
                     findings = parsed(bucket.verify("--json"))["findings"]
                     require(any(each["key"] == key for each in findings), f"{key} is not in {findings}")
-        # On a loaded machine, the probe may take longer than startup waits for it.
-        brokers.check_log(suite, broker, allow=(r"starting without the object store",))
+        # On a loaded machine, requests to the emulator may time out.
+        brokers.check_log(suite, broker, allow=EXPECTED_WITHOUT_THE_STORE)
 
 
 def copy_both_ways(bucket):

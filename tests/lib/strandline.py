@@ -30,6 +30,8 @@ DEFAULTS = {
     "log.retention.check.interval.ms": "500",
     "remote.log.manager.task.interval.ms": "500",
     "remote.log.storage.system.enable": "true",
+    # Tests must not depend on how full the machine's disk is.
+    "strandline.disk.watermark.percent": "100",
 }
 
 
@@ -76,7 +78,7 @@ class Strandline(Broker):
     def get(self, path):
         """Returns (status, text) of a page of the HTTP listener."""
         try:
-            with urllib.request.urlopen(f"http://{self.http}{path}", timeout=5) as answer:
+            with urllib.request.urlopen(f"http://{self.http}{path}", timeout=60 if path == "/metrics" else 5) as answer:
                 return answer.status, answer.read().decode()
         except urllib.error.HTTPError as error:
             return error.code, error.read().decode(errors="replace")

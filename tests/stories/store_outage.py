@@ -52,8 +52,8 @@ def send_past_watermark(cluster, topic, mib):
 
 
 def await_produce_error(cluster, topic, code):
-    leader = cluster.brokers[cluster.leader(topic.name)]
-    wait_until(lambda: equal(topic.offer(leader), code, "error code") or True, "the response to a produce", LIMIT_S, 0.25)
+    wait_until(lambda: equal(topic.offer(cluster.brokers[cluster.leader(topic.name)]), code, "error code") or True,
+               "the response to a produce", LIMIT_S, 0.25)
 
 
 def make_leader(cluster, topic, node):
@@ -86,6 +86,10 @@ def refuse(suite, proxy, bucket):
             send_past_watermark(cluster, topic, 32)
             require(0 < topic.offset(wire.EARLIEST_LOCAL) < topic.ends[0] - 4 * RECORDS_PER_MIB, "the newest segments must stay local")
             history = topic.make_cold().ends[0]
+            topic.set("local.retention.ms", 1)
+            wait_until(lambda: all(len(each.log_files(topic.name)[f"{topic.name}-0"]) == 1 for each in cluster.live()),
+                       "the followers to delete their copies", LIMIT_S)
+            topic.set("local.retention.ms", -2)
         with suite.check("without the store, brokers start, elect leaders, create topics and serve local records", needed=True):
             proxy.down()
             topic.send(2)
@@ -100,6 +104,7 @@ def refuse(suite, proxy, bucket):
             while topic.ends[0] - history + untiered.ends[0] < DISK_MIB * WATERMARK / 100 * RECORDS_PER_MIB and not topic.offer(leader):
                 pass
             await_produce_error(cluster, topic, wire.KAFKA_STORAGE_ERROR)
+            leader = cluster.brokers[cluster.leader(topic.name)]
             require(WATERMARK - 1 <= leader.disk.used_percent() < 90, f"the disk is {leader.disk.used_percent():.0f} % full")
             wait_until(lambda: leader.metric("strandline_refusing_partitions") == 1 and leader.logged("ERROR", "refusing records"), "the report")
         with suite.check("refuse: consumers, untiered topics and offset commits continue"):

@@ -8,7 +8,7 @@
 //! - sealed lists: `sealed/<base>-<last>-<min time>-<max time>-<uuid>`
 //! - `contested`, an empty object, if two clusters have written to the chain
 //!
-//! Names are never reused. The only other object that a broker overwrites is
+//! Names of segments and lists are never reused. At each start and stop, a broker overwrites
 //! `<4 hex digits>/<cluster id>/broker-<id>/last-run`.
 
 use strandline_types::{BrokerId, LeaderEpoch, Offset, TopicId};

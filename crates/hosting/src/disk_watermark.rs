@@ -6,7 +6,7 @@
 //! 2. If the store is down, it deletes un-tiered segments of topics with the policy `drop`.
 //! 3. If the store is down, the other tiered partitions refuse new records.
 //!
-//! The store is down if a test write fails. Followers upload nothing, so they cannot find out in
+//! The store is down if two test writes fail. Followers upload nothing, so they cannot find out in
 //! another way. `docs/formats/bucket-protocol.md` describes the crash safety of step 2.
 
 mod plan;
@@ -23,7 +23,7 @@ use crate::host::Host;
 use crate::partition::Partition;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// The store counts as down if a test write takes longer.
+/// A test write fails if it takes longer.
 const TEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// Pause after a successful test write.
 const TEST_INTERVAL: Duration = Duration::from_secs(4);
@@ -72,7 +72,9 @@ impl Watermark {
         loop {
             clock.sleep(CHECK_INTERVAL).await;
             if is_down || self.is_exceeded.load(Ordering::Relaxed) {
-                is_down = !self.tier.accepts_uploads(TEST_TIMEOUT).await;
+                // One failure may only mean that this process was stalled.
+                let test = || self.tier.accepts_uploads(TEST_TIMEOUT);
+                is_down = !test().await && (is_down || !test().await);
                 self.is_store_down.store(is_down, Ordering::Relaxed);
                 if !is_down {
                     clock.sleep(TEST_INTERVAL).await;
