@@ -3,6 +3,7 @@
 
 import argparse
 import contextlib
+import functools
 import json
 import os
 import statistics
@@ -15,6 +16,7 @@ from pathlib import Path
 
 sys.path[:0] = [str(Path(__file__).resolve().parents[1] / "lib"), str(Path(__file__).resolve().parent)]
 
+import steady_load  # noqa: E402
 from checks import require  # noqa: E402
 from harness import clients, subjects  # noqa: E402
 from harness.link import Link  # noqa: E402
@@ -65,11 +67,16 @@ def count_requests(server, scale):
                    puts <= max_puts and gets <= max_gets)
 
 
-def replay(server, link, broker, records):
+def plain_loop(server, link):
+    """Starts downloading the replay's objects without the broker."""
     env = {**server.environment(), "AWS_ENDPOINT": link.endpoint, "AWS_ALLOW_HTTP": "true", "AWS_REGION": REGION}
+    return subprocess.Popen([*clients.program("gets"), "strandline", "replay"], env=env, stdout=subprocess.PIPE)
+
+
+def replay(server, link, broker, records):
     for latency_ms in (0, 100):
         link.bytes_per_s, link.latency_s = 300e6, latency_ms / 1000
-        loop = json.loads(subprocess.check_output([*clients.program("gets"), "strandline", "replay"], env=env, timeout=300))
+        loop = json.loads(plain_loop(server, link).communicate(timeout=300)[0])
         broker.restart()
         # Both download the same objects, so both speeds count the bytes of the objects.
         ours, plain = (loop["bytes"] / 1e6 / run["seconds"] for run in (consumer(broker, records).result(), loop))
@@ -85,37 +92,59 @@ def confine(pid, processor):
             os.sched_setscheduler(thread, os.SCHED_IDLE, os.sched_param(0))
 
 
+def single_records(broker, rate, seconds):
+    """Returns the p99 of the latency driver, which sends each record of 1 KiB in its own request."""
+    driver = clients.produce_at_fixed_times(broker, "hot", seconds, 2, partitions=6, rate=rate)
+    with contextlib.suppress(PermissionError):
+        os.sched_setscheduler(driver.process.pid, os.SCHED_FIFO, os.sched_param(1))
+    return driver.result()["latency_ms"]["p99"]
+
+
+def librdkafka(broker, rate, seconds):
+    """Returns the p99 of librdkafka, which by default collects records for 5 ms."""
+    command = [sys.executable, steady_load.__file__, broker.bootstrap, "hot", "6", str(rate), str(seconds)]
+    return json.loads(subprocess.check_output(command, timeout=120))["p99"]
+
+
+def beside(process, processor, measure):
+    """Measures while `process` runs on `processor`, and then kills it."""
+    try:
+        confine(process.pid, processor)
+        found = measure()
+        require(process.poll() is None, "the load ended before the measurement")
+        return found
+    finally:
+        process.kill()
+        process.communicate()
+
+
 def isolation(server, link, broker, records, scale, rounds):
     ours, theirs = sorted(os.sched_getaffinity(0))[:2]
     link.bytes_per_s, link.latency_s = 200e6 / scale, 0
     for pid in (server.process.pid, os.getpid()):
         confine(pid, theirs)
     clients.create_hot(broker, "hot", 6)
-
-    def p99():
-        found = clients.produce_at_fixed_times(broker, "hot", 8 if scale == 1 else 1, 2, partitions=6, rate=10_000_000 // scale).result()
-        return found["latency_ms"]["p99"], found["late_ms"]["p99"]
-
-    ratios = []
-    for _ in range(rounds):
-        os.sched_setaffinity(0, {ours})
-        broker.restart()
-        os.sched_setaffinity(0, {theirs})
-        clients.wait_partitions_ready(broker, "hot", 6)
-        alone, late_alone = p99()
-        reader = consumer(broker, records)
-        reader.wait_ready()
-        confine(reader.process.pid, theirs)
-        began = time.monotonic()
-        beside, late = p99()
-        speed = broker.metric("strandline_cold_fetch_bytes_total") / 1e6 / (time.monotonic() - began)
-        require(reader.process.poll() is None, "the replay ended before the measurement")
-        reader.process.kill()
-        reader.process.communicate()
-        ratios.append(beside / alone)
-        print(f"       p99 {alone:.2f} ms alone, {beside:.2f} ms beside {speed:.0f} MB/s (driver late: {late_alone:.2f} and {late:.2f} ms)", flush=True)
-    ratio = statistics.median(ratios)
-    report(f"produce p99 beside a replay: median ratio {ratio:.2f} (goal 1.5)", ratio <= 1.5)
+    for producer in (librdkafka, single_records):
+        measure = functools.partial(producer, broker, 10_000_000 // scale, 8 if scale == 1 else 1)
+        found = []
+        for _ in range(rounds):
+            os.sched_setaffinity(0, {ours})
+            broker.restart()
+            os.sched_setaffinity(0, {theirs})
+            clients.wait_partitions_ready(broker, "hot", 6)
+            alone = measure()
+            # The control loads the store and the clients' processor as a replay does, but bypasses the broker.
+            control = beside(plain_loop(server, link), theirs, measure)
+            reader = consumer(broker, records)
+            reader.wait_ready()
+            began = time.monotonic()
+            replaying = beside(reader.process, theirs, measure)
+            speed = broker.metric("strandline_cold_fetch_bytes_total") / 1e6 / (time.monotonic() - began)
+            found.append((replaying / alone, replaying / control))
+            print(f"       p99 {alone:.2f} ms alone, {control:.2f} ms in the control, {replaying:.2f} ms beside {speed:.0f} MB/s", flush=True)
+        to_alone, to_control = map(statistics.median, zip(*found))
+        report(f"{producer.__name__}: p99 beside a replay is {to_alone:.2f} of p99 alone (goal 1.5), and {to_control:.2f} of the control",
+               to_alone <= 1.5)
 
 
 def main():

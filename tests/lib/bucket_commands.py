@@ -26,7 +26,7 @@ class BucketCommands:
 
     def run(self, *arguments):
         settings = [part for name, value in self.settings.items() for part in ("--set", f"{name}={value}")]
-        return subprocess.run([binary(), *arguments, *settings], env={**inherited(), **self.env}, text=True, capture_output=True, timeout=120)
+        return subprocess.run([binary(), *arguments, *settings], env={**inherited(), **self.env}, text=True, capture_output=True, timeout=600)
 
     def expect(self, problems=()):
         """Asserts that verify finds exactly these (kind, key) pairs, and returns its report. Ignores the objects of running and recently

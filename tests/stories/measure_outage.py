@@ -7,11 +7,8 @@ Latency is the time from a record's scheduled send to its acknowledgement with a
 """
 
 import argparse
-import functools
 import sys
-import threading
 import time
-from collections import defaultdict
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
@@ -19,50 +16,13 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 import load  # noqa: E402
 import strandline  # noqa: E402
 from bucket_commands import BucketCommands  # noqa: E402
-from checks import equal, wait_until  # noqa: E402
+from checks import wait_until  # noqa: E402
 from cluster import Cluster  # noqa: E402
-from flight_topic import MIB, RECORD_BYTES, flights  # noqa: E402
+from flight_topic import MIB  # noqa: E402
 from seaweed import SeaweedFS  # noqa: E402
+from steady_load import SteadyLoad  # noqa: E402
 
 TOPIC = "steady"
-
-
-class SteadyLoad(threading.Thread):
-    """Produces at a fixed rate, and collects the latencies by the phase in which each record was sent."""
-
-    def __init__(self, cluster, partitions, bytes_per_s):
-        super().__init__(daemon=True)
-        self.producer = load.producer(cluster.bootstrap, linger_ms=0, socket_nagle_disable=True)
-        self.partitions, self.pause_s = partitions, RECORD_BYTES / bytes_per_s
-        self.phase, self.latencies, self.failures = "warm-up", defaultdict(list), []
-
-    def run(self):
-        value, started, count = flights()[:RECORD_BYTES], time.monotonic(), 0
-        while phase := self.phase:
-            due = started + count * self.pause_s
-            while (left := due - time.monotonic()) > 0:
-                self.producer.poll(max(left, 0.001))
-            self.producer.produce(TOPIC, value, partition=count % self.partitions, on_delivery=functools.partial(self.note, phase, due))
-            count += 1
-
-    def note(self, phase, due, error, _):
-        self.latencies[phase].append(time.monotonic() - due)
-        if error:
-            self.failures.append(error)
-
-    def hold(self, phase, seconds):
-        self.phase = phase
-        time.sleep(seconds)
-
-    def report(self):
-        self.phase = None
-        self.join()
-        left = self.producer.flush(60)
-        for phase, latencies in self.latencies.items():
-            latencies.sort()
-            p50, p99, most = (1000 * latencies[int(share * (len(latencies) - 1))] for share in (0.5, 0.99, 1))
-            print(f"{phase:<13} {len(latencies):>7} records: p50 {p50:.1f} ms, p99 {p99:.1f} ms, longest {most:.1f} ms", flush=True)
-        equal((left, self.failures), (0, []), "unacknowledged and failed records")
 
 
 def tier_lags(cluster):
@@ -77,7 +37,7 @@ def main():
     strandline.DEFAULTS.clear()
     with SeaweedFS() as s3, Cluster(chosen.brokers, s3.settings(), env=s3.environment()) as cluster:
         load.create(cluster, TOPIC, chosen.partitions, segment_bytes=chosen.segment_mib * MIB)
-        steady = SteadyLoad(cluster, chosen.partitions, chosen.mb_per_s * 1e6)
+        steady = SteadyLoad(cluster.bootstrap, TOPIC, chosen.partitions, chosen.mb_per_s * 1e6, linger_ms=0)
         steady.start()
         steady.hold("warm-up", 3)
         steady.hold("before", chosen.calm_s)
@@ -89,7 +49,8 @@ def main():
         steady.phase, started = "catch-up", time.monotonic()
         wait_until(lambda: max(tier_lags(cluster)) <= chosen.segment_mib * MIB, "the upload of all sealed segments", 3600, 0.5)
         print(f"{backlog / 1e9:.2f} GB of tier lag after {chosen.outage_s} s; caught up in {time.monotonic() - started:.1f} s", flush=True)
-        steady.report()
+        for phase, found in steady.finish().items():
+            print(f"{phase:<13} {found['records']:>7} records: p50 {found['p50']:.1f} ms, p99 {found['p99']:.1f} ms, longest {found['max']:.1f} ms")
         report = BucketCommands(s3.settings(), s3.environment()).expect()
         print(f"verify found no problem and no gap in {report['bytes'] / 1e9:.2f} GB")
 
