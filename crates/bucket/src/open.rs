@@ -4,6 +4,7 @@ mod azure;
 mod encryption;
 mod gcs;
 mod s3;
+mod signing;
 
 use std::sync::Arc;
 

@@ -11,7 +11,16 @@ pub(crate) struct Profile {
     pub(crate) secret_access_key: Option<String>,
     pub(crate) session_token: Option<String>,
     pub(crate) region: Option<String>,
+    /// A setting that selects a source of credentials that is not supported.
+    pub(crate) unsupported: Option<&'static str>,
 }
+
+const UNSUPPORTED: [&str; 4] = [
+    "role_arn",
+    "credential_process",
+    "sso_session",
+    "sso_start_url",
+];
 
 /// Reads the profile named by `AWS_PROFILE` (or `default`) from the credentials and config files,
 /// if they exist.
@@ -27,12 +36,16 @@ pub(crate) fn load(env: impl Fn(&str) -> Option<String>) -> Profile {
     let config = file("AWS_CONFIG_FILE", "config");
     let mut values = config.map(|p| section(&p, &name)).unwrap_or_default();
     values.extend(credentials.map(|p| section(&p, &name)).unwrap_or_default());
+    let unsupported = UNSUPPORTED
+        .into_iter()
+        .find(|key| values.contains_key(*key));
     let mut take = |key: &str| values.remove(key);
     Profile {
         access_key_id: take("aws_access_key_id"),
         secret_access_key: take("aws_secret_access_key"),
         session_token: take("aws_session_token"),
         region: take("region"),
+        unsupported,
     }
 }
 

@@ -1,6 +1,7 @@
 //! Tests of the bucket with in-memory, local-directory and faulty stores.
 
 mod clouds;
+mod credentials;
 mod http_faults;
 mod protection;
 mod server;

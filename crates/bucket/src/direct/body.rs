@@ -16,7 +16,7 @@ use crate::buffers::{BufferPool, ReadBuffer};
 /// can use each piece without copying.
 const PIECE_BYTES: u64 = 4 << 20;
 /// Maximum size of one read from the socket. Other threads can run between two reads.
-const READ_BYTES: usize = 256 << 10;
+const READ_BYTES: usize = 64 << 10;
 
 /// An HTTP body that yields pooled buffers.
 #[derive(Debug)]

@@ -4,12 +4,13 @@ use std::sync::Arc;
 
 use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey};
 
+use super::signing::YieldingHashes;
 use crate::buffers::BufferPool;
 use crate::environment::Environment;
 use crate::options::{BucketOptions, ServerSideEncryption};
 use crate::profile::{self, Profile};
 use crate::rest::{Rest, Signer};
-use crate::transport::{Transport, no_retries};
+use crate::transport::{Transport, failure, no_retries};
 
 pub(super) fn open(
     bucket: &str,
@@ -35,7 +36,7 @@ pub(super) fn open(
         format!("{endpoint}/{bucket}")
     };
     let transport = Transport::new(&bucket_url, options, buffers)?;
-    let builder = with_credentials(env, profile);
+    let builder = with_credentials(env, profile)?;
     let builder = match &s3.server_side_encryption {
         ServerSideEncryption::None => builder,
         ServerSideEncryption::Aes256 => encryption(builder, "AES256")?,
@@ -45,6 +46,7 @@ pub(super) fn open(
     let store = builder
         .with_bucket_name(bucket)
         .with_region(&region)
+        .with_crypto_provider(Arc::new(YieldingHashes))
         .with_config(AmazonS3ConfigKey::S3Endpoint, &endpoint)
         .with_virtual_hosted_style_request(is_virtual_hosted)
         .with_client_options(transport.options.clone())
@@ -64,15 +66,21 @@ pub(super) fn open(
     Ok((store, rest))
 }
 
-fn with_credentials(env: &Environment, profile: Profile) -> AmazonS3Builder {
+fn with_credentials(env: &Environment, profile: Profile) -> object_store::Result<AmazonS3Builder> {
     let mut builder = AmazonS3Builder::new();
     for (key, value) in env.settings("AWS_") {
         builder = builder.with_config(key, value);
     }
-    if env.get("AWS_ACCESS_KEY_ID").is_none()
-        && env.get("AWS_WEB_IDENTITY_TOKEN_FILE").is_none()
-        && let (Some(id), Some(secret)) = (profile.access_key_id, profile.secret_access_key)
-    {
+    if env.get("AWS_ACCESS_KEY_ID").is_some() || env.get("AWS_WEB_IDENTITY_TOKEN_FILE").is_some() {
+        return Ok(builder);
+    }
+    // Ignoring the setting would make the broker act as another identity.
+    if let Some(setting) = profile.unsupported {
+        return Err(failure(format!(
+            "the AWS profile uses {setting}, which is not supported: use keys, web identity or the instance's role, and select a profile without it with AWS_PROFILE"
+        )));
+    }
+    if let (Some(id), Some(secret)) = (profile.access_key_id, profile.secret_access_key) {
         builder = builder
             .with_access_key_id(id)
             .with_secret_access_key(secret);
@@ -80,7 +88,7 @@ fn with_credentials(env: &Environment, profile: Profile) -> AmazonS3Builder {
             builder = builder.with_token(token);
         }
     }
-    builder
+    Ok(builder)
 }
 
 fn encryption(builder: AmazonS3Builder, value: &str) -> object_store::Result<AmazonS3Builder> {
