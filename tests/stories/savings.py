@@ -1,6 +1,8 @@
-"""A broker merges small segments and moves old ones to a cheaper storage class. Consumers notice neither."""
+"""A broker merges small segments and moves old ones to a cheaper storage class. It also applies a price list and an upload rate."""
 
 import sys
+import tempfile
+import time
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
@@ -37,6 +39,17 @@ def main():
             equal(bucket.findings(), [], "findings")
         with suite.check("an archive class and a class of another cloud are rejected"):
             equal([wire.set_topic_config(broker.bootstrap, "quiet", CLASS, each) for each in ("GLACIER", "NEARLINE")], [40, 40], "error codes")
+        with suite.check("the cost metrics use the price list in a file"), tempfile.NamedTemporaryFile("w") as prices:
+            print("put.per.1000.requests=1000", file=prices, flush=True)
+            broker.settings.update({"strandline.store.prices.file": prices.name, "remote.log.manager.copy.max.bytes.per.second": "100000"})
+            restarted = time.monotonic()
+            broker.restart()
+            paced = FlightTopic(broker, "paced").send(4)
+            wait_until(lambda: broker.metric("strandline_topic_store_cost_total", topic="paced", op="put") >= 2, "the cost", LIMIT_S)
+        with suite.check("K11: uploads keep to remote.log.manager.copy.max.bytes.per.second"):
+            # The first segment of 1 MiB uses the allowance of ten seconds.
+            wait_until(lambda: broker.metric("strandline_uploaded_segments_total", topic=paced.name) >= 2, "the second upload", LIMIT_S, 0.2)
+            require(time.monotonic() - restarted > 8, "the second upload did not wait")
         brokers.check_log(suite, broker, EXPECTED_WITHOUT_THE_STORE)
     suite.finish()
 

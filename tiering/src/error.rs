@@ -103,9 +103,11 @@ pub enum TieringError {
     },
     /// Records are in neither tier, although the topic does not allow dropping them.
     #[error(
-        "the offsets {from} to {to} (exclusive) are neither in the bucket's manifest nor on the disk: restore the lost manifests, or set strandline.tier.outage.policy=drop on the topic to record a gap"
+        "the offsets {from} to {to} (exclusive) are neither in the manifests in '{key}' nor on the disk: restore the lost manifests, or set strandline.tier.outage.policy=drop on the topic to record a gap"
     )]
     Unaccounted {
+        /// The prefix of the manifests.
+        key: String,
         /// Offset after the last committed segment.
         from: Offset,
         /// The local log start offset.

@@ -10,7 +10,7 @@ mod sweep;
 mod uploading;
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use strandline_bucket::Bucket;
@@ -56,6 +56,7 @@ pub struct RemotePartition {
     written: Mutex<Option<Written>>,
     /// This partition's contribution to the topic's gauge of tiered bytes.
     counted_bytes: AtomicI64,
+    uploaded_bytes: AtomicU64,
 }
 
 impl RemotePartition {
@@ -90,6 +91,7 @@ impl RemotePartition {
             uploads: RwLock::default(),
             written: Mutex::default(),
             counted_bytes,
+            uploaded_bytes: AtomicU64::new(0),
         };
         partition.metrics().opened(&partition.id.topic);
         partition.count_bytes();
@@ -99,6 +101,18 @@ impl RemotePartition {
     /// Returns the id of the partition.
     pub fn id(&self) -> &RemotePartitionId {
         &self.id
+    }
+
+    /// Returns the prefix of the partition's manifests.
+    pub fn manifests_key(&self) -> String {
+        self.keys.manifests()
+    }
+
+    /// Starts fetching the sealed lists that fit into the cache, so that a seek needs no extra
+    /// round trip.
+    pub fn preload_lists(&self) {
+        let manifest = self.chain.manifest();
+        self.shared.lists.preload(&self.keys, &manifest.sealed);
     }
 
     /// Returns a view of the newest known manifest. The view never changes, but its oldest segments
@@ -116,6 +130,11 @@ impl RemotePartition {
     /// Returns the total size of the batches in the cold tier.
     pub fn size_in_bytes(&self) -> u64 {
         self.chain.manifest().log_bytes()
+    }
+
+    /// Returns the total size of the batches that were uploaded through this handle.
+    pub fn uploaded_bytes(&self) -> u64 {
+        self.uploaded_bytes.load(Ordering::Relaxed)
     }
 
     /// Returns `true` if this process has written a manifest for the partition.

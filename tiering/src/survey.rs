@@ -1,5 +1,7 @@
 //! Finds all partitions of a cluster in the bucket, and finishes interrupted deletions.
 
+use std::collections::HashSet;
+
 use strandline_types::TopicId;
 
 use crate::error::TieringError;
@@ -40,10 +42,29 @@ impl RemoteTier {
                 after = Some(object.key);
             }
             if page.is_last {
-                found.retain(|partition| !partition.is_single_manifest);
-                return Ok(found);
+                break;
             }
         }
+        let uploading = self.uploading_prefixes().await?;
+        found.retain(|stored| {
+            !stored.is_single_manifest || uploading.contains(stored.keys.prefix())
+        });
+        Ok(found)
+    }
+
+    /// Returns the prefixes of the partitions that have unfinished uploads.
+    async fn uploading_prefixes(&self) -> Result<HashSet<String>, TieringError> {
+        let uploads = match self.bucket().list_unfinished("").await {
+            // The store does not offer or allow this listing.
+            Err(error) if !error.is_retriable() => Vec::new(),
+            listed => listed?,
+        };
+        let partitions = uploads
+            .iter()
+            .filter_map(|upload| self.partition_of(&upload.key, 0));
+        Ok(partitions
+            .map(|found| found.keys.prefix().to_owned())
+            .collect())
     }
 
     fn partition_of(&self, key: &str, bytes: u64) -> Option<SurveyedPartition> {
@@ -72,7 +93,9 @@ impl RemoteTier {
             partition: found.partition,
         };
         let leadership = Leadership::default();
-        let partition = self.open_partition(id, leadership.clone()).await?;
+        let partition = self
+            .open_for_deletion(id, leadership.clone(), now_ms)
+            .await?;
         let epoch = partition.view().manifest().leader_epoch.saturating_add(1);
         leadership.begin(epoch);
         partition.delete_all(epoch, now_ms).await

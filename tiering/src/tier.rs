@@ -18,7 +18,7 @@ use crate::error::TieringError;
 use crate::key::{self, PartitionKeys};
 use crate::leadership::Leadership;
 use crate::manifest::SealedLists;
-use crate::manifest::chain::{ChainIdentity, ChainOptions};
+use crate::manifest::chain::{Chain, ChainIdentity, ChainOptions};
 use crate::metrics::TieringMetrics;
 use crate::partition::{RemotePartition, RemotePartitionId};
 use crate::prices::Prices;
@@ -94,6 +94,8 @@ pub struct RemoteTierOptions {
 
 /// Maximum size of the sealed list cache, in bytes.
 const MAX_LIST_BYTES: u64 = 32 << 20;
+/// Maximum number of partitions that change storage classes at once.
+const CLASS_CHANGES: usize = 2;
 
 impl RemoteTierOptions {
     /// Creates options with default values.
@@ -176,6 +178,8 @@ pub(crate) struct Shared {
     pub(crate) writer_options: WriterOptions,
     pub(crate) delete_grace_ms: i64,
     pub(crate) max_pending_deletes: usize,
+    /// Limits the partitions that change storage classes at once, so that uploads keep their turns.
+    pub(crate) class_changes: Semaphore,
     cluster_id: String,
     node_id: BrokerId,
     pub(crate) writer_id: Uuid,
@@ -258,6 +262,7 @@ impl RemoteTier {
             },
             delete_grace_ms: options.delete_grace_ms,
             max_pending_deletes: options.max_pending_deletes,
+            class_changes: Semaphore::new(CLASS_CHANGES),
             cluster_id: options.cluster_id,
             node_id: options.node_id,
             writer_id: random_uuid(),
@@ -281,6 +286,27 @@ impl RemoteTier {
         RemotePartition::open(Arc::clone(&self.shared), id, leadership).await
     }
 
+    /// Opens a partition of a deleted topic. If its newest manifest cannot be decoded, this first
+    /// writes a tombstone after it.
+    pub async fn open_for_deletion(
+        &self,
+        id: RemotePartitionId,
+        leadership: Leadership,
+        now_ms: i64,
+    ) -> Result<Arc<RemotePartition>, TieringError> {
+        match self.open_partition(id.clone(), leadership.clone()).await {
+            // A broker of the newer version can read the manifest, and deletes the partition.
+            Err(error @ TieringError::Version { .. }) => Err(error),
+            Err(error) if error.is_corruption() => {
+                tracing::warn!(%error, "deleting a partition whose newest manifest is damaged");
+                let (keys, identity) = (self.shared.keys(&id)?, self.shared.identity(&id));
+                Chain::write_tombstone_unread(self.bucket(), &keys, &identity, now_ms).await?;
+                self.open_partition(id, leadership).await
+            }
+            opened => opened,
+        }
+    }
+
     /// Locks or unlocks the tier. A locked tier cannot open partitions. The broker unlocks it after
     /// verifying that the bucket belongs to the cluster.
     pub fn set_locked(&self, is_locked: bool) {
@@ -292,7 +318,7 @@ impl RemoteTier {
         self.shared.is_locked.load(Ordering::Acquire)
     }
 
-    /// Writes and lists an empty object, to find out whether uploads can succeed.
+    /// Writes, reads and lists an empty object, to find out whether uploads can succeed.
     pub async fn accepts_uploads(&self, timeout: Duration) -> bool {
         if self.is_locked() {
             return false;
@@ -301,6 +327,7 @@ impl RemoteTier {
         let test = async {
             let key = format!("probe/broker-{}", self.shared.node_id);
             bucket.put(&key, bytes::Bytes::new()).await?;
+            bucket.get(&key).await?;
             bucket.list_page("probe", None).await
         };
         match bucket.clock().timeout(timeout, test).await {

@@ -10,7 +10,7 @@ use std::io;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use strandline_bucket::Bucket;
+use strandline_bucket::{Bucket, BucketErrorKind};
 use strandline_env::random_uuid;
 use strandline_types::{Offset, TopicId};
 
@@ -95,7 +95,14 @@ impl Uploader<'_> {
         let read = self
             .bucket
             .get_range(key, start..summary.object_bytes)
-            .await?;
+            .await;
+        let read = match read {
+            Err(error) if error.kind() == BucketErrorKind::Invalid => {
+                let why = format!("the store cannot return its footer: {error}");
+                return Err(TieringError::corrupt(key, why));
+            }
+            read => read?,
+        };
         if read.object_size != summary.object_bytes {
             let why = format!(
                 "it has {} bytes, but {} were uploaded",

@@ -38,12 +38,16 @@ async fn run(host: &Host, metadata: &Metadata, tier: &RemoteTier) {
             continue;
         }
         let lowest = metadata.image().cluster().alive_ids().into_iter().min();
-        if lowest != Some(host.replicas.neighbours().node_id) {
+        let result = if lowest == Some(host.replicas.neighbours().node_id) {
+            survey(host, metadata, tier).await
+        } else {
             tier.metrics().unknown_partitions.set(0);
-        } else if let Err(error) = survey(host, metadata, tier).await {
+            Ok(())
+        };
+        if let Err(error) = &result {
             tracing::warn!(%error, "the sweep of the bucket failed, will try again");
         }
-        surveys.done(clock.now_ms());
+        surveys.ended(clock.now_ms(), &result);
     }
 }
 

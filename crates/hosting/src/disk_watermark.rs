@@ -4,7 +4,8 @@
 //!
 //! 1. It deletes local copies of tiered segments.
 //! 2. If the store is down, it deletes un-tiered segments of topics with the policy `drop`.
-//! 3. If the store is down, the other tiered partitions refuse new records.
+//! 3. If the store is down, the other tiered partitions refuse new records. If it is up, only
+//!    those refuse whose uploads fail with a permanent error.
 //!
 //! The store is down if two test writes fail. Followers upload nothing, so they cannot find out in
 //! another way. `docs/formats/bucket-protocol.md` describes the crash safety of step 2.
@@ -15,6 +16,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use strandline_env::Shutdown;
 use strandline_log::LogDir;
 use strandline_tiering::RemoteTier;
@@ -33,7 +35,15 @@ struct Watermark {
     tier: Arc<RemoteTier>,
     /// Whether step 1 was not enough at the last check.
     is_exceeded: AtomicBool,
-    is_store_down: AtomicBool,
+    store: Mutex<Store>,
+}
+
+/// The result of the last test of the store.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Store {
+    Untested,
+    Up,
+    Down,
 }
 
 /// Starts watching the disks if the cold tier is enabled.
@@ -45,7 +55,7 @@ pub fn start(host: &Host, shutdown: &Shutdown) {
         host: host.clone(),
         tier,
         is_exceeded: AtomicBool::new(false),
-        is_store_down: AtomicBool::new(false),
+        store: Mutex::new(Store::Untested),
     });
     let shutdown = shutdown.clone();
     host.tasks.spawn("watch the disk watermark", async move {
@@ -75,10 +85,12 @@ impl Watermark {
                 // One failure may only mean that this process was stalled.
                 let test = || self.tier.accepts_uploads(TEST_TIMEOUT);
                 is_down = !test().await && (is_down || !test().await);
-                self.is_store_down.store(is_down, Ordering::Relaxed);
+                *self.store.lock() = if is_down { Store::Down } else { Store::Up };
                 if !is_down {
                     clock.sleep(TEST_INTERVAL).await;
                 }
+            } else {
+                *self.store.lock() = Store::Untested;
             }
         }
     }
@@ -106,12 +118,14 @@ impl Watermark {
             is_separate && dir.bytes_above(percent) > 0
         });
         self.is_exceeded.store(!above.is_empty(), Ordering::Relaxed);
-        if !self.is_store_down.load(Ordering::Relaxed) {
-            above.clear();
-        }
-        above.retain(|(dir, partitions)| !self.drop_untiered(partitions, dir.bytes_above(percent)));
+        let store = *self.store.lock();
+        above.retain(|(dir, partitions)| match store {
+            Store::Untested => false,
+            Store::Up => true,
+            Store::Down => !self.drop_untiered(partitions, dir.bytes_above(percent)),
+        });
         let exceeded: Vec<_> = above.iter().map(|(dir, _)| dir.path()).collect();
-        self.refuse_in(&exceeded);
+        self.refuse_in(&exceeded, store);
     }
 
     fn tiered_partitions(&self, dir: &LogDir) -> Vec<Arc<Partition>> {
@@ -139,16 +153,19 @@ impl Watermark {
         dropped >= bytes
     }
 
-    /// Makes the partitions in `dirs` refuse records, and all others accept them.
-    fn refuse_in(&self, dirs: &[&std::path::Path]) {
+    /// Makes the partitions in `dirs` that cannot free space refuse records. All others accept them.
+    fn refuse_in(&self, dirs: &[&std::path::Path], store: Store) {
         let gauge = &self.tier.metrics().refusing_partitions;
         if dirs.is_empty() && gauge.get() == 0 {
             return;
         }
         let mut partitions = 0;
         for p in self.host.replicas.led_and_followed() {
-            let refuses =
-                dirs.contains(&p.log.log_dir()) && p.is_uploading() && !p.can_drop_enough();
+            let only_grows = || match store {
+                Store::Down => !p.can_drop_enough(),
+                Store::Untested | Store::Up => p.is_stuck(),
+            };
+            let refuses = dirs.contains(&p.log.log_dir()) && p.is_uploading() && only_grows();
             p.set_refusing(refuses);
             partitions += i64::from(refuses);
         }
@@ -156,7 +173,7 @@ impl Watermark {
             (0, 1..) => tracing::error!(
                 ?dirs,
                 partitions,
-                "refusing records, because the object store is down and the disk is above its watermark: repair the store or enlarge the disk"
+                "refusing records, because uploads fail and the disk is above its watermark: repair the object store or enlarge the disk"
             ),
             (1.., 0) => tracing::info!("tiered partitions accept records again"),
             _ => {}

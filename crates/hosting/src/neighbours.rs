@@ -2,7 +2,7 @@
 //! task.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU32};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64};
 
 use arc_swap::ArcSwap;
 use strandline_config::LiveConfig;
@@ -23,6 +23,8 @@ pub(crate) struct Neighbours {
     pub(crate) has_damage: AtomicBool,
     /// How much the leader epochs must be raised to exceed the epochs in the local logs, or 0.
     pub(crate) missing_epochs: AtomicU32,
+    /// Total size of the batches that local leaders have appended.
+    pub(crate) appended_bytes: AtomicU64,
 }
 
 impl Neighbours {
@@ -34,6 +36,7 @@ impl Neighbours {
             isr_may_change: Notify::new(),
             has_damage: AtomicBool::new(false),
             missing_epochs: AtomicU32::new(0),
+            appended_bytes: AtomicU64::new(0),
         }
     }
 

@@ -232,8 +232,10 @@ impl Partition {
         checks: AppendChecks,
         now_ms: i64,
     ) -> Result<Appended, AppendError> {
-        let epoch = self.leader_epoch();
+        let (epoch, bytes) = (self.leader_epoch(), batch.size_in_bytes() as u64);
         let appended = self.log.append_checked(batch, epoch, checks, now_ms)?;
+        let total = &self.neighbours.appended_bytes;
+        total.fetch_add(bytes, Ordering::Relaxed);
         if self.replicas.load().assigned > 1 {
             // Followers fetch the batch while the leader is still writing it.
             self.waiters.wake_readers();

@@ -3,13 +3,14 @@
 //! The times depend only on the wall clock and a fixed phase. Restarts and leader changes therefore
 //! do not postpone the work, and partitions with different phases do not run it together.
 
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 
 use strandline_env::Clock;
+use strandline_tiering::TieringError;
 
 const UNKNOWN: i64 = i64::MIN;
-/// After startup, the broker delays the work by up to the interval divided by this.
-const STARTUP_DIVISOR: i64 = 24;
+/// After startup or a temporary failure, the work waits for the interval divided by this.
+const DELAY_DIVISOR: i64 = 24;
 
 /// Work that is due once per interval.
 #[derive(Debug)]
@@ -17,6 +18,7 @@ pub(crate) struct Periodic {
     phase_ms: i64,
     /// The time of the last run, or else of the first check.
     last_ms: AtomicI64,
+    must_retry: AtomicBool,
 }
 
 impl Periodic {
@@ -24,6 +26,7 @@ impl Periodic {
         Self {
             phase_ms: phase_ms.into(),
             last_ms: AtomicI64::new(UNKNOWN),
+            must_retry: AtomicBool::new(false),
         }
     }
 
@@ -34,12 +37,21 @@ impl Periodic {
             self.done(now_ms);
             return false;
         }
+        if self.must_retry.load(Ordering::Relaxed) && interval_ms > 0 {
+            return now_ms.saturating_sub(last_ms).saturating_abs() >= interval_ms / DELAY_DIVISOR;
+        }
         let number = |at_ms: i64| at_ms.saturating_add(self.phase_ms).checked_div(interval_ms);
-        number(last_ms) != number(now_ms) && clock.monotonic_ms() >= interval_ms / STARTUP_DIVISOR
+        number(last_ms) != number(now_ms) && clock.monotonic_ms() >= interval_ms / DELAY_DIVISOR
     }
 
-    /// Records a run.
-    pub(crate) fn done(&self, now_ms: i64) {
+    /// Records a run. After a temporary failure, the next run is due early.
+    pub(crate) fn ended<T>(&self, now_ms: i64, result: &Result<T, TieringError>) {
+        self.done(now_ms);
+        let must_retry = result.as_ref().is_err_and(TieringError::is_retriable);
+        self.must_retry.store(must_retry, Ordering::Relaxed);
+    }
+
+    fn done(&self, now_ms: i64) {
         self.last_ms.store(now_ms, Ordering::Relaxed);
     }
 
@@ -66,5 +78,9 @@ mod tests {
         work.done(750);
         assert!(!is_due(1699) && is_due(1700));
         assert!(!work.is_due(0, 1700, &clock));
+        work.ended::<()>(1700, &Err(TieringError::Locked));
+        assert!(!is_due(1740) && is_due(1741));
+        work.ended(1741, &Ok(()));
+        assert!(!is_due(2699) && is_due(2700));
     }
 }

@@ -5,9 +5,11 @@
 //! tiered in its own task, so a failing or hanging request does not block other partitions.
 
 mod jobs;
+mod large_uploads;
 mod pace;
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures::stream::FuturesUnordered;
@@ -20,6 +22,7 @@ use crate::host::Host;
 use crate::partition::Partition;
 use crate::replica_manager::Stopped;
 use jobs::{BACKOFF, Jobs};
+use large_uploads::{LARGE_BYTES, LargeUploads};
 use pace::Pace;
 
 /// Upper limit of the configured scan interval. Checking a partition is very cheap.
@@ -51,7 +54,7 @@ pub fn start(host: &Host, shutdown: &Shutdown) {
 async fn run(host: Host, interval: Duration, shutdown: Shutdown) {
     let (mut jobs, mut running) = (Jobs::default(), FuturesUnordered::new());
     let mut next_scan = host.clock.after(interval);
-    let mut pace = Pace::default();
+    let (mut pace, mut large) = (Pace::default(), LargeUploads::default());
     loop {
         let written = host.replicas.tier().map_or(0, |tier| tier.written_bytes());
         let rate = host
@@ -59,21 +62,31 @@ async fn run(host: Host, interval: Duration, shutdown: Shutdown) {
             .get()
             .settings
             .remote_log_manager_copy_max_bytes_per_second;
-        let may_upload = pace.allows(written, rate, host.clock.monotonic_ms());
+        let now_ms = host.clock.monotonic_ms();
+        let may_upload = pace.allows(written, rate, now_ms);
+        let appended = &host.replicas.neighbours().appended_bytes;
+        large.observe(appended.load(Ordering::Relaxed), now_ms);
         while running.len() < host.config.copiers()
-            && let Some((topic_id, index)) = jobs.pop()
+            && let Some((key, is_large)) = jobs.pop(large.has_room(now_ms))
         {
-            match host.replicas.by_id(topic_id, index) {
-                Ok(partition) => running.push(take_turn(&host, partition, may_upload, &shutdown)),
-                Err(_) => jobs.finished((topic_id, index)),
+            let Ok(partition) = host.replicas.by_id(key.0, key.1) else {
+                jobs.finished(key);
+                continue;
+            };
+            if is_large {
+                large.started(key, now_ms);
             }
+            running.push(take_turn(&host, partition, may_upload, &shutdown));
         }
         tokio::select! {
             () = shutdown.cancelled() => return,
             () = host.clock.sleep_until(next_scan) => {
                 next_scan = host.clock.after(scan(&host, &mut jobs, interval));
             }
-            Some((partition, result)) = running.next() => end_turn(&host, &mut jobs, &partition, result),
+            Some((partition, bytes, result)) = running.next() => {
+                large.ended(partition.remote.identity(), bytes, host.clock.monotonic_ms());
+                end_turn(&host, &mut jobs, &partition, result);
+            }
         }
     }
 }
@@ -100,6 +113,7 @@ fn enqueue(host: &Host, jobs: &mut Jobs, partition: &Partition) {
     jobs.push(
         partition.remote.identity(),
         oldest_ms,
+        partition.tier_lag(host.clock.now_ms()).bytes >= LARGE_BYTES,
         host.clock.monotonic_ms(),
     );
 }
@@ -120,13 +134,21 @@ fn pause(interval: Duration, took: Duration, partitions: usize) -> Duration {
         .max(interval)
 }
 
-/// Uploads one range in a separate task. The result is `true` if the partition may have more.
+/// Uploads one range in a separate task, and returns its size. The result is `true` if the partition
+/// may have more.
 async fn take_turn(
     host: &Host,
     partition: Arc<Partition>,
     may_upload: bool,
     shutdown: &Shutdown,
-) -> (Arc<Partition>, Result<bool, TieringError>) {
+) -> (Arc<Partition>, u64, Result<bool, TieringError>) {
+    let uploaded = || {
+        partition
+            .remote
+            .get()
+            .map_or(0, |remote| remote.uploaded_bytes())
+    };
+    let before = uploaded();
     let (host, shutdown, tiered) = (host.clone(), shutdown.clone(), Arc::clone(&partition));
     let task = strandline_env::spawn("tier a partition", async move {
         // Cancelling an upload at shutdown is safe, because uploads commit atomically.
@@ -137,7 +159,8 @@ async fn take_turn(
     });
     // A panic is logged, and the partition is scheduled again.
     let result = task.join().await.and_then(Result::ok);
-    (partition, result.unwrap_or(Ok(false)))
+    let bytes = uploaded().saturating_sub(before);
+    (partition, bytes, result.unwrap_or(Ok(false)))
 }
 
 async fn work(
@@ -171,6 +194,7 @@ fn end_turn(
     result: Result<bool, TieringError>,
 ) {
     let key = partition.remote.identity();
+    partition.note_tiering(&result);
     match result {
         Ok(has_more) => {
             if jobs.succeeded(key) {

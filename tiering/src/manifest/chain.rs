@@ -118,6 +118,30 @@ impl Chain {
         Ok(chain)
     }
 
+    /// Writes a tombstone after the newest manifest, without reading that manifest. The topic must
+    /// be deleted. Open the chain afterwards to find out whether the tombstone is the head.
+    pub(crate) async fn write_tombstone_unread(
+        bucket: &Bucket,
+        keys: &PartitionKeys,
+        identity: &ChainIdentity,
+        now_ms: i64,
+    ) -> Result<(), TieringError> {
+        let listed = bucket.list(&keys.manifests(), None).await?;
+        let numbers = listed
+            .iter()
+            .filter_map(|object| keys.parse_manifest(&object.key));
+        let tombstone = Manifest {
+            number: numbers.max().unwrap_or(0).saturating_add(1),
+            leader_epoch: LeaderEpoch::MAX,
+            created_ms: now_ms,
+            deleted: true,
+            ..identity.empty()
+        };
+        let key = keys.manifest(tombstone.number);
+        bucket.put_new(&key, tombstone.encode()).await?;
+        Ok(())
+    }
+
     /// Returns the newest known manifest.
     pub(crate) fn manifest(&self) -> Arc<Manifest> {
         self.published.load_full()

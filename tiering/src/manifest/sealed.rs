@@ -197,6 +197,29 @@ impl SealedLists {
         }
     }
 
+    /// Fetches the uncached lists in the background, newest first. It evicts no other list.
+    pub(crate) fn preload(self: &Arc<Self>, keys: &Arc<PartitionKeys>, lists: &[SealedPointer]) {
+        let mut slots = self.slots.lock();
+        let mut absent = Vec::new();
+        for pointer in lists.iter().rev() {
+            let segments = usize::try_from(pointer.count).unwrap_or(usize::MAX);
+            let fits = segments <= slots.max_segments.saturating_sub(slots.segments);
+            if fits && !slots.by_uuid.contains_key(&pointer.uuid) {
+                absent.push((slots.slot(pointer.uuid, segments), pointer.clone()));
+            }
+        }
+        if absent.is_empty() {
+            return;
+        }
+        let (this, keys) = (Arc::clone(self), Arc::clone(keys));
+        strandline_env::spawn("preload sealed lists", async move {
+            for (slot, pointer) in absent {
+                // A reader that needs the list tries again, and reports the error.
+                let _ = slot.get_or_try_init(|| this.fetch(&keys, &pointer)).await;
+            }
+        });
+    }
+
     async fn fetch(
         &self,
         keys: &PartitionKeys,

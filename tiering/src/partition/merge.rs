@@ -38,6 +38,18 @@ pub struct MergeLimits {
 }
 
 impl MergeLimits {
+    /// Returns the time span that a topic's settings allow. Records may always outlive their
+    /// retention by `segment_ms`. A long retention also allows a 24th of itself, up to a day.
+    pub fn span_ms(segment_ms: i64, retention_ms: i64) -> i64 {
+        const DAY_MS: i64 = 86_400_000;
+        let share_ms = if retention_ms < 0 {
+            DAY_MS
+        } else {
+            retention_ms / 24
+        };
+        segment_ms.max(share_ms.min(DAY_MS))
+    }
+
     /// Returns the newest segments if they can be merged.
     fn select<'m>(&self, manifest: &'m Manifest) -> Option<&'m [SegmentEntry]> {
         let first = manifest.inline.len().checked_sub(self.segments)?;

@@ -31,6 +31,9 @@ impl RemotePartition {
         now_ms: i64,
     ) -> Result<bool, TieringError> {
         self.chain.check_leader(epoch)?;
+        let Ok(_slot) = self.shared.class_changes.try_acquire() else {
+            return Ok(true);
+        };
         let view = self.view();
         let mut end = moved_end(view.manifest(), class).unwrap_or(0);
         let (mut objects, mut bytes, mut has_more) = (0, 0, false);

@@ -5,6 +5,7 @@
 
 use std::ops::Range;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use strandline_types::{LeaderEpoch, Offset};
 
@@ -43,6 +44,7 @@ impl RemotePartition {
             Ok(uploaded) => {
                 metrics.uploaded_segments.get_or_create(&self.label()).inc();
                 let bytes = uploaded.entry.log_bytes;
+                self.uploaded_bytes.fetch_add(bytes, Ordering::Relaxed);
                 metrics
                     .uploaded_bytes
                     .get_or_create(&self.label())

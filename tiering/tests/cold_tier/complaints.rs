@@ -211,6 +211,38 @@ async fn r21_another_broker_finishes_an_interrupted_deletion() {
 }
 
 #[tokio::test]
+async fn r21_damaged_manifest_does_not_block_a_deletion() {
+    let (store, bucket) = faulty();
+    let leader = open(&bucket, 0).await;
+    let log = Log::regular(3, 1);
+    upload(&leader, &log, 0).await.unwrap();
+    let manifests = bucket.list(&leader.manifests_key(), None).await.unwrap();
+    store.overwrite(&manifests[0].key, "garbage").await.unwrap();
+    let other = tier(small(&bucket));
+    let found = other.survey().await.unwrap();
+    other.finish_deletion(&found[0], 0).await.unwrap();
+    upload(&leader, &log, 1).await.unwrap_err();
+    assert_eq!(bucket.list("", None).await.unwrap().len(), 1);
+    assert!(open(&bucket, 2).await.view().manifest().deleted);
+}
+
+#[tokio::test]
+async fn r21_survey_finds_the_unfinished_upload_of_a_deleted_partition() {
+    let dir = tempfile::tempdir().unwrap();
+    let bucket = crate::support::bucket(&format!("file://{}", dir.path().display()));
+    let leader = open(&bucket, 0).await;
+    Log::regular(1, 1).upload(&leader).await;
+    let segment = bucket.list("", None).await.unwrap().remove(0).key;
+    leader.delete_all(0).await.unwrap();
+    let partial = dir.path().join(format!("{segment}#1"));
+    std::fs::write(&partial, "part").unwrap();
+    let other = tier(small(&bucket));
+    let found = other.survey().await.unwrap();
+    other.finish_deletion(&found[0], 0).await.unwrap();
+    assert!(!partial.exists() && other.survey().await.unwrap().is_empty());
+}
+
+#[tokio::test]
 async fn a4_merge_planned_on_a_stale_manifest_is_not_committed() {
     let (_, bucket) = faulty();
     let (old, log) = (open(&bucket, 0).await, Log::regular(2, 1));
@@ -226,19 +258,19 @@ async fn a4_merge_planned_on_a_stale_manifest_is_not_committed() {
 // Local retention deletes only up to the highest tiered offset.
 #[tokio::test]
 async fn p2_p3_missing_or_truncated_object_does_not_count_as_tiered() {
-    for is_missing in [true, false] {
+    for kept_percent in [None, Some(99), Some(25), Some(0)] {
         let (store, bucket) = faulty();
         let (leader, log) = (open(&bucket, 0).await, Log::regular(1, 1));
         // Interrupt the upload between its PUT and its verification.
         store.plan(On::Get, FIRST_OBJECT, [Some(Fault::Denied)]);
         upload(&leader, &log, 0).await.unwrap_err();
         let key = bucket.list("", None).await.unwrap().remove(0).key;
-        if is_missing {
-            bucket.delete_many(&[key]).await.unwrap();
-        } else {
+        if let Some(percent) = kept_percent {
             let mut bytes = bucket.get(&key).await.unwrap();
-            bytes.truncate(bytes.len() - 1);
+            bytes.truncate(bytes.len() * percent / 100);
             store.overwrite(&key, bytes).await.unwrap();
+        } else {
+            bucket.delete_many(&[key]).await.unwrap();
         }
         upload(&leader, &log, 0).await.unwrap_err();
         assert_eq!(leader.highest_offset(), None);

@@ -12,6 +12,7 @@ mod inspect;
 mod lookups;
 mod merge;
 mod model;
+mod month;
 mod read;
 mod released;
 mod replay;

@@ -21,8 +21,13 @@ fn from_environment(name: &str, default: u64) -> u64 {
 fn short_histories_keep_the_invariants_under_all_schedules() {
     let budget = from_environment("STRANDLINE_BUDGET", 2);
     let mut runs = 0;
-    for old in Operation::ALL {
-        for new in Operation::ALL {
+    // The time grows with the square of the operations, so CI leaves two variants to the random test.
+    let is_variant = |op: &Operation| matches!(op, Operation::ExpireByTime | Operation::Gap);
+    let operations = Operation::ALL
+        .into_iter()
+        .filter(|op| budget > 2 || !is_variant(op));
+    for old in operations.clone() {
+        for new in operations.clone() {
             let scripts = [
                 Script::new(1, vec![old]),
                 Script::new(2, vec![new, Operation::Upload]),
@@ -37,6 +42,7 @@ fn short_histories_keep_the_invariants_under_all_schedules() {
             }
         }
     }
+    println!("{runs} schedules");
     assert!(runs > 1000, "only {runs} schedules ran");
 }
 

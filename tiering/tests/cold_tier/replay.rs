@@ -124,6 +124,44 @@ async fn r14_seek_takes_one_round_trip() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn r14_seek_into_a_sealed_list_takes_one_round_trip() {
+    let ((store, bucket), log, latency) = (faulty(), log_of(9, 8), MS * 1000);
+    let mut options = scaled(&bucket);
+    options.seal_segments = 4;
+    log.upload(&lead(&tier(options), id(0), 0).await).await;
+    let reader = &open(scaled(&distant(&store, latency)), 1).await[0];
+    assert_eq!(reader.view().manifest().sealed.len(), 2);
+    reader.preload_lists();
+    sleep(latency * 3).await;
+    let began = Instant::now();
+    assert_reads(reader, &log, 5, MIB as usize, true).await;
+    assert!(began.elapsed() < latency * 2);
+}
+
+// Local retention overtakes a consumer in the middle of a segment. It reads until the tiered end.
+#[tokio::test(start_paused = true)]
+async fn consumer_that_falls_back_to_the_cold_tier_loses_only_a_few_round_trips() {
+    let log = log_of(8, 128);
+    let store = stored(&log, 1).await;
+    for latency in [MS * 50, MS * 600] {
+        let readers = open(scaled(&distant(&store, latency)), 1).await;
+        let (began, mut offset, mut longest) = (Instant::now(), 201, Duration::ZERO);
+        while offset < log.next {
+            let asked = Instant::now();
+            offset = assert_reads(&readers[0], &log, offset, MIB as usize, true).await;
+            longest = longest.max(asked.elapsed());
+            // The consumer processes 50 MiB per second.
+            sleep(MS * 20).await;
+        }
+        let waited = began.elapsed() - MS * 20 * (log.next - 201) as u32 / 4;
+        assert!(
+            longest < latency + MS * 100 && waited < latency * 3 + MS * 200,
+            "{latency:?}: waited {waited:?} in total, and at most {longest:?} at once"
+        );
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn r12_downloads_end_soon_after_their_reader_has_left() {
     let log = log_of(16, 128);
     let bucket = distant(&stored(&log, 1).await, MS * 50);

@@ -228,9 +228,24 @@ async fn read_tiers(
     )
     .await;
     reads.extend(disk_reads.into_iter().map(|r| r.read));
+    enforce_limit(&mut reads, limits.max_bytes);
     let mut pass = total(wanted, reads);
     pass.must_respond |= has_waited;
     pass
+}
+
+/// Removes the records that exceed the response's limit (F-4). Remote reads run concurrently, so
+/// the later partitions do not know that the first batch was larger than its share.
+fn enforce_limit(reads: &mut [PartitionRead], max_bytes: usize) {
+    let mut used = 0;
+    for read in reads.iter_mut().filter(|read| read.bytes > 0) {
+        match read.visible {
+            Some(visible) if used > 0 && used + read.bytes > max_bytes => {
+                *read = PartitionRead::empty(visible);
+            }
+            _ => used += read.bytes,
+        }
+    }
 }
 
 /// Gives the budget that remote reads left unused to partitions without records, in request order:

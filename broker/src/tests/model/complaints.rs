@@ -147,6 +147,28 @@ async fn k16_k17_r11_fetch_reads_as_many_cold_partitions_as_its_budget_allows() 
 }
 
 #[tokio::test]
+async fn k17_first_cold_batch_counts_fully_although_it_exceeds_its_limit() {
+    let world = world_of(SETUP).await;
+    let mut builder = BatchBuilder::new(Compression::None, TimestampType::CreateTime, 0);
+    builder.append(1, Some(b"k"), Some(&[0; 50]), &[]).unwrap();
+    let large = builder.build().unwrap().to_bytes();
+    assert_eq!(world.produce(9, None, TIERED, large).await.0, 0);
+    tier_all(&world, TIERED).await;
+    world
+        .partition(TIERED)
+        .read_remote(0, 1, true)
+        .await
+        .unwrap();
+    write(&world, APPEND_TIME, 1).await;
+    let size = plain_record().len() as i32;
+    for (max_bytes, batches) in [(2 * size, [1, 0]), (3 * size, [1, 1])] {
+        let topics = [(TIERED, 0), (APPEND_TIME, 0)];
+        let read = world.fetch_of(&topics, false, (size, max_bytes)).await;
+        assert_eq!([read[0].batches.len(), read[1].batches.len()], batches);
+    }
+}
+
+#[tokio::test]
 async fn k19_corrupt_local_time_index_does_not_reach_the_bucket() {
     let world = world_of(SETUP).await;
     for at in 0..10 {

@@ -1,5 +1,8 @@
 //! Tests of dropping un-tiered records. The system tests cover the watermark and real outages.
 
+use std::fs;
+
+use strandline_hosting::PartitionError;
 use strandline_tiering::TieringError;
 
 use crate::tests::model::plan::{TIERED, TOPICS};
@@ -46,7 +49,7 @@ async fn k4_older_history_survives_a_drop_and_a_crash() {
         if loses_log_start {
             let file = "log/log-start-offset-checkpoint";
             world
-                .restart_with(|dir| std::fs::remove_file(dir.join(file)).unwrap())
+                .restart_with(|dir| fs::remove_file(dir.join(file)).unwrap())
                 .await;
         } else {
             world.kill().await;
@@ -82,10 +85,48 @@ async fn unexplained_gap_needs_an_operator() {
         .await;
     assert!(matches!(
         tiered,
-        Err(TieringError::Unaccounted { from: 2, to: 4 })
+        Err(TieringError::Unaccounted { from: 2, to: 4, .. })
     ));
     set_policy(&world, "drop").await;
     assert_eq!(tier_all(&world, TIERED).await, Some(4));
+}
+
+#[tokio::test]
+async fn lost_manifests_cause_storage_errors_until_they_are_restored() {
+    for (kept, first_lost) in [(0, 0), (1, 2)] {
+        let mut world = world_of(SETUP).await;
+        for _ in 0..2 {
+            write(&world, TIERED, 2).await;
+            tier_all(&world, TIERED).await;
+        }
+        let topic_id = world.partition(TIERED).remote.identity().0;
+        let folder = world.segment_objects(topic_id)[0].with_file_name("manifest");
+        let mut files: Vec<_> = fs::read_dir(folder)
+            .unwrap()
+            .map(|f| f.unwrap().path())
+            .collect();
+        files.sort();
+        let lost: Vec<_> = files[kept..]
+            .iter()
+            .map(|f| (f, fs::read(f).unwrap()))
+            .collect();
+        lost.iter()
+            .for_each(|(file, _)| fs::remove_file(file).unwrap());
+        world.restart().await;
+        let partition = world.partition(TIERED);
+        let tiered = partition.tier(&world.broker().io, world.clock()).await;
+        assert!(
+            matches!(tiered, Err(TieringError::Unaccounted { to: 4, .. })),
+            "{tiered:?}"
+        );
+        let read = partition.read_remote(first_lost, 1, true).await;
+        assert!(matches!(read, Err(PartitionError::Storage)), "{read:?}");
+        lost.iter()
+            .for_each(|(file, bytes)| fs::write(file, bytes).unwrap());
+        world.restart().await;
+        tier_once(&world).await;
+        assert_eq!(offsets(&world).await, [0, 1, 2, 3]);
+    }
 }
 
 #[tokio::test]

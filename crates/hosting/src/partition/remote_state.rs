@@ -64,6 +64,10 @@ pub struct RemoteState {
     pub(super) is_refusing: AtomicBool,
     /// Offset after the records that this process has dropped before their upload.
     pub(super) dropped_end: AtomicI64,
+    /// Offset after the records that lost manifests referenced, or 0.
+    pub(super) unaccounted_end: AtomicI64,
+    /// Whether the last tiering work failed with an error that a retry does not repair.
+    pub(super) has_failed_for_good: AtomicBool,
 }
 
 /// The cached manifest chain of a partition.
@@ -101,6 +105,8 @@ impl RemoteState {
             earlier_end: AtomicI64::new(0),
             is_refusing: AtomicBool::new(false),
             dropped_end: AtomicI64::new(0),
+            unaccounted_end: AtomicI64::new(0),
+            has_failed_for_good: AtomicBool::new(false),
             tier,
             store_folder,
             id,
@@ -212,7 +218,13 @@ impl RemoteState {
         self.class_changes.reset();
         *self.tiered_to.lock() = None;
         self.waiting_since_ms.store(UNKNOWN, Ordering::Relaxed);
-        for flag in [&self.is_purged, &self.is_ahead, &self.is_contested] {
+        self.unaccounted_end.store(0, Ordering::Release);
+        for flag in [
+            &self.is_purged,
+            &self.is_ahead,
+            &self.is_contested,
+            &self.has_failed_for_good,
+        ] {
             flag.store(false, Ordering::Release);
         }
     }
@@ -280,16 +292,41 @@ impl RemoteState {
         missing.is_some_and(|((key, last), remote)| remote.view().references(key, last))
     }
 
+    /// Returns a more exact error if `error` is about records that lost manifests referenced.
+    pub(super) fn unaccounted(&self, error: &TieringError) -> Option<TieringError> {
+        let &TieringError::OutOfRange {
+            offset,
+            log_start_offset,
+            end_offset,
+        } = error
+        else {
+            return None;
+        };
+        let from = end_offset.max(log_start_offset);
+        let to = self.unaccounted_end.load(Ordering::Acquire);
+        let key = self
+            .get()
+            .filter(|_| (from..to).contains(&offset))?
+            .manifests_key();
+        Some(TieringError::Unaccounted { key, from, to })
+    }
+
     /// Deletes all of the partition's objects, if the cold tier is enabled (S-24).
     pub async fn delete_all(
         &self,
         leader_epoch: LeaderEpoch,
         clock: &Clock,
     ) -> Result<(), TieringError> {
-        if !self.exists() {
+        let Some(tier) = &self.tier else {
             return Ok(());
-        }
-        let remote = self.open().await?;
+        };
+        let remote = match self.open().await {
+            Err(error) if error.is_corruption() => {
+                let (id, leadership) = (self.id.clone(), self.leadership.clone());
+                tier.open_for_deletion(id, leadership, clock.now_ms()).await
+            }
+            opened => opened,
+        }?;
         remote.delete_all(leader_epoch, clock.now_ms()).await
     }
 

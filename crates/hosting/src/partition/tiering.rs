@@ -37,6 +37,10 @@ impl Partition {
             tracing::error!(%partition, %error, "an object listed in the manifest is missing from the bucket: its records cannot be read");
             return PartitionError::Storage;
         }
+        if let Some(error) = self.remote.unaccounted(error) {
+            tracing::error!(%partition, %error, "the cold tier is damaged");
+            return PartitionError::Storage;
+        }
         if error.is_gone() {
             // Retention deleted the records before they could be read. The client retries and gets
             // the correct response (F-21).

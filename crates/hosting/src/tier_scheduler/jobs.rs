@@ -18,7 +18,7 @@ pub(super) const BACKOFF: BackoffOptions = BackoffOptions {
 const MAX_WAIT_MS: i64 = 60_000;
 
 /// Identifies a partition. A recreated topic has different keys.
-type Key = (TopicId, i32);
+pub(super) type Key = (TopicId, i32);
 
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Queued {
@@ -37,7 +37,9 @@ struct Failure {
 /// The partitions that are queued, running or backing off.
 #[derive(Debug, Default)]
 pub(super) struct Jobs {
-    queue: BTreeSet<Queued>,
+    small: BTreeSet<Queued>,
+    /// The queued partitions that may start a large upload.
+    large: BTreeSet<Queued>,
     /// The queued and the running partitions.
     busy: HashSet<Key>,
     failures: HashMap<Key, Failure>,
@@ -45,10 +47,10 @@ pub(super) struct Jobs {
 
 impl Jobs {
     /// Queues a partition, unless it is busy or backing off.
-    pub(super) fn push(&mut self, key: Key, oldest_ms: i64, now_ms: i64) {
+    pub(super) fn push(&mut self, key: Key, oldest_ms: i64, is_large: bool, now_ms: i64) {
         let retry_ms = self.failures.get(&key).and_then(|failure| failure.retry_ms);
         if retry_ms <= Some(now_ms) && self.busy.insert(key) {
-            self.queue.insert(Queued {
+            self.queue(is_large).insert(Queued {
                 oldest_ms,
                 queued_ms: now_ms,
                 key,
@@ -56,18 +58,31 @@ impl Jobs {
         }
     }
 
-    /// Returns the next partition. It stays busy until its turn ends.
-    pub(super) fn pop(&mut self) -> Option<Key> {
-        self.queue.pop_first().map(|queued| queued.key)
+    /// Returns the next partition, and whether its upload is large. It stays busy until its turn
+    /// ends.
+    pub(super) fn pop(&mut self, allows_large: bool) -> Option<(Key, bool)> {
+        let large = self.large.first().filter(|_| allows_large);
+        let is_large = large.is_some_and(|large| self.small.first().is_none_or(|s| large < s));
+        Some((self.queue(is_large).pop_first()?.key, is_large))
+    }
+
+    fn queue(&mut self, is_large: bool) -> &mut BTreeSet<Queued> {
+        if is_large {
+            &mut self.large
+        } else {
+            &mut self.small
+        }
     }
 
     /// Moves the partitions that have waited too long to the front.
     pub(super) fn promote_overdue(&mut self, now_ms: i64) {
-        for mut queued in std::mem::take(&mut self.queue) {
-            if now_ms - queued.queued_ms >= MAX_WAIT_MS {
-                queued.oldest_ms = i64::MIN;
+        for queue in [&mut self.small, &mut self.large] {
+            for mut queued in std::mem::take(queue) {
+                if now_ms - queued.queued_ms >= MAX_WAIT_MS {
+                    queued.oldest_ms = i64::MIN;
+                }
+                queue.insert(queued);
             }
-            self.queue.insert(queued);
         }
     }
 
@@ -120,7 +135,9 @@ mod tests {
     }
 
     fn drain(jobs: &mut Jobs) -> Vec<i32> {
-        std::iter::from_fn(|| jobs.pop()).map(|key| key.1).collect()
+        std::iter::from_fn(|| jobs.pop(true))
+            .map(|(key, _)| key.1)
+            .collect()
     }
 
     #[test]
@@ -129,10 +146,20 @@ mod tests {
         for (index, oldest_ms, now_ms) in
             [(0, 99, 0), (1, 30, 1), (2, 10, 1), (3, 20, 1), (2, 5, 1)]
         {
-            jobs.push(key(index), oldest_ms, now_ms);
+            jobs.push(key(index), oldest_ms, index == 3, now_ms);
         }
         jobs.promote_overdue(MAX_WAIT_MS);
         assert_eq!(drain(&mut jobs), [0, 2, 3, 1]);
+    }
+
+    #[test]
+    fn small_uploads_pass_a_large_one_that_must_wait() {
+        let mut jobs = Jobs::default();
+        jobs.push(key(0), 0, true, 0);
+        jobs.push(key(1), 1, false, 0);
+        assert_eq!(jobs.pop(false), Some((key(1), false)));
+        assert_eq!(jobs.pop(false), None);
+        assert_eq!(jobs.pop(true), Some((key(0), true)));
     }
 
     #[test]
@@ -141,11 +168,11 @@ mod tests {
         jobs.failed(key(1), 0);
         jobs.failed(key(2), 60_000);
         for index in 1..=3 {
-            jobs.push(key(index), 0, 60_001);
+            jobs.push(key(index), 0, false, 60_001);
         }
         assert_eq!(drain(&mut jobs), [1, 3]);
         assert!(!jobs.succeeded(key(3)) && jobs.succeeded(key(1)));
-        jobs.push(key(2), 0, 60_001);
+        jobs.push(key(2), 0, false, 60_001);
         assert_eq!(drain(&mut jobs), [2]);
     }
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use strandline_tiering::{SegmentEntry, TieringError};
+use strandline_tiering::{EpochStart, ExpireRequest, SegmentEntry, TieringError};
 use strandline_types::Offset;
 
 use crate::support::{Leader, Log, MemorySegment, Spec, expire_below, merge_limits};
@@ -14,6 +14,10 @@ pub(super) enum Operation {
     Merge,
     /// Expires the oldest segment, and deletes pending objects without a grace period.
     Expire,
+    /// Applies `retention.ms` and the grace periods by the actor's clock.
+    ExpireByTime,
+    /// Records the next offset as dropped.
+    Gap,
     Sweep,
     TakeOver,
     Clear,
@@ -64,10 +68,12 @@ pub(super) fn epoch_at(entry: &SegmentEntry, offset: Offset) -> i32 {
 }
 
 impl Operation {
-    pub(super) const ALL: [Self; 8] = [
+    pub(super) const ALL: [Self; 10] = [
         Self::Upload,
         Self::Merge,
         Self::Expire,
+        Self::ExpireByTime,
+        Self::Gap,
         Self::Sweep,
         Self::TakeOver,
         Self::Clear,
@@ -90,6 +96,23 @@ impl Operation {
                 .expire(now_ms, expire_below(start + 1))
                 .await
                 .map(drop),
+            Self::ExpireByTime => {
+                let request = ExpireRequest {
+                    retention_ms: 500,
+                    without_grace: false,
+                    ..expire_below(0)
+                };
+                leader.expire(now_ms, request).await.map(drop)
+            }
+            Self::Gap => {
+                let start_offset = view.end_offset().unwrap_or(start);
+                let epochs = vec![EpochStart {
+                    epoch,
+                    start_offset,
+                }];
+                let offsets = start_offset..start_offset + 1;
+                leader.record_gap(offsets, epochs, epoch, now_ms).await
+            }
             Self::Merge => leader.merge(merge_limits(2), epoch, now_ms).await,
             Self::Sweep => leader.sweep(epoch, now_ms).await,
             Self::TakeOver => leader.take_over(now_ms).await,
@@ -104,7 +127,8 @@ async fn read_oldest(leader: &Leader) -> Result<(), TieringError> {
     leader.refresh().await?;
     let view = leader.view();
     let offset = view.log_start_offset();
-    if let Some(entry) = view.segment_for_offset(offset).await? {
+    let entry = view.segment_for_offset(offset).await?;
+    if let Some(entry) = entry.filter(|entry| !entry.is_gap()) {
         let read = leader.read(offset, 1, true).await?;
         assert_eq!(
             read.parts.concat(),

@@ -91,7 +91,7 @@ impl Checker {
         );
     }
 
-    /// Checks that a new leader can remove all unreferenced objects below the chain's end.
+    /// Checks that a new leader can remove all unreferenced objects whose records are in the chain.
     pub(super) async fn check_cleanup(&mut self) {
         if self.newest().deleted {
             self.observer.delete_all(0).await.unwrap();
@@ -104,7 +104,11 @@ impl Checker {
         let (newest, mut stored) = (self.newest(), self.stored().await);
         let end = newest.end_offset().unwrap_or(newest.log_start_offset);
         stored.retain(|name| {
-            newest.deleted || SegmentName::parse(name).is_none_or(|name| name.base_offset < end)
+            let is_redundant = |name: SegmentName| {
+                let covering = self.segments.get(&name.base_offset);
+                name.base_offset < end && !covering.is_some_and(SegmentEntry::is_gap)
+            };
+            newest.deleted || SegmentName::parse(name).is_none_or(is_redundant)
         });
         assert_eq!(stored, self.referenced(), "orphans remain");
     }
@@ -115,8 +119,9 @@ impl Checker {
             .sealed
             .iter()
             .map(|list| list.relative.clone());
+        let objects = self.segments.values().filter(|entry| !entry.is_gap());
         lists
-            .chain(self.segments.values().map(|entry| entry.name().relative()))
+            .chain(objects.map(|entry| entry.name().relative()))
             .collect()
     }
 

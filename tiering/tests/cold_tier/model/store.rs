@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
@@ -60,6 +61,8 @@ pub(super) struct Request {
 pub(super) struct GatedStore {
     pub(super) objects: Arc<InMemory>,
     pub(super) waiting: Arc<Mutex<Vec<Request>>>,
+    /// If set, all requests succeed without waiting.
+    pub(super) is_open: Arc<AtomicBool>,
 }
 
 tokio::task_local! {
@@ -69,6 +72,9 @@ tokio::task_local! {
 
 impl GatedStore {
     async fn outcome(&self, actor: usize, description: String) -> Outcome {
+        if self.is_open.load(Ordering::Relaxed) {
+            return Outcome::Success;
+        }
         let (outcome, decided) = oneshot::channel();
         self.waiting.lock().push(Request {
             actor,

@@ -2,13 +2,14 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use object_store::ObjectStore;
 use parking_lot::Mutex;
 use strandline_bucket::{Bucket, BucketOptions, RetryPolicies};
 use strandline_env::Clock;
-use strandline_tiering::{Leadership, RemotePartition, RemoteTier};
+use strandline_tiering::{Leadership, RemoteTier, TieringError};
 
 use super::actor::{Operation, Script};
 use super::checker::Checker;
@@ -17,7 +18,7 @@ use super::store::{ACTOR, GatedStore};
 use crate::support::{Leader, id, lead, small, tier};
 
 /// The partitions that the actors have opened.
-type Opened = Arc<Mutex<Vec<Arc<RemotePartition>>>>;
+type Opened = Arc<Mutex<Vec<Arc<Leader>>>>;
 
 /// Prints the steps of a history if it fails.
 struct Trace(Vec<String>);
@@ -56,16 +57,31 @@ async fn act(tier: RemoteTier, script: Script, opened: Opened) {
     let Ok(partition) = tier.open_partition(id(0), leadership.clone()).await else {
         return;
     };
-    opened.lock().push(Arc::clone(&partition));
-    let leader = Leader {
+    let leader = Arc::new(Leader {
         partition,
         leadership,
-    };
+    });
+    opened.lock().push(Arc::clone(&leader));
     for operation in script.operations {
         if let Err(error) = operation.run(&leader, script.now_ms).await {
             assert!(!error.is_corruption(), "{operation:?}: {error}");
         }
     }
+}
+
+/// Checks that the newest leader can upload once the store works, whatever has failed before.
+async fn check_uploads_continue(leader: &Leader, store: &GatedStore, checker: &mut Checker) {
+    store.is_open.store(true, Ordering::Relaxed);
+    let mut result = Ok(());
+    // One attempt may find a stale manifest, and one may discard an object of an earlier upload.
+    for _ in 0..3 {
+        result = Operation::Upload.run(leader, 0).await;
+        checker.check_bucket().await;
+        if matches!(result, Ok(()) | Err(TieringError::Deleted)) {
+            return;
+        }
+    }
+    panic!("uploads do not continue: {result:?}");
 }
 
 /// Runs the scripts on a partition that starts with `segments` segments. Returns the length of the
@@ -133,6 +149,16 @@ pub(super) async fn run(
         assert!(trace.0.len() < 1000, "the history does not end");
         // The actor may have cancelled the request.
         let _ = request.outcome.send(outcome);
+    }
+    // The remaining actors have crashed.
+    tasks.shutdown().await;
+    let newest = opened
+        .lock()
+        .iter()
+        .max_by_key(|l| l.leadership.epoch())
+        .cloned();
+    if let Some(leader) = newest {
+        check_uploads_continue(&leader, &store, &mut checker).await;
     }
     checker.check_cleanup().await;
     checker.newest().number

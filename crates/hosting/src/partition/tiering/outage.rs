@@ -28,6 +28,17 @@ impl Partition {
         self.remote.is_refusing.load(Ordering::Relaxed)
     }
 
+    /// Returns `true` if uploads cannot continue until an operator acts, even if the store works.
+    pub(crate) fn is_stuck(&self) -> bool {
+        self.remote.is_contested() || self.remote.has_failed_for_good.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn note_tiering<T>(&self, result: &Result<T, TieringError>) {
+        let is_permanent = result.as_ref().is_err_and(|error| !error.is_retriable());
+        let flag = &self.remote.has_failed_for_good;
+        flag.store(is_permanent, Ordering::Relaxed);
+    }
+
     pub(crate) fn set_refusing(&self, refuses: bool) {
         self.remote.is_refusing.store(refuses, Ordering::Relaxed);
     }
@@ -143,8 +154,10 @@ impl Partition {
         }
         let is_expected = self.config().strandline_tier_outage_policy == OutagePolicy::Drop
             || self.remote.dropped_end.load(Ordering::Acquire) >= to;
-        if !is_expected && remote.view().end_offset().is_some() {
-            return Err(TieringError::Unaccounted { from, to });
+        if !is_expected && remote.has_history_below(to).await? {
+            self.remote.unaccounted_end.store(to, Ordering::Release);
+            let key = remote.manifests_key();
+            return Err(TieringError::Unaccounted { key, from, to });
         }
         tracing::error!(
             partition = %self.id, from, to,

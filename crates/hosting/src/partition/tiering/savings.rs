@@ -26,7 +26,7 @@ impl Partition {
             return Ok(());
         }
         let swept = remote.sweep(epoch, now_ms).await;
-        self.remote.sweeps.done(self.clock.now_ms());
+        self.remote.sweeps.ended(self.clock.now_ms(), &swept);
         self.report(swept, "the sweep")
     }
 
@@ -54,12 +54,12 @@ impl Partition {
         let class = &config.strandline_tier_storage_class;
         let has_more = remote.move_to_class(class, after_ms, epoch, now_ms).await;
         if !matches!(has_more, Ok(true)) {
-            self.remote.class_changes.done(now_ms);
+            self.remote.class_changes.ended(now_ms, &has_more);
         }
         self.report(has_more.map(drop), "changing the storage class")
     }
 
-    /// Merges small segments, up to the size and time span of a local segment.
+    /// Merges small segments, up to the size of a local segment.
     pub(super) async fn merge(
         &self,
         remote: &RemotePartition,
@@ -69,7 +69,7 @@ impl Partition {
         let limits = MergeLimits {
             segments: MERGE_SEGMENTS,
             bytes: u64::try_from(config.segment_bytes).unwrap_or(0),
-            span_ms: config.segment_ms,
+            span_ms: MergeLimits::span_ms(config.segment_ms, config.retention_ms),
         };
         let merged = remote.merge(limits, epoch, self.clock.now_ms()).await;
         self.report(merged, "merging small segments")

@@ -129,7 +129,11 @@ impl Partition {
             self.merge(&remote, epoch).await?;
         }
         self.sweep_if_due(&remote, epoch).await?;
-        self.change_class_if_due(&remote, epoch).await?;
+        if !has_uploaded {
+            // Copying objects takes long, so it waits until the partition has no backlog.
+            self.change_class_if_due(&remote, epoch).await?;
+        }
+        remote.preload_lists();
         // The steps above may have loaded another writer's manifests.
         self.remote.check_matches_log(&remote, &self.log)?;
         let (partition, now_ms) = (Arc::clone(self), clock.now_ms());
