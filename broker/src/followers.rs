@@ -101,6 +101,7 @@ impl Follower {
                 &broker.config,
                 &broker.controller,
                 &broker.metadata,
+                &broker.network.tls,
                 &broker.clock,
             ),
             failures: Throttle::new(REPEATED_LINE_INTERVAL_MS),

@@ -13,8 +13,9 @@ use parking_lot::Mutex;
 use strandline_config::LiveConfig;
 use strandline_env::Clock;
 use strandline_hosting::Controller;
-use strandline_metadata::{BrokerImage, Image, Listener, Metadata};
+use strandline_metadata::{BrokerImage, Image, Listener, Metadata, SecurityProtocol};
 use strandline_net::{BrokerClient, CallError};
+use strandline_security::{TlsContext, TlsContexts};
 use strandline_types::BrokerId;
 use strandline_wire::Request;
 
@@ -31,6 +32,7 @@ pub(crate) struct Peers {
     metadata: Metadata,
     /// The listener to connect to, or `None` for each broker's first listener.
     listener: Option<String>,
+    tls: Arc<TlsContexts>,
     clock: Clock,
     clients: Mutex<HashMap<BrokerId, Arc<BrokerClient>>>,
 }
@@ -40,6 +42,7 @@ impl Peers {
         config: &LiveConfig,
         controller: &Controller,
         metadata: &Metadata,
+        tls: &Arc<TlsContexts>,
         clock: &Clock,
     ) -> Self {
         let settings = &config.get().settings;
@@ -53,7 +56,8 @@ impl Peers {
         Self {
             me: Mutex::new(me),
             metadata: metadata.clone(),
-            listener: settings.inter_broker_listener_name.clone(),
+            listener: settings.inter_broker_listener().map(str::to_owned),
+            tls: Arc::clone(tls),
             clock: clock.clone(),
             clients: Mutex::default(),
         }
@@ -107,13 +111,15 @@ impl Peers {
         let broker = image.cluster().broker(id);
         let listener =
             broker.and_then(|broker| inter_broker_listener(broker, self.listener.as_deref()));
-        let Some(Listener { host, port, .. }) = listener else {
+        let Some(listener @ Listener { host, port, .. }) = listener else {
             let name = self.listener.as_deref().unwrap_or("for clients");
             let why = format!("broker {id} has no listener {name}");
             return Err(CallError::NotSent(why));
         };
+        let tls = self.tls_for(id, listener)?;
         let mut clients = self.clients.lock();
-        if let Some(client) = clients.get(&id).filter(|client| client.is_for(host, *port)) {
+        let is_current = |client: &&Arc<BrokerClient>| client.is_for(host, *port, tls.is_some());
+        if let Some(client) = clients.get(&id).filter(is_current) {
             return Ok(Arc::clone(client));
         }
         let name = format!("strandline-{}", self.me.lock().broker_id);
@@ -121,10 +127,28 @@ impl Peers {
             host.clone(),
             *port,
             name,
+            tls,
             self.clock.clone(),
         ));
         clients.insert(id, Arc::clone(&client));
         Ok(client)
+    }
+
+    /// Returns the TLS settings for another broker's listener: those of this broker's listener with
+    /// the same name. The protocols must match, so that a broker never falls back to plain text.
+    fn tls_for(
+        &self,
+        id: BrokerId,
+        listener: &Listener,
+    ) -> Result<Option<Arc<TlsContext>>, CallError> {
+        match (listener.security_protocol, self.tls.get(&listener.name)) {
+            (SecurityProtocol::Plaintext, None) => Ok(None),
+            (SecurityProtocol::Ssl, Some(context)) => Ok(Some(context)),
+            _ => Err(CallError::NotSent(format!(
+                "this broker has no listener {} with the same security protocol as broker {id}",
+                listener.name
+            ))),
+        }
     }
 }
 

@@ -7,6 +7,7 @@ mod logs;
 mod metadata;
 mod open;
 mod tier;
+mod tls;
 
 use std::io::Write;
 use std::net::SocketAddr;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strandline_env::{Clock, Shutdown, Tasks};
-use strandline_peer::ClusterSecret;
+use strandline_peer::{ClusterSecret, PeerEncryption};
 use strandline_types::{BrokerId, ProducerId, TopicId, VoterAddress};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
@@ -83,6 +83,8 @@ pub struct ClusterOptions {
     pub listener: Option<TcpListener>,
     /// `strandline.cluster.secret`.
     pub secret: Option<ClusterSecret>,
+    /// Encrypts the connections to and from the controller listeners, if set.
+    pub encryption: Option<Arc<dyn PeerEncryption>>,
     /// `broker.session.timeout.ms`: the controller fences a broker after this long without a
     /// heartbeat.
     pub session_timeout: Duration,

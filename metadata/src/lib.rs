@@ -52,5 +52,5 @@ pub use record::{
     RemoveTopicRecord, SecurityProtocol, SupportedFeature, TopicRecord, UnregisterBrokerRecord,
 };
 pub use recover::recover;
-pub use strandline_peer::ClusterSecret;
+pub use strandline_peer::{ClusterSecret, PeerEncryption, PeerStream, Secured};
 pub use strandline_types::BrokerList;

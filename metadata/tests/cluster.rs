@@ -137,6 +137,7 @@ impl Cluster {
             voters: self.voters.clone(),
             listener,
             secret: Some(ClusterSecret::new("secret")),
+            encryption: None,
             session_timeout: Duration::from_secs(600),
             tasks: tasks.clone(),
             shutdown: shutdown.clone(),

@@ -155,7 +155,13 @@ async fn start_on_leader(
         .with_replica_id(m::BrokerId(-1))
         .with_topics(vec![topic]);
     let (config, controller) = (&broker.config, &broker.controller);
-    let peers = Peers::new(config, controller, &broker.metadata, &broker.clock);
+    let peers = Peers::new(
+        config,
+        controller,
+        &broker.metadata,
+        &broker.network.tls,
+        &broker.clock,
+    );
     let response = peers
         .call(leader, LIST_OFFSETS_VERSION, &request, TIMEOUT)
         .await;

@@ -15,6 +15,7 @@ use crate::cluster_metrics::ClusterMetrics;
 use crate::http::{HttpState, Node};
 use crate::server::error::ServerError;
 use crate::server::metadata::open_metadata;
+use crate::server::tls::open_tls;
 use crate::{configs, leader_balance};
 
 /// The resources needed to run a controller-only node.
@@ -40,8 +41,9 @@ impl ControllerNode {
         let data = self.config.metadata_log_dir.clone();
         let live = Arc::new(LiveConfig::new(self.config));
         let background = (&self.clock, &self.tasks, &self.shutdown);
+        let tls = open_tls(&live.get(), registry, background)?;
         let metadata = tokio::select! {
-            opened = open_metadata(&live, self.socket, background) => opened?,
+            opened = open_metadata(&live, self.socket, &tls, background) => opened?,
             () = &mut stop => {
                 tracing::info!("stopped during startup");
                 return Ok(());

@@ -7,6 +7,7 @@ use strandline_env::TaskPanic;
 use strandline_hosting::LogDirsError;
 use strandline_log::LogError;
 use strandline_metadata::{OpenError, RequestError};
+use strandline_security::TlsError;
 use strandline_tiering::TieringError;
 use strandline_types::BrokerId;
 
@@ -20,6 +21,8 @@ pub(crate) enum ServerError {
         address: String,
         source: std::io::Error,
     },
+    #[error("cannot use TLS on listener {listener}")]
+    Tls { listener: String, source: TlsError },
     #[error("cannot open the metadata")]
     Metadata(#[from] OpenError),
     #[error("cannot open the log directories")]

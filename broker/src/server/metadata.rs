@@ -7,6 +7,7 @@ use strandline_config::{BrokerConfig, LiveConfig};
 use strandline_env::{Clock, Shutdown, Tasks};
 use strandline_log::DiskReserve;
 use strandline_metadata::{ClusterOptions, ClusterSecret, Metadata, MetadataOptions};
+use strandline_security::TlsContexts;
 use strandline_types::BrokerId;
 use tokio::net::TcpListener;
 
@@ -14,11 +15,13 @@ use crate::configs::{self, Validator};
 use crate::features;
 use crate::server::error::ServerError;
 use crate::server::logs::reject_orphaned_logs;
+use crate::server::tls::controller_encryption;
 
 /// Opens the metadata and applies its dynamic settings.
 pub(super) async fn open_metadata(
     live: &Arc<LiveConfig>,
     controller: Option<TcpListener>,
+    tls: &TlsContexts,
     (clock, tasks, shutdown): (&Clock, &Tasks, &Shutdown),
 ) -> Result<Metadata, ServerError> {
     let config = live.get();
@@ -37,7 +40,7 @@ pub(super) async fn open_metadata(
         DiskReserve::make_room(dir);
     }
     let metadata = if is_in_cluster {
-        let cluster = cluster_options(&config, controller, tasks, shutdown);
+        let cluster = cluster_options(&config, controller, tls, tasks, shutdown)?;
         Metadata::open_in_cluster(options, cluster).await?
     } else {
         Metadata::open(options).await?
@@ -54,16 +57,18 @@ fn millis(ms: i32) -> Duration {
 fn cluster_options(
     config: &BrokerConfig,
     listener: Option<TcpListener>,
+    tls: &TlsContexts,
     tasks: &Tasks,
     shutdown: &Shutdown,
-) -> ClusterOptions {
+) -> Result<ClusterOptions, ServerError> {
     let secret = config.strandline.cluster_secret.clone();
-    ClusterOptions {
+    Ok(ClusterOptions {
         voters: config.voters.clone(),
         listener,
         secret: secret.map(ClusterSecret::new),
+        encryption: controller_encryption(tls, config)?,
         session_timeout: millis(config.settings.broker_session_timeout_ms),
         tasks: tasks.clone(),
         shutdown: shutdown.clone(),
-    }
+    })
 }

@@ -4,16 +4,14 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use strandline_config::{BrokerConfig, LiveConfig, SecurityProtocol};
+use strandline_config::{BrokerConfig, LiveConfig};
 use strandline_env::{Clock, Pool, PoolOptions, Shutdown, Tasks, open_file_limit, random_uuid};
 use strandline_hosting::{
     CleanerThreads, Controller, Host, LogDirs, ProducerIds, ReplicaManager, vouching,
 };
-use strandline_metadata::{
-    BrokerRegistration, Listener as RegisteredListener, Metadata,
-    SecurityProtocol as RegisteredProtocol,
-};
+use strandline_metadata::{BrokerRegistration, Listener as RegisteredListener, Metadata};
 use strandline_net::{BoundListener, Network, NetworkMetrics, OpenListeners};
+use strandline_security::TlsContexts;
 use strandline_telemetry::{MetricsRegistry, Throttle};
 use strandline_tiering::RemoteTier;
 use strandline_types::{BrokerId, TopicId};
@@ -39,6 +37,7 @@ use crate::server::error::ServerError;
 use crate::server::logs::open_logs;
 use crate::server::metadata::open_metadata;
 use crate::server::tier::open_tier;
+use crate::server::tls::open_tls;
 use crate::settings;
 
 /// A write of transaction state times out if it is not committed within this time.
@@ -71,7 +70,8 @@ pub(crate) async fn open(
     let node_id = BrokerId(config.settings.node_id);
     let live = Arc::new(LiveConfig::new(config));
     let background = (&clock, &tasks, shutdown);
-    let metadata = open_metadata(&live, sockets.controller, background).await?;
+    let tls = open_tls(&live.get(), registry, background)?;
+    let metadata = open_metadata(&live, sockets.controller, &tls, background).await?;
     let (config, cluster_id) = (live.get(), metadata.cluster_id().to_owned());
     let (io, cpu) = (pool("io", 4)?, pool("cpu", 2)?);
     let tier = open_tier(&config, &cluster_id, registry, &clock)?;
@@ -99,9 +99,10 @@ pub(crate) async fn open(
         io,
         tasks,
     };
-    let network = network(&host, network_metrics);
+    let network = network(&host, network_metrics, &tls);
     let producer_ids = Arc::new(ProducerIds::new(node_id, &host));
-    let (groups, markers, transactions) = coordinators(&host, &metadata, &producer_ids, shutdown);
+    let (groups, markers, transactions) =
+        coordinators(&host, &metadata, &producer_ids, &tls, shutdown);
     let broker = Arc::new(Broker {
         started: host.clock.instant(),
         cleaner: CleanerThreads::new(host.clone(), Arc::clone(&metrics.cleaner)),
@@ -250,12 +251,14 @@ fn fetch_sessions(config: &BrokerConfig) -> FetchSessions {
     FetchSessions::new(usize::try_from(slots).unwrap_or(0))
 }
 
-fn network(host: &Host, metrics: NetworkMetrics) -> Arc<Network> {
+fn network(host: &Host, metrics: NetworkMetrics, tls: &Arc<TlsContexts>) -> Arc<Network> {
     Arc::new(Network::new(
         Arc::clone(&host.config),
         host.clock.clone(),
         metrics,
         open_file_limit(),
+        Arc::clone(tls),
+        host.io.clone(),
     ))
 }
 
@@ -269,6 +272,7 @@ fn coordinators(
     host: &Host,
     metadata: &Metadata,
     producer_ids: &Arc<ProducerIds>,
+    tls: &Arc<TlsContexts>,
     shutdown: &Shutdown,
 ) -> Coordinators {
     let context = RuntimeContext {
@@ -293,7 +297,7 @@ fn coordinators(
         clock: host.clock.clone(),
         late: Arc::default(),
         node_id,
-        remote: RemoteMarkers::new(peers(host, metadata)),
+        remote: RemoteMarkers::new(peers(host, metadata, tls)),
         requests: RequestOrder::default(),
     });
     let transactions = Arc::new(TransactionCoordinators::new(
@@ -309,7 +313,7 @@ fn coordinators(
             node_id,
             host.clock.clone(),
             metadata.clone(),
-            peers(host, metadata),
+            peers(host, metadata, tls),
         ),
     ));
     (groups, markers, transactions)
@@ -317,8 +321,8 @@ fn coordinators(
 
 /// Creates a set of connections to the other brokers. WriteTxnMarkers and AddPartitionsToTxn use
 /// separate sets, so that a slow marker write cannot block a producer.
-fn peers(host: &Host, metadata: &Metadata) -> Peers {
-    Peers::new(&host.config, &host.controller, metadata, &host.clock)
+fn peers(host: &Host, metadata: &Metadata, tls: &Arc<TlsContexts>) -> Peers {
+    Peers::new(&host.config, &host.controller, metadata, tls, &host.clock)
 }
 
 fn pool(name: &'static str, threads: usize) -> Result<Pool, ServerError> {
@@ -341,7 +345,6 @@ fn registered_listeners(
             .iter()
             .find(|s| *s.name == *l.name)
             .map(|s| s.bound.port());
-        let SecurityProtocol::Plaintext = l.security_protocol;
         RegisteredListener {
             name: l.name.clone(),
             host: l.address.host.clone(),
@@ -351,7 +354,7 @@ fn registered_listeners(
             } else {
                 l.address.port
             },
-            security_protocol: RegisteredProtocol::Plaintext,
+            security_protocol: heartbeat::registered_protocol(l.security_protocol),
         }
     });
     with_ports(listeners.collect())
@@ -378,7 +381,7 @@ mod tests {
             name: name.to_owned(),
             host: "here".to_owned(),
             port,
-            security_protocol: RegisteredProtocol::Plaintext,
+            security_protocol: strandline_metadata::SecurityProtocol::Plaintext,
         };
         let (open, not_yet) = (listener("A", 9092), listener("B", 0));
         let registered = with_ports(vec![not_yet.clone(), open.clone()]);

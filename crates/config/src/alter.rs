@@ -11,6 +11,7 @@ use crate::describe::{ConfigEntry, describe_broker, describe_topic};
 use crate::error::{ConfigError, ConfigErrors, Origin, quote};
 use crate::layers::{DynamicFor, unknown_broker_name};
 use crate::rules::{check_change, check_default_policy, conflict};
+use crate::ssl::listener_override;
 use crate::table::{Given, parse};
 use crate::topic::{Overrides, TopicConfig, TopicKind, topic_setting, unknown_topic_name};
 
@@ -204,7 +205,8 @@ pub(crate) fn check_dynamic(
     broker: &BrokerConfig,
 ) -> Result<(), ConfigError> {
     let cannot_be_set = || unsupported(name, value, "it cannot be set");
-    let Some(setting) = broker_setting(name) else {
+    let overridden = || listener_override(name).map(|(_, setting)| setting);
+    let Some(setting) = broker_setting(name).or_else(overridden) else {
         return Err(match kafka_status(name) {
             KafkaStatus::Known => cannot_be_set(),
             KafkaStatus::Removed | KafkaStatus::Unknown => {
@@ -216,9 +218,7 @@ pub(crate) fn check_dynamic(
         return Err(cannot_be_set());
     }
     if !setting.dynamic {
-        return Err(ConfigError::ReadOnly {
-            name: name.to_owned(),
-        });
+        return Err(ConfigError::ReadOnly { name: quote(name) });
     }
     let given = Given {
         text: value.to_owned(),

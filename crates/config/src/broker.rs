@@ -17,9 +17,10 @@ use crate::broker::topic_defaults::TOPIC_DEFAULTS;
 use crate::def::Setting;
 use crate::error::{ConfigError, ConfigErrors, ConfigWarning, quote};
 use crate::layers::{DynamicConfigs, Layers, Sources};
-use crate::listeners::{HostPort, Listener, ListenerSettings};
+use crate::listeners::{HostPort, Listener, ListenerSettings, SecurityProtocol};
 use crate::quorum::{check_quorum, read_voters};
 use crate::rules::{check_broker, check_inter_broker_listener};
+use crate::ssl::{SSL_SETTINGS, SslSettings};
 use crate::storage_class;
 use crate::strandline::{STRANDLINE_SETTINGS, StrandlineSettings};
 use crate::table::{Given, Reader};
@@ -63,6 +64,9 @@ pub struct BrokerConfig {
     pub advertised_listeners: Vec<Listener>,
     /// Address that other nodes connect to, or `None` for a standalone node.
     pub controller_listener: Option<HostPort>,
+    /// Name of the controller listener if connections to and from it use TLS. A node that is not a
+    /// voter only connects to that listener.
+    pub controller_tls_listener: Option<String>,
     /// The voters of the metadata quorum, which need not include this node. Empty for a standalone
     /// node.
     pub voters: Vec<VoterAddress>,
@@ -96,6 +100,7 @@ pub struct Loaded {
 pub(crate) fn broker_settings() -> impl Iterator<Item = &'static Setting> {
     KAFKA_SETTINGS
         .iter()
+        .chain(SSL_SETTINGS)
         .chain(TOPIC_DEFAULTS)
         .chain(STRANDLINE_SETTINGS)
 }
@@ -139,6 +144,7 @@ impl BrokerConfig {
             listeners: listeners.listeners,
             advertised_listeners: listeners.advertised,
             controller_listener: listeners.controller,
+            controller_tls_listener: listeners.controller_tls,
             voters,
             http_listener: HostPort::parse(&strandline.http_listener),
             log_dirs: log_dirs.iter().map(|dir| absolute(dir)).collect(),
@@ -212,6 +218,29 @@ impl BrokerConfig {
     pub fn is_voter(&self) -> bool {
         let votes = |voter: &VoterAddress| voter.node_id.0 == self.settings.node_id;
         self.voters.is_empty() || self.voters.iter().any(votes)
+    }
+
+    /// Returns the TLS settings of a listener, including its `listener.name.<name>.ssl.*` overrides.
+    pub fn ssl(&self, listener: &str) -> SslSettings {
+        SslSettings::of_listener(&self.layers, listener)
+    }
+
+    /// Returns the names of the listeners that use TLS, including the controller listener.
+    pub fn tls_listeners(&self) -> impl Iterator<Item = &str> {
+        let clients = self.listeners.iter();
+        let clients = clients.filter(|l| l.security_protocol == SecurityProtocol::Ssl);
+        let names = clients.map(|listener| listener.name.as_str());
+        names.chain(self.controller_tls_listener.as_deref())
+    }
+
+    /// Returns `true` if this node connects to other nodes through the listener with this name.
+    pub fn connects_through(&self, listener: &str) -> bool {
+        let first = self.listeners.first().map(|first| first.name.as_str());
+        let inter_broker = self.settings.inter_broker_listener().or(first);
+        let mut names = inter_broker
+            .into_iter()
+            .chain(self.controller_tls_listener.as_deref());
+        self.is_in_cluster() && names.any(|name| name.eq_ignore_ascii_case(listener))
     }
 
     /// Returns the dynamic settings in effect.

@@ -13,6 +13,7 @@ use crate::broker::{broker_setting, broker_settings};
 use crate::error::{ConfigError, ConfigErrors, ConfigWarning, Origin, quote};
 use crate::nearest::nearest;
 use crate::properties::parse_properties;
+use crate::ssl::{listener_override, override_of_variable};
 use crate::table::{Given, parse};
 use crate::topic::topic_setting;
 
@@ -94,6 +95,8 @@ impl ConfigSource {
 #[derive(Clone, Default)]
 pub(crate) struct Layers {
     pub(crate) given: BTreeMap<&'static str, Given>,
+    /// The `listener.name.<name>.ssl.*` values, by listener name in upper case and setting.
+    pub(crate) per_listener: BTreeMap<(String, &'static str), Given>,
     pub(crate) derived: BTreeMap<&'static str, String>,
     pub(crate) dynamic: DynamicConfigs,
 }
@@ -210,9 +213,10 @@ impl Merged {
             .collect();
         ours.sort();
         for (variable, value) in ours {
-            match names.get(variable) {
+            let name = names.get(variable).map(|name| (*name).to_owned());
+            match name.or_else(|| override_of_variable(variable)) {
                 Some(name) => {
-                    self.set(name, value.clone(), Origin::Environment(variable.clone()));
+                    self.set(&name, value.clone(), Origin::Environment(variable.clone()));
                 }
                 None => self.unknown_variable(variable, nearest_variable(variable, names.keys())),
             }
@@ -240,6 +244,12 @@ impl Merged {
     /// Adds a value to the layers, or records a warning or an error.
     fn set(&mut self, name: &str, text: String, origin: Origin) {
         let given = Given { text, origin };
+        if let Some((listener, setting)) = listener_override(name) {
+            self.errors.0.extend(parse(setting, &given).err());
+            let key = (listener, setting.name);
+            self.layers.per_listener.insert(key, given);
+            return;
+        }
         match broker_setting(name) {
             Some(setting) if setting.supported => match parse(setting, &given) {
                 Ok(_) => {

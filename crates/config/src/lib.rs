@@ -23,6 +23,7 @@ mod properties;
 mod quorum;
 mod reference;
 mod rules;
+mod ssl;
 mod storage_class;
 mod strandline;
 mod table;
@@ -46,10 +47,14 @@ pub use listeners::{HostPort, Listener, SecurityProtocol};
 pub use live::LiveConfig;
 pub use properties::{PropertiesError, Property, parse_properties};
 pub use reference::reference_markdown;
+pub use ssl::SslSettings;
 pub use strandline::StrandlineSettings;
 pub use throttled::lists_replica;
 pub use topic::{Overrides, TopicConfig, TopicKind};
-pub use value::{CleanupPolicy, CompressionType, LogLineFormat, OutagePolicy, ProduceCheck, Value};
+pub use value::{
+    CleanupPolicy, ClientAuth, CompressionType, LogLineFormat, OutagePolicy, ProduceCheck, Secret,
+    Value,
+};
 
 /// Returns all settings defined for a scope in table order, including unsupported ones.
 pub fn settings_of(scope: Scope) -> Vec<&'static Setting> {

@@ -55,6 +55,8 @@ pub(crate) fn is_host_port_or_empty(text: &str) -> bool {
 pub enum SecurityProtocol {
     /// Unencrypted TCP.
     Plaintext,
+    /// TLS.
+    Ssl,
 }
 
 /// A named address that clients connect to.
@@ -89,6 +91,8 @@ pub(crate) struct ResolvedListeners {
     pub(crate) advertised: Vec<Listener>,
     /// Where other nodes connect.
     pub(crate) controller: Option<HostPort>,
+    /// Name of the controller listener if it uses TLS.
+    pub(crate) controller_tls: Option<String>,
     pub(crate) warnings: Vec<ConfigWarning>,
     pub(crate) errors: ConfigErrors,
 }
@@ -140,7 +144,29 @@ impl<'a> ListenerSettings<'a> {
         }
         out.advertised = self.advertise(&listening, &mut out);
         out.listeners = listening;
+        self.read_controller_protocol(&mut out);
         out
+    }
+
+    /// Finds the protocol of this node's controller listener. A node without one connects with the
+    /// first of `controller.listener.names`, as in Kafka.
+    fn read_controller_protocol(&self, out: &mut ResolvedListeners) {
+        let is_listed = |name: &&String| {
+            let mut listed = self.listeners.iter().filter_map(|l| l.split_once("://"));
+            listed.any(|(listed, _)| listed.trim().eq_ignore_ascii_case(name))
+        };
+        let names = self.controller_names;
+        let name = names.iter().find(is_listed).or(names.first());
+        let Some(name) = name.filter(|_| self.has_voters) else {
+            return;
+        };
+        // As in Kafka, the controller listener needs no entry in the protocol map.
+        let protocol = self.protocol_of(name).unwrap_or("PLAINTEXT");
+        match supported("controller.listener.names", name, protocol) {
+            Ok(SecurityProtocol::Plaintext) => {}
+            Ok(SecurityProtocol::Ssl) => out.controller_tls = Some(name.to_ascii_uppercase()),
+            Err(error) => out.errors.0.push(error),
+        }
     }
 
     /// Returns an advertised listener for each listener, in the same order. A listener that is not
@@ -211,20 +237,16 @@ impl<'a> ListenerSettings<'a> {
                 out.conflict(setting, item, "listener names must be unique");
                 continue;
             }
-            match self.protocol_of(&name) {
-                Some("PLAINTEXT") => {
-                    let security_protocol = SecurityProtocol::Plaintext;
-                    read.push(Listener {
-                        name,
-                        security_protocol,
-                        address,
-                    });
-                }
-                Some(protocol) => out.errors.0.push(ConfigError::Unsupported {
-                    name: setting.to_owned(),
-                    value: item.clone(),
-                    allowed: format!("use PLAINTEXT instead of {protocol}"),
+            match self
+                .protocol_of(&name)
+                .map(|text| supported(setting, item, text))
+            {
+                Some(Ok(security_protocol)) => read.push(Listener {
+                    name,
+                    security_protocol,
+                    address,
                 }),
+                Some(Err(error)) => out.errors.0.push(error),
                 None => {
                     let reason = "the listener has no protocol in listener.security.protocol.map";
                     out.conflict(setting, item, reason);
@@ -245,14 +267,6 @@ impl<'a> ListenerSettings<'a> {
             out.warnings.push(ConfigWarning::ControllerListener(name));
             return;
         }
-        // As in Kafka, the controller listener needs no entry in the protocol map.
-        if let Some(protocol) = self.protocol_of(&name).filter(|p| *p != "PLAINTEXT") {
-            out.errors.0.push(ConfigError::Unsupported {
-                name: "listeners".to_owned(),
-                value: item.to_owned(),
-                allowed: format!("use PLAINTEXT instead of {protocol}"),
-            });
-        }
         match HostPort::parse(address) {
             None => out.conflict("listeners", item, NOT_AN_ADDRESS),
             Some(_) if out.controller.is_some() => {
@@ -272,6 +286,19 @@ impl<'a> ListenerSettings<'a> {
     }
 }
 
+/// Parses a security protocol. `setting` and `value` identify the listener in the error.
+fn supported(setting: &str, value: &str, protocol: &str) -> Result<SecurityProtocol, ConfigError> {
+    match protocol.to_ascii_uppercase().as_str() {
+        "PLAINTEXT" => Ok(SecurityProtocol::Plaintext),
+        "SSL" => Ok(SecurityProtocol::Ssl),
+        _ => Err(ConfigError::Unsupported {
+            name: setting.to_owned(),
+            value: value.to_owned(),
+            allowed: format!("use PLAINTEXT or SSL instead of {protocol}"),
+        }),
+    }
+}
+
 impl ResolvedListeners {
     fn conflict(&mut self, setting: &'static str, value: &str, reason: &'static str) {
         let settings = vec![(setting, value.to_owned())];
@@ -285,7 +312,8 @@ impl ResolvedListeners {
 mod tests {
     use super::*;
 
-    const MAP: &str = "PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT,CLIENTS:PLAINTEXT";
+    const MAP: &str =
+        "PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_SSL:SASL_SSL,CONTROLLER:PLAINTEXT,CLIENTS:PLAINTEXT";
 
     fn resolve(listeners: &[&str], advertised: Option<&[&str]>) -> ResolvedListeners {
         let own = |items: &[&str]| -> Vec<String> { items.iter().map(|s| s.to_string()).collect() };
@@ -367,7 +395,7 @@ mod tests {
             &["PLAINTEXT://::1:9092"],
             &["PLAINTEXT://a b:9092"],
             &["UNMAPPED://localhost:9092"],
-            &["SSL://localhost:9093"],
+            &["SASL_SSL://localhost:9093"],
             &["PLAINTEXT://a:1", "PLAINTEXT://b:2"],
             &["CONTROLLER://:9093"],
             &[],

@@ -91,11 +91,15 @@ pub(crate) fn check_inter_broker_listener(
     settings: &BrokerSettings,
     listeners: &ResolvedListeners,
 ) -> Option<ConfigError> {
-    let name = settings.inter_broker_listener_name.as_ref()?;
+    let name = settings.inter_broker_listener()?;
+    let setting = match settings.inter_broker_listener_name {
+        Some(_) => "inter.broker.listener.name",
+        None => "security.inter.broker.protocol",
+    };
     let mut names = listeners.listeners.iter().map(|listener| &listener.name);
     (!names.any(|listener| listener.eq_ignore_ascii_case(name))).then(|| {
         let given: [(_, &dyn std::fmt::Display); 2] = [
-            ("inter.broker.listener.name", name),
+            (setting, &name),
             ("listeners", &settings.listeners.join(",")),
         ];
         conflict(&given, "must be the name of a client listener")
@@ -186,6 +190,16 @@ pub(crate) fn check_change(
 }
 
 fn check_listeners(now: &BrokerConfig, next: &BrokerConfig) -> Option<ConfigError> {
+    for old in &now.listeners {
+        let mut same = next.listeners.iter().filter(|new| new.name == old.name);
+        if same.any(|new| new.security_protocol != old.security_protocol) {
+            let reason = "changing the security protocol of a listener requires a restart";
+            return Some(conflict(
+                &[("listener.security.protocol.map", &old.name)],
+                reason,
+            ));
+        }
+    }
     let advertised = now.settings.advertised_listeners.as_ref();
     let is_advertised = |name: &str| {
         let name_of = |item: &String| item.split("://").next().map(str::to_ascii_uppercase);

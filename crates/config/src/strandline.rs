@@ -19,6 +19,10 @@ settings! {
     cluster_id: Option<String> = optional("strandline.cluster.id", Text).check("STRING, 22 characters of URL-safe base64, not all zero", is_cluster_id);
     "Shared secret of the cluster. Nodes without the secret cannot join. If not set, only nodes with loopback or private addresses can join."
     cluster_secret: Option<String> = optional("strandline.cluster.secret", Password);
+    "Time that a client has to complete the TLS handshake, in ms."
+    ssl_handshake_timeout_ms: u64 = long("strandline.ssl.handshake.timeout.ms", "10000").at_least(1);
+    "How often the node checks its key store and trust store files for changes, in ms."
+    ssl_reload_interval_ms: u64 = long("strandline.ssl.reload.interval.ms", "10000").at_least(1);
     "URL of the bucket: `file:///directory`, `s3://bucket/prefix`, `gs://bucket/prefix` or `az://container/prefix`."
     store_url: String = derived("strandline.store.url", Text, "`file://<strandline.data.dir>/bucket`").check("`file:///directory`, `s3://bucket/prefix`, `gs://bucket/prefix` or `az://container/prefix`; a bucket name has 3 to 63 letters, digits, `.`, `_` or `-`", is_store_url);
     "URL of an S3-compatible server to use instead of Amazon S3."

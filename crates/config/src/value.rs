@@ -153,6 +153,52 @@ impl Field for TimestampType {
     }
 }
 
+/// The value of a PASSWORD setting. `Debug` hides it.
+#[derive(Clone, PartialEq, Eq, Default)]
+pub struct Secret(String);
+
+impl Secret {
+    /// Returns the text. It must not reach a log line or an error.
+    pub fn expose(&self) -> &str {
+        &self.0
+    }
+}
+
+impl fmt::Debug for Secret {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("[hidden]")
+    }
+}
+
+impl Field for Secret {
+    fn from_value(value: Option<&Value>) -> Option<Self> {
+        String::from_value(value).map(Self)
+    }
+}
+
+/// `ssl.client.auth`: whether a TLS listener asks clients for a certificate.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
+pub enum ClientAuth {
+    /// Do not ask for a certificate.
+    #[default]
+    None,
+    /// Verify the certificate if the client has one.
+    Requested,
+    /// Reject clients without a valid certificate.
+    Required,
+}
+
+impl Field for ClientAuth {
+    fn from_value(value: Option<&Value>) -> Option<Self> {
+        match String::from_value(value)?.to_ascii_lowercase().as_str() {
+            "none" => Some(Self::None),
+            "requested" => Some(Self::Requested),
+            "required" => Some(Self::Required),
+            _ => None,
+        }
+    }
+}
+
 /// `compression.type` of a topic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
 pub enum CompressionType {

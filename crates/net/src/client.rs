@@ -12,22 +12,22 @@ mod connection;
 mod error;
 
 use std::fmt;
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI32, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
 use strandline_env::Clock;
+use strandline_security::TlsContext;
 use strandline_wire::{Request, decode_response, encode_request};
 use tokio::net::TcpStream;
 use tokio::sync::Mutex;
 
-use crate::socket_options;
+use crate::{socket_options, tls};
 use connection::Connection;
 pub use error::CallError;
 
-/// Timeout of one connection attempt.
+/// Timeout of one connection attempt, including the TLS handshake.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Calls the broker at one address.
@@ -35,6 +35,8 @@ pub struct BrokerClient {
     host: String,
     port: u16,
     client_id: String,
+    /// `None` for a plain listener.
+    tls: Option<Arc<TlsContext>>,
     clock: Clock,
     last_id: AtomicI32,
     /// The latest connection, which may have ended. The lock is held while reconnecting.
@@ -43,20 +45,27 @@ pub struct BrokerClient {
 
 impl BrokerClient {
     /// Creates a client for one address. It does not connect yet.
-    pub fn new(host: String, port: u16, client_id: String, clock: Clock) -> Self {
+    pub fn new(
+        host: String,
+        port: u16,
+        client_id: String,
+        tls: Option<Arc<TlsContext>>,
+        clock: Clock,
+    ) -> Self {
         Self {
             host,
             port,
             client_id,
+            tls,
             clock,
             last_id: AtomicI32::new(0),
             connection: Mutex::default(),
         }
     }
 
-    /// Returns `true` if this client calls `host:port`.
-    pub fn is_for(&self, host: &str, port: u16) -> bool {
-        self.host == host && self.port == port
+    /// Returns `true` if this client calls `host:port`, with or without TLS as given.
+    pub fn is_for(&self, host: &str, port: u16, has_tls: bool) -> bool {
+        self.host == host && self.port == port && self.tls.is_some() == has_tls
     }
 
     /// Sends a request and waits for its response. `limit` is the timeout for both steps together.
@@ -114,14 +123,13 @@ impl BrokerClient {
         }
         let opened = self.clock.timeout(CONNECT_TIMEOUT, self.open()).await;
         let opened = opened.unwrap_or_else(|_| Err(std::io::ErrorKind::TimedOut.into()));
-        let (socket, peer) = opened.map_err(|error| {
+        let connection = opened.map_err(|error| {
             CallError::NotSent(format!("connect to {}:{}: {error}", self.host, self.port))
         })?;
-        tracing::debug!(%peer, "connected to a broker");
-        Ok(Arc::clone(current.insert(Connection::start(socket, peer))))
+        Ok(Arc::clone(current.insert(connection)))
     }
 
-    async fn open(&self) -> std::io::Result<(TcpStream, SocketAddr)> {
+    async fn open(&self) -> std::io::Result<Arc<Connection>> {
         let socket = TcpStream::connect((self.host.as_str(), self.port)).await?;
         let peer = socket.peer_addr()?;
         // When connecting to a local port without a listener, the system may pick that same port as
@@ -132,7 +140,15 @@ impl BrokerClient {
         if let Err(error) = socket_options::set(&socket, peer) {
             tracing::debug!(%peer, %error, "cannot set socket options");
         }
-        Ok((socket, peer))
+        let connection = match &self.tls {
+            None => Connection::start(socket.into_split(), peer),
+            Some(context) => {
+                let stream = Box::pin(tls::connect(context, &self.host, socket)).await?;
+                Connection::start(tokio::io::split(stream), peer)
+            }
+        };
+        tracing::debug!(%peer, "connected to a broker");
+        Ok(connection)
     }
 }
 

@@ -9,7 +9,7 @@ use strandline_env::Clock;
 use tokio::net::TcpStream;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use crate::request_memory::{FREE_BYTES, Progress, RequestMemory};
+use crate::request_memory::{FREE_BYTES, Progress, RequestMemory, Share};
 
 /// Maximum estimated memory of one connection's in-flight requests, in bytes. A single request may
 /// exceed it.
@@ -106,6 +106,11 @@ impl<'c> ClientTimeouts<'c> {
     /// Starts tracking the client's progress.
     pub(crate) fn progress(&self) -> Progress {
         Progress::new(self.clock)
+    }
+
+    /// Charges a buffer that the connection holds while it waits for the client.
+    pub(crate) fn charge(&self, bytes: usize) -> Share {
+        self.memory.for_existing_response(bytes)
     }
 
     /// Waits until the socket is writable.

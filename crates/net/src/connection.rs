@@ -16,7 +16,6 @@ use bytes::{Buf, Bytes, BytesMut};
 use futures::future::poll_fn;
 use strandline_env::Clock;
 use strandline_wire::{Api, FrameLimit, WireError, frame_length, parse_header, served};
-use tokio::net::TcpStream;
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
 
 use crate::client_timeouts::{ClientTimeouts, InFlight, YieldCounter};
@@ -24,6 +23,7 @@ use crate::network::Network;
 use crate::request_memory::{FREE_BYTES, Share};
 use crate::response::Outcome;
 use crate::service::{ClientConnection, Service, Slot};
+use crate::transport::Transport;
 use crate::writer::PartQueue;
 
 /// Maximum number of in-flight requests per connection. At this limit the broker stops reading the
@@ -66,7 +66,7 @@ impl From<io::Error> for CloseReason {
 
 /// Serves a connection until either side ends it.
 pub(crate) async fn serve<S: Service>(
-    socket: TcpStream,
+    transport: Transport,
     client: ClientConnection,
     network: &Network,
     service: &Arc<S>,
@@ -76,7 +76,7 @@ pub(crate) async fn serve<S: Service>(
     let idle = network.config.connections_max_idle();
     let timeouts = ClientTimeouts::new(&network.clock, idle, &network.memory, &in_flight);
     let read = RequestReader {
-        socket: &socket,
+        transport: &transport,
         client: &client,
         network,
         service,
@@ -84,7 +84,7 @@ pub(crate) async fn serve<S: Service>(
         in_flight: &in_flight,
     };
     let read = read.run(&timeouts);
-    let write = write_responses(&socket, responses, network, &in_flight, &timeouts);
+    let write = write_responses(&transport, responses, network, &in_flight, &timeouts);
     let end = run_both(read, write, idle, &network.clock).await;
     match end {
         CloseReason::ClosedByClient | CloseReason::Idle => {
@@ -173,7 +173,7 @@ async fn run_both(
 
 /// The read half of a connection.
 struct RequestReader<'c, S> {
-    socket: &'c TcpStream,
+    transport: &'c Transport,
     client: &'c ClientConnection,
     network: &'c Network,
     service: &'c Arc<S>,
@@ -217,20 +217,22 @@ impl<S: Service> RequestReader<'_, S> {
                     let missing = 4 + length - buffer.len();
                     let trusted = READ_BYTES.max(buffer.len()).max(2 * largest);
                     if length <= FREE_BYTES || share.is_some() {
-                        buffer.reserve(missing.min(trusted));
+                        buffer.reserve(missing.min(trusted) + self.transport.extra_room());
                     }
                 }
                 Ok(None) => {}
                 Err(e) => return CloseReason::Wire(e),
             }
-            let readable = timeouts.readable(self.socket, &progress, share.is_some());
-            if let Err(e) = readable.await {
+            let socket = &self.transport.socket;
+            if !self.transport.has_input()
+                && let Err(e) = timeouts.readable(socket, &progress, share.is_some()).await
+            {
                 return e.into();
             }
             if buffer.capacity() - buffer.len() < 4096 {
                 buffer.reserve(READ_BYTES);
             }
-            match self.socket.try_read_buf(&mut buffer) {
+            match self.transport.try_read(&mut buffer) {
                 Ok(0) => return CloseReason::ClosedByClient,
                 Ok(n) => {
                     progress.record(n);
@@ -311,7 +313,7 @@ fn weight(api: Api, length: usize) -> usize {
 }
 
 async fn write_responses(
-    socket: &TcpStream,
+    transport: &Transport,
     mut responses: mpsc::Receiver<QueuedResponse>,
     network: &Network,
     in_flight: &InFlight,
@@ -335,7 +337,7 @@ async fn write_responses(
                 Outcome::Response(parts, shares) => queue.push(parts, shares, &network.memory),
                 Outcome::NoResponse => {}
                 Outcome::Close(why) => {
-                    queue.flush(socket, timeouts).await?;
+                    queue.flush(transport, timeouts).await?;
                     return Err(CloseReason::ClosedByHandler(why));
                 }
             }
@@ -356,7 +358,7 @@ async fn write_responses(
         }
         drop(weight);
         // The idle timeout fires only if the client reads nothing, not if it reads slowly.
-        queue.flush(socket, timeouts).await?;
+        queue.flush(transport, timeouts).await?;
         in_flight.complete(completed);
     }
 }

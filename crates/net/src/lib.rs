@@ -13,6 +13,8 @@ mod client;
 mod client_timeouts;
 mod connection;
 mod connection_count;
+mod encrypted;
+mod handshake;
 mod listener;
 mod metrics;
 mod network;
@@ -21,6 +23,8 @@ mod request_memory;
 mod response;
 mod service;
 mod socket_options;
+pub mod tls;
+mod transport;
 mod writer;
 
 pub use client::{BrokerClient, CallError};

@@ -7,8 +7,10 @@ use strandline_env::Shutdown;
 use strandline_types::Principal;
 use tokio::net::{TcpListener, TcpStream};
 
+use crate::handshake::Handshakes;
 use crate::network::Network;
 use crate::service::{ClientConnection, Service};
+use crate::transport::Transport;
 use crate::{connection, socket_options};
 
 /// Pause after a failed accept. The usual cause is a lack of file descriptors.
@@ -18,6 +20,7 @@ const ACCEPT_BACK_OFF: Duration = Duration::from_millis(50);
 pub(crate) async fn accept<S: Service>(
     listener: TcpListener,
     listener_name: Arc<str>,
+    tls: Option<Arc<Handshakes>>,
     network: Arc<Network>,
     service: Arc<S>,
     shutdown: Shutdown,
@@ -35,7 +38,7 @@ pub(crate) async fn accept<S: Service>(
                     listener: Arc::clone(&listener_name),
                     principal: principal.clone(),
                 };
-                start(socket, client, &network, &service, &shutdown);
+                start(socket, client, tls.clone(), &network, &service, &shutdown);
             }
             Err(e) => {
                 tracing::warn!(error = %e, "cannot accept a connection; retrying");
@@ -48,6 +51,7 @@ pub(crate) async fn accept<S: Service>(
 fn start<S: Service>(
     socket: TcpStream,
     client: ClientConnection,
+    tls: Option<Arc<Handshakes>>,
     network: &Arc<Network>,
     service: &Arc<S>,
     shutdown: &Shutdown,
@@ -65,9 +69,33 @@ fn start<S: Service>(
     let shutdown = shutdown.clone();
     strandline_env::spawn("serve a connection", async move {
         tokio::select! {
-            () = connection::serve(socket, client, &network, &service) => {}
+            () = serve(socket, client, tls, &network, &service) => {}
             () = shutdown.cancelled() => {}
         }
         drop(permit);
     });
+}
+
+/// Runs the phases of a connection: the TLS handshake if there is one, and then the requests. The
+/// client's principal is final when the requests begin.
+async fn serve<S: Service>(
+    socket: TcpStream,
+    mut client: ClientConnection,
+    tls: Option<Arc<Handshakes>>,
+    network: &Network,
+    service: &Arc<S>,
+) {
+    let transport = match tls {
+        None => Transport { socket, tls: None },
+        Some(tls) => {
+            // The box keeps the large handshake state out of every connection's task.
+            let handshake = Box::pin(tls.accept(socket, client.peer, network));
+            let Some((transport, principal)) = handshake.await else {
+                return;
+            };
+            client.principal = principal;
+            transport
+        }
+    };
+    connection::serve(transport, client, network, service).await;
 }

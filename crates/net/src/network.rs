@@ -4,7 +4,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use strandline_config::LiveConfig;
-use strandline_env::Clock;
+use strandline_env::{Clock, Pool};
+use strandline_security::TlsContexts;
 use strandline_telemetry::Throttle;
 
 use crate::connection_count::ConnectionCount;
@@ -20,6 +21,10 @@ pub struct Network {
     pub(crate) config: Arc<LiveConfig>,
     /// The memory budget for requests and responses.
     pub memory: RequestMemory,
+    /// The certificates of the listeners that use TLS.
+    pub tls: Arc<TlsContexts>,
+    /// Pool for reads that may block on the disk.
+    pub(crate) io: Pool,
     pub(crate) connections: Arc<ConnectionCount>,
     pub(crate) metrics: NetworkMetrics,
     pub(crate) clock: Clock,
@@ -36,12 +41,16 @@ impl Network {
         clock: Clock,
         metrics: NetworkMetrics,
         handles: u64,
+        tls: Arc<TlsContexts>,
+        io: Pool,
     ) -> Self {
         let memory = config.get().settings.queued_max_request_bytes;
         Self {
             config,
             memory: RequestMemory::new(memory, clock.clone()),
             connections: Arc::new(ConnectionCount::new(handles)),
+            tls,
+            io,
             metrics,
             clock,
             stalled_clients: Throttle::new(REPEATED_LINE_INTERVAL_MS),

@@ -4,15 +4,17 @@
 //! a restart. Removing a listener closes its connections.
 
 use std::collections::BTreeMap;
+use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use strandline_config::{HostPort, Listener};
+use strandline_config::{HostPort, Listener, SecurityProtocol};
 use strandline_env::{Shutdown, Tasks};
 use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 
+use crate::handshake::Handshakes;
 use crate::listener;
 use crate::network::Network;
 use crate::service::Service;
@@ -47,6 +49,7 @@ impl BoundListener {
 #[derive(Debug)]
 struct OpenListener {
     bound: SocketAddr,
+    protocol: SecurityProtocol,
     /// The address advertised to clients of this listener.
     advertised: (String, u16),
     stop: Shutdown,
@@ -102,16 +105,20 @@ impl OpenListeners {
         mut bound: Vec<BoundListener>,
     ) {
         let config = self.network.config.get();
-        let is_gone = |name: &Arc<str>| !config.listeners.iter().any(|l| *l.name == **name);
+        let is_gone = |name: &Arc<str>, open: &mut OpenListener| {
+            let mut listeners = config.listeners.iter();
+            !listeners.any(|l| *l.name == **name && l.security_protocol == open.protocol)
+        };
         let gone: Vec<_> = {
             let mut all = self.all.lock();
-            all.extract_if(.., |name, _| is_gone(name)).collect()
+            all.extract_if(.., is_gone).collect()
         };
         for (name, open) in gone {
             open.stop.cancel();
             // Wait until the accept task has dropped the socket. The task signals this by dropping
             // the sender, so the result is always an error.
             let _ = open.accepting.await;
+            self.network.tls.close(&name);
             tracing::info!(%name, address = %open.bound, "listener closed");
         }
         for (listener, advertised) in config.listeners.iter().zip(&config.advertised_listeners) {
@@ -121,15 +128,16 @@ impl OpenListeners {
             let is_match =
                 |b: &BoundListener| *b.name == *listener.name && b.address == listener.address;
             let socket = match bound.iter().position(is_match) {
-                Some(at) => bound.swap_remove(at),
-                None => match BoundListener::bind(listener).await {
-                    Ok(socket) => socket,
-                    Err(error) => {
-                        let (name, address) = (&listener.name, &listener.address);
-                        tracing::error!(%name, %address, %error, "cannot open a listener; the broker continues without it");
-                        continue;
-                    }
-                },
+                Some(at) => Ok(bound.swap_remove(at)),
+                None => BoundListener::bind(listener).await,
+            };
+            let (socket, tls) = match (socket, self.handshakes(listener).await) {
+                (Ok(socket), Ok(tls)) => (socket, tls),
+                (Err(error), _) | (_, Err(error)) => {
+                    let (name, address) = (&listener.name, &listener.address);
+                    tracing::error!(%name, %address, %error, "cannot open a listener; the broker continues without it");
+                    continue;
+                }
             };
             // Port 0 stands for the port that the system chose.
             let port = match advertised.address.port {
@@ -137,11 +145,34 @@ impl OpenListeners {
                 port => port,
             };
             let advertised = (advertised.address.host.clone(), port);
-            self.open(service, socket, advertised);
+            self.open(service, socket, tls, advertised);
         }
     }
 
-    fn open<S: Service>(&self, service: &Arc<S>, socket: BoundListener, advertised: (String, u16)) {
+    /// Prepares the TLS handshakes of a listener. Returns `None` for a plain listener.
+    async fn handshakes(&self, listener: &Listener) -> io::Result<Option<Arc<Handshakes>>> {
+        match listener.security_protocol {
+            SecurityProtocol::Plaintext => return Ok(None),
+            SecurityProtocol::Ssl => {}
+        }
+        let (network, name) = (Arc::clone(&self.network), listener.name.clone());
+        let load = move || network.tls.open(&network.config.get(), &name);
+        let loaded = self.network.io.run(load).await.map_err(io::Error::other)?;
+        let handshakes = Handshakes::start(loaded.map_err(io::Error::other)?)?;
+        Ok(Some(Arc::new(handshakes)))
+    }
+
+    fn open<S: Service>(
+        &self,
+        service: &Arc<S>,
+        socket: BoundListener,
+        tls: Option<Arc<Handshakes>>,
+        advertised: (String, u16),
+    ) {
+        let protocol = match tls {
+            None => SecurityProtocol::Plaintext,
+            Some(_) => SecurityProtocol::Ssl,
+        };
         let stop = Shutdown::new();
         let (name, bound) = (Arc::clone(&socket.name), socket.bound);
         let (network, service) = (Arc::clone(&self.network), Arc::clone(service));
@@ -152,6 +183,7 @@ impl OpenListeners {
             let accept = listener::accept(
                 socket.socket,
                 socket.name,
+                tls,
                 network,
                 service,
                 stopped.clone(),
@@ -163,6 +195,7 @@ impl OpenListeners {
         });
         let open = OpenListener {
             bound,
+            protocol,
             advertised,
             stop,
             accepting,

@@ -1,4 +1,6 @@
 //! Writes responses to a socket with vectored writes and `sendfile`; nothing is concatenated.
+//!
+//! With TLS, the writer encrypts and sends one piece at a time instead.
 
 use std::collections::VecDeque;
 use std::io::{self, IoSlice};
@@ -7,8 +9,10 @@ use tokio::io::Interest;
 use tokio::net::TcpStream;
 
 use crate::client_timeouts::{ClientTimeouts, YieldCounter};
+use crate::encrypted::{Encrypted, PIECE_BYTES};
 use crate::request_memory::{FREE_BYTES, Progress, RequestMemory, Share};
-use crate::response::Part;
+use crate::response::{FileRange, Part};
+use crate::transport::Transport;
 
 /// Maximum number of slices in one vectored write. This is Linux's limit.
 const MAX_SLICES: usize = 1024;
@@ -67,9 +71,14 @@ impl PartQueue {
     /// file that is shorter than its range.
     pub(crate) async fn flush(
         &mut self,
-        socket: &TcpStream,
+        transport: &Transport,
         timeouts: &ClientTimeouts<'_>,
     ) -> io::Result<()> {
+        let socket = &transport.socket;
+        if let Some(tls) = &transport.tls {
+            // The box keeps this future small for plain connections.
+            return Box::pin(self.flush_encrypted(tls, socket, timeouts)).await;
+        }
         // The client's progress is tracked only from the first write that would block.
         let mut progress: Option<Progress> = None;
         let mut yields = YieldCounter::default();
@@ -114,6 +123,64 @@ impl PartQueue {
         }
         self.shares.clear();
         Ok(())
+    }
+
+    async fn flush_encrypted(
+        &mut self,
+        tls: &Encrypted,
+        socket: &TcpStream,
+        timeouts: &ClientTimeouts<'_>,
+    ) -> io::Result<()> {
+        let mut progress: Option<Progress> = None;
+        let mut yields = YieldCounter::default();
+        while !self.parts.is_empty() {
+            let piece = self.encrypt_piece(tls).await?;
+            let mut share = None;
+            loop {
+                match tls.try_send(socket) {
+                    Ok(0) => break,
+                    Ok(n) => progress.iter_mut().for_each(|progress| progress.record(n)),
+                    Err(e) if e.kind() == io::ErrorKind::WouldBlock => {
+                        if piece > FREE_BYTES {
+                            share.get_or_insert_with(|| timeouts.charge(piece));
+                        }
+                        let progress = progress.get_or_insert_with(|| timeouts.progress());
+                        let has_share = share.is_some() || !self.shares.is_empty();
+                        timeouts.writable(socket, progress, has_share).await?;
+                    }
+                    Err(e) if e.kind() == io::ErrorKind::Interrupted => {}
+                    Err(e) => return Err(e),
+                }
+            }
+            yields.record(piece).await;
+        }
+        self.shares.clear();
+        Ok(())
+    }
+
+    /// Encrypts the next [`PIECE_BYTES`], or all parts if they are smaller. Returns the size.
+    async fn encrypt_piece(&mut self, tls: &Encrypted) -> io::Result<usize> {
+        let mut room = PIECE_BYTES;
+        while let Some(first) = self.parts.front().filter(|_| room > 0) {
+            let encrypted = if let Part::File(range) = first {
+                let rest = FileRange {
+                    position: range.position + self.sent as u64,
+                    len: (range.len - self.sent).min(room),
+                    ..range.clone()
+                };
+                tls.encrypt_file(&rest).await?
+            } else {
+                let mut slices = Vec::new();
+                self.memory_slices(&mut slices);
+                tls.encrypt(&slices, room)?
+            };
+            if encrypted == 0 {
+                return Err(io::ErrorKind::WriteZero.into());
+            }
+            self.advance(encrypted);
+            room -= encrypted;
+        }
+        Ok(PIECE_BYTES - room)
     }
 
     /// Collects slices of the in-memory parts before the next file range.
@@ -162,7 +229,6 @@ impl PartQueue {
 mod tests {
     use super::*;
     use crate::client_timeouts::InFlight;
-    use crate::response::FileRange;
     use bytes::Bytes;
     use std::sync::Arc;
     use strandline_env::Clock;
@@ -196,6 +262,10 @@ mod tests {
             .await
             .unwrap();
         let (server, _) = listener.accept().await.unwrap();
+        let server = Transport {
+            socket: server,
+            tls: None,
+        };
         let mut file = tempfile::tempfile().unwrap();
         let content: Vec<u8> = (0..3_000_000_u32).map(|i| (i / 7) as u8).collect();
         io::Write::write_all(&mut file, &content).unwrap();

@@ -15,6 +15,7 @@ use futures::future::{BoxFuture, Shared};
 use parking_lot::Mutex;
 
 use crate::connect;
+use crate::encryption::PeerStream;
 use crate::error::{PeerError, Reachability};
 use crate::handshake::{self, HandshakeError};
 use crate::identity::NodeIdentity;
@@ -157,14 +158,21 @@ fn attempt(client: Arc<Client>) -> Attempt {
 
 impl Client {
     async fn connect(&self) -> Result<Arc<Calls>, PeerError> {
-        let mut socket = {
+        let socket = {
             let options = &self.options;
             connect::connect(&self.address, options.connect_timeout, &options.clock).await?
         };
         let limit = self.options.handshake_timeout;
-        let handshake = handshake::initiate(&mut socket, &self.options);
+        let handshake = async {
+            let mut socket: Box<dyn PeerStream> = match &self.options.encryption {
+                None => Box::new(socket),
+                Some(encryption) => encryption.connect(self.host(), socket).await?,
+            };
+            let agreement = handshake::initiate(&mut socket, &self.options).await?;
+            Ok((socket, agreement))
+        };
         match self.options.clock.timeout(limit, handshake).await {
-            Ok(Ok(agreement)) => {
+            Ok(Ok((socket, agreement))) => {
                 tracing::info!(address = self.address, peer = %agreement.peer, "connected to a node");
                 Ok(Calls::start(socket, agreement, self.options.clone()))
             }
@@ -173,6 +181,12 @@ impl Client {
                 "the handshake timed out after {limit:?}"
             ))),
         }
+    }
+
+    /// Returns the address without its port, and without the brackets of an IPv6 address.
+    fn host(&self) -> &str {
+        let (host, _) = self.address.rsplit_once(':').unwrap_or_default();
+        host.trim_matches(['[', ']'])
     }
 
     /// Converts a handshake error to a [`PeerError`]. Logs rejections, because retrying does not

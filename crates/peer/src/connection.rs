@@ -79,6 +79,8 @@ async fn read(
         {
             Err(_) => return Err(End::Silent(silence_timeout)),
             Ok(Ok(0)) => return Err(End::Closed),
+            // TLS reports a closed socket in this way.
+            Ok(Err(e)) if e.kind() == io::ErrorKind::UnexpectedEof => return Err(End::Closed),
             Ok(read) => read?,
         };
     }

@@ -61,7 +61,9 @@ impl HandshakeError {
             | Self::Refused(_)
             | Self::RefusedByPeer(_)
             | Self::Malformed(_) => true,
-            Self::Closed | Self::Io(_) => false,
+            // TLS reports a rejected certificate in this way.
+            Self::Io(error) => error.kind() == io::ErrorKind::InvalidData,
+            Self::Closed => false,
         }
     }
 }

@@ -17,6 +17,7 @@ mod assembly;
 mod client;
 mod connect;
 mod connection;
+mod encryption;
 mod error;
 mod frame;
 mod handshake;
@@ -32,6 +33,7 @@ mod tests;
 mod throttle;
 
 pub use client::PeerClient;
+pub use encryption::{PeerEncryption, PeerStream, Secured};
 pub use error::{PeerError, Reachability};
 pub use identity::{ClusterSecret, NodeIdentity};
 pub use options::PeerOptions;

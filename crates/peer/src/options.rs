@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use strandline_env::Clock;
 
+use crate::encryption::PeerEncryption;
 use crate::identity::{ClusterSecret, NodeIdentity};
 
 /// Settings of a [`PeerServer`](crate::PeerServer) or a [`PeerClient`](crate::PeerClient). Always
@@ -18,6 +19,8 @@ pub struct PeerOptions {
     /// The cluster secret. If it is not set, the server accepts only loopback and private
     /// addresses.
     pub secret: Option<ClusterSecret>,
+    /// Encrypts all connections if set.
+    pub encryption: Option<Arc<dyn PeerEncryption>>,
     /// Maximum size of a request or response, in bytes. The smaller limit of the two nodes applies.
     pub max_message_bytes: usize,
     /// Timeout for connecting to one address.
@@ -50,6 +53,7 @@ impl Default for PeerOptions {
         Self {
             identity: Arc::new(unnamed),
             secret: None,
+            encryption: None,
             max_message_bytes: 100 << 20,
             connect_timeout: Duration::from_secs(1),
             handshake_timeout: Duration::from_secs(5),

@@ -8,6 +8,7 @@ mod limiter;
 mod presence;
 mod session;
 
+use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,6 +17,7 @@ use strandline_env::{Shutdown, Tasks};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
 
+use crate::encryption::PeerStream;
 use crate::handshake::{self, HandshakeError};
 use crate::options::PeerOptions;
 use crate::service::PeerService;
@@ -114,7 +116,7 @@ impl Server {
         let server = Arc::clone(self);
         let serving = async move {
             // Box this future, or each enclosing future would reserve space for a copy of it.
-            let serving = Box::pin(server.serve(socket, from, Some(permit)));
+            let serving = Box::pin(server.serve(server.secure(socket), from, Some(permit)));
             server.shutdown.run_until(serving).await;
         };
         self.tasks.spawn("watch a peer connection", async move {
@@ -126,20 +128,31 @@ impl Server {
         });
     }
 
+    async fn secure(&self, socket: TcpStream) -> io::Result<Box<dyn PeerStream>> {
+        match &self.options.encryption {
+            None => Ok(Box::new(socket)),
+            Some(encryption) => encryption.accept(socket).await,
+        }
+    }
+
     /// Runs the handshake, releases the handshake permit, and serves the connection until it ends.
     pub(crate) async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
         &self,
-        mut socket: S,
+        socket: impl Future<Output = io::Result<S>>,
         from: SocketAddr,
         permit: Option<HandshakePermit>,
     ) {
         let admit = |peer: &_| self.presence.register(peer);
         let is_private = is_private(from.ip());
-        let handshake = handshake::accept(&mut socket, &self.options, is_private, admit);
+        let handshake = async {
+            let mut socket = socket.await?;
+            let agreed = handshake::accept(&mut socket, &self.options, is_private, admit).await?;
+            Ok((socket, agreed))
+        };
         let limit = self.options.handshake_timeout;
         let handshake = self.options.clock.timeout(limit, handshake).await;
         drop(permit);
-        let (agreement, _guard) = match handshake {
+        let (socket, (agreement, _guard)) = match handshake {
             Ok(Ok(agreed)) => agreed,
             Ok(Err(error)) => return self.log_failure(from, &error),
             Err(_) => {

@@ -20,6 +20,8 @@ pub async fn serve(
     let tasks = Tasks::new();
     let server = Server::new(options, service, tasks.clone(), Shutdown::new());
     let from = SocketAddr::from((Ipv4Addr::LOCALHOST, 1));
-    server.serve(connection, from, None).await;
+    server
+        .serve(std::future::ready(Ok(connection)), from, None)
+        .await;
     tasks.wait().await;
 }

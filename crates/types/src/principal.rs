@@ -12,6 +12,11 @@ impl Principal {
     pub fn anonymous() -> Self {
         Self("User:ANONYMOUS".into())
     }
+
+    /// Returns the principal of the user with this name.
+    pub fn user(name: &str) -> Self {
+        Self(format!("User:{name}").into())
+    }
 }
 
 impl fmt::Display for Principal {

@@ -145,6 +145,7 @@ fn peer_options(directory: &Arc<Directory>, cluster: &ClusterOptions) -> PeerOpt
             cluster_id: directory.cluster_id().map(str::to_owned),
         }),
         secret: cluster.secret.clone(),
+        encryption: cluster.encryption.clone(),
         max_message_bytes: MAX_MESSAGE_BYTES,
         ..PeerOptions::default()
     }

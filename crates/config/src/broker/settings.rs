@@ -27,10 +27,12 @@ settings! {
     listeners: Vec<String> = list("listeners", "PLAINTEXT://127.0.0.1:9092").unlike_kafka("PLAINTEXT://:9092").dynamic();
     "Addresses that the broker advertises to clients, by listener name. Defaults to `listeners`. An empty host is replaced by the machine's host name."
     advertised_listeners: Option<Vec<String>> = optional("advertised.listeners", List);
-    "Security protocol of each listener, as comma-separated `NAME:PROTOCOL` pairs. Only PLAINTEXT is supported so far."
+    "Security protocol of each listener, as comma-separated `NAME:PROTOCOL` pairs. PLAINTEXT and SSL are supported so far."
     listener_security_protocol_map: String = string("listener.security.protocol.map", "SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT").dynamic();
     "Name of the listener for Kafka requests between brokers. Every broker in the cluster needs a listener with this name. Defaults to the first listener of each broker."
     inter_broker_listener_name: Option<String> = optional("inter.broker.listener.name", Text);
+    "Older way to choose the listener for requests between brokers: the listener that is named after this protocol. `inter.broker.listener.name` takes precedence."
+    security_inter_broker_protocol: Option<String> = optional("security.inter.broker.protocol", Text).unlike_kafka("PLAINTEXT");
     "Listener names reserved for controller traffic. At most one of them can appear in `listeners`. Other nodes connect to that listener, but clients cannot use it. The node uses it only if `controller.quorum.voters` is set. Defaults to `CONTROLLER`."
     controller_listener_names: Option<Vec<String>> = optional("controller.listener.names", List);
     "Nodes that vote in the metadata quorum, as comma-separated `id@host:port` entries. List 1, 3 or 5 nodes, each with the address of its controller listener. Use the same value on every node. If empty, this node runs standalone."
@@ -205,5 +207,14 @@ impl BrokerSettings {
     pub fn is_broker(&self) -> bool {
         let roles = self.process_roles.as_ref();
         roles.is_none_or(|roles| roles.iter().any(|role| role == "broker"))
+    }
+}
+
+impl BrokerSettings {
+    /// Returns the name of the listener for requests between brokers, or `None` for the first
+    /// listener of each broker.
+    pub fn inter_broker_listener(&self) -> Option<&str> {
+        let name = self.inter_broker_listener_name.as_deref();
+        name.or(self.security_inter_broker_protocol.as_deref())
     }
 }

@@ -9,8 +9,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use strandline_env::Shutdown;
 use strandline_wire::{FrameLimit, correlation_id, frame_length};
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::client::error::CallError;
@@ -41,7 +40,11 @@ pub(super) struct Connection {
 type Written = Mutex<VecDeque<(i32, oneshot::Sender<CallResult>)>>;
 
 impl Connection {
-    pub(super) fn start(socket: TcpStream, peer: SocketAddr) -> Arc<Self> {
+    pub(super) fn start<R, W>(socket: (R, W), peer: SocketAddr) -> Arc<Self>
+    where
+        R: AsyncRead + Send + Unpin + 'static,
+        W: AsyncWrite + Send + Unpin + 'static,
+    {
         let (queue, outgoing) = mpsc::channel(QUEUE);
         let closing = Shutdown::new();
         let connection = Arc::new(Self {
@@ -93,13 +96,12 @@ fn maybe_done(why: &str) -> CallError {
 
 /// Runs a connection until it fails or is no longer needed, then fails the remaining calls.
 async fn serve(
-    mut socket: TcpStream,
+    (mut from, mut to): (impl AsyncRead + Unpin, impl AsyncWrite + Unpin),
     peer: SocketAddr,
     mut outgoing: mpsc::Receiver<Outgoing>,
     closing: &Shutdown,
 ) {
     let written = Written::default();
-    let (mut from, mut to) = socket.split();
     let write = async {
         while let Some(Outgoing {
             id,
@@ -111,6 +113,7 @@ async fn serve(
             // request.
             written.lock().push_back((id, response));
             to.write_all(&frame).await?;
+            to.flush().await?;
         }
         Ok(())
     };

@@ -21,6 +21,7 @@ async fn peer() -> (TcpListener, BrokerClient) {
         "127.0.0.1".to_owned(),
         port,
         "test".to_owned(),
+        None,
         strandline_env::Clock::system(),
     );
     (listener, client)

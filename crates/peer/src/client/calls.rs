@@ -6,11 +6,11 @@ use std::sync::Arc;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use strandline_env::Shutdown;
-use tokio::net::TcpStream;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
 use crate::assembly::Message;
 use crate::connection;
+use crate::encryption::PeerStream;
 use crate::error::PeerError;
 use crate::frame::{Kind, ProtocolError};
 use crate::handshake::Agreement;
@@ -60,7 +60,7 @@ impl Response {
 impl Calls {
     /// Spawns the task that serves a connection after its handshake.
     pub(super) fn start(
-        socket: TcpStream,
+        socket: Box<dyn PeerStream>,
         agreement: Agreement,
         options: PeerOptions,
     ) -> Arc<Self> {
@@ -165,7 +165,7 @@ impl Calls {
 struct CallsGuard(Arc<Calls>);
 
 impl CallsGuard {
-    async fn run(&self, socket: TcpStream, options: &PeerOptions) {
+    async fn run(&self, socket: Box<dyn PeerStream>, options: &PeerOptions) {
         let calls = &self.0;
         let limit = calls.agreement.max_message_bytes;
         let receive = |message| calls.receive(message);

@@ -11,7 +11,7 @@ use crate::run::Failure;
 use crate::tidy::Finding;
 
 /// The workspace crates, lowest layer first, each with the workspace crates that it may import.
-const ALLOWED_IMPORTS: [(&str, &[&str]); 22] = [
+const ALLOWED_IMPORTS: [(&str, &[&str]); 23] = [
     ("types", &[]),
     ("env", &[]),
     ("records", &["types"]),
@@ -20,6 +20,7 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 22] = [
     ("wire", &["types"]),
     ("bucket", &["env"]),
     ("peer", &["env"]),
+    ("security", &["types", "env", "config", "telemetry"]),
     ("log", &["types", "env", "records"]),
     ("coordinator", &["types"]),
     ("group-coordinator", &["types", "coordinator"]),
@@ -32,7 +33,15 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 22] = [
     ("metadata", &["types", "env", "peer", "replication"]),
     (
         "net",
-        &["types", "env", "config", "records", "telemetry", "wire"],
+        &[
+            "types",
+            "env",
+            "config",
+            "records",
+            "telemetry",
+            "wire",
+            "security",
+        ],
     ),
     (
         "hosting",
@@ -65,6 +74,7 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 22] = [
             "transaction-coordinator",
             "tiering",
             "metadata",
+            "security",
             "net",
             "hosting",
         ],
@@ -81,17 +91,20 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 22] = [
     ("xtask", &[]),
 ];
 /// Third-party crates, each with the only workspace crate that may import it.
-const RESTRICTED: [(&str, &[&str]); 5] = [
+const RESTRICTED: [(&str, &[&str]); 7] = [
     ("kafka-protocol", &["wire"]),
     // The baseline of a replay uses the library without our code.
     ("object_store", &["bucket", "bench"]),
     ("foyer", &["tiering"]),
     ("openraft", &["metadata"]),
     ("axum", &["broker"]),
+    ("rustls", &["security", "net"]),
+    ("tokio-rustls", &["net"]),
 ];
 /// Crates with only synchronous logic. They must not depend on tokio.
-const PURE: [&str; 6] = [
+const PURE: [&str; 7] = [
     "types",
+    "security",
     "config",
     "records",
     "coordinator",

@@ -1,0 +1,69 @@
+//! Tests of the TLS settings and their overrides for one listener.
+
+use std::collections::BTreeMap;
+
+use strandline_config::{
+    ClientAuth, DynamicFor, Sources, describe_broker, validate_broker_dynamic,
+};
+
+use crate::{load, load_from};
+
+#[test]
+fn listener_overrides_take_precedence() {
+    let file = "ssl.keystore.location=/all\nssl.client.auth=REQUIRED\n\
+                listener.name.outside.ssl.keystore.location=/outside";
+    let variable = "STRANDLINE_LISTENER_NAME_MY_APPS_SSL_CLIENT_AUTH";
+    let sources = Sources {
+        file: Some(("f".into(), file.into())),
+        environment: vec![(variable.into(), "none".into())],
+        flags: vec![],
+    };
+    let loaded = load_from(&sources).unwrap();
+    assert_eq!(loaded.warnings, []);
+    let of = |name| {
+        let ssl = loaded.config.ssl(name);
+        (ssl.keystore_location.unwrap(), ssl.client_auth)
+    };
+    assert_eq!(of("OUTSIDE"), ("/outside".into(), ClientAuth::Required));
+    assert_eq!(of("MY_APPS"), ("/all".into(), ClientAuth::None));
+    assert!(load("listener.name.outside.ssl.client.auth=yes").is_err());
+}
+
+#[test]
+fn secrets_are_hidden_in_debug_text_descriptions_and_errors() {
+    let file = "ssl.key.password=hunter2\nssl.keystore.key=hunter2\n\
+                listener.name.a.ssl.keystore.password=hunter2";
+    let config = load(file).unwrap().config;
+    let change = |name: &str| {
+        let wanted = BTreeMap::from([(name.to_owned(), "hunter2".to_owned())]);
+        validate_broker_dynamic(&wanted, &config, DynamicFor::Broker).unwrap_err()
+    };
+    let errors = ["ssl.key.password", "listener.name.a.ssl.key.password"].map(change);
+    let (ssl, described) = (config.ssl("A"), describe_broker(&config, None));
+    assert!(!format!("{config:?} {ssl:?} {described:?} {errors:?}").contains("hunter2"));
+    assert_eq!(ssl.keystore_password.unwrap().expose(), "hunter2");
+}
+
+#[test]
+fn a_node_without_a_controller_listener_uses_its_protocol() {
+    let with = |protocol: &str| {
+        load(&format!(
+            "node.id=4\ncontroller.quorum.voters=1@a:1\nlisteners=PLAINTEXT://b:1,SSL://b:2\n\
+             security.inter.broker.protocol=SSL\n\
+             listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:{protocol}"
+        ))
+    };
+    let config = with("SSL").unwrap().config;
+    assert!(config.tls_listeners().eq(["SSL", "CONTROLLER"]));
+    let connects = ["PLAINTEXT", "SSL", "CONTROLLER"].map(|name| config.connects_through(name));
+    assert_eq!(connects, [false, true, true]);
+    assert!(with("SASL_SSL").is_err());
+}
+
+#[test]
+fn the_protocol_of_a_listener_cannot_change_at_runtime() {
+    let config = load("listeners=SSL://a:1").unwrap().config;
+    let map = "listener.security.protocol.map".to_owned();
+    let wanted = BTreeMap::from([(map, "SSL:PLAINTEXT".to_owned())]);
+    assert!(validate_broker_dynamic(&wanted, &config, DynamicFor::Broker).is_err());
+}

@@ -1,0 +1,80 @@
+//! TLS streams for connections between nodes.
+//!
+//! The caller must enforce a timeout. Connections from clients do not use these streams, because
+//! their reader and writer need the socket itself.
+
+use std::io;
+
+use rustls::pki_types::ServerName;
+use strandline_security::{HandshakeError, TlsContext};
+use tokio::io::{AsyncRead, AsyncWrite, BufReader};
+use tokio::net::TcpStream;
+use tokio_rustls::{TlsAcceptor, TlsConnector};
+
+/// Size of a stream's read buffer in bytes. Without it, `rustls` reads 4 KiB per system call.
+const READ_BYTES: usize = 64 << 10;
+
+/// The first byte of a TLS handshake.
+const HANDSHAKE_RECORD: u8 = 0x16;
+
+/// Runs the client side of a handshake with the node at `host`. Flush the stream after writing.
+///
+/// # Errors
+/// Fails with [`io::ErrorKind::InvalidData`] if either side rejects the other.
+pub async fn connect(
+    context: &TlsContext,
+    host: &str,
+    socket: TcpStream,
+) -> io::Result<impl AsyncRead + AsyncWrite + Send + Unpin + use<>> {
+    let peer = socket.peer_addr()?;
+    let name = ServerName::try_from(host.to_owned()).map_err(rejected)?;
+    let connector = TlsConnector::from(context.client_config().map_err(rejected)?);
+    let socket = BufReader::with_capacity(READ_BYTES, socket);
+    let stream = connector.connect(name, socket).await.map_err(Into::into);
+    context.record_handshake(peer, &stream);
+    stream.map_err(into_io)
+}
+
+/// Runs the server side of a handshake with another node. Flush the stream after writing.
+///
+/// # Errors
+/// Fails with [`io::ErrorKind::InvalidData`] if either side rejects the other.
+pub async fn accept(
+    context: &TlsContext,
+    socket: TcpStream,
+) -> io::Result<impl AsyncRead + AsyncWrite + Send + Unpin + use<>> {
+    let peer = socket.peer_addr()?;
+    let handshake = async {
+        expect_handshake(&socket).await?;
+        let socket = BufReader::with_capacity(READ_BYTES, socket);
+        let stream = TlsAcceptor::from(context.server_config())
+            .accept(socket)
+            .await?;
+        context.principal(stream.get_ref().1.peer_certificates())?;
+        Ok(stream)
+    };
+    let stream = handshake.await;
+    context.record_handshake(peer, &stream);
+    stream.map_err(into_io)
+}
+
+/// Waits for the first byte, and checks that it starts a TLS handshake.
+pub(crate) async fn expect_handshake(socket: &TcpStream) -> Result<(), HandshakeError> {
+    let mut first = [0];
+    match socket.peek(&mut first).await {
+        Ok(0) | Err(_) => Err(HandshakeError::Unused),
+        Ok(_) if first == [HANDSHAKE_RECORD] => Ok(()),
+        Ok(_) => Err(HandshakeError::NotTls),
+    }
+}
+
+fn into_io(error: HandshakeError) -> io::Error {
+    match error {
+        HandshakeError::Io(error) => error,
+        other => rejected(other),
+    }
+}
+
+fn rejected(error: impl std::error::Error + Send + Sync + 'static) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, error)
+}

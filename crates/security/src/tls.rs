@@ -1,0 +1,16 @@
+//! TLS: certificates, their renewal, and the principals of clients.
+
+mod certificate;
+mod configs;
+pub(crate) mod context;
+pub(crate) mod contexts;
+mod der;
+pub(crate) mod error;
+mod metrics;
+mod pem;
+mod pkcs12;
+mod principal_rules;
+mod stores;
+#[cfg(test)]
+mod tests;
+mod verifier;

@@ -1,0 +1,143 @@
+//! Builds the `rustls` configurations of a listener from its settings and stores.
+//!
+//! Sessions are never resumed. Kafka's connections last long, and a resumed session would skip the
+//! check of a certificate that has expired in the meantime.
+
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+
+use rustls::client::Resumption;
+use rustls::crypto::{CryptoProvider, aws_lc_rs};
+use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
+use rustls::sign::SingleCertAndKey;
+use rustls::version::{TLS12, TLS13};
+use rustls::{
+    ClientConfig, RootCertStore, ServerConfig, SupportedCipherSuite, SupportedProtocolVersion,
+};
+use strandline_config::{ClientAuth, SslSettings};
+
+use crate::tls::error::TlsError;
+use crate::tls::stores::Stores;
+use crate::tls::verifier::AnyHostName;
+
+static VERSIONS: [(&str, &SupportedProtocolVersion); 2] =
+    [("TLSv1.3", &TLS13), ("TLSv1.2", &TLS12)];
+
+const NO_ALGORITHMS: TlsError = TlsError::Settings(
+    "ssl.enabled.protocols and ssl.cipher.suites allow no connection: enable TLSv1.2 or TLSv1.3, \
+     and an AES-GCM or ChaCha20 suite of that version",
+);
+
+pub(super) const NO_TRUST_STORE: TlsError = TlsError::Settings(
+    "set ssl.truststore.location or ssl.truststore.certificates, because this listener verifies \
+     the certificates of clients or other nodes",
+);
+
+/// The configurations for new connections.
+pub(super) struct Configs {
+    pub(super) server: Arc<ServerConfig>,
+    /// `None` without a trust store.
+    pub(super) client: Option<Arc<ClientConfig>>,
+    /// The validity period of this node's certificate, in seconds since the Unix epoch.
+    pub(super) validity: RangeInclusive<i64>,
+}
+
+impl Configs {
+    pub(super) fn build(ssl: &SslSettings, stores: &Stores) -> Result<Self, TlsError> {
+        let provider = Arc::new(provider(ssl));
+        let identity = stores.identity(ssl, &provider)?;
+        let key = Arc::new(SingleCertAndKey::from(identity.key));
+        let roots = stores.roots(ssl)?.map(Arc::new);
+        let server = server(ssl, &provider, Arc::clone(&key), roots.clone())?;
+        let client = roots.map(|roots| client(ssl, &provider, key, roots));
+        Ok(Self {
+            server: Arc::new(server),
+            client: client.transpose()?.map(Arc::new),
+            validity: identity.validity,
+        })
+    }
+}
+
+/// Returns the configured versions and cipher suites that are not supported.
+pub(super) fn unsupported(ssl: &SslSettings) -> Vec<&String> {
+    let versions = ssl.enabled_protocols.iter();
+    let versions = versions.filter(|name| !VERSIONS.iter().any(|(known, _)| known == name));
+    let suites = ssl
+        .cipher_suites
+        .iter()
+        .filter(|name| suite(name).is_none());
+    versions.chain(suites).collect()
+}
+
+fn versions(ssl: &SslSettings) -> Vec<&'static SupportedProtocolVersion> {
+    let enabled = &ssl.enabled_protocols;
+    let is_enabled = |name: &str| enabled.is_empty() || enabled.iter().any(|other| other == name);
+    let versions = VERSIONS.iter().filter(|(name, _)| is_enabled(name));
+    versions.map(|(_, version)| *version).collect()
+}
+
+fn provider(ssl: &SslSettings) -> CryptoProvider {
+    let mut provider = aws_lc_rs::default_provider();
+    if !ssl.cipher_suites.is_empty() {
+        provider.cipher_suites = ssl
+            .cipher_suites
+            .iter()
+            .filter_map(|name| suite(name))
+            .collect();
+    }
+    provider
+}
+
+/// Finds a cipher suite by its IANA name.
+fn suite(name: &str) -> Option<SupportedCipherSuite> {
+    aws_lc_rs::ALL_CIPHER_SUITES.iter().copied().find(|suite| {
+        let own = suite.suite().as_str();
+        own.is_some_and(|own| own.replace("TLS13_", "TLS_") == name)
+    })
+}
+
+fn server(
+    ssl: &SslSettings,
+    provider: &Arc<CryptoProvider>,
+    key: Arc<SingleCertAndKey>,
+    roots: Option<Arc<RootCertStore>>,
+) -> Result<ServerConfig, TlsError> {
+    let verifier = |roots| WebPkiClientVerifier::builder_with_provider(roots, Arc::clone(provider));
+    let verifier = match (ssl.client_auth, roots) {
+        (ClientAuth::None, _) => Ok(WebPkiClientVerifier::no_client_auth()),
+        (_, None) => return Err(NO_TRUST_STORE),
+        (ClientAuth::Requested, Some(roots)) => verifier(roots).allow_unauthenticated().build(),
+        (ClientAuth::Required, Some(roots)) => verifier(roots).build(),
+    };
+    let mut config = ServerConfig::builder_with_provider(Arc::clone(provider))
+        .with_protocol_versions(&versions(ssl))
+        .map_err(|_| NO_ALGORITHMS)?
+        .with_client_cert_verifier(verifier.map_err(|_| NO_TRUST_STORE)?)
+        .with_cert_resolver(key);
+    config.session_storage = Arc::new(NoServerSessionStorage {});
+    config.send_tls13_tickets = 0;
+    Ok(config)
+}
+
+fn client(
+    ssl: &SslSettings,
+    provider: &Arc<CryptoProvider>,
+    key: Arc<SingleCertAndKey>,
+    roots: Arc<RootCertStore>,
+) -> Result<ClientConfig, TlsError> {
+    let builder = ClientConfig::builder_with_provider(Arc::clone(provider))
+        .with_protocol_versions(&versions(ssl))
+        .map_err(|_| NO_ALGORITHMS)?;
+    let builder = if ssl.endpoint_identification_algorithm.is_empty() {
+        let algorithms = provider.signature_verification_algorithms;
+        let verifier = Arc::new(AnyHostName { roots, algorithms });
+        builder
+            .dangerous()
+            .with_custom_certificate_verifier(verifier)
+    } else {
+        builder.with_root_certificates(roots)
+    };
+    let mut config = builder.with_client_cert_resolver(key);
+    config.resumption = Resumption::disabled();
+    Ok(config)
+}

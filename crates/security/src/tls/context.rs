@@ -1,0 +1,194 @@
+//! The TLS state of one listener: its current certificates and the principals of its clients.
+//!
+//! **Consistency**: a renewal replaces the key store and the trust store together, and only if both
+//! are usable. Established connections keep the configuration of their handshake.
+
+use std::fmt;
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use arc_swap::ArcSwap;
+use parking_lot::Mutex;
+use rustls::pki_types::CertificateDer;
+use rustls::{CertificateError, ClientConfig, ServerConfig};
+use strandline_config::SslSettings;
+use strandline_env::Clock;
+use strandline_telemetry::Throttle;
+use strandline_types::Principal;
+
+use crate::tls::certificate::Certificate;
+use crate::tls::configs::{self, Configs, NO_TRUST_STORE};
+use crate::tls::error::{HandshakeError, StoreError, TlsError};
+use crate::tls::metrics::TlsMetrics;
+use crate::tls::principal_rules::PrincipalRules;
+use crate::tls::stores::Stores;
+
+/// Minimum interval between log lines about failed handshakes.
+const FAILURE_LINE_INTERVAL_MS: i64 = 10_000;
+
+/// The TLS state of one listener, for both incoming and outgoing connections.
+pub struct TlsContext {
+    listener: String,
+    ssl: SslSettings,
+    rules: PrincipalRules,
+    configs: ArcSwap<Configs>,
+    renewal: Mutex<Renewal>,
+    metrics: TlsMetrics,
+    failures: Throttle,
+    clock: Clock,
+}
+
+struct Renewal {
+    /// The stores that `configs` was built from.
+    stores: Stores,
+    /// The result of the previous check. Each problem is logged once.
+    error: Option<TlsError>,
+    has_logged_expiry: bool,
+}
+
+impl TlsContext {
+    /// Loads the stores. An expired certificate is only logged, because the node's other listeners
+    /// still work.
+    pub(super) fn load(
+        listener: &str,
+        ssl: SslSettings,
+        metrics: TlsMetrics,
+        clock: Clock,
+    ) -> Result<Self, TlsError> {
+        let rules = PrincipalRules::parse(&ssl.principal_mapping_rules)?;
+        let stores = Stores::read(&ssl)?;
+        let configs = Configs::build(&ssl, &stores)?;
+        let names = configs::unsupported(&ssl);
+        if !names.is_empty() {
+            tracing::warn!(
+                listener,
+                ?names,
+                "ignoring unsupported entries of ssl.enabled.protocols and ssl.cipher.suites"
+            );
+        }
+        let this = Self {
+            listener: listener.to_owned(),
+            ssl,
+            rules,
+            configs: ArcSwap::from_pointee(configs),
+            renewal: Mutex::new(Renewal {
+                stores,
+                error: None,
+                has_logged_expiry: false,
+            }),
+            metrics,
+            failures: Throttle::new(FAILURE_LINE_INTERVAL_MS),
+            clock,
+        };
+        this.report(&mut this.renewal.lock());
+        Ok(this)
+    }
+
+    /// Returns the configuration for a new incoming connection.
+    pub fn server_config(&self) -> Arc<ServerConfig> {
+        Arc::clone(&self.configs.load().server)
+    }
+
+    /// Returns the configuration for a new connection to another node.
+    ///
+    /// # Errors
+    /// Fails if the listener has no trust store.
+    pub fn client_config(&self) -> Result<Arc<ClientConfig>, TlsError> {
+        self.configs.load().client.clone().ok_or(NO_TRUST_STORE)
+    }
+
+    /// Returns the principal of a client, given the verified chain from its handshake.
+    ///
+    /// # Errors
+    /// Fails if no mapping rule matches. The caller must then close the connection.
+    pub fn principal(
+        &self,
+        chain: Option<&[CertificateDer<'_>]>,
+    ) -> Result<Principal, HandshakeError> {
+        let Some(first) = chain.and_then(<[_]>::first) else {
+            return Ok(Principal::anonymous());
+        };
+        let malformed = |_| rustls::Error::from(CertificateError::BadEncoding);
+        let subject = Certificate::parse(first).map_err(malformed)?.subject();
+        match self.rules.apply(&subject) {
+            Some(name) => Ok(Principal::user(&name)),
+            None => Err(HandshakeError::NoRule(subject)),
+        }
+    }
+
+    /// Counts a handshake, and logs a failure. The log line is throttled, because rejected clients
+    /// keep reconnecting.
+    pub fn record_handshake<T>(&self, peer: SocketAddr, result: &Result<T, HandshakeError>) {
+        let listener = self.listener.as_str();
+        let Err(error) = result else {
+            return self.metrics.count_handshake(listener);
+        };
+        let Some(reason) = error.reason() else {
+            return;
+        };
+        self.metrics.count_failure(listener, reason);
+        match self.failures.pass(self.clock.monotonic_ms()) {
+            Some(suppressed) => {
+                tracing::info!(listener, %peer, %error, suppressed, "a TLS handshake failed")
+            }
+            None => tracing::debug!(listener, %peer, %error, "a TLS handshake failed"),
+        }
+    }
+
+    /// Loads the stores again if they have changed. Blocks on the disk.
+    pub(super) fn reload(&self) {
+        let mut renewal = self.renewal.lock();
+        let error = self.renew(&mut renewal).err();
+        if let Some(error) = error.as_ref().filter(|_| error != renewal.error) {
+            tracing::error!(listener = self.listener, %error, "cannot load the changed TLS files: the listener keeps its previous certificates until the files are corrected");
+        }
+        renewal.error = error;
+        self.report(&mut renewal);
+    }
+
+    fn renew(&self, renewal: &mut Renewal) -> Result<(), TlsError> {
+        let stores = Stores::read(&self.ssl)?;
+        if stores == renewal.stores {
+            return Ok(());
+        }
+        let configs = Configs::build(&self.ssl, &stores)?;
+        let is_valid = configs.validity.contains(&self.now_seconds());
+        if !is_valid && !stores.has_same_key_store(&renewal.stores) {
+            return Err(stores.key_store_error(StoreError::NotValidNow));
+        }
+        self.configs.store(Arc::new(configs));
+        renewal.stores = stores;
+        tracing::info!(
+            listener = self.listener,
+            "loaded the changed TLS files for new connections"
+        );
+        Ok(())
+    }
+
+    /// Updates the gauges, and logs once that the certificate has expired.
+    fn report(&self, renewal: &mut Renewal) {
+        let validity = self.configs.load().validity.clone();
+        self.metrics
+            .set_certificate(&self.listener, *validity.end(), renewal.error.is_some());
+        let is_valid = validity.contains(&self.now_seconds());
+        if !is_valid && !renewal.has_logged_expiry {
+            tracing::error!(
+                listener = self.listener,
+                "the TLS certificate has expired or is not valid yet: new connections fail until the key store is replaced"
+            );
+        }
+        renewal.has_logged_expiry = !is_valid;
+    }
+
+    fn now_seconds(&self) -> i64 {
+        self.clock.now_ms() / 1000
+    }
+}
+
+impl fmt::Debug for TlsContext {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("TlsContext")
+            .field("listener", &self.listener)
+            .finish_non_exhaustive()
+    }
+}

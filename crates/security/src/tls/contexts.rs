@@ -1,0 +1,76 @@
+//! The TLS contexts of all listeners of a node.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use strandline_config::BrokerConfig;
+use strandline_env::Clock;
+use strandline_telemetry::MetricsRegistry;
+
+use crate::tls::context::TlsContext;
+use crate::tls::error::TlsError;
+use crate::tls::metrics::TlsMetrics;
+
+/// The TLS contexts of a node, by listener name in upper case.
+#[derive(Debug)]
+pub struct TlsContexts {
+    all: Mutex<BTreeMap<String, Arc<TlsContext>>>,
+    metrics: TlsMetrics,
+    clock: Clock,
+}
+
+impl TlsContexts {
+    /// Creates an empty set and registers its metrics.
+    pub fn new(registry: &MetricsRegistry, clock: Clock) -> Self {
+        Self {
+            all: Mutex::default(),
+            metrics: TlsMetrics::register(registry),
+            clock,
+        }
+    }
+
+    /// Returns the context of a listener, and loads it first if necessary. Blocks on the disk.
+    ///
+    /// # Errors
+    /// Fails if the listener's settings or stores are unusable.
+    pub fn open(&self, config: &BrokerConfig, listener: &str) -> Result<Arc<TlsContext>, TlsError> {
+        if let Some(context) = self.get(listener) {
+            return Ok(context);
+        }
+        let (metrics, clock) = (self.metrics.clone(), self.clock.clone());
+        let context = TlsContext::load(listener, config.ssl(listener), metrics, clock)?;
+        if config.connects_through(listener) {
+            context.client_config()?;
+        }
+        let mut all = self.all.lock();
+        Ok(Arc::clone(
+            all.entry(listener.to_owned()).or_insert(Arc::new(context)),
+        ))
+    }
+
+    /// Returns the context of a listener if it is loaded.
+    pub fn get(&self, listener: &str) -> Option<Arc<TlsContext>> {
+        self.all.lock().get(listener).cloned()
+    }
+
+    /// Removes the context of a closed listener.
+    pub fn close(&self, listener: &str) {
+        self.all.lock().remove(listener);
+        self.metrics.remove(listener);
+    }
+
+    /// Returns `true` if no listener uses TLS.
+    pub fn is_empty(&self) -> bool {
+        self.all.lock().is_empty()
+    }
+
+    /// Loads the stores that have changed. A listener keeps its previous stores if the new ones are
+    /// unusable, and the problem is logged. Blocks on the disk.
+    pub fn reload(&self) {
+        let all: Vec<_> = self.all.lock().values().cloned().collect();
+        for context in all {
+            context.reload();
+        }
+    }
+}

@@ -1,0 +1,202 @@
+//! Finds, reads and decodes the key store and the trust store of a listener.
+
+use std::fs::File;
+use std::io::Read as _;
+use std::ops::RangeInclusive;
+
+use rustls::crypto::CryptoProvider;
+use rustls::sign::CertifiedKey;
+use rustls::{InconsistentKeys, RootCertStore};
+use strandline_config::{Secret, SslSettings};
+
+use crate::tls::certificate::Certificate;
+use crate::tls::error::{StoreError, TlsError};
+use crate::tls::{pem, pkcs12};
+
+/// Maximum size of a store file. It stops a wrong path from using up the memory.
+const MAX_FILE_BYTES: u64 = 16 << 20;
+
+/// The undecoded stores. Comparing two values detects a renewal, however the files were replaced.
+#[derive(PartialEq, Eq)]
+pub(super) struct Stores {
+    keys: Store,
+    trusted: Option<Store>,
+}
+
+#[derive(PartialEq, Eq)]
+struct Store {
+    /// The setting, and the path if it names a file.
+    place: String,
+    contents: Vec<u8>,
+}
+
+/// This node's key and certificate chain.
+pub(super) struct Identity {
+    pub(super) key: CertifiedKey,
+    /// The validity period of the first certificate, in seconds since the Unix epoch.
+    pub(super) validity: RangeInclusive<i64>,
+}
+
+impl Stores {
+    /// Reads the stores. Blocks on the disk.
+    pub(super) fn read(ssl: &SslSettings) -> Result<Self, TlsError> {
+        let (key, chain) = (
+            given(&ssl.keystore_key),
+            given(&ssl.keystore_certificate_chain),
+        );
+        let keys = match (path(&ssl.keystore_location), key, chain) {
+            (Some(path), None, None) => Store::file("ssl.keystore.location", path)?,
+            (None, Some(key), Some(chain)) => Store {
+                place: "ssl.keystore.key and ssl.keystore.certificate.chain".to_owned(),
+                contents: format!("{key}\n{chain}").into(),
+            },
+            _ => {
+                return Err(TlsError::Settings(
+                    "set either ssl.keystore.location, or both ssl.keystore.key and \
+                     ssl.keystore.certificate.chain",
+                ));
+            }
+        };
+        let trusted = match (
+            path(&ssl.truststore_location),
+            given(&ssl.truststore_certificates),
+        ) {
+            (None, None) => None,
+            (Some(path), None) => Some(Store::file("ssl.truststore.location", path)?),
+            (None, Some(text)) => Some(Store {
+                place: "ssl.truststore.certificates".to_owned(),
+                contents: text.into(),
+            }),
+            (Some(_), Some(_)) => {
+                return Err(TlsError::Settings(
+                    "set only one of ssl.truststore.location and ssl.truststore.certificates",
+                ));
+            }
+        };
+        Ok(Self { keys, trusted })
+    }
+
+    /// Decodes the key store.
+    pub(super) fn identity(
+        &self,
+        ssl: &SslSettings,
+        provider: &CryptoProvider,
+    ) -> Result<Identity, TlsError> {
+        self.keys
+            .identity(ssl, provider)
+            .map_err(|error| self.key_store_error(error))
+    }
+
+    /// Decodes the trust store, if there is one.
+    pub(super) fn roots(&self, ssl: &SslSettings) -> Result<Option<RootCertStore>, TlsError> {
+        let roots = |store: &Store| store.roots(ssl).map_err(|error| store.error(error));
+        self.trusted.as_ref().map(roots).transpose()
+    }
+
+    pub(super) fn key_store_error(&self, error: StoreError) -> TlsError {
+        self.keys.error(error)
+    }
+
+    pub(super) fn has_same_key_store(&self, other: &Self) -> bool {
+        self.keys == other.keys
+    }
+}
+
+impl Store {
+    fn file(setting: &str, path: &str) -> Result<Self, TlsError> {
+        // The path appears in errors, so it must not be a key.
+        if pem::as_text(path.as_bytes()).is_some() {
+            return Err(TlsError::Settings(
+                "a store's location must be a path: put PEM text into ssl.keystore.key, \
+                 ssl.keystore.certificate.chain or ssl.truststore.certificates",
+            ));
+        }
+        let mut store = Self {
+            place: format!("{setting} ({path})"),
+            contents: Vec::new(),
+        };
+        let file = File::open(path).map(|file| file.take(MAX_FILE_BYTES + 1));
+        let problem = match file.and_then(|mut file| file.read_to_end(&mut store.contents)) {
+            Ok(length) if length as u64 <= MAX_FILE_BYTES => return Ok(store),
+            Ok(_) => format!("it is larger than {MAX_FILE_BYTES} bytes"),
+            Err(error) => error.to_string(),
+        };
+        Err(store.error(StoreError::Read(problem)))
+    }
+
+    fn error(&self, error: StoreError) -> TlsError {
+        let place = self.place.clone();
+        TlsError::Store { place, error }
+    }
+
+    /// Returns the PEM text, or `None` for PKCS#12.
+    ///
+    /// The contents decide, because Java also reads PKCS#12 files under the default type, JKS. Many
+    /// files named `.jks` are in fact PKCS#12.
+    fn pem(&self) -> Result<Option<&str>, StoreError> {
+        match self.contents.as_slice() {
+            [0xfe, 0xed, 0xfe, 0xed, ..] | [0xce, 0xce, 0xce, 0xce, ..] => Err(StoreError::Jks),
+            contents => Ok(pem::as_text(contents)),
+        }
+    }
+
+    fn identity(
+        &self,
+        ssl: &SslSettings,
+        provider: &CryptoProvider,
+    ) -> Result<Identity, StoreError> {
+        let (key, chain) = match self.pem()? {
+            Some(text) => (
+                pem::key(text, password(&ssl.key_password))?,
+                pem::certificates(text)?,
+            ),
+            None => pkcs12::key_and_chain(&self.contents, password(&ssl.keystore_password))?,
+        };
+        let first = Certificate::parse(chain.first().ok_or(StoreError::NoCertificate)?)?;
+        if !first.is_version_3() {
+            return Err(StoreError::OldVersion);
+        }
+        let validity = first.validity();
+        let key = CertifiedKey::from_der(chain, key, provider).map_err(|error| match error {
+            rustls::Error::InconsistentKeys(InconsistentKeys::KeyMismatch) => {
+                StoreError::KeyMismatch
+            }
+            rustls::Error::InvalidCertificate(_) => StoreError::Certificate,
+            other => StoreError::Key(other.to_string()),
+        })?;
+        Ok(Identity { key, validity })
+    }
+
+    fn roots(&self, ssl: &SslSettings) -> Result<RootCertStore, StoreError> {
+        let certificates = match self.pem()? {
+            Some(text) => pem::certificates(text)?,
+            None => pkcs12::trusted(&self.contents, password(&ssl.truststore_password))?,
+        };
+        let mut roots = RootCertStore::empty();
+        for certificate in certificates {
+            roots
+                .add(certificate)
+                .map_err(|_| StoreError::Certificate)?;
+        }
+        if roots.is_empty() {
+            return Err(StoreError::NoCertificate);
+        }
+        Ok(roots)
+    }
+}
+
+/// An empty value counts as unset, so that a listener can cancel a general setting.
+fn given(setting: &Option<Secret>) -> Option<&str> {
+    setting
+        .as_ref()
+        .map(Secret::expose)
+        .filter(|text| !text.is_empty())
+}
+
+fn path(setting: &Option<String>) -> Option<&str> {
+    setting.as_deref().filter(|path| !path.is_empty())
+}
+
+fn password(setting: &Option<Secret>) -> &str {
+    given(setting).unwrap_or_default()
+}
