@@ -92,8 +92,8 @@ if [ "${1:-}" = --python ]; then
   exit
 fi
 if ! command -v kcat >/dev/null || [ ! -e /usr/include/librdkafka/rdkafka.h ] || ! command -v valgrind >/dev/null ||
-  ! command -v ip >/dev/null || ! command -v iptables >/dev/null || ! command -v mkfs.ext4 >/dev/null; then
-  packages=(kcat librdkafka-dev valgrind iproute2 iptables e2fsprogs)
+  ! command -v ip >/dev/null || ! command -v iptables >/dev/null || ! command -v mkfs.ext4 >/dev/null || ! command -v openssl >/dev/null; then
+  packages=(kcat librdkafka-dev valgrind iproute2 iptables e2fsprogs openssl)
   echo "install: ${packages[*]}"
   apt-get install -qq -y "${packages[@]}" >/dev/null || { apt-get update -qq && apt-get install -qq -y "${packages[@]}" >/dev/null; }
 fi

@@ -85,6 +85,7 @@ SUITES = [
     Suite("kill-loop", "stories/kill_loop.py", "--kills", "10", limit=400),
     Suite("rebalance", "stories/rebalance.py", quick=False),
     Suite("everyday", "stories/everyday.py"),
+    Suite("tls", "stories/tls.py", **ours("it checks Strandline's metrics and log"), cluster="it starts brokers of its own"),
     Suite("bad-input-frames", "stories/bad_input_frames.py"),
     Suite("bad-input-batches", "stories/bad_input_batches.py"),
     Suite("bad-input-disk", "stories/bad_input_disk.py", limit=500, **ours("Kafka exits when a disk is full")),

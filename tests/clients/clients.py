@@ -30,17 +30,18 @@ COMMANDS = {
 
 
 class Client:
-    """Runs one adapter. If the adapter fails, the error includes its stderr."""
+    """Runs one adapter. If the adapter fails, the error includes its stderr. python/adapter.py describes `security`."""
 
-    def __init__(self, name, bootstrap, timeout=120):
+    def __init__(self, name, bootstrap, timeout=120, security=None):
         self.name, self.bootstrap, self.timeout = name, bootstrap, timeout
+        self.environment = {**os.environ, "CLIENT_SECURITY": json.dumps(security or {})}
         # kcat can only auto-create topics, uses the same headers for all records, and cannot set timestamps.
         self.plain = name == "kcat"
 
     def run(self, verb, *arguments):
         command = [*COMMANDS[self.name], self.bootstrap, verb, *map(str, arguments)]
         try:
-            done = subprocess.run(command, capture_output=True, timeout=self.timeout, stdin=subprocess.DEVNULL)
+            done = subprocess.run(command, capture_output=True, timeout=self.timeout, stdin=subprocess.DEVNULL, env=self.environment)
         except subprocess.TimeoutExpired as error:
             raise Failed(f"{self.name} {verb} {arguments}: timed out after {self.timeout} s\n{(error.stderr or b'').decode()[-3000:]}") from None
         if done.returncode:

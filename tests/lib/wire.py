@@ -8,6 +8,8 @@ import struct
 from crc32c import crc32c
 
 LATEST, EARLIEST, MAX_TIMESTAMP, EARLIEST_LOCAL, LATEST_TIERED = -1, -2, -3, -4, -5
+# The ssl.SSLContext for each address that needs TLS.
+TLS = {}
 
 
 class Closed(Exception):
@@ -49,7 +51,7 @@ def flexible(key, version):
 class Connection:
     """One socket; requests are sent and responses read separately so that tests can pipeline."""
 
-    def __init__(self, address, timeout=10, receive_buffer=None):
+    def __init__(self, address, timeout=10, receive_buffer=None, tls=None):
         # Use the first address of a list.
         host, port = address.split(",")[0].rsplit(":", 1)
         self.socket = socket.socket()
@@ -57,6 +59,8 @@ class Connection:
             self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, receive_buffer)
         self.socket.settimeout(timeout)
         self.socket.connect((host, int(port)))
+        if tls := tls or TLS.get(f"{host}:{port}"):
+            self.socket = tls.wrap_socket(self.socket, server_hostname=host)
         self.correlation = 0
 
     def __enter__(self):

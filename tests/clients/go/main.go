@@ -42,6 +42,7 @@ func textOf(data []byte) *string {
 }
 
 func client(bootstrap string, more ...kgo.Opt) *kgo.Client {
+	more = append(security(), more...)
 	made, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(strings.Split(bootstrap, ",")...)}, more...)...)
 	must(err)
 	return made

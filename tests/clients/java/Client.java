@@ -1,3 +1,4 @@
+import com.fasterxml.jackson.core.type.TypeReference;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import com.fasterxml.jackson.databind.node.ArrayNode;
@@ -33,9 +34,11 @@ import org.apache.kafka.common.serialization.ByteArraySerializer;
 public final class Client {
     private static final ObjectMapper JSON = new ObjectMapper();
     private static String bootstrap;
+    private static Map<String, String> security = Map.of();
 
     public static void main(String[] args) throws Exception {
         bootstrap = args[0];
+        security = JSON.readValue(System.getenv().getOrDefault("CLIENT_SECURITY", "{}"), new TypeReference<Map<String, String>>() { });
         String[] rest = Arrays.copyOfRange(args, 2, args.length);
         switch (args[1]) {
             case "create" -> create(rest[0], Integer.parseInt(rest[1]), Arrays.asList(rest).subList(2, rest.length));
@@ -49,6 +52,12 @@ public final class Client {
     static Map<String, Object> settings(Object... pairs) {
         Map<String, Object> all = new HashMap<>();
         all.put("bootstrap.servers", bootstrap);
+        all.putAll(security);
+        for (String store : List.of("ssl.keystore", "ssl.truststore")) {
+            if (security.containsKey(store + ".location")) {
+                all.put(store + ".type", "PEM");
+            }
+        }
         for (int i = 0; i < pairs.length; i += 2) {
             all.put((String) pairs[i], pairs[i + 1]);
         }

@@ -7,11 +7,12 @@ import tempfile
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "python"))
-from adapter import main  # noqa: E402
+from adapter import librdkafka_security, main  # noqa: E402
 
 
 def kcat(*arguments, timeout=100, **options):
-    done = subprocess.run(["kcat", *arguments], capture_output=True, timeout=timeout, **options)
+    security = [part for name, value in librdkafka_security().items() for part in ("-X", f"{name}={value}")]
+    done = subprocess.run(["kcat", *security, *arguments], capture_output=True, timeout=timeout, **options)
     if done.returncode:
         raise SystemExit(f"kcat {' '.join(arguments)}: exit {done.returncode}: {done.stderr.decode()[-2000:]}")
     return done

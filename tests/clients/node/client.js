@@ -17,8 +17,16 @@ CompressionCodecs[CompressionTypes.ZSTD] = () => ({
 })
 const CODECS = { none: 0, gzip: 1, snappy: 2, lz4: 3, zstd: 4 }
 
+// Translates CLIENT_SECURITY.
+function security() {
+  const settings = JSON.parse(process.env.CLIENT_SECURITY || '{}')
+  const read = (name) => settings[name] && fs.readFileSync(settings[name])
+  const own = read('ssl.keystore.location')
+  return settings['security.protocol'] === 'SSL' ? { ssl: { ca: read('ssl.truststore.location'), key: own, cert: own } } : {}
+}
+
 const [bootstrap, verb, ...rest] = process.argv.slice(2)
-const kafka = new Kafka({ clientId: 'kafkajs', brokers: bootstrap.split(','), logLevel: logLevel.ERROR, requestTimeout: 30000 })
+const kafka = new Kafka({ clientId: 'kafkajs', brokers: bootstrap.split(','), logLevel: logLevel.ERROR, requestTimeout: 30000, ...security() })
 const text = (data) => (data === null || data === undefined ? null : data.toString())
 
 async function withAdmin(act) {

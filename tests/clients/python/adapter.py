@@ -6,10 +6,33 @@
     ADAPTER BOOTSTRAP offsets TOPIC PARTITION TIMESTAMP...                         (prints a JSON list; null = none)
 
 `consume` starts at the group's committed offsets, or at the beginning. It writes COUNT records to ROWS, commits their offsets and exits.
+
+The variable CLIENT_SECURITY may hold security settings: a JSON object with the setting names of Kafka's Java client. Each adapter translates
+them for its library. Stores are PEM files, and the key store contains both the key and the certificates.
 """
 
 import json
+import os
+import ssl
 import sys
+
+SECURITY = json.loads(os.environ.get("CLIENT_SECURITY", "{}"))
+
+
+def librdkafka_security(security=SECURITY):
+    """Returns the security settings under librdkafka's names."""
+    names = {"ssl.truststore.location": ["ssl.ca.location"], "ssl.keystore.location": ["ssl.certificate.location", "ssl.key.location"]}
+    return {own: value for name, value in security.items() for own in names.get(name, [name])}
+
+
+def python_security(security=SECURITY):
+    """Returns the security settings as keyword arguments for kafka-python and aiokafka."""
+    arguments = {"security_protocol": security.get("security.protocol", "PLAINTEXT")}
+    if "ssl.truststore.location" in security:
+        arguments["ssl_context"] = ssl.create_default_context(cafile=security["ssl.truststore.location"])
+    if "ssl.keystore.location" in security:
+        arguments["ssl_context"].load_cert_chain(security["ssl.keystore.location"])
+    return arguments
 
 
 def text(data):

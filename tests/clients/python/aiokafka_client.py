@@ -5,10 +5,13 @@ import asyncio
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, TopicPartition
 from aiokafka.admin import AIOKafkaAdminClient, NewTopic
 
-from adapter import main, to_bytes, next_offsets, text
+from adapter import main, to_bytes, next_offsets, python_security, text
 
 
 class Client:
+    def connection(self):
+        return {"bootstrap_servers": self.bootstrap, **python_security()}
+
     def create(self, *arguments):
         asyncio.run(self._create(*arguments))
 
@@ -22,7 +25,7 @@ class Client:
         return asyncio.run(self._offsets(*arguments))
 
     async def _create(self, topic, partitions, configs):
-        admin = AIOKafkaAdminClient(bootstrap_servers=self.bootstrap)
+        admin = AIOKafkaAdminClient(**self.connection())
         await admin.start()
         answer = await admin.create_topics([NewTopic(name=topic, num_partitions=partitions, replication_factor=-1, replica_assignments={}, topic_configs=configs)])
         await admin.close()
@@ -31,7 +34,7 @@ class Client:
                 raise SystemExit(f"create {name}: error {code} {message}")
 
     async def _produce(self, topic, codec, rows):
-        producer = AIOKafkaProducer(bootstrap_servers=self.bootstrap, compression_type=None if codec == "none" else codec,
+        producer = AIOKafkaProducer(**self.connection(), compression_type=None if codec == "none" else codec,
                                     enable_idempotence=True, linger_ms=20)
         await producer.start()
         sent = [await producer.send(topic, partition=row["partition"], key=to_bytes(row["key"]), value=to_bytes(row["value"]),
@@ -42,7 +45,7 @@ class Client:
 
     async def _consume(self, topic, group, count, fetch_bytes, partition_bytes):
         sizes = {"fetch_max_bytes": fetch_bytes, "max_partition_fetch_bytes": partition_bytes} if fetch_bytes else {}
-        consumer = AIOKafkaConsumer(topic, bootstrap_servers=self.bootstrap, group_id=group, auto_offset_reset="earliest",
+        consumer = AIOKafkaConsumer(topic, **self.connection(), group_id=group, auto_offset_reset="earliest",
                                     enable_auto_commit=False, check_crcs=True, **sizes)
         await consumer.start()
         rows = []
@@ -59,7 +62,7 @@ class Client:
         return rows
 
     async def _offsets(self, topic, partition, timestamps):
-        consumer = AIOKafkaConsumer(topic, bootstrap_servers=self.bootstrap)
+        consumer = AIOKafkaConsumer(topic, **self.connection())
         await consumer.start()
         where = TopicPartition(topic, partition)
         found = []

@@ -5,13 +5,16 @@ import re
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic, OffsetSpec
 
-from adapter import main, to_bytes, next_offsets, text
+from adapter import librdkafka_security, main, to_bytes, next_offsets, text
 
 
 class Client:
+    def connection(self):
+        return {"bootstrap.servers": self.bootstrap, **librdkafka_security()}
+
     def create(self, topic, partitions, configs):
         new = NewTopic(topic, num_partitions=partitions, config=configs)
-        admin = AdminClient({"bootstrap.servers": self.bootstrap})
+        admin = AdminClient(self.connection())
         for future in admin.create_topics([new]).values():
             future.result(30)
         if topic not in admin.list_topics(timeout=30).topics:
@@ -19,7 +22,7 @@ class Client:
 
     def produce(self, topic, codec, rows):
         failures = []
-        producer = Producer({"bootstrap.servers": self.bootstrap, "enable.idempotence": True, "compression.type": codec,
+        producer = Producer({**self.connection(), "enable.idempotence": True, "compression.type": codec,
                              "batch.size": 32768, "linger.ms": 20, "delivery.timeout.ms": 60000})
         for row in rows:
             while True:
@@ -36,7 +39,7 @@ class Client:
             raise SystemExit(f"{len(failures)} failed ({failures[:3]}), {left} left")
 
     def consume(self, topic, group, count, fetch_bytes, partition_bytes):
-        settings = {"bootstrap.servers": self.bootstrap, "group.id": group, "auto.offset.reset": "earliest",
+        settings = {**self.connection(), "group.id": group, "auto.offset.reset": "earliest",
                     "enable.auto.commit": False, "check.crcs": True}
         if fetch_bytes:
             settings |= {"fetch.max.bytes": fetch_bytes, "message.max.bytes": min(fetch_bytes, 1 << 20),
@@ -60,8 +63,8 @@ class Client:
         return rows
 
     def offsets(self, topic, partition, timestamps):
-        admin = AdminClient({"bootstrap.servers": self.bootstrap})
-        consumer = Consumer({"bootstrap.servers": self.bootstrap, "group.id": "offsets"})
+        admin = AdminClient(self.connection())
+        consumer = Consumer({**self.connection(), "group.id": "offsets"})
         found = []
         for each in timestamps:
             if each < 0:

@@ -7,7 +7,7 @@ from kafka.admin import KafkaAdminClient, NewTopic
 from kafka.errors import KafkaConnectionError
 from kafka.structs import OffsetAndMetadata
 
-from adapter import main, to_bytes, next_offsets, text
+from adapter import main, to_bytes, next_offsets, python_security, text
 
 
 def messages(consumer):
@@ -21,15 +21,18 @@ def messages(consumer):
 
 
 class Client:
+    def connection(self):
+        return {"bootstrap_servers": self.bootstrap, **python_security()}
+
     def create(self, topic, partitions, configs):
-        admin = KafkaAdminClient(bootstrap_servers=self.bootstrap)
+        admin = KafkaAdminClient(**self.connection())
         admin.create_topics([NewTopic(name=topic, num_partitions=partitions, replication_factor=-1, topic_configs=configs)])
         if topic not in admin.list_topics():
             raise SystemExit(f"{topic} is missing from the topic list")
         admin.close()
 
     def produce(self, topic, codec, rows):
-        producer = KafkaProducer(bootstrap_servers=self.bootstrap, compression_type=None if codec == "none" else codec,
+        producer = KafkaProducer(**self.connection(), compression_type=None if codec == "none" else codec,
                                  acks="all", linger_ms=20)
         sent = [producer.send(topic, partition=row["partition"], key=to_bytes(row["key"]), value=to_bytes(row["value"]),
                               timestamp_ms=row["timestamp"], headers=[(name, to_bytes(value)) for name, value in row["headers"]])
@@ -41,7 +44,7 @@ class Client:
 
     def consume(self, topic, group, count, fetch_bytes, partition_bytes):
         sizes = {"fetch_max_bytes": fetch_bytes, "max_partition_fetch_bytes": partition_bytes} if fetch_bytes else {}
-        consumer = KafkaConsumer(topic, bootstrap_servers=self.bootstrap, group_id=group, auto_offset_reset="earliest",
+        consumer = KafkaConsumer(topic, **self.connection(), group_id=group, auto_offset_reset="earliest",
                                  enable_auto_commit=False, consumer_timeout_ms=30000, **sizes)
         rows = []
         for message in messages(consumer):
@@ -57,7 +60,7 @@ class Client:
         return rows
 
     def offsets(self, topic, partition, timestamps):
-        consumer = KafkaConsumer(bootstrap_servers=self.bootstrap)
+        consumer = KafkaConsumer(**self.connection())
         where = TopicPartition(topic, partition)
         found = []
         for each in timestamps:

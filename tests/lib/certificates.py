@@ -1,0 +1,40 @@
+"""Certificate authorities for tests. They write PEM stores."""
+
+import ipaddress
+from datetime import datetime, timedelta, timezone
+from pathlib import Path
+
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes
+from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
+
+
+def replace(path, contents):
+    """Replaces a file atomically and returns its path."""
+    new = Path(f"{path}.new")
+    new.write_bytes(contents)
+    return str(new.replace(path))
+
+
+def _builder(subject, key, days):
+    now = datetime.now(timezone.utc)
+    return (x509.CertificateBuilder().subject_name(x509.Name.from_rfc4514_string(subject)).public_key(key.public_key())
+            .serial_number(x509.random_serial_number()).not_valid_before(now - timedelta(days=9)).not_valid_after(now + timedelta(days=days)))
+
+
+class Authority:
+    """A root certificate. `pem` is its trust store."""
+
+    def __init__(self, name):
+        self.key, self.name = ec.generate_private_key(ec.SECP256R1()), x509.Name.from_rfc4514_string(f"CN={name}")
+        own = _builder(f"CN={name}", self.key, 999).issuer_name(self.name).add_extension(x509.BasicConstraints(True, None), critical=True)
+        self.pem = own.sign(self.key, hashes.SHA256()).public_bytes(Encoding.PEM)
+
+    def issue(self, subject, address="127.0.0.1", days=30, self_signed=False):
+        """Returns a key store: a new key and its certificate, which expires in `days`."""
+        key = ec.generate_private_key(ec.SECP256R1())
+        names = x509.SubjectAlternativeName([x509.IPAddress(ipaddress.ip_address(address))])
+        issuer, signer = (x509.Name.from_rfc4514_string(subject), key) if self_signed else (self.name, self.key)
+        certificate = _builder(subject, key, days).issuer_name(issuer).add_extension(names, critical=False).sign(signer, hashes.SHA256())
+        return key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption()) + certificate.public_bytes(Encoding.PEM)
