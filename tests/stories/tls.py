@@ -201,7 +201,7 @@ class SingleBroker:
         with check("plain text to a TLS port closes the connection"), self.fails("not_tls"), wire.Connection(self.tls) as connection:
             connection.send(18, 0, b"")
             require(connection.closed(), "the broker responded")
-        with check("an endless handshake message closes the connection"), self.fails("protocol"), wire.Connection(self.tls) as connection:
+        with check("an oversized handshake message closes the connection"), self.fails("protocol"), wire.Connection(self.tls) as connection:
             with contextlib.suppress(ConnectionError):
                 connection.socket.sendall((b"\x16\x03\x01\x40\x00" + b"\x01\xff\xff\xff".ljust(1 << 14, b"\0")) * 8)
             read_until_closed(connection)

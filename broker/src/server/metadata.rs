@@ -61,11 +61,11 @@ fn cluster_options(
     tasks: &Tasks,
     shutdown: &Shutdown,
 ) -> Result<ClusterOptions, ServerError> {
-    let secret = config.strandline.cluster_secret.clone();
+    let secret = config.strandline.cluster_secret.as_ref();
     Ok(ClusterOptions {
         voters: config.voters.clone(),
         listener,
-        secret: secret.map(ClusterSecret::new),
+        secret: secret.map(|secret| ClusterSecret::new(secret.expose())),
         encryption: controller_encryption(tls, config)?,
         session_timeout: millis(config.settings.broker_session_timeout_ms),
         tasks: tasks.clone(),

@@ -100,9 +100,8 @@ pub(crate) async fn open(
         tasks,
     };
     let network = network(&host, network_metrics, &tls);
-    let producer_ids = Arc::new(ProducerIds::new(node_id, &host));
-    let (groups, markers, transactions) =
-        coordinators(&host, &metadata, &producer_ids, &tls, shutdown);
+    let ids = Arc::new(ProducerIds::new(node_id, &host));
+    let (groups, markers, transactions) = coordinators(&host, &metadata, &ids, &tls, shutdown);
     let broker = Arc::new(Broker {
         started: host.clock.instant(),
         cleaner: CleanerThreads::new(host.clone(), Arc::clone(&metrics.cleaner)),
@@ -120,7 +119,7 @@ pub(crate) async fn open(
         groups,
         transactions,
         markers,
-        producer_ids,
+        producer_ids: ids,
         followed: Followed::default(),
         departures: Departures::default(),
         sessions: fetch_sessions(&config),
@@ -132,15 +131,16 @@ pub(crate) async fn open(
         cpu,
         slow_bucket: Throttle::new(REPEATED_LINE_INTERVAL_MS),
     });
-    // Start heartbeats first, because opening the partitions may outlast the session timeout.
-    heartbeat::start(&broker, shutdown);
     // Open the partitions before the first client is served.
     host_partitions(&broker, applied_sender, shutdown).await;
     Ok(broker)
 }
 
-/// Opens the partitions assigned to this broker and starts applying metadata changes.
+/// Starts heartbeats, opens the partitions assigned to this broker and starts applying metadata
+/// changes.
 async fn host_partitions(broker: &Arc<Broker>, applied: watch::Sender<i64>, shutdown: &Shutdown) {
+    // Start heartbeats first, because opening the partitions may outlast the session timeout.
+    heartbeat::start(broker, shutdown);
     housekeeping::apply_image(broker, broker.metadata.image(), &applied).await;
     if !broker.replicas.to_restore().is_empty() {
         broker.producer_ids.skip_lost();

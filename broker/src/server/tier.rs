@@ -90,7 +90,10 @@ pub(crate) fn bucket_options(config: &BrokerConfig, clock: &Clock) -> BucketOpti
             endpoint: ours.store_azure_endpoint.clone(),
             encryption_scope: ours.store_azure_encryption_scope.clone(),
         },
-        proxy: ours.store_proxy_url.clone(),
+        proxy: ours
+            .store_proxy_url
+            .as_ref()
+            .map(|url| url.expose().to_owned()),
         ..BucketOptions::default()
     }
 }

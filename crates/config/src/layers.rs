@@ -193,6 +193,15 @@ impl Merged {
         match parse_properties(text) {
             Ok(properties) => {
                 for property in properties {
+                    let count = |marker| property.value.matches(marker).count();
+                    if count("-----BEGIN ") > count("-----END ") {
+                        // Stop, or the lines of a key would be logged as unknown settings.
+                        self.errors.0.push(ConfigError::Malformed {
+                            origin: origin(property.line),
+                            reason: "the PEM text is incomplete: end each of its lines except the last with \\",
+                        });
+                        return;
+                    }
                     self.set(&property.name, property.value, origin(property.line));
                 }
             }

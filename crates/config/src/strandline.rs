@@ -4,7 +4,7 @@ use crate::def::ConfigType::{Long, Password, String as Text};
 use crate::def::{boolean, derived, long, one_of, optional, string};
 use crate::storage_class;
 use crate::table::settings;
-use crate::value::{LogLineFormat, OutagePolicy, ProduceCheck};
+use crate::value::{LogLineFormat, OutagePolicy, ProduceCheck, Secret};
 
 settings! {
     /// Typed settings that do not exist in Kafka. Field names omit the `strandline.` prefix and use
@@ -18,7 +18,7 @@ settings! {
     "Cluster id to use at the first start. If not set, an id is generated and stored. The node refuses to start if this value differs from the stored id."
     cluster_id: Option<String> = optional("strandline.cluster.id", Text).check("STRING, 22 characters of URL-safe base64, not all zero", is_cluster_id);
     "Shared secret of the cluster. Nodes without the secret cannot join. If not set, only nodes with loopback or private addresses can join."
-    cluster_secret: Option<String> = optional("strandline.cluster.secret", Password);
+    cluster_secret: Option<Secret> = optional("strandline.cluster.secret", Password);
     "Time that a client has to complete the TLS handshake, in ms."
     ssl_handshake_timeout_ms: u64 = long("strandline.ssl.handshake.timeout.ms", "10000").at_least(1);
     "How often the node checks its key store and trust store files for changes, in ms."
@@ -44,7 +44,7 @@ settings! {
     "Azure encryption scope of new objects. Defaults to the container's own configuration."
     store_azure_encryption_scope: Option<String> = optional("strandline.store.azure.encryption.scope", Text).check("STRING, not empty", is_not_empty);
     "HTTP proxy for requests to the store. The URL may contain a user and a password. Defaults to `HTTPS_PROXY` or `HTTP_PROXY`. Hosts in `NO_PROXY` are reached directly."
-    store_proxy_url: Option<String> = optional("strandline.store.proxy.url", Password).check("`http://` or `https://` URL", is_http_url);
+    store_proxy_url: Option<Secret> = optional("strandline.store.proxy.url", Password).check("`http://` or `https://` URL", is_http_url);
     "Whether topics are tiered by default. A topic can override this with `remote.storage.enable`. Compacted and internal topics are never tiered."
     remote_storage_enable: bool = boolean("strandline.remote.storage.enable", "true");
     "Maximum time before a record is uploaded to the bucket, in ms. With 0, records are uploaded only after their segment is rolled."

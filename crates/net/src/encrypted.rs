@@ -51,28 +51,26 @@ impl Encrypted {
         !self.session.lock().wants_read()
     }
 
-    /// Appends decrypted bytes to `buffer`. Behaves like [`TcpStream::try_read_buf`].
+    /// Appends decrypted bytes to `buffer`, possibly none. Returns 0 at the end of the input.
+    ///
+    /// Otherwise returns the number of bytes received, not decrypted. The caller yields based on
+    /// this number, and a client can pad its records so that they contain almost nothing.
     pub(crate) fn try_read(&self, socket: &TcpStream, buffer: &mut BytesMut) -> io::Result<usize> {
         let session = &mut *self.session.lock();
         let before = buffer.len();
-        if session.wants_read() {
-            // Leave room for the partial record of the previous read, or the buffer would grow.
-            let room = (buffer.capacity() - before).saturating_sub(RECORD_BYTES);
-            let received = PIECE.with_borrow_mut(|piece| {
-                let received = socket.try_read(&mut piece[..room.clamp(4096, PIECE_BYTES)])?;
-                decrypt(session, &piece[..received], buffer).map(|()| received)
-            });
+        if !session.wants_read() {
+            take_plaintext(session, buffer);
+            return Ok(buffer.len() - before);
+        }
+        // Leave room for the partial record of the previous read, or the buffer would grow.
+        let room = (buffer.capacity() - before).saturating_sub(RECORD_BYTES);
+        PIECE.with_borrow_mut(|piece| {
+            let received = socket.try_read(&mut piece[..room.clamp(4096, PIECE_BYTES)])?;
+            let decrypted = decrypt(session, &piece[..received], buffer);
             // Send any alert now. If the socket is full, the alert precedes the next response.
             let _ = send_records(session, socket);
-            if received? == 0 {
-                return Ok(0);
-            }
-        }
-        take_plaintext(session, buffer);
-        match buffer.len() - before {
-            0 if session.wants_read() => Err(io::ErrorKind::WouldBlock.into()),
-            added => Ok(added),
-        }
+            decrypted.map(|()| received)
+        })
     }
 
     /// Encrypts at most `limit` bytes from the start of `slices`, and returns their number.

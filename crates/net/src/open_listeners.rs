@@ -61,6 +61,8 @@ struct OpenListener {
 #[derive(Debug)]
 pub struct OpenListeners {
     all: Mutex<BTreeMap<Arc<str>, OpenListener>>,
+    /// Held while listeners are opened or closed, so that two changes do not overlap.
+    changing: tokio::sync::Mutex<()>,
     network: Arc<Network>,
     /// The broker's shutdown signal.
     shutdown: Shutdown,
@@ -72,6 +74,7 @@ impl OpenListeners {
     pub fn new(network: Arc<Network>, tasks: Tasks, shutdown: Shutdown) -> Self {
         Self {
             all: Mutex::default(),
+            changing: tokio::sync::Mutex::default(),
             network,
             shutdown,
             tasks,
@@ -104,6 +107,7 @@ impl OpenListeners {
         service: &Arc<S>,
         mut bound: Vec<BoundListener>,
     ) {
+        let _changing = self.changing.lock().await;
         let config = self.network.config.get();
         let is_gone = |name: &Arc<str>, open: &mut OpenListener| {
             let mut listeners = config.listeners.iter();
@@ -152,7 +156,11 @@ impl OpenListeners {
     /// Prepares the TLS handshakes of a listener. Returns `None` for a plain listener.
     async fn handshakes(&self, listener: &Listener) -> io::Result<Option<Arc<Handshakes>>> {
         match listener.security_protocol {
-            SecurityProtocol::Plaintext => return Ok(None),
+            SecurityProtocol::Plaintext => {
+                // The static settings may have specified TLS for this listener.
+                self.network.tls.close(&listener.name);
+                return Ok(None);
+            }
             SecurityProtocol::Ssl => {}
         }
         let (network, name) = (Arc::clone(&self.network), listener.name.clone());

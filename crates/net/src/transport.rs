@@ -26,7 +26,8 @@ impl Transport {
         self.tls.as_ref().map_or(0, |_| 2 * RECORD_BYTES)
     }
 
-    /// Appends received bytes to `buffer`. Behaves like [`TcpStream::try_read_buf`].
+    /// Appends input to `buffer` without waiting. Returns the number of bytes received, which is 0
+    /// at the end of the input.
     pub(crate) fn try_read(&self, buffer: &mut BytesMut) -> io::Result<usize> {
         match &self.tls {
             None => self.socket.try_read_buf(buffer),

@@ -31,7 +31,7 @@ fn listener_overrides_take_precedence() {
 
 #[test]
 fn secrets_are_hidden_in_debug_text_descriptions_and_errors() {
-    let file = "ssl.key.password=hunter2\nssl.keystore.key=hunter2\n\
+    let file = "ssl.key.password=hunter2\nssl.keystore.key=hunter2\nstrandline.cluster.secret=hunter2\n\
                 listener.name.a.ssl.keystore.password=hunter2";
     let config = load(file).unwrap().config;
     let change = |name: &str| {
@@ -42,6 +42,14 @@ fn secrets_are_hidden_in_debug_text_descriptions_and_errors() {
     let (ssl, described) = (config.ssl("A"), describe_broker(&config, None));
     assert!(!format!("{config:?} {ssl:?} {described:?} {errors:?}").contains("hunter2"));
     assert_eq!(ssl.keystore_password.unwrap().expose(), "hunter2");
+}
+
+#[test]
+fn a_key_without_line_continuations_is_not_reported_as_unknown_settings() {
+    let file = "ssl.keystore.key=-----BEGIN PRIVATE KEY-----\nhunter2\n-----END PRIVATE KEY-----";
+    let message = load(file).unwrap_err().to_string();
+    assert!(message.contains("PEM text is incomplete") && !message.contains("hunter2"));
+    assert_eq!(load(&file.replace('\n', " \\\n")).unwrap().warnings, []);
 }
 
 #[test]

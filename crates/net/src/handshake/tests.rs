@@ -37,6 +37,9 @@ impl Service for Echo {
         let mut file = tempfile::tempfile().unwrap();
         file.write_all(b"skipped").unwrap();
         file.write_all(&body[..body.len() - self.missing]).unwrap();
+        // Evict the file from the page cache, so that the I/O pool has to read its start.
+        file.sync_all().unwrap();
+        rustix::fs::fadvise(&file, 0, None, rustix::fs::Advice::DontNeed).unwrap();
         let range = FileRange {
             file: Arc::new(file),
             position: 7,
