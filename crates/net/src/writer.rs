@@ -20,7 +20,7 @@ const MAX_SLICES: usize = 1024;
 const MAX_SENDFILE_BYTES: usize = 1 << 20;
 /// Maximum number of plain bytes per write. Records from the bucket come in parts of several
 /// megabytes, and copying them at once would delay the other connections of the thread.
-const MAX_PLAIN_BYTES: usize = 256 << 10;
+const MAX_PLAIN_BYTES: usize = 64 << 10;
 
 /// Response parts waiting to be written to the socket.
 #[derive(Debug, Default)]
@@ -83,6 +83,7 @@ impl PartQueue {
         let mut progress: Option<Progress> = None;
         let mut yields = YieldCounter::default();
         while let Some(first) = self.parts.front() {
+            let is_plain = matches!(first, Part::Bytes(_));
             let sent = if let Part::File(slice) = first {
                 let position = slice.position + self.sent as u64;
                 let left = (slice.len - self.sent).min(MAX_SENDFILE_BYTES);
@@ -110,7 +111,11 @@ impl PartQueue {
                     if let Some(progress) = &mut progress {
                         progress.record(n);
                     }
-                    yields.record(n).await;
+                    if is_plain && n == MAX_PLAIN_BYTES {
+                        tokio::task::yield_now().await;
+                    } else {
+                        yields.record(n).await;
+                    }
                 }
                 Err(e) if e.kind() == io::ErrorKind::WouldBlock => {
                     let progress = progress.get_or_insert_with(|| timeouts.progress());
