@@ -233,7 +233,8 @@ async fn append(
         Err(rejected) => return PartitionResult::rejected(&rejected),
     };
     if partition.is_refusing() {
-        let reason = "the object store is down and the broker's disk is above its watermark";
+        let reason =
+            "uploads to the object store fail and the broker's disk is above its watermark";
         return PartitionResult {
             message: Some(reason.to_owned()),
             ..PartitionResult::error(ErrorCode::KafkaStorageError)

@@ -13,6 +13,7 @@
 mod append_room;
 pub mod bucket_survey;
 mod cleaner_metrics;
+mod client_load;
 mod controller;
 pub mod disk_watermark;
 mod host;

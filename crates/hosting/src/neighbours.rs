@@ -2,13 +2,15 @@
 //! task.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64};
+use std::sync::atomic::{AtomicBool, AtomicU32};
 
 use arc_swap::ArcSwap;
 use strandline_config::LiveConfig;
 use strandline_metadata::ClusterImage;
 use strandline_types::BrokerId;
 use tokio::sync::Notify;
+
+use crate::client_load::ClientLoad;
 
 /// The brokers of the cluster, as of the last applied metadata, and the signals to the ISR task.
 #[derive(Debug)]
@@ -23,8 +25,7 @@ pub(crate) struct Neighbours {
     pub(crate) has_damage: AtomicBool,
     /// How much the leader epochs must be raised to exceed the epochs in the local logs, or 0.
     pub(crate) missing_epochs: AtomicU32,
-    /// Total size of the batches that local leaders have appended.
-    pub(crate) appended_bytes: AtomicU64,
+    pub(crate) client_load: ClientLoad,
 }
 
 impl Neighbours {
@@ -36,7 +37,7 @@ impl Neighbours {
             isr_may_change: Notify::new(),
             has_damage: AtomicBool::new(false),
             missing_epochs: AtomicU32::new(0),
-            appended_bytes: AtomicU64::new(0),
+            client_load: ClientLoad::default(),
         }
     }
 

@@ -232,10 +232,9 @@ impl Partition {
         checks: AppendChecks,
         now_ms: i64,
     ) -> Result<Appended, AppendError> {
-        let (epoch, bytes) = (self.leader_epoch(), batch.size_in_bytes() as u64);
+        let (epoch, bytes) = (self.leader_epoch(), batch.size_in_bytes());
         let appended = self.log.append_checked(batch, epoch, checks, now_ms)?;
-        let total = &self.neighbours.appended_bytes;
-        total.fetch_add(bytes, Ordering::Relaxed);
+        self.neighbours.client_load.record_append(bytes);
         if self.replicas.load().assigned > 1 {
             // Followers fetch the batch while the leader is still writing it.
             self.waiters.wake_readers();

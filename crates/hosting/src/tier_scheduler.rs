@@ -9,7 +9,6 @@ mod large_uploads;
 mod pace;
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures::stream::FuturesUnordered;
@@ -36,6 +35,8 @@ const MAX_PAUSE: Duration = Duration::from_secs(30);
 /// means that the thread was stalled, which should not delay the next scan.
 const MAX_PAUSE_PER_PARTITION: Duration = Duration::from_millis(3);
 
+/// How often the scheduler checks whether a pause between large uploads has ended.
+const PAUSE_CHECK: Duration = Duration::from_millis(20);
 /// Number of deleted partitions whose objects are removed concurrently.
 const DELETIONS: usize = 16;
 
@@ -55,6 +56,7 @@ async fn run(host: Host, interval: Duration, shutdown: Shutdown) {
     let (mut jobs, mut running) = (Jobs::default(), FuturesUnordered::new());
     let mut next_scan = host.clock.after(interval);
     let (mut pace, mut large) = (Pace::default(), LargeUploads::default());
+    let clients = &host.replicas.neighbours().client_load;
     loop {
         let written = host.replicas.tier().map_or(0, |tier| tier.written_bytes());
         let rate = host
@@ -64,17 +66,16 @@ async fn run(host: Host, interval: Duration, shutdown: Shutdown) {
             .remote_log_manager_copy_max_bytes_per_second;
         let now_ms = host.clock.monotonic_ms();
         let may_upload = pace.allows(written, rate, now_ms);
-        let appended = &host.replicas.neighbours().appended_bytes;
-        large.observe(appended.load(Ordering::Relaxed), now_ms);
+        large.observe(clients.totals(), now_ms);
         while running.len() < host.config.copiers()
-            && let Some((key, is_large)) = jobs.pop(large.has_room(now_ms))
+            && let Some((key, is_large)) = jobs.pop(large.has_room())
         {
             let Ok(partition) = host.replicas.by_id(key.0, key.1) else {
                 jobs.finished(key);
                 continue;
             };
             if is_large {
-                large.started(key, now_ms);
+                large.started(key);
             }
             running.push(take_turn(&host, partition, may_upload, &shutdown));
         }
@@ -83,8 +84,10 @@ async fn run(host: Host, interval: Duration, shutdown: Shutdown) {
             () = host.clock.sleep_until(next_scan) => {
                 next_scan = host.clock.after(scan(&host, &mut jobs, interval));
             }
+            () = host.clock.sleep(PAUSE_CHECK), if large.is_pausing() => {}
             Some((partition, bytes, result)) = running.next() => {
-                large.ended(partition.remote.identity(), bytes, host.clock.monotonic_ms());
+                large.observe(clients.totals(), host.clock.monotonic_ms());
+                large.ended(partition.remote.identity(), bytes);
                 end_turn(&host, &mut jobs, &partition, result);
             }
         }

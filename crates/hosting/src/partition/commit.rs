@@ -63,7 +63,11 @@ impl Partition {
             .waiters
             .wait_for(goal, end_offset, appended.leader_epoch);
         self.recheck(appended.leader_epoch);
-        match self.clock.timeout(timeout, done).await {
+        let began = self.clock.instant();
+        let result = self.clock.timeout(timeout, done).await;
+        let load = &self.neighbours.client_load;
+        load.record_wait(self.clock.since(began));
+        match result {
             Ok(Ok(result)) => result,
             Ok(Err(_)) => Err(CommitError::NotLeader),
             Err(_) => Err(CommitError::TimedOut),

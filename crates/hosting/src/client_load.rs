@@ -1,0 +1,43 @@
+//! Counts how much clients write to this broker, and how long they wait for acknowledgements.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+/// Longer waits count as this, so that one stall does not decide the average.
+const MAX_WAIT: Duration = Duration::from_millis(100);
+
+#[derive(Debug, Default)]
+pub(crate) struct ClientLoad {
+    appended_bytes: AtomicU64,
+    waits: AtomicU64,
+    waited_us: AtomicU64,
+}
+
+/// The counters of a [`ClientLoad`] since startup.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct LoadTotals {
+    pub(crate) appended_bytes: u64,
+    pub(crate) waits: u64,
+    pub(crate) waited_us: u64,
+}
+
+impl ClientLoad {
+    pub(crate) fn record_append(&self, bytes: usize) {
+        self.appended_bytes
+            .fetch_add(bytes as u64, Ordering::Relaxed);
+    }
+
+    pub(crate) fn record_wait(&self, waited: Duration) {
+        let us = waited.min(MAX_WAIT).as_micros() as u64;
+        self.waits.fetch_add(1, Ordering::Relaxed);
+        self.waited_us.fetch_add(us, Ordering::Relaxed);
+    }
+
+    pub(crate) fn totals(&self) -> LoadTotals {
+        LoadTotals {
+            appended_bytes: self.appended_bytes.load(Ordering::Relaxed),
+            waits: self.waits.load(Ordering::Relaxed),
+            waited_us: self.waited_us.load(Ordering::Relaxed),
+        }
+    }
+}
