@@ -5,6 +5,7 @@ mod add_partitions_to_txn;
 pub(crate) mod admission;
 mod alter_configs;
 mod alter_partition_reassignments;
+mod alter_user_scram_credentials;
 mod api_versions;
 mod authorized_operations;
 mod committing;
@@ -22,6 +23,7 @@ mod describe_producers;
 mod describe_quorum;
 mod describe_topic_partitions;
 mod describe_transactions;
+mod describe_user_scram_credentials;
 mod elect_leaders;
 mod end_txn;
 mod fetch;
@@ -43,9 +45,11 @@ mod offset_for_leader_epoch;
 mod once;
 mod produce;
 mod remove_raft_voter;
+mod sasl;
 mod sync_group;
 mod txn_offset_commit;
 mod unregister_broker;
+mod update_features;
 mod write_txn_markers;
 
 use std::sync::Arc;
@@ -154,5 +158,10 @@ async fn start(
         Api::ListGroups => serve!(list_groups::handle),
         Api::DescribeGroups => serve!(describe_groups::handle),
         Api::DeleteGroups => serve!(delete_groups::handle),
+        Api::UpdateFeatures => serve!(update_features::handle),
+        Api::SaslHandshake => serve!(sasl::handle_handshake),
+        Api::SaslAuthenticate => serve!(sasl::handle_authenticate),
+        Api::DescribeUserScramCredentials => serve!(describe_user_scram_credentials::handle),
+        Api::AlterUserScramCredentials => serve!(alter_user_scram_credentials::handle),
     })
 }

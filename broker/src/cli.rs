@@ -7,10 +7,12 @@ use std::process::ExitCode;
 
 use clap::{Args, Parser, Subcommand};
 use strandline_config::{BrokerConfig, ConfigErrors, Loaded, LogLineFormat, Machine, Sources};
+use strandline_metadata::OpenError;
 use strandline_telemetry::LineFormat;
 use strandline_types::BrokerId;
 
 use crate::copy_bucket;
+use crate::format;
 use crate::inspect::{self, InspectFailure, Output, TierOptions, VerifyOptions};
 use crate::server;
 
@@ -56,6 +58,10 @@ enum Command {
     ///
     /// The command only reads the bucket, and needs no running broker.
     Tier(TierArgs),
+    /// Stores the first SCRAM users of a new cluster. Run it before the node's first start.
+    ///
+    /// A node without such users needs no formatting.
+    Format(FormatArgs),
     /// Manages the metadata of a stopped node.
     #[command(subcommand)]
     Metadata(MetadataCommand),
@@ -67,6 +73,24 @@ enum MetadataCommand {
     /// stored only on the lost voters are lost. Run it on the node with the newest metadata, then
     /// start that node first.
     Recover(ServerArgs),
+}
+
+#[derive(Args)]
+struct FormatArgs {
+    /// Adds a user, such as `SCRAM-SHA-512=[name=admin,password=secret]`. May be repeated.
+    #[arg(long, short = 'S', value_name = "CREDENTIAL")]
+    add_scram: Vec<String>,
+    /// Succeeds without a change if the node has already been started.
+    #[arg(long)]
+    ignore_formatted: bool,
+    #[command(flatten)]
+    settings: ServerArgs,
+}
+
+impl std::fmt::Debug for FormatArgs {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("FormatArgs").finish_non_exhaustive()
+    }
 }
 
 #[derive(Debug, Args)]
@@ -129,6 +153,7 @@ pub fn run() -> ExitCode {
         Command::Tier(args) => inspect_bucket(args.settings, args.bucket, |config| {
             inspect::tier(config, &args.options)
         }),
+        Command::Format(args) => format_metadata(&args),
         Command::Metadata(MetadataCommand::Recover(args)) => recover_metadata(&args),
         Command::Settings => {
             let text = strandline_config::reference_markdown();
@@ -164,6 +189,29 @@ fn run_server(args: &ServerArgs) -> ExitCode {
             } else {
                 print_error(&format_error(&e));
             }
+            ExitCode::from(EXIT_FAILURE)
+        }
+    }
+}
+
+fn format_metadata(args: &FormatArgs) -> ExitCode {
+    let config = match load(&args.settings) {
+        Ok(loaded) => loaded.config,
+        Err(lines) => return usage_error(&lines),
+    };
+    let parsed = args
+        .add_scram
+        .iter()
+        .map(|text| format::parse_credential(text));
+    let Some(credentials) = parsed.collect::<Option<Vec<_>>>() else {
+        return usage_error(&[format::USAGE.to_owned()]);
+    };
+    let node_id = BrokerId(config.settings.node_id);
+    match strandline_metadata::format(&config.metadata_log_dir, node_id, &credentials) {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(OpenError::AlreadyFormatted(_)) if args.ignore_formatted => ExitCode::SUCCESS,
+        Err(error) => {
+            print_error(&format_error(&error));
             ExitCode::from(EXIT_FAILURE)
         }
     }

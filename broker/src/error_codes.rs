@@ -93,12 +93,15 @@ pub(crate) fn for_metadata(error: &RequestError) -> ErrorCode {
         RequestError::BrokerIdNotRegistered(_) => ErrorCode::BrokerIdNotRegistered,
         RequestError::VoterNotFound(_) => ErrorCode::VoterNotFound,
         RequestError::NotController | RequestError::Unavailable(_) => ErrorCode::NotController,
-        // These only occur in requests between nodes and in feature updates, never in a supported
-        // client request.
+        RequestError::InvalidUpdateVersion(_) => ErrorCode::InvalidUpdateVersion,
+        RequestError::MetadataVersionTooLow { .. } => ErrorCode::UnsupportedVersion,
+        RequestError::CredentialNotFound => ErrorCode::ResourceNotFound,
+        RequestError::DuplicateUser => ErrorCode::DuplicateResource,
+        RequestError::UnacceptableCredential(_) => ErrorCode::UnacceptableCredential,
+        // These only occur in requests between nodes, never in a client request.
         RequestError::StaleBrokerEpoch { .. }
         | RequestError::OtherBucket { .. }
-        | RequestError::BrokerIdInUse { .. }
-        | RequestError::InvalidUpdateVersion(_) => ErrorCode::UnknownServerError,
+        | RequestError::BrokerIdInUse { .. } => ErrorCode::UnknownServerError,
     }
 }
 

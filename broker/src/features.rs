@@ -1,7 +1,7 @@
 //! The cluster features that this broker supports, and their levels in a new cluster. Rules: A-5,
 //! D-60, D-62.
 
-use strandline_metadata::SupportedFeature;
+use strandline_metadata::{LATEST_METADATA_VERSION, METADATA_VERSION, SupportedFeature};
 
 /// The version of the transaction protocol. Level 1 introduces flexible records. With level
 /// 2, the broker can add partitions for clients, and each transaction gets a new producer epoch.
@@ -16,11 +16,18 @@ pub(crate) struct Supported {
 }
 
 /// All supported features, sorted by name.
-pub(crate) const SUPPORTED: [Supported; 1] = [Supported {
-    name: TRANSACTION_VERSION,
-    min: 0,
-    max: 2,
-}];
+pub(crate) const SUPPORTED: [Supported; 2] = [
+    Supported {
+        name: METADATA_VERSION,
+        min: 0,
+        max: LATEST_METADATA_VERSION,
+    },
+    Supported {
+        name: TRANSACTION_VERSION,
+        min: 0,
+        max: 2,
+    },
+];
 
 /// Returns the supported features for the broker's registration with the controller.
 pub(crate) fn registered() -> Vec<SupportedFeature> {

@@ -47,6 +47,8 @@ pub(crate) fn registered_protocol(protocol: ConfiguredProtocol) -> SecurityProto
     match protocol {
         ConfiguredProtocol::Plaintext => SecurityProtocol::Plaintext,
         ConfiguredProtocol::Ssl => SecurityProtocol::Ssl,
+        ConfiguredProtocol::SaslPlaintext => SecurityProtocol::SaslPlaintext,
+        ConfiguredProtocol::SaslSsl => SecurityProtocol::SaslSsl,
     }
 }
 

@@ -18,6 +18,7 @@ mod features;
 mod fetch_session;
 mod followed;
 mod followers;
+mod format;
 mod gauges;
 mod heartbeat;
 mod housekeeping;

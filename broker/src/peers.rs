@@ -15,7 +15,7 @@ use strandline_env::Clock;
 use strandline_hosting::Controller;
 use strandline_metadata::{BrokerImage, Image, Listener, Metadata, SecurityProtocol};
 use strandline_net::{BrokerClient, CallError};
-use strandline_security::{TlsContext, TlsContexts};
+use strandline_security::{NodeLogin, TlsContext, TlsContexts};
 use strandline_types::BrokerId;
 use strandline_wire::Request;
 
@@ -29,6 +29,7 @@ pub(crate) use sender::{RequestOrder, SENDER_TAG, Sender};
 #[derive(Debug)]
 pub(crate) struct Peers {
     me: Mutex<Sender>,
+    config: Arc<LiveConfig>,
     metadata: Metadata,
     /// The listener to connect to, or `None` for each broker's first listener.
     listener: Option<String>,
@@ -39,7 +40,7 @@ pub(crate) struct Peers {
 
 impl Peers {
     pub(crate) fn new(
-        config: &LiveConfig,
+        config: &Arc<LiveConfig>,
         controller: &Controller,
         metadata: &Metadata,
         tls: &Arc<TlsContexts>,
@@ -55,6 +56,7 @@ impl Peers {
         };
         Self {
             me: Mutex::new(me),
+            config: Arc::clone(config),
             metadata: metadata.clone(),
             listener: settings.inter_broker_listener().map(str::to_owned),
             tls: Arc::clone(tls),
@@ -116,18 +118,26 @@ impl Peers {
             let why = format!("broker {id} has no listener {name}");
             return Err(CallError::NotSent(why));
         };
-        let tls = self.tls_for(id, listener)?;
+        let config = self.config.get();
+        let has_sasl = config.has_sasl(&listener.name);
+        let tls = self.tls_for(id, listener, has_sasl)?;
         let mut clients = self.clients.lock();
-        let is_current = |client: &&Arc<BrokerClient>| client.is_for(host, *port, tls.is_some());
+        let is_current =
+            |client: &&Arc<BrokerClient>| client.is_for(host, *port, tls.is_some(), has_sasl);
         if let Some(client) = clients.get(&id).filter(is_current) {
             return Ok(Arc::clone(client));
         }
+        let login = has_sasl.then(|| NodeLogin::load(&config, &listener.name));
+        let login = login
+            .transpose()
+            .map_err(|error| CallError::NotSent(error.to_string()))?;
         let name = format!("strandline-{}", self.me.lock().broker_id);
         let client = Arc::new(BrokerClient::new(
             host.clone(),
             *port,
             name,
             tls,
+            login,
             self.clock.clone(),
         ));
         clients.insert(id, Arc::clone(&client));
@@ -140,10 +150,17 @@ impl Peers {
         &self,
         id: BrokerId,
         listener: &Listener,
+        has_sasl: bool,
     ) -> Result<Option<Arc<TlsContext>>, CallError> {
-        match (listener.security_protocol, self.tls.get(&listener.name)) {
-            (SecurityProtocol::Plaintext, None) => Ok(None),
-            (SecurityProtocol::Ssl, Some(context)) => Ok(Some(context)),
+        match (
+            listener.security_protocol,
+            self.tls.get(&listener.name),
+            has_sasl,
+        ) {
+            (SecurityProtocol::Plaintext, None, false)
+            | (SecurityProtocol::SaslPlaintext, None, true) => Ok(None),
+            (SecurityProtocol::Ssl, Some(context), false)
+            | (SecurityProtocol::SaslSsl, Some(context), true) => Ok(Some(context)),
             _ => Err(CallError::NotSent(format!(
                 "this broker has no listener {} with the same security protocol as broker {id}",
                 listener.name

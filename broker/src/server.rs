@@ -6,6 +6,7 @@ pub(crate) mod error;
 mod logs;
 mod metadata;
 mod open;
+mod sasl;
 mod tier;
 mod tls;
 

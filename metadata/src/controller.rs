@@ -11,6 +11,7 @@ pub(crate) mod partitions;
 pub(crate) mod placement;
 pub(crate) mod producer_ids;
 pub(crate) mod reassignments;
+pub(crate) mod scram;
 pub(crate) mod throttles;
 pub(crate) mod topics;
 

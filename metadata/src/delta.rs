@@ -41,6 +41,7 @@ impl Delta {
             }
             Record::Config(record) => image.configs.replay(record),
             Record::FeatureLevel(record) => image.features.replay(record),
+            Record::UserScramCredential(record) => image.scram.replay(record),
             Record::Bucket(record) => image.bucket = Some(Arc::new(record.clone())),
             Record::Generation(record) => image.generation = record.generation,
             Record::ProducerIds(record) => image.producer_ids.replay(record)?,

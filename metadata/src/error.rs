@@ -76,6 +76,24 @@ pub enum RequestError {
     /// D-61: INVALID_UPDATE_VERSION (95).
     #[error("{0}")]
     InvalidUpdateVersion(String),
+    /// UNSUPPORTED_VERSION (35): the change needs a record type that the cluster may not write yet.
+    #[error(
+        "this change needs level {required} of the feature strandline.metadata.version: upgrade all nodes, then raise the level with \
+         kafka-features"
+    )]
+    MetadataVersionTooLow {
+        /// The level that allows the change.
+        required: i16,
+    },
+    /// RESOURCE_NOT_FOUND (91).
+    #[error("the user has no such SCRAM credential")]
+    CredentialNotFound,
+    /// DUPLICATE_RESOURCE (92).
+    #[error("the request names the user more than once")]
+    DuplicateUser,
+    /// UNACCEPTABLE_CREDENTIAL (93).
+    #[error("{0}")]
+    UnacceptableCredential(String),
     /// REQUEST_TIMED_OUT (7): the operation is not committed yet but continues (D-15).
     #[error("the operation was not committed in time; it may still be committed later")]
     Timeout,
@@ -117,6 +135,12 @@ pub enum OpenError {
         /// The cause.
         source: io::Error,
     },
+    /// `strandline format` found a directory that already belongs to a cluster.
+    #[error("metadata directory {} is already in use by a cluster", .0.display())]
+    AlreadyFormatted(PathBuf),
+    /// `strandline format` got an invalid credential.
+    #[error("cannot use a SCRAM credential")]
+    Credential(#[source] RequestError),
     /// Another process has the directory open.
     #[error("metadata directory {} is in use by another process", .0.display())]
     Locked(PathBuf),

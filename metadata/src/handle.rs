@@ -24,15 +24,16 @@ use crate::controller::topics::{
 };
 use crate::directory::Directory;
 use crate::error::{OpenError, RequestError};
+use crate::format;
 use crate::image::Image;
 use crate::member::Member;
 use crate::quorum::{StartOptions, open_alone, open_cluster};
 use crate::raft::QuorumState;
-use crate::record::Listener;
+use crate::record::{Listener, UserScramCredentialRecord};
 use crate::requests::{
-    AllocateProducerIds, AlterPartitions, BeginStop, Bootstrap, CreatePartitions, DeleteTopics,
-    ElectLeaders, GiveUpReplicas, Heartbeat, RaiseLeaderEpochs, ReportLogEnds, UnfenceBroker,
-    UnregisterBroker, UpdateFeatures, UpdateListeners, UseBucket,
+    AllocateProducerIds, AlterPartitions, AlterScram, BeginStop, Bootstrap, CreatePartitions,
+    DeleteTopics, ElectLeaders, GiveUpReplicas, Heartbeat, RaiseLeaderEpochs, ReportLogEnds,
+    UnfenceBroker, UnregisterBroker, UpdateFeatures, UpdateListeners, UseBucket,
 };
 
 /// Options for opening a node's metadata.
@@ -148,19 +149,36 @@ impl Metadata {
         let metadata = Self {
             inner: Arc::new(Inner { directory, member }),
         };
-        let features = options.bootstrap_features;
-        match metadata
-            .inner
-            .member
-            .submit_until_decided(Bootstrap { features })
-            .await
-        {
-            Ok(()) => Ok(metadata),
-            Err(error) => {
-                metadata.shutdown().await;
-                Err(OpenError::Raft(error.to_string()))
+        if let Err(error) = metadata.bootstrap(options.bootstrap_features).await {
+            metadata.shutdown().await;
+            return Err(error);
+        }
+        Ok(metadata)
+    }
+
+    /// Submits the initial features, and the credentials from `strandline format`.
+    async fn bootstrap(&self, features: Vec<(String, i16)>) -> Result<(), OpenError> {
+        let dir = self.inner.directory.path();
+        let formatted = format::read(dir)?;
+        let request = Bootstrap {
+            features,
+            credentials: formatted.clone().unwrap_or_default(),
+        };
+        let decided = self.inner.member.submit_until_decided(request).await;
+        decided.map_err(|error| OpenError::Raft(error.to_string()))?;
+        let Some(credentials) = formatted else {
+            return Ok(());
+        };
+        let image = self.image();
+        for it in credentials {
+            if image.scram().get(&it.user, it.mechanism).is_none() {
+                tracing::warn!(
+                    user = it.user,
+                    "a credential from 'strandline format' was not stored, because the cluster already exists: add it with kafka-configs"
+                );
             }
         }
+        format::remove(dir)
     }
 
     /// Returns the cluster id, which never changes.
@@ -382,6 +400,14 @@ impl Metadata {
             .member
             .submit(RaiseLeaderEpochs { id, epoch, by })
             .await
+    }
+
+    /// Stores or removes SCRAM credentials. Returns one result per change, in request order.
+    pub async fn alter_scram(
+        &self,
+        changes: Vec<UserScramCredentialRecord>,
+    ) -> Result<Vec<Result<(), RequestError>>, RequestError> {
+        self.inner.member.submit(AlterScram { changes }).await
     }
 
     /// Finalizes feature levels atomically (D-61).

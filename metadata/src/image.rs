@@ -8,6 +8,7 @@ mod configs;
 mod features;
 mod partition;
 mod producer_ids;
+mod scram;
 mod sorted_map;
 mod topics;
 
@@ -20,6 +21,7 @@ pub use configs::{ConfigMap, ConfigsImage};
 pub use features::FeaturesImage;
 pub use partition::PartitionImage;
 pub use producer_ids::ProducerIdsImage;
+pub use scram::ScramImage;
 pub(crate) use sorted_map::Change;
 pub use topics::{TopicImage, TopicsImage};
 
@@ -36,6 +38,7 @@ pub struct Image {
     pub(crate) configs: ConfigsImage,
     pub(crate) producer_ids: ProducerIdsImage,
     pub(crate) features: FeaturesImage,
+    pub(crate) scram: ScramImage,
 }
 
 impl Image {
@@ -52,6 +55,7 @@ impl Image {
             configs: ConfigsImage::default(),
             producer_ids: ProducerIdsImage::default(),
             features: FeaturesImage::default(),
+            scram: ScramImage::default(),
         }
     }
 
@@ -106,6 +110,11 @@ impl Image {
         &self.features
     }
 
+    /// Returns the SCRAM credentials.
+    pub fn scram(&self) -> &ScramImage {
+        &self.scram
+    }
+
     /// Calls `each` with the records that rebuild this image, in replay order. These records form
     /// the body of a snapshot.
     pub(crate) fn for_each_record(&self, mut each: impl FnMut(Record)) {
@@ -122,5 +131,6 @@ impl Image {
         self.producer_ids.records(&mut each);
         self.topics.records(&mut each);
         self.configs.records(&mut each);
+        self.scram.records(&mut each);
     }
 }

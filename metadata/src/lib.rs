@@ -9,6 +9,7 @@ mod controller;
 mod delta;
 mod directory;
 mod error;
+mod format;
 mod handle;
 mod image;
 mod invariants;
@@ -38,18 +39,20 @@ pub use controller::topics::{
 pub use controller::{ConfigValidator, MAX_RECORDS_PER_USER_OP, ReplicaRules};
 pub use delta::ImageChanges;
 pub use error::{OpenError, ReplayError, RequestError};
+pub use format::format;
 pub use handle::{ClusterOptions, Metadata, MetadataOptions};
 pub use image::{
     BrokerImage, ClusterImage, ConfigMap, ConfigsImage, FeaturesImage, Image, PartitionImage,
-    ProducerIdsImage, TopicImage, TopicsImage,
+    ProducerIdsImage, ScramImage, TopicImage, TopicsImage,
 };
 pub use invariants::check as check_invariants;
 pub use raft::{QuorumState, QuorumVoter, Recovered};
 pub use record::{
     BrokerLeadershipsRecord, BrokerRegistrationChangeRecord, BucketRecord, ConfigRecord,
-    ConfigResource, ConfigResourceType, FeatureLevelRecord, GenerationRecord, Listener,
-    PartitionChangeRecord, PartitionRecord, ProducerIdsRecord, Record, RegisterBrokerRecord,
-    RemoveTopicRecord, SecurityProtocol, SupportedFeature, TopicRecord, UnregisterBrokerRecord,
+    ConfigResource, ConfigResourceType, FeatureLevelRecord, GenerationRecord,
+    LATEST_METADATA_VERSION, Listener, METADATA_VERSION, PartitionChangeRecord, PartitionRecord,
+    ProducerIdsRecord, Record, RegisterBrokerRecord, RemoveTopicRecord, SecurityProtocol,
+    SupportedFeature, TopicRecord, UnregisterBrokerRecord, UserScramCredentialRecord,
 };
 pub use recover::recover;
 pub use strandline_peer::{ClusterSecret, PeerEncryption, PeerStream, Secured};

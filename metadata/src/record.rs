@@ -5,6 +5,7 @@
 //! `record/encoding.rs` and `docs/formats/metadata-log.md`.
 
 mod encoding;
+mod scram;
 
 use serde::{Deserialize, Serialize};
 use strandline_replication::Reassignment;
@@ -14,6 +15,14 @@ use uuid::Uuid;
 use strandline_types::BrokerList;
 
 pub(crate) use encoding::{decode_records, encode_record, encode_records};
+pub use scram::UserScramCredentialRecord;
+
+/// The feature that says which record types the controller may write. A node that is too old for
+/// the finalized level cannot read the metadata.
+pub const METADATA_VERSION: &str = "strandline.metadata.version";
+
+/// The highest level of [`METADATA_VERSION`] that this release can read.
+pub const LATEST_METADATA_VERSION: i16 = 1;
 
 /// The security protocol of a listener. The numbers are Kafka's ids.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -354,11 +363,18 @@ pub enum Record {
     Bucket(BucketRecord),
     /// Starts a new quorum generation after a recovery.
     Generation(GenerationRecord),
+    /// Sets or removes a SCRAM credential.
+    UserScramCredential(UserScramCredentialRecord),
 }
 
 impl Record {
     /// Returns the name of the record type. Types that exist in Kafka have Kafka's name.
     pub fn name(&self) -> &'static str {
         encoding::kind_of(self).name
+    }
+
+    /// Returns the level of [`METADATA_VERSION`] that the cluster needs for this record.
+    pub(crate) fn required_level(&self) -> i16 {
+        encoding::kind_of(self).level
     }
 }

@@ -18,10 +18,12 @@ use crate::controller::reassignments::{self, Reassign};
 use crate::controller::topics::{
     self, CreateTopics, CreatedTopic, DeletedTopic, NewPartitions, PerTopic, TopicRef,
 };
-use crate::controller::{ConfigValidator, Decision, throttles};
+use crate::controller::{ConfigValidator, Decision, scram, throttles};
 use crate::error::RequestError;
 use crate::image::Image;
-use crate::record::{BucketRecord, FeatureLevelRecord, Listener, Record};
+use crate::record::{
+    BucketRecord, FeatureLevelRecord, Listener, METADATA_VERSION, Record, UserScramCredentialRecord,
+};
 
 /// A request to the controller.
 pub(crate) trait Request: Serialize + Clone + Send + Sync + 'static {
@@ -64,7 +66,7 @@ macro_rules! requests {
             const IS_REPEATABLE: bool = $repeatable;
             fn decide(&self, $image: &Image, $validator: &dyn ConfigValidator) -> Decision<$reply> {
                 let $request = self;
-                throttles::lift($image, $decide)
+                features::gate($image, throttles::lift($image, $decide))
             }
             fn into_any(self) -> AnyRequest {
                 AnyRequest::$name(self)
@@ -82,8 +84,9 @@ pub(crate) trait RequestHandler {
 requests! {
     /// Changes nothing. The response carries the committed offset.
     CatchUp(CatchUp) -> (), true, |_request, _image, _validator| Ok((Vec::new(), ()));
-    /// Finalizes the features of a new cluster.
-    Bootstrap(Bootstrap) -> (), true, |request, image, _validator| bootstrap(image, &request.features);
+    /// Finalizes the features of a new cluster, and stores its first credentials.
+    Bootstrap(Bootstrap) -> (), true,
+        |request, image, _validator| bootstrap(image, &request.features, &request.credentials);
     RegisterBroker(BrokerRegistration) -> i64, true,
         |request, image, validator| cluster::register(image, request, validator);
     UpdateListeners(UpdateListeners) -> (), true,
@@ -145,6 +148,8 @@ requests! {
         |request, image, _validator| {
             cluster::raise_leader_epochs(image, request.id, request.epoch, request.by)
         };
+    AlterScram(AlterScram) -> Vec<Result<(), RequestError>>, false,
+        |request, image, _validator| scram::alter(image, &request.changes);
     UpdateFeatures(UpdateFeatures) -> (), true,
         |request, image, _validator| {
             features::update(image, &request.updates, request.validate_only)
@@ -157,6 +162,13 @@ pub(crate) struct CatchUp;
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Bootstrap {
     pub(crate) features: Vec<(String, i16)>,
+    #[serde(default)]
+    pub(crate) credentials: Vec<UserScramCredentialRecord>,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct AlterScram {
+    pub(crate) changes: Vec<UserScramCredentialRecord>,
 }
 
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
@@ -268,7 +280,14 @@ pub(crate) struct UpdateFeatures {
 /// Finalizes the initial features of a new cluster (D-61). Every node sends this request at
 /// startup. It has no effect once a broker is registered, so a restart cannot restore features that
 /// an operator removed.
-fn bootstrap(image: &Image, features: &[(String, i16)]) -> Decision<()> {
+///
+/// The credentials apply while the cluster has none. It therefore does not matter which node starts
+/// first.
+pub(crate) fn bootstrap(
+    image: &Image,
+    features: &[(String, i16)],
+    credentials: &[UserScramCredentialRecord],
+) -> Decision<()> {
     let is_new = image.features().is_empty() && image.cluster().brokers().next().is_none();
     let features = if is_new { features } else { &[] };
     let record = |(name, level): &(String, i16)| {
@@ -277,5 +296,13 @@ fn bootstrap(image: &Image, features: &[(String, i16)]) -> Decision<()> {
             level: *level,
         })
     };
-    Ok((features.iter().map(record).collect(), ()))
+    let mut records: Vec<_> = features.iter().map(record).collect();
+    let level = cluster::draft(image, &records)?
+        .features()
+        .level(METADATA_VERSION);
+    if image.scram().is_empty() {
+        let initial = credentials.iter().cloned().map(Record::UserScramCredential);
+        records.extend(initial.filter(|record| record.required_level() <= level));
+    }
+    Ok((records, ()))
 }

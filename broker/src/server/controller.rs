@@ -7,6 +7,7 @@ use std::sync::Arc;
 use strandline_config::{BrokerConfig, LiveConfig};
 use strandline_env::{Clock, Shutdown, Tasks};
 use strandline_metadata::Metadata;
+use strandline_security::SaslMetrics;
 use strandline_telemetry::MetricsRegistry;
 use strandline_types::BrokerId;
 use tokio::net::TcpListener;
@@ -42,8 +43,9 @@ impl ControllerNode {
         let live = Arc::new(LiveConfig::new(self.config));
         let background = (&self.clock, &self.tasks, &self.shutdown);
         let tls = open_tls(&live.get(), registry, background)?;
+        let sasl = SaslMetrics::register(registry);
         let metadata = tokio::select! {
-            opened = open_metadata(&live, self.socket, &tls, background) => opened?,
+            opened = open_metadata(&live, self.socket, (&tls, &sasl), background) => opened?,
             () = &mut stop => {
                 tracing::info!("stopped during startup");
                 return Ok(());

@@ -7,7 +7,7 @@ use strandline_env::TaskPanic;
 use strandline_hosting::LogDirsError;
 use strandline_log::LogError;
 use strandline_metadata::{OpenError, RequestError};
-use strandline_security::TlsError;
+use strandline_security::{SaslError, TlsError};
 use strandline_tiering::TieringError;
 use strandline_types::BrokerId;
 
@@ -23,6 +23,8 @@ pub(crate) enum ServerError {
     },
     #[error("cannot use TLS on listener {listener}")]
     Tls { listener: String, source: TlsError },
+    #[error("cannot use SASL on listener {listener}")]
+    Sasl { listener: String, source: SaslError },
     #[error("cannot open the metadata")]
     Metadata(#[from] OpenError),
     #[error("cannot open the log directories")]

@@ -6,8 +6,10 @@ use std::time::Duration;
 use strandline_config::{BrokerConfig, LiveConfig};
 use strandline_env::{Clock, Shutdown, Tasks};
 use strandline_log::DiskReserve;
-use strandline_metadata::{ClusterOptions, ClusterSecret, Metadata, MetadataOptions};
-use strandline_security::TlsContexts;
+use strandline_metadata::{
+    ClusterOptions, ClusterSecret, Metadata, MetadataOptions, PeerEncryption,
+};
+use strandline_security::{SaslMetrics, TlsContexts};
 use strandline_types::BrokerId;
 use tokio::net::TcpListener;
 
@@ -15,16 +17,18 @@ use crate::configs::{self, Validator};
 use crate::features;
 use crate::server::error::ServerError;
 use crate::server::logs::reject_orphaned_logs;
+use crate::server::sasl::{check_sasl, with_controller_login};
 use crate::server::tls::controller_encryption;
 
 /// Opens the metadata and applies its dynamic settings.
 pub(super) async fn open_metadata(
     live: &Arc<LiveConfig>,
     controller: Option<TcpListener>,
-    tls: &TlsContexts,
+    (tls, sasl): (&TlsContexts, &SaslMetrics),
     (clock, tasks, shutdown): (&Clock, &Tasks, &Shutdown),
 ) -> Result<Metadata, ServerError> {
     let config = live.get();
+    check_sasl(&config, sasl)?;
     let node_id = BrokerId(config.settings.node_id);
     let is_in_cluster = config.is_in_cluster();
     let validator = Arc::new(Validator::new(Arc::clone(live)));
@@ -40,7 +44,9 @@ pub(super) async fn open_metadata(
         DiskReserve::make_room(dir);
     }
     let metadata = if is_in_cluster {
-        let cluster = cluster_options(&config, controller, tls, tasks, shutdown)?;
+        let encryption = controller_encryption(tls, &config)?;
+        let encryption = with_controller_login(encryption, &config, sasl, clock)?;
+        let cluster = cluster_options(&config, controller, encryption, tasks, shutdown);
         Metadata::open_in_cluster(options, cluster).await?
     } else {
         Metadata::open(options).await?
@@ -57,18 +63,18 @@ fn millis(ms: i32) -> Duration {
 fn cluster_options(
     config: &BrokerConfig,
     listener: Option<TcpListener>,
-    tls: &TlsContexts,
+    encryption: Option<Arc<dyn PeerEncryption>>,
     tasks: &Tasks,
     shutdown: &Shutdown,
-) -> Result<ClusterOptions, ServerError> {
+) -> ClusterOptions {
     let secret = config.strandline.cluster_secret.as_ref();
-    Ok(ClusterOptions {
+    ClusterOptions {
         voters: config.voters.clone(),
         listener,
         secret: secret.map(|secret| ClusterSecret::new(secret.expose())),
-        encryption: controller_encryption(tls, config)?,
+        encryption,
         session_timeout: millis(config.settings.broker_session_timeout_ms),
         tasks: tasks.clone(),
         shutdown: shutdown.clone(),
-    })
+    }
 }

@@ -10,8 +10,8 @@ use strandline_hosting::{
     CleanerThreads, Controller, Host, LogDirs, ProducerIds, ReplicaManager, vouching,
 };
 use strandline_metadata::{BrokerRegistration, Listener as RegisteredListener, Metadata};
-use strandline_net::{BoundListener, Network, NetworkMetrics, OpenListeners};
-use strandline_security::TlsContexts;
+use strandline_net::{BoundListener, Network, NetworkMetrics, OpenListeners, Security};
+use strandline_security::{SaslMetrics, TlsContexts};
 use strandline_telemetry::{MetricsRegistry, Throttle};
 use strandline_tiering::RemoteTier;
 use strandline_types::{BrokerId, TopicId};
@@ -36,6 +36,7 @@ use crate::server::bucket_check::{self, CheckedBucket, if_reachable};
 use crate::server::error::ServerError;
 use crate::server::logs::open_logs;
 use crate::server::metadata::open_metadata;
+use crate::server::sasl::scram_users;
 use crate::server::tier::open_tier;
 use crate::server::tls::open_tls;
 use crate::settings;
@@ -67,11 +68,12 @@ pub(crate) async fn open(
     // Register the metrics first, so that they exist during a slow startup.
     let metrics = BrokerMetrics::register(registry);
     let network_metrics = NetworkMetrics::register(registry);
+    let sasl = SaslMetrics::register(registry);
     let node_id = BrokerId(config.settings.node_id);
     let live = Arc::new(LiveConfig::new(config));
     let background = (&clock, &tasks, shutdown);
     let tls = open_tls(&live.get(), registry, background)?;
-    let metadata = open_metadata(&live, sockets.controller, &tls, background).await?;
+    let metadata = open_metadata(&live, sockets.controller, (&tls, &sasl), background).await?;
     let (config, cluster_id) = (live.get(), metadata.cluster_id().to_owned());
     let (io, cpu) = (pool("io", 4)?, pool("cpu", 2)?);
     let tier = open_tier(&config, &cluster_id, registry, &clock)?;
@@ -99,7 +101,7 @@ pub(crate) async fn open(
         io,
         tasks,
     };
-    let network = network(&host, network_metrics, &tls);
+    let network = network(&host, &metadata, network_metrics, &tls, sasl);
     let ids = Arc::new(ProducerIds::new(node_id, &host));
     let (groups, markers, transactions) = coordinators(&host, &metadata, &ids, &tls, shutdown);
     let broker = Arc::new(Broker {
@@ -251,13 +253,24 @@ fn fetch_sessions(config: &BrokerConfig) -> FetchSessions {
     FetchSessions::new(usize::try_from(slots).unwrap_or(0))
 }
 
-fn network(host: &Host, metrics: NetworkMetrics, tls: &Arc<TlsContexts>) -> Arc<Network> {
+fn network(
+    host: &Host,
+    metadata: &Metadata,
+    metrics: NetworkMetrics,
+    tls: &Arc<TlsContexts>,
+    sasl_metrics: SaslMetrics,
+) -> Arc<Network> {
+    let security = Security {
+        tls: Arc::clone(tls),
+        scram: scram_users(metadata, &host.config.get()),
+        sasl_metrics,
+    };
     Arc::new(Network::new(
         Arc::clone(&host.config),
         host.clock.clone(),
         metrics,
         open_file_limit(),
-        Arc::clone(tls),
+        security,
         host.io.clone(),
     ))
 }

@@ -165,10 +165,19 @@ fn api_versions() {
             let finalized: Vec<_> = finalized
                 .map(|f| (f.name.as_str(), f.min_version_level, f.max_version_level))
                 .collect();
-            assert_eq!(finalized, [("transaction.version", 2, 2)]);
+            assert_eq!(
+                finalized,
+                [
+                    ("strandline.metadata.version", 1, 1),
+                    ("transaction.version", 2, 2)
+                ]
+            );
             assert!(response.finalized_features_epoch >= 0);
             // A range that starts at 0 is only sent to clients that accept it.
-            assert_eq!(response.supported_features.len(), usize::from(version >= 4));
+            assert_eq!(
+                response.supported_features.len(),
+                2 * usize::from(version >= 4)
+            );
         }
     }
     // an unknown version gets a version 0 response with the list of APIs.

@@ -10,8 +10,8 @@ use crate::def::{ConfigType, Setting};
 use crate::describe::{ConfigEntry, describe_broker, describe_topic};
 use crate::error::{ConfigError, ConfigErrors, Origin, quote};
 use crate::layers::{DynamicFor, unknown_broker_name};
+use crate::listener_overrides::listener_override;
 use crate::rules::{check_change, check_default_policy, conflict};
-use crate::ssl::listener_override;
 use crate::table::{Given, parse};
 use crate::topic::{Overrides, TopicConfig, TopicKind, topic_setting, unknown_topic_name};
 

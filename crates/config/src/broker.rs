@@ -17,9 +17,10 @@ use crate::broker::topic_defaults::TOPIC_DEFAULTS;
 use crate::def::Setting;
 use crate::error::{ConfigError, ConfigErrors, ConfigWarning, quote};
 use crate::layers::{DynamicConfigs, Layers, Sources};
-use crate::listeners::{HostPort, Listener, ListenerSettings, SecurityProtocol};
+use crate::listeners::{HostPort, Listener, ListenerSettings};
 use crate::quorum::{check_quorum, read_voters};
 use crate::rules::{check_broker, check_inter_broker_listener};
+use crate::sasl::{SASL_SETTINGS, SaslSettings};
 use crate::ssl::{SSL_SETTINGS, SslSettings};
 use crate::storage_class;
 use crate::strandline::{STRANDLINE_SETTINGS, StrandlineSettings};
@@ -67,6 +68,8 @@ pub struct BrokerConfig {
     /// Name of the controller listener if connections to and from it use TLS. A node that is not a
     /// voter only connects to that listener.
     pub controller_tls_listener: Option<String>,
+    /// Name of the controller listener if connections to and from it use SASL.
+    pub controller_sasl_listener: Option<String>,
     /// The voters of the metadata quorum, which need not include this node. Empty for a standalone
     /// node.
     pub voters: Vec<VoterAddress>,
@@ -101,6 +104,7 @@ pub(crate) fn broker_settings() -> impl Iterator<Item = &'static Setting> {
     KAFKA_SETTINGS
         .iter()
         .chain(SSL_SETTINGS)
+        .chain(SASL_SETTINGS)
         .chain(TOPIC_DEFAULTS)
         .chain(STRANDLINE_SETTINGS)
 }
@@ -145,6 +149,7 @@ impl BrokerConfig {
             advertised_listeners: listeners.advertised,
             controller_listener: listeners.controller,
             controller_tls_listener: listeners.controller_tls,
+            controller_sasl_listener: listeners.controller_sasl,
             voters,
             http_listener: HostPort::parse(&strandline.http_listener),
             log_dirs: log_dirs.iter().map(|dir| absolute(dir)).collect(),
@@ -222,13 +227,29 @@ impl BrokerConfig {
 
     /// Returns the TLS settings of a listener, including its `listener.name.<name>.ssl.*` overrides.
     pub fn ssl(&self, listener: &str) -> SslSettings {
-        SslSettings::of_listener(&self.layers, listener)
+        SslSettings::of_listener(&self.layers, listener, self.has_sasl(listener))
+    }
+
+    /// Returns the SASL settings of a listener, including the overrides for one of its mechanisms.
+    pub fn sasl(&self, listener: &str, mechanism: Option<&str>) -> SaslSettings {
+        SaslSettings::of_listener(&self.layers, listener, mechanism)
+    }
+
+    /// Returns `true` if this node has a listener with this name that uses SASL.
+    pub fn has_sasl(&self, listener: &str) -> bool {
+        let clients = self
+            .listeners
+            .iter()
+            .filter(|l| l.security_protocol.has_sasl());
+        let names = clients.map(|listener| listener.name.as_str());
+        let mut names = names.chain(self.controller_sasl_listener.as_deref());
+        names.any(|name| name.eq_ignore_ascii_case(listener))
     }
 
     /// Returns the names of the listeners that use TLS, including the controller listener.
     pub fn tls_listeners(&self) -> impl Iterator<Item = &str> {
         let clients = self.listeners.iter();
-        let clients = clients.filter(|l| l.security_protocol == SecurityProtocol::Ssl);
+        let clients = clients.filter(|l| l.security_protocol.has_tls());
         let names = clients.map(|listener| listener.name.as_str());
         names.chain(self.controller_tls_listener.as_deref())
     }

@@ -11,9 +11,9 @@ use std::fmt;
 use crate::broker::known::{KNOWN_TO_KAFKA, KafkaStatus, REMOVED_FROM_KAFKA, kafka_status};
 use crate::broker::{broker_setting, broker_settings};
 use crate::error::{ConfigError, ConfigErrors, ConfigWarning, Origin, quote};
+use crate::listener_overrides::{listener_override, override_of_variable};
 use crate::nearest::nearest;
 use crate::properties::parse_properties;
-use crate::ssl::{listener_override, override_of_variable};
 use crate::table::{Given, parse};
 use crate::topic::topic_setting;
 
@@ -95,7 +95,7 @@ impl ConfigSource {
 #[derive(Clone, Default)]
 pub(crate) struct Layers {
     pub(crate) given: BTreeMap<&'static str, Given>,
-    /// The `listener.name.<name>.ssl.*` values, by listener name in upper case and setting.
+    /// The `listener.name.<prefix>.*` values, by prefix in upper case and setting.
     pub(crate) per_listener: BTreeMap<(String, &'static str), Given>,
     pub(crate) derived: BTreeMap<&'static str, String>,
     pub(crate) dynamic: DynamicConfigs,
@@ -142,6 +142,12 @@ impl Layers {
         ]
         .into_iter()
         .find_map(|source| self.layer(source, name))
+    }
+
+    /// Returns the value of `listener.name.<prefix>.<name>`.
+    pub(crate) fn listener_value(&self, prefix: &str, name: &'static str) -> Option<Given> {
+        let key = (prefix.to_ascii_uppercase(), name);
+        self.per_listener.get(&key).cloned()
     }
 
     /// Returns the static value or the built-in default, or an empty string if there is neither.

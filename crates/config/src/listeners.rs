@@ -57,6 +57,22 @@ pub enum SecurityProtocol {
     Plaintext,
     /// TLS.
     Ssl,
+    /// A SASL login without encryption.
+    SaslPlaintext,
+    /// A SASL login over TLS.
+    SaslSsl,
+}
+
+impl SecurityProtocol {
+    /// Returns `true` if connections are encrypted.
+    pub fn has_tls(self) -> bool {
+        matches!(self, Self::Ssl | Self::SaslSsl)
+    }
+
+    /// Returns `true` if clients must log in.
+    pub fn has_sasl(self) -> bool {
+        matches!(self, Self::SaslPlaintext | Self::SaslSsl)
+    }
 }
 
 /// A named address that clients connect to.
@@ -93,6 +109,8 @@ pub(crate) struct ResolvedListeners {
     pub(crate) controller: Option<HostPort>,
     /// Name of the controller listener if it uses TLS.
     pub(crate) controller_tls: Option<String>,
+    /// Name of the controller listener if it uses SASL.
+    pub(crate) controller_sasl: Option<String>,
     pub(crate) warnings: Vec<ConfigWarning>,
     pub(crate) errors: ConfigErrors,
 }
@@ -163,8 +181,10 @@ impl<'a> ListenerSettings<'a> {
         // As in Kafka, the controller listener needs no entry in the protocol map.
         let protocol = self.protocol_of(name).unwrap_or("PLAINTEXT");
         match supported("controller.listener.names", name, protocol) {
-            Ok(SecurityProtocol::Plaintext) => {}
-            Ok(SecurityProtocol::Ssl) => out.controller_tls = Some(name.to_ascii_uppercase()),
+            Ok(protocol) => {
+                out.controller_tls = protocol.has_tls().then(|| name.to_ascii_uppercase());
+                out.controller_sasl = protocol.has_sasl().then(|| name.to_ascii_uppercase());
+            }
             Err(error) => out.errors.0.push(error),
         }
     }
@@ -291,10 +311,14 @@ fn supported(setting: &str, value: &str, protocol: &str) -> Result<SecurityProto
     match protocol.to_ascii_uppercase().as_str() {
         "PLAINTEXT" => Ok(SecurityProtocol::Plaintext),
         "SSL" => Ok(SecurityProtocol::Ssl),
+        "SASL_PLAINTEXT" => Ok(SecurityProtocol::SaslPlaintext),
+        "SASL_SSL" => Ok(SecurityProtocol::SaslSsl),
         _ => Err(ConfigError::Unsupported {
             name: setting.to_owned(),
             value: value.to_owned(),
-            allowed: format!("use PLAINTEXT or SSL instead of {protocol}"),
+            allowed: format!(
+                "use PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL instead of {protocol}"
+            ),
         }),
     }
 }
@@ -313,7 +337,7 @@ mod tests {
     use super::*;
 
     const MAP: &str =
-        "PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_SSL:SASL_SSL,CONTROLLER:PLAINTEXT,CLIENTS:PLAINTEXT";
+        "PLAINTEXT:PLAINTEXT,SSL:SSL,OTHER:QUIC,CONTROLLER:PLAINTEXT,CLIENTS:PLAINTEXT";
 
     fn resolve(listeners: &[&str], advertised: Option<&[&str]>) -> ResolvedListeners {
         let own = |items: &[&str]| -> Vec<String> { items.iter().map(|s| s.to_string()).collect() };
@@ -395,7 +419,7 @@ mod tests {
             &["PLAINTEXT://::1:9092"],
             &["PLAINTEXT://a b:9092"],
             &["UNMAPPED://localhost:9092"],
-            &["SASL_SSL://localhost:9093"],
+            &["OTHER://localhost:9093"],
             &["PLAINTEXT://a:1", "PLAINTEXT://b:2"],
             &["CONTROLLER://:9093"],
             &[],

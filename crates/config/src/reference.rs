@@ -26,7 +26,7 @@ To get a setting's environment variable, write the name in upper case and replac
 Add the prefix `STRANDLINE_` unless it is already there. For example, `log.segment.bytes` becomes
 `STRANDLINE_LOG_SEGMENT_BYTES` and `strandline.data.dir` becomes `STRANDLINE_DATA_DIR`.
 
-To set an `ssl.*` setting for one listener only, add the prefix `listener.name.<name>.`. See
+To set an `ssl.*` or `sasl.*` setting for one listener only, add the prefix `listener.name.<name>.`. See
 [Encrypt connections with TLS](../operations/security.md).
 
 The broker checks every name and value:

@@ -2,7 +2,7 @@
 
 use crate::def::ConfigType::{Password, String as Text};
 use crate::def::{Setting, list, optional, string};
-use crate::layers::{Layers, environment_name};
+use crate::layers::Layers;
 use crate::table::{Reader, settings};
 use crate::value::{ClientAuth, Secret};
 
@@ -33,7 +33,7 @@ settings! {
     truststore_type: String = string("ssl.truststore.type", "JKS").check(STORE_TYPES, is_store_type);
     "The trusted certificates as PEM text. Use it instead of `ssl.truststore.location`."
     truststore_certificates: Option<Secret> = optional("ssl.truststore.certificates", Password);
-    "Whether clients must present a certificate. With `requested`, a client without one is `User:ANONYMOUS`."
+    "Whether clients must present a certificate. With `requested`, a client without one is `User:ANONYMOUS`. A SASL_SSL listener uses this setting only with the prefix `listener.name.<name>.`."
     client_auth: ClientAuth = string("ssl.client.auth", "none").check("one of none, requested, required", is_client_auth);
     "Rules that turn the subject of a client certificate into a user name. Each comma-separated rule is `RULE:pattern/replacement/`, optionally followed by `L` or `U`, or `DEFAULT`."
     principal_mapping_rules: String = string("ssl.principal.mapping.rules", "DEFAULT");
@@ -47,35 +47,16 @@ settings! {
 
 impl SslSettings {
     /// Reads the settings of a listener. Its overrides take precedence over the general settings.
-    pub(crate) fn of_listener(layers: &Layers, listener: &str) -> Self {
+    pub(crate) fn of_listener(layers: &Layers, listener: &str, has_sasl: bool) -> Self {
         let lookup = |setting: &Setting| {
-            let key = (listener.to_ascii_uppercase(), setting.name);
-            let own = layers.per_listener.get(&key).cloned();
-            own.or_else(|| layers.value(setting.name))
+            // As in Kafka, a SASL listener asks for certificates only if its own setting says so.
+            let inherits = !has_sasl || setting.name != "ssl.client.auth";
+            let own = layers.listener_value(listener, setting.name);
+            own.or_else(|| layers.value(setting.name).filter(|_| inherits))
         };
         // The values were validated when the layers were merged.
         Self::read(&mut Reader::new(&lookup, &|_| None))
     }
-}
-
-/// Splits `listener.name.<name>.ssl.…` into the listener's name, in upper case, and the setting.
-pub(crate) fn listener_override(name: &str) -> Option<(String, &'static Setting)> {
-    let rest = name.strip_prefix("listener.name.")?;
-    SSL_SETTINGS.iter().find_map(|setting| {
-        let listener = rest.strip_suffix(setting.name)?.strip_suffix('.')?;
-        Some((listener.to_ascii_uppercase(), setting))
-    })
-}
-
-/// Returns the name of the listener override that an environment variable sets.
-pub(crate) fn override_of_variable(variable: &str) -> Option<String> {
-    let rest = variable.strip_prefix(&environment_name("listener.name."))?;
-    SSL_SETTINGS.iter().find_map(|setting| {
-        let suffix = setting.name.to_ascii_uppercase().replace('.', "_");
-        let listener = rest.strip_suffix(&suffix)?.strip_suffix('_')?;
-        let listener = listener.to_ascii_lowercase();
-        Some(format!("listener.name.{listener}.{}", setting.name))
-    })
 }
 
 fn is_any_of(text: &str, words: &[&str]) -> bool {

@@ -1,6 +1,7 @@
 //! Calls another broker over the Kafka protocol. Rules: W-1, W-2, W-5.
 //!
 //! All calls to one address share a connection, which is opened on first use and after a failure.
+//! A new connection also replaces one whose SASL session is about to expire.
 //!
 //! **Retries**: the other broker may have closed an idle connection, so a request that was never
 //! written is retried once on a new connection. All other retries are up to the caller.
@@ -14,21 +15,25 @@ mod error;
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI32, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use strandline_env::Clock;
-use strandline_security::TlsContext;
+use strandline_security::{NodeLogin, TlsContext};
 use strandline_wire::{Request, decode_response, encode_request};
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::sync::Mutex;
 
-use crate::{socket_options, tls};
+use crate::{sasl, socket_options, tls};
 use connection::Connection;
 pub use error::CallError;
 
-/// Timeout of one connection attempt, including the TLS handshake.
+/// Timeout of one connection attempt, including the TLS handshake and the login.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// A connection, and the time from which new calls must use another one.
+type Opened = (Arc<Connection>, Option<Instant>);
 
 /// Calls the broker at one address.
 pub struct BrokerClient {
@@ -37,10 +42,12 @@ pub struct BrokerClient {
     client_id: String,
     /// `None` for a plain listener.
     tls: Option<Arc<TlsContext>>,
+    /// `None` for a listener without SASL.
+    login: Option<NodeLogin>,
     clock: Clock,
     last_id: AtomicI32,
     /// The latest connection, which may have ended. The lock is held while reconnecting.
-    connection: Mutex<Option<Arc<Connection>>>,
+    connection: Mutex<Option<Opened>>,
 }
 
 impl BrokerClient {
@@ -50,6 +57,7 @@ impl BrokerClient {
         port: u16,
         client_id: String,
         tls: Option<Arc<TlsContext>>,
+        login: Option<NodeLogin>,
         clock: Clock,
     ) -> Self {
         Self {
@@ -57,15 +65,19 @@ impl BrokerClient {
             port,
             client_id,
             tls,
+            login,
             clock,
             last_id: AtomicI32::new(0),
             connection: Mutex::default(),
         }
     }
 
-    /// Returns `true` if this client calls `host:port`, with or without TLS as given.
-    pub fn is_for(&self, host: &str, port: u16, has_tls: bool) -> bool {
-        self.host == host && self.port == port && self.tls.is_some() == has_tls
+    /// Returns `true` if this client calls `host:port`, with or without TLS and SASL as given.
+    pub fn is_for(&self, host: &str, port: u16, has_tls: bool, has_sasl: bool) -> bool {
+        self.host == host
+            && self.port == port
+            && self.tls.is_some() == has_tls
+            && self.login.is_some() == has_sasl
     }
 
     /// Sends a request and waits for its response. `limit` is the timeout for both steps together.
@@ -118,7 +130,10 @@ impl BrokerClient {
     /// Returns the current connection, or opens a new connection.
     async fn connection(&self) -> Result<Arc<Connection>, CallError> {
         let mut current = self.connection.lock().await;
-        if let Some(connection) = current.as_ref().filter(|c| !c.has_ended()) {
+        if let Some((connection, until)) = &*current
+            && !connection.has_ended()
+            && until.is_none_or(|until| self.clock.instant() < until)
+        {
             return Ok(Arc::clone(connection));
         }
         let opened = self.clock.timeout(CONNECT_TIMEOUT, self.open()).await;
@@ -126,11 +141,11 @@ impl BrokerClient {
         let connection = opened.map_err(|error| {
             CallError::NotSent(format!("connect to {}:{}: {error}", self.host, self.port))
         })?;
-        Ok(Arc::clone(current.insert(connection)))
+        Ok(Arc::clone(&current.insert(connection).0))
     }
 
-    async fn open(&self) -> std::io::Result<Arc<Connection>> {
-        let socket = TcpStream::connect((self.host.as_str(), self.port)).await?;
+    async fn open(&self) -> std::io::Result<Opened> {
+        let mut socket = TcpStream::connect((self.host.as_str(), self.port)).await?;
         let peer = socket.peer_addr()?;
         // When connecting to a local port without a listener, the system may pick that same port as
         // the source port. The socket is then connected to itself.
@@ -141,14 +156,30 @@ impl BrokerClient {
             tracing::debug!(%peer, %error, "cannot set socket options");
         }
         let connection = match &self.tls {
-            None => Connection::start(socket.into_split(), peer),
+            None => {
+                let until = self.log_in(&mut socket).await?;
+                (Connection::start(socket.into_split(), peer), until)
+            }
             Some(context) => {
-                let stream = Box::pin(tls::connect(context, &self.host, socket)).await?;
-                Connection::start(tokio::io::split(stream), peer)
+                let mut stream = Box::pin(tls::connect(context, &self.host, socket)).await?;
+                let until = self.log_in(&mut stream).await?;
+                (Connection::start(tokio::io::split(stream), peer), until)
             }
         };
         tracing::debug!(%peer, "connected to a broker");
         Ok(connection)
+    }
+
+    /// Logs in if the listener uses SASL. Returns when half of the session will be over.
+    async fn log_in(
+        &self,
+        stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
+    ) -> std::io::Result<Option<Instant>> {
+        let Some(login) = &self.login else {
+            return Ok(None);
+        };
+        let lifetime = Box::pin(sasl::log_in(stream, login)).await?;
+        Ok(lifetime.map(|lifetime| self.clock.after(lifetime / 2)))
     }
 }
 

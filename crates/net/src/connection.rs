@@ -1,6 +1,6 @@
 //! Serves one client connection: reads requests and writes the responses in request order.
 //!
-//! Rules: W-1, W-5, W-6, W-7, W-8, W-10. A produce request is validated and appended as soon as it
+//! Rules: W-1, W-5, W-6, W-7, W-8, W-10, Q-20. A produce request is validated and appended when it
 //! is read, so several can be in flight. Any other request starts when all earlier responses are
 //! ready. Unlike Kafka, the broker does not wait until those responses are sent. One task does both
 //! the reading and the writing.
@@ -19,9 +19,11 @@ use strandline_wire::{Api, FrameLimit, WireError, frame_length, parse_header, se
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
 
 use crate::client_timeouts::{ClientTimeouts, InFlight, YieldCounter};
+use crate::login::LoggedIn;
 use crate::network::Network;
 use crate::request_memory::{FREE_BYTES, Share};
 use crate::response::Outcome;
+use crate::sasl_requests::{Login, Reply};
 use crate::service::{ClientConnection, Service, Slot};
 use crate::transport::Transport;
 use crate::writer::PartQueue;
@@ -50,6 +52,8 @@ enum CloseReason {
     Wire(WireError),
     /// A handler returned [`Outcome::Close`], for example after a failed request with acks=0.
     ClosedByHandler(&'static str),
+    /// The SASL session expired, or a re-authentication failed.
+    SessionEnded,
     /// The socket failed.
     Io(io::Error),
 }
@@ -68,6 +72,7 @@ impl From<io::Error> for CloseReason {
 pub(crate) async fn serve<S: Service>(
     transport: Transport,
     client: ClientConnection,
+    logged_in: Option<LoggedIn>,
     network: &Network,
     service: &Arc<S>,
 ) {
@@ -75,6 +80,7 @@ pub(crate) async fn serve<S: Service>(
     let (slots, responses) = mpsc::channel(MAX_IN_FLIGHT);
     let idle = network.config.connections_max_idle();
     let timeouts = ClientTimeouts::new(&network.clock, idle, &network.memory, &in_flight);
+    let (login, buffer) = logged_in.unzip();
     let read = RequestReader {
         transport: &transport,
         client: &client,
@@ -82,12 +88,13 @@ pub(crate) async fn serve<S: Service>(
         service,
         slots,
         in_flight: &in_flight,
+        login,
     };
-    let read = read.run(&timeouts);
+    let read = read.run(buffer.unwrap_or_default(), &timeouts);
     let write = write_responses(&transport, responses, network, &in_flight, &timeouts);
     let end = run_both(read, write, idle, &network.clock).await;
     match end {
-        CloseReason::ClosedByClient | CloseReason::Idle => {
+        CloseReason::ClosedByClient | CloseReason::Idle | CloseReason::SessionEnded => {
             tracing::debug!(peer = %client.peer, ?end, "closed")
         }
         CloseReason::Stalled => network.note_stalled(client.peer),
@@ -147,7 +154,7 @@ async fn run_both(
             if matches!(end, CloseReason::Io(_)) {
                 return Poll::Ready(end);
             }
-            let limit = if matches!(end, CloseReason::Wire(_)) {
+            let limit = if matches!(end, CloseReason::Wire(_) | CloseReason::SessionEnded) {
                 Some(DRAIN)
             } else {
                 idle.map(|idle| idle.max(DRAIN))
@@ -179,12 +186,13 @@ struct RequestReader<'c, S> {
     service: &'c Arc<S>,
     slots: mpsc::Sender<QueuedResponse>,
     in_flight: &'c InFlight,
+    /// `None` on a listener without SASL.
+    login: Option<Box<Login>>,
 }
 
 impl<S: Service> RequestReader<'_, S> {
-    async fn run(self, timeouts: &ClientTimeouts<'_>) -> CloseReason {
+    async fn run(mut self, mut buffer: BytesMut, timeouts: &ClientTimeouts<'_>) -> CloseReason {
         let limit = FrameLimit(self.network.config.socket_request_max_bytes());
-        let mut buffer = BytesMut::new();
         // The largest frame that this client has sent.
         let mut largest = 0;
         // Memory reserved for the incoming request.
@@ -260,7 +268,7 @@ impl<S: Service> RequestReader<'_, S> {
 
     /// Starts a request that was received completely.
     async fn start(
-        &self,
+        &mut self,
         session: &mut S::Session,
         frame: Bytes,
         mut share: Option<Share>,
@@ -281,7 +289,15 @@ impl<S: Service> RequestReader<'_, S> {
         if share.is_none() && self.in_flight.needs_share() {
             share = Some(self.network.memory.for_request(Some(api), length).await);
         }
-        let slot = self.service.start(self.client, session, header, body).await;
+        let reply = self
+            .login
+            .as_mut()
+            .and_then(|login| login.intercept(&header, &body));
+        let is_last = reply.as_ref().is_some_and(|reply| reply.is_last);
+        let slot = match reply {
+            None => self.service.start(self.client, session, header, body).await,
+            Some(reply) => Ok(login_slot(reply, self.network.clock.clone())),
+        };
         permit.send((
             slot.map_err(CloseReason::Wire)?,
             Weight {
@@ -289,8 +305,15 @@ impl<S: Service> RequestReader<'_, S> {
                 _share: share,
             },
         ));
+        if is_last {
+            return Err(CloseReason::SessionEnded);
+        }
         Ok(())
     }
+}
+
+fn login_slot(reply: Reply, clock: Clock) -> Slot {
+    Slot::pending(async move { Outcome::frame(reply.delayed(clock).await) })
 }
 
 /// The memory that a request holds until its response is ready.

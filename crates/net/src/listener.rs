@@ -8,6 +8,7 @@ use strandline_types::Principal;
 use tokio::net::{TcpListener, TcpStream};
 
 use crate::handshake::Handshakes;
+use crate::login::Logins;
 use crate::network::Network;
 use crate::service::{ClientConnection, Service};
 use crate::transport::Transport;
@@ -16,11 +17,18 @@ use crate::{connection, socket_options};
 /// Pause after a failed accept. The usual cause is a lack of file descriptors.
 const ACCEPT_BACK_OFF: Duration = Duration::from_millis(50);
 
+/// The phases that precede the requests of a listener's connections.
+#[derive(Debug)]
+pub(crate) struct Phases {
+    pub(crate) tls: Option<Handshakes>,
+    pub(crate) sasl: Option<Logins>,
+}
+
 /// Accepts connections until shutdown.
 pub(crate) async fn accept<S: Service>(
     listener: TcpListener,
     listener_name: Arc<str>,
-    tls: Option<Arc<Handshakes>>,
+    phases: Arc<Phases>,
     network: Arc<Network>,
     service: Arc<S>,
     shutdown: Shutdown,
@@ -38,7 +46,14 @@ pub(crate) async fn accept<S: Service>(
                     listener: Arc::clone(&listener_name),
                     principal: principal.clone(),
                 };
-                start(socket, client, tls.clone(), &network, &service, &shutdown);
+                start(
+                    socket,
+                    client,
+                    Arc::clone(&phases),
+                    &network,
+                    &service,
+                    &shutdown,
+                );
             }
             Err(e) => {
                 tracing::warn!(error = %e, "cannot accept a connection; retrying");
@@ -51,7 +66,7 @@ pub(crate) async fn accept<S: Service>(
 fn start<S: Service>(
     socket: TcpStream,
     client: ClientConnection,
-    tls: Option<Arc<Handshakes>>,
+    phases: Arc<Phases>,
     network: &Arc<Network>,
     service: &Arc<S>,
     shutdown: &Shutdown,
@@ -69,23 +84,23 @@ fn start<S: Service>(
     let shutdown = shutdown.clone();
     strandline_env::spawn("serve a connection", async move {
         tokio::select! {
-            () = serve(socket, client, tls, &network, &service) => {}
+            () = serve(socket, client, phases, &network, &service) => {}
             () = shutdown.cancelled() => {}
         }
         drop(permit);
     });
 }
 
-/// Runs the phases of a connection: the TLS handshake if there is one, and then the requests. The
-/// client's principal is final when the requests begin.
+/// Runs the phases of a connection: the TLS handshake and the login, if any, and then the requests.
+/// The client's principal is final when the requests begin.
 async fn serve<S: Service>(
     socket: TcpStream,
     mut client: ClientConnection,
-    tls: Option<Arc<Handshakes>>,
+    phases: Arc<Phases>,
     network: &Network,
     service: &Arc<S>,
 ) {
-    let transport = match tls {
+    let transport = match &phases.tls {
         None => Transport { socket, tls: None },
         Some(tls) => {
             // The box keeps the large handshake state out of every connection's task.
@@ -97,5 +112,12 @@ async fn serve<S: Service>(
             transport
         }
     };
-    connection::serve(transport, client, network, service).await;
+    let mut logged_in = None;
+    if let Some(sasl) = &phases.sasl {
+        logged_in = Box::pin(sasl.accept(&transport, &mut client, network, service)).await;
+        if logged_in.is_none() {
+            return;
+        }
+    }
+    connection::serve(transport, client, logged_in, network, service).await;
 }

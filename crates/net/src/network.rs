@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use strandline_config::LiveConfig;
 use strandline_env::{Clock, Pool};
-use strandline_security::TlsContexts;
+use strandline_security::{SaslMetrics, ScramUsers, TlsContexts};
 use strandline_telemetry::Throttle;
 
 use crate::connection_count::ConnectionCount;
@@ -15,6 +15,17 @@ use crate::request_memory::RequestMemory;
 /// Minimum interval between two log lines about the same problem, in ms.
 const REPEATED_LINE_INTERVAL_MS: i64 = 10_000;
 
+/// What the listeners need to secure their connections.
+#[derive(Debug)]
+pub struct Security {
+    /// The certificates of the listeners that use TLS.
+    pub tls: Arc<TlsContexts>,
+    /// The cluster's SCRAM credentials.
+    pub scram: Arc<dyn ScramUsers>,
+    /// The metrics of the listeners that use SASL.
+    pub sasl_metrics: SaslMetrics,
+}
+
 /// State shared by all connections.
 #[derive(Debug)]
 pub struct Network {
@@ -23,6 +34,8 @@ pub struct Network {
     pub memory: RequestMemory,
     /// The certificates of the listeners that use TLS.
     pub tls: Arc<TlsContexts>,
+    pub(crate) scram: Arc<dyn ScramUsers>,
+    pub(crate) sasl_metrics: SaslMetrics,
     /// Pool for reads that may block on the disk.
     pub(crate) io: Pool,
     pub(crate) connections: Arc<ConnectionCount>,
@@ -41,7 +54,7 @@ impl Network {
         clock: Clock,
         metrics: NetworkMetrics,
         handles: u64,
-        tls: Arc<TlsContexts>,
+        security: Security,
         io: Pool,
     ) -> Self {
         let memory = config.get().settings.queued_max_request_bytes;
@@ -49,7 +62,9 @@ impl Network {
             config,
             memory: RequestMemory::new(memory, clock.clone()),
             connections: Arc::new(ConnectionCount::new(handles)),
-            tls,
+            tls: security.tls,
+            scram: security.scram,
+            sasl_metrics: security.sasl_metrics,
             io,
             metrics,
             clock,

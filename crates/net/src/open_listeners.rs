@@ -11,11 +11,14 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use strandline_config::{HostPort, Listener, SecurityProtocol};
 use strandline_env::{Shutdown, Tasks};
+use strandline_security::SaslContext;
 use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 
 use crate::handshake::Handshakes;
-use crate::listener;
+use crate::key_sets;
+use crate::listener::{self, Phases};
+use crate::login::Logins;
 use crate::network::Network;
 use crate::service::Service;
 
@@ -135,8 +138,8 @@ impl OpenListeners {
                 Some(at) => Ok(bound.swap_remove(at)),
                 None => BoundListener::bind(listener).await,
             };
-            let (socket, tls) = match (socket, self.handshakes(listener).await) {
-                (Ok(socket), Ok(tls)) => (socket, tls),
+            let (socket, phases) = match (socket, self.phases(listener).await) {
+                (Ok(socket), Ok(phases)) => (socket, phases),
                 (Err(error), _) | (_, Err(error)) => {
                     let (name, address) = (&listener.name, &listener.address);
                     tracing::error!(%name, %address, %error, "cannot open a listener; the broker continues without it");
@@ -149,40 +152,71 @@ impl OpenListeners {
                 port => port,
             };
             let advertised = (advertised.address.host.clone(), port);
-            self.open(service, socket, tls, advertised);
+            self.open(
+                service,
+                socket,
+                phases,
+                listener.security_protocol,
+                advertised,
+            )
+            .await;
         }
     }
 
-    /// Prepares the TLS handshakes of a listener. Returns `None` for a plain listener.
-    async fn handshakes(&self, listener: &Listener) -> io::Result<Option<Arc<Handshakes>>> {
-        match listener.security_protocol {
-            SecurityProtocol::Plaintext => {
-                // The static settings may have specified TLS for this listener.
-                self.network.tls.close(&listener.name);
-                return Ok(None);
+    async fn phases(&self, listener: &Listener) -> io::Result<Phases> {
+        let network = &self.network;
+        let sasl = listener.security_protocol.has_sasl().then(|| {
+            let (scram, metrics) = (Arc::clone(&network.scram), network.sasl_metrics.clone());
+            SaslContext::for_clients(&network.config.get(), &listener.name, scram, metrics)
+        });
+        let sasl = sasl.transpose().map_err(io::Error::other)?.map(Logins::new);
+        let tls = self.handshakes(listener).await?;
+        Ok(Phases { tls, sasl })
+    }
+
+    /// Reads the key set of an OAUTHBEARER listener, and keeps it current until `stop`.
+    async fn load_keys(&self, context: Arc<SaslContext>, name: Arc<str>, stop: Shutdown) {
+        let Some(tokens) = context.tokens() else {
+            return;
+        };
+        let clock = self.network.clock.clone();
+        let is_current = key_sets::refresh(tokens, &name, &clock).await;
+        self.tasks.spawn("refresh a key set", async move {
+            if let Some(tokens) = context.tokens() {
+                stop.run_until(key_sets::follow(tokens, &name, &clock, is_current))
+                    .await;
             }
-            SecurityProtocol::Ssl => {}
+        });
+    }
+
+    /// Prepares the TLS handshakes of a listener. Returns `None` for a listener without TLS.
+    async fn handshakes(&self, listener: &Listener) -> io::Result<Option<Handshakes>> {
+        if !listener.security_protocol.has_tls() {
+            // The static settings may have specified TLS for this listener.
+            self.network.tls.close(&listener.name);
+            return Ok(None);
         }
         let (network, name) = (Arc::clone(&self.network), listener.name.clone());
         let load = move || network.tls.open(&network.config.get(), &name);
         let loaded = self.network.io.run(load).await.map_err(io::Error::other)?;
         let handshakes = Handshakes::start(loaded.map_err(io::Error::other)?)?;
-        Ok(Some(Arc::new(handshakes)))
+        Ok(Some(handshakes))
     }
 
-    fn open<S: Service>(
+    async fn open<S: Service>(
         &self,
         service: &Arc<S>,
         socket: BoundListener,
-        tls: Option<Arc<Handshakes>>,
+        phases: Phases,
+        protocol: SecurityProtocol,
         advertised: (String, u16),
     ) {
-        let protocol = match tls {
-            None => SecurityProtocol::Plaintext,
-            Some(_) => SecurityProtocol::Ssl,
-        };
         let stop = Shutdown::new();
         let (name, bound) = (Arc::clone(&socket.name), socket.bound);
+        if let Some(sasl) = &phases.sasl {
+            self.load_keys(Arc::clone(&sasl.context), Arc::clone(&name), stop.clone())
+                .await;
+        }
         let (network, service) = (Arc::clone(&self.network), Arc::clone(service));
         let stopped = stop.clone();
         let shutdown = self.shutdown.clone();
@@ -191,7 +225,7 @@ impl OpenListeners {
             let accept = listener::accept(
                 socket.socket,
                 socket.name,
-                tls,
+                Arc::new(phases),
                 network,
                 service,
                 stopped.clone(),

@@ -1,11 +1,23 @@
-//! Security logic that needs no sockets: key stores, TLS settings and client principals.
+//! Security logic that needs no sockets: key stores, TLS settings, SASL and client principals.
 //!
 //! [`TlsContexts`] holds one [`TlsContext`] for each listener that uses TLS. A context provides the
 //! current `rustls` configuration for a new connection, and turns a client's certificate into a
 //! principal. Errors, log lines and `Debug` output never contain a password or a key.
+//!
+//! A [`SaslContext`] holds the mechanisms of a listener, and a [`SaslSession`] is the state machine
+//! of one connection. [`NodeLogin`] is the client side, for connections between nodes.
 
+mod sasl;
 mod tls;
 
+pub use sasl::client::{ClientExchange, NodeLogin};
+pub use sasl::context::SaslContext;
+pub use sasl::error::{LoginError, SaslError};
+pub use sasl::jwt::TokenValidator;
+pub use sasl::metrics::SaslMetrics;
+pub use sasl::scram::{credential_of_password, credential_of_salted};
+pub use sasl::scram_users::{NodeUsers, ScramUsers, decoy_credential};
+pub use sasl::session::{Moment, SaslSession, Step};
 pub use tls::context::TlsContext;
 pub use tls::contexts::TlsContexts;
 pub use tls::error::{HandshakeError, StoreError, TlsError};

@@ -7,6 +7,7 @@ mod id;
 mod isolation;
 mod offset;
 mod principal;
+mod scram;
 mod topic;
 mod voter;
 
@@ -18,6 +19,7 @@ pub use offset::{
     NO_PRODUCER_ID, NO_SEQUENCE, NO_TIMESTAMP, Offset, ProducerEpoch, ProducerId, UNKNOWN_OFFSET,
 };
 pub use principal::Principal;
+pub use scram::{ScramCredential, ScramMechanism};
 pub use topic::{
     CONSUMER_OFFSETS_TOPIC, InvalidTopicName, SHARE_GROUP_STATE_TOPIC, TRANSACTION_STATE_TOPIC,
     TopicName, TopicPartition, is_internal_topic,

@@ -37,6 +37,7 @@ apis! {
     SyncGroup = 14, SyncGroupRequest, min 0, flexible 4;
     DescribeGroups = 15, DescribeGroupsRequest, min 0, flexible 5;
     ListGroups = 16, ListGroupsRequest, min 0, flexible 3;
+    SaslHandshake = 17, SaslHandshakeRequest, min 0, flexible 32767;
     ApiVersions = 18, ApiVersionsRequest, min 0, flexible 3;
     CreateTopics = 19, CreateTopicsRequest, min 2, flexible 5;
     DeleteTopics = 20, DeleteTopicsRequest, min 1, flexible 4;
@@ -51,6 +52,7 @@ apis! {
     DescribeConfigs = 32, DescribeConfigsRequest, min 1, flexible 4;
     AlterConfigs = 33, AlterConfigsRequest, min 0, flexible 2;
     DescribeLogDirs = 35, DescribeLogDirsRequest, min 1, flexible 2;
+    SaslAuthenticate = 36, SaslAuthenticateRequest, min 0, flexible 2;
     CreatePartitions = 37, CreatePartitionsRequest, min 0, flexible 2;
     DeleteGroups = 42, DeleteGroupsRequest, min 0, flexible 2;
     ElectLeaders = 43, ElectLeadersRequest, min 0, flexible 2;
@@ -58,7 +60,10 @@ apis! {
     AlterPartitionReassignments = 45, AlterPartitionReassignmentsRequest, min 0, flexible 0;
     ListPartitionReassignments = 46, ListPartitionReassignmentsRequest, min 0, flexible 0;
     OffsetDelete = 47, OffsetDeleteRequest, min 0, flexible 32767;
+    DescribeUserScramCredentials = 50, DescribeUserScramCredentialsRequest, min 0, flexible 0;
+    AlterUserScramCredentials = 51, AlterUserScramCredentialsRequest, min 0, flexible 0;
     DescribeQuorum = 55, DescribeQuorumRequest, min 0, flexible 0;
+    UpdateFeatures = 57, UpdateFeaturesRequest, min 0, flexible 0;
     DescribeCluster = 60, DescribeClusterRequest, min 0, flexible 0;
     DescribeProducers = 61, DescribeProducersRequest, min 0, flexible 0;
     UnregisterBroker = 64, UnregisterBrokerRequest, min 0, flexible 0;

@@ -66,6 +66,8 @@ codes! {
     GroupAuthorizationFailed = 30;
     ClusterAuthorizationFailed = 31;
     InvalidTimestamp = 32;
+    UnsupportedSaslMechanism = 33;
+    IllegalSaslState = 34;
     UnsupportedVersion = 35;
     TopicAlreadyExists = 36;
     InvalidPartitions = 37;
@@ -89,6 +91,7 @@ codes! {
     OperationNotAttempted = 55;
     KafkaStorageError = 56, r;
     LogDirNotFound = 57;
+    SaslAuthenticationFailed = 58;
     UnknownProducerId = 59;
     NonEmptyGroup = 68;
     GroupIdNotFound = 69;
@@ -112,6 +115,10 @@ codes! {
     UnstableOffsetCommit = 88, r;
     ThrottlingQuotaExceeded = 89, r;
     ProducerFenced = 90;
+    ResourceNotFound = 91;
+    DuplicateResource = 92;
+    UnacceptableCredential = 93;
+    InvalidUpdateVersion = 95;
     UnknownTopicId = 100, r;
     BrokerIdNotRegistered = 102;
     InconsistentTopicId = 103, r;

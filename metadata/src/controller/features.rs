@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::controller::Decision;
 use crate::error::RequestError;
 use crate::image::Image;
-use crate::record::{FeatureLevelRecord, Record};
+use crate::record::{FeatureLevelRecord, METADATA_VERSION, Record};
 
 /// One feature of an UpdateFeatures request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -40,6 +40,11 @@ pub(crate) fn update(
         }
         let refuse = |text| Err(RequestError::InvalidUpdateVersion(text));
         let current = image.features().level(name);
+        if *level < current && name == METADATA_VERSION {
+            return refuse(format!(
+                "feature '{name}' cannot be downgraded, because the metadata may already contain records of level {current}"
+            ));
+        }
         if *level < current && !allow_downgrade {
             return refuse(format!(
                 "feature '{name}' has level {current}, and the request does not allow a downgrade to {level}"
@@ -68,6 +73,24 @@ pub(crate) fn update(
         records.clear();
     }
     Ok((records, ()))
+}
+
+/// Rejects a decision with a record that the cluster's [`METADATA_VERSION`] does not allow. Every
+/// request passes this gate, so older nodes can read the metadata until the level is raised.
+pub(crate) fn gate<T>(image: &Image, decision: Decision<T>) -> Decision<T> {
+    let (records, reply) = decision?;
+    let mut level = image.features().level(METADATA_VERSION);
+    for record in &records {
+        match record {
+            Record::FeatureLevel(it) if it.name == METADATA_VERSION => level = it.level,
+            _ if record.required_level() > level => {
+                let required = record.required_level();
+                return Err(RequestError::MetadataVersionTooLow { required });
+            }
+            _ => {}
+        }
+    }
+    Ok((records, reply))
 }
 
 #[cfg(test)]

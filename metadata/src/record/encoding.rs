@@ -6,6 +6,7 @@
 //! make this node's image differ from the rest of the cluster.
 
 mod partition;
+mod scram;
 
 use strandline_types::{BrokerId, TopicId, TopicName};
 
@@ -21,78 +22,99 @@ use crate::record::{
 pub(super) struct Kind {
     id: u64,
     newest: u64,
+    /// The lowest level of `strandline.metadata.version` at which the record may be written.
+    pub(super) level: i16,
     pub(super) name: &'static str,
 }
 
 const REGISTER_BROKER: Kind = Kind {
     id: 0,
     newest: 0,
+    level: 0,
     name: "RegisterBrokerRecord",
 };
 const UNREGISTER_BROKER: Kind = Kind {
     id: 1,
     newest: 0,
+    level: 0,
     name: "UnregisterBrokerRecord",
 };
 const TOPIC: Kind = Kind {
     id: 2,
     newest: 0,
+    level: 0,
     name: "TopicRecord",
 };
 const PARTITION: Kind = Kind {
     id: 3,
     newest: 3,
+    level: 0,
     name: "PartitionRecord",
 };
 const CONFIG: Kind = Kind {
     id: 4,
     newest: 0,
+    level: 0,
     name: "ConfigRecord",
 };
 const PARTITION_CHANGE: Kind = Kind {
     id: 5,
     newest: 3,
+    level: 0,
     name: "PartitionChangeRecord",
 };
 const REMOVE_TOPIC: Kind = Kind {
     id: 9,
     newest: 0,
+    level: 0,
     name: "RemoveTopicRecord",
+};
+const USER_SCRAM_CREDENTIAL: Kind = Kind {
+    id: 11,
+    newest: 0,
+    level: 1,
+    name: "UserScramCredentialRecord",
 };
 const FEATURE_LEVEL: Kind = Kind {
     id: 12,
     newest: 0,
+    level: 0,
     name: "FeatureLevelRecord",
 };
 const PRODUCER_IDS: Kind = Kind {
     id: 15,
     newest: 0,
+    level: 0,
     name: "ProducerIdsRecord",
 };
 const BROKER_CHANGE: Kind = Kind {
     id: 17,
     newest: 0,
+    level: 0,
     name: "BrokerRegistrationChangeRecord",
 };
 const BROKER_LEADERSHIPS: Kind = Kind {
     id: 1000,
     newest: 0,
+    level: 0,
     name: "BrokerLeadershipsRecord",
 };
 
 const GENERATION: Kind = Kind {
     id: 1001,
     newest: 0,
+    level: 0,
     name: "GenerationRecord",
 };
 
 const BUCKET: Kind = Kind {
     id: 1002,
     newest: 0,
+    level: 0,
     name: "BucketRecord",
 };
 
-const KINDS: [Kind; 13] = [
+const KINDS: [Kind; 14] = [
     REGISTER_BROKER,
     UNREGISTER_BROKER,
     TOPIC,
@@ -100,6 +122,7 @@ const KINDS: [Kind; 13] = [
     CONFIG,
     PARTITION_CHANGE,
     REMOVE_TOPIC,
+    USER_SCRAM_CREDENTIAL,
     FEATURE_LEVEL,
     PRODUCER_IDS,
     BROKER_CHANGE,
@@ -123,6 +146,7 @@ pub(super) fn kind_of(record: &Record) -> Kind {
         Record::ProducerIds(_) => PRODUCER_IDS,
         Record::Generation(_) => GENERATION,
         Record::Bucket(_) => BUCKET,
+        Record::UserScramCredential(_) => USER_SCRAM_CREDENTIAL,
     }
 }
 
@@ -217,6 +241,7 @@ fn encode_fields(record: &Record, out: &mut Writer) {
             out.varint(it.broker_id.0.into());
             out.varint(it.broker_epoch);
         }
+        Record::UserScramCredential(it) => scram::encode(it, out),
         Record::Generation(it) => out.uvarint(it.generation),
         Record::Bucket(it) => {
             out.uuid(it.id);
@@ -283,6 +308,7 @@ fn decode_fields(kind: &Kind, version: u64, from: &mut Reader<'_>) -> Result<Rec
             broker_epoch: from.varint()?,
             next_producer_id: from.varint()?,
         }),
+        id if id == USER_SCRAM_CREDENTIAL.id => Record::UserScramCredential(scram::decode(from)?),
         kind => return Err(DecodeError::UnknownRecord { kind }),
     })
 }

@@ -27,7 +27,7 @@ settings! {
     listeners: Vec<String> = list("listeners", "PLAINTEXT://127.0.0.1:9092").unlike_kafka("PLAINTEXT://:9092").dynamic();
     "Addresses that the broker advertises to clients, by listener name. Defaults to `listeners`. An empty host is replaced by the machine's host name."
     advertised_listeners: Option<Vec<String>> = optional("advertised.listeners", List);
-    "Security protocol of each listener, as comma-separated `NAME:PROTOCOL` pairs. PLAINTEXT and SSL are supported so far."
+    "Security protocol of each listener, as comma-separated `NAME:PROTOCOL` pairs. The protocols are PLAINTEXT, SSL, SASL_PLAINTEXT and SASL_SSL."
     listener_security_protocol_map: String = string("listener.security.protocol.map", "SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT").dynamic();
     "Name of the listener for Kafka requests between brokers. Every broker in the cluster needs a listener with this name. Defaults to the first listener of each broker."
     inter_broker_listener_name: Option<String> = optional("inter.broker.listener.name", Text);

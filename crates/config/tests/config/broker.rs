@@ -118,7 +118,11 @@ fn all_errors_are_reported_together() {
             ("STRANDLINE_NUM_PARTITION".into(), "8".into()),
             ("STRANDLINE_X_Y".into(), "8".into()),
         ],
-        flags: vec!["nonsense".into(), "listeners=SASL_SSL://:9093".into()],
+        flags: vec![
+            "nonsense".into(),
+            "listeners=Q://:9093".into(),
+            "listener.security.protocol.map=Q:QUIC".into(),
+        ],
     };
     let messages = errors(load_from(&sources));
     let expected = [
@@ -143,7 +147,7 @@ fn all_errors_are_reported_together() {
          the local retention must not exceed the total retention",
         "log.local.retention.bytes = '-1', log.retention.bytes = '5': \
          the local retention must not exceed the total retention",
-        "listeners = 'SASL_SSL://:9093' is not supported yet: use PLAINTEXT or SSL instead of SASL_SSL",
+        "listeners = 'Q://:9093' is not supported yet: use PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL instead of QUIC",
     ];
     assert_eq!(messages, expected);
 }
@@ -154,7 +158,7 @@ fn unsupported_kafka_settings_cause_warnings() {
         file: Some((
             "f".into(),
             "num.network.threads=3\nzookeeper.connect=z:2181\ninter.broker.protocol.version=3.9\n\
-             listener.name.internal.sasl.enabled.mechanisms=PLAIN\nrsm.config.x=y\nssl.provider=p\n\
+             listener.name.internal.sasl.login.class=a.B\nrsm.config.x=y\nssl.provider=p\n\
              log.remote.copy.lag.ms=5\nsuper.users=User:a\nauthorizer.class.name=a.B"
                 .into(),
         )),

@@ -6,6 +6,7 @@ mod alter;
 mod broker;
 mod kafka;
 mod reference;
+mod sasl;
 mod ssl;
 mod topic;
 

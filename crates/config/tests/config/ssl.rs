@@ -65,7 +65,9 @@ fn a_node_without_a_controller_listener_uses_its_protocol() {
     assert!(config.tls_listeners().eq(["SSL", "CONTROLLER"]));
     let connects = ["PLAINTEXT", "SSL", "CONTROLLER"].map(|name| config.connects_through(name));
     assert_eq!(connects, [false, true, true]);
-    assert!(with("SASL_SSL").is_err());
+    let config = with("SASL_SSL").unwrap().config;
+    assert!(config.has_sasl("CONTROLLER") && config.tls_listeners().eq(["SSL", "CONTROLLER"]));
+    assert!(with("QUIC").is_err());
 }
 
 #[test]

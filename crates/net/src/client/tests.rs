@@ -22,6 +22,7 @@ async fn peer() -> (TcpListener, BrokerClient) {
         port,
         "test".to_owned(),
         None,
+        None,
         strandline_env::Clock::system(),
     );
     (listener, client)

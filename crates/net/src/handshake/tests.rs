@@ -7,15 +7,16 @@ use std::sync::Arc;
 use bytes::Bytes;
 use strandline_config::{BrokerConfig, LiveConfig, Machine, Sources};
 use strandline_env::{Clock, Pool, PoolOptions, Shutdown, Tasks};
-use strandline_security::TlsContexts;
+use strandline_security::{SaslMetrics, ScramUsers, TlsContexts, decoy_credential};
 use strandline_telemetry::MetricsRegistry;
+use strandline_types::{ScramCredential, ScramMechanism};
 use strandline_wire::{RequestHeader, WireError};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 use crate::{
-    ClientConnection, FileRange, Network, NetworkMetrics, OpenListeners, Outcome, Part, Service,
-    Slot,
+    ClientConnection, FileRange, Network, NetworkMetrics, OpenListeners, Outcome, Part, Security,
+    Service, Slot,
 };
 
 /// Responds with the principal, the request's body from memory, and the same body from a file.
@@ -48,6 +49,15 @@ impl Service for Echo {
         let principal = Part::Bytes(client.principal.to_string().into());
         let parts = vec![principal, Part::Bytes(body), Part::File(range)];
         Ok(Slot::Ready(Outcome::Response(parts, Vec::new())))
+    }
+}
+
+#[derive(Debug)]
+struct NoUsers;
+
+impl ScramUsers for NoUsers {
+    fn credential(&self, user: &str, mechanism: ScramMechanism) -> ScramCredential {
+        decoy_credential(b"", user, mechanism, None)
     }
 }
 
@@ -87,7 +97,11 @@ async fn connect(service: Echo) -> (impl AsyncRead + AsyncWrite + Unpin, Arc<Net
         clock,
         metrics,
         1024,
-        tls,
+        Security {
+            tls,
+            scram: Arc::new(NoUsers),
+            sasl_metrics: SaslMetrics::register(&registry),
+        },
         io,
     ));
     let listeners = OpenListeners::new(Arc::clone(&network), Tasks::new(), Shutdown::new());

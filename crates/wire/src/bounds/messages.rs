@@ -8,6 +8,7 @@ mod groups;
 mod quorum;
 mod reassignments;
 mod records;
+mod security;
 mod transactions;
 
 use super::schema::Struct;
@@ -58,6 +59,11 @@ pub(super) fn request(api: Api) -> &'static Struct {
         Api::UnregisterBroker => &quorum::UNREGISTER_BROKER,
         Api::RemoveRaftVoter => &quorum::REMOVE_RAFT_VOTER,
         Api::DescribeTopicPartitions => &admin::DESCRIBE_TOPIC_PARTITIONS,
+        Api::UpdateFeatures => &quorum::UPDATE_FEATURES,
+        Api::SaslHandshake => &security::SASL_HANDSHAKE,
+        Api::SaslAuthenticate => &security::SASL_AUTHENTICATE,
+        Api::DescribeUserScramCredentials => &security::DESCRIBE_SCRAM,
+        Api::AlterUserScramCredentials => &security::ALTER_SCRAM,
     }
 }
 
@@ -68,6 +74,8 @@ pub(super) fn response(api: Api) -> Option<&'static Struct> {
         Api::ListOffsets => Some(&records::LISTED_OFFSETS),
         Api::AddPartitionsToTxn => Some(&transactions::ADDED_PARTITIONS),
         Api::WriteTxnMarkers => Some(&transactions::WRITTEN_MARKERS),
+        Api::SaslHandshake => Some(&security::SASL_HANDSHAKE_RESPONSE),
+        Api::SaslAuthenticate => Some(&security::SASL_AUTHENTICATE_RESPONSE),
         _ => None,
     }
 }

@@ -104,6 +104,11 @@ requests! {
     UnregisterBroker: UnregisterBrokerRequest, UnregisterBrokerResponse, unregister_broker;
     RemoveRaftVoter: RemoveRaftVoterRequest, RemoveRaftVoterResponse, remove_raft_voter;
     DescribeTopicPartitions: DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse, describe_topic_partitions;
+    UpdateFeatures: UpdateFeaturesRequest, UpdateFeaturesResponse, update_features;
+    SaslHandshake: SaslHandshakeRequest, SaslHandshakeResponse, sasl_handshake;
+    SaslAuthenticate: SaslAuthenticateRequest, SaslAuthenticateResponse, sasl_authenticate;
+    DescribeUserScramCredentials: DescribeUserScramCredentialsRequest, DescribeUserScramCredentialsResponse, describe_scram;
+    AlterUserScramCredentials: AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse, alter_scram;
 }
 
 fn encode(message: &impl Encodable, version: i16) -> Bytes {

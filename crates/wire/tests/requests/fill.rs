@@ -32,12 +32,14 @@ macro_rules! fill {
 }
 
 mod quorum;
+mod security;
 mod transactions;
 
 pub(crate) use quorum::{
     describe_quorum, elect_leaders, list_reassignments, reassign, remove_raft_voter,
-    unregister_broker,
+    unregister_broker, update_features,
 };
+pub(crate) use security::{alter_scram, describe_scram, sasl_authenticate, sasl_handshake};
 pub(crate) use transactions::{
     add_offsets_to_txn, add_partitions_to_txn, describe_producers, describe_transactions, end_txn,
     list_transactions, txn_offset_commit, write_txn_markers,

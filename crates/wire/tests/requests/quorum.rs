@@ -4,6 +4,7 @@ use strandline_wire::messages::{
     alter_partition_reassignments_request as reassign, describe_quorum_request as describe,
     elect_leaders_request as elect, list_partition_reassignments_request as list,
     remove_raft_voter_request as remove, unregister_broker_request as unregister,
+    update_features_request as features,
 };
 
 use crate::filler::Filler;
@@ -96,6 +97,25 @@ pub(crate) fn list_reassignments(f: &mut Filler<'_>) -> list::ListPartitionReass
     fill!(list::ListPartitionReassignmentsRequest {
         timeout_ms => f.int32(),
         topics => f.some_list(topic),
+        unknown_tagged_fields => f.tags(),
+    })
+}
+
+pub(crate) fn update_features(f: &mut Filler<'_>) -> features::UpdateFeaturesRequest {
+    let v = f.version;
+    let update = |f: &mut Filler<'_>| {
+        fill!(features::FeatureUpdateKey {
+            feature => f.text(),
+            max_version_level => f.int16(),
+            allow_downgrade if v == 0 => f.bool(),
+            upgrade_type if v >= 1 => f.int8(),
+            unknown_tagged_fields => f.tags(),
+        })
+    };
+    fill!(features::UpdateFeaturesRequest {
+        timeout_ms => f.int32(),
+        feature_updates => f.list(update),
+        validate_only if v >= 1 => f.bool(),
         unknown_tagged_fields => f.tags(),
     })
 }

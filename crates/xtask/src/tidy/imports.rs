@@ -84,7 +84,17 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 23] = [
     // Feeds random bytes to the parsers of untrusted input.
     (
         "fuzz",
-        &["types", "records", "wire", "peer", "metadata", "tiering"],
+        &[
+            "types",
+            "config",
+            "telemetry",
+            "records",
+            "wire",
+            "peer",
+            "security",
+            "metadata",
+            "tiering",
+        ],
     ),
     // Only tests import it.
     ("simulation", &["types", "replication"]),

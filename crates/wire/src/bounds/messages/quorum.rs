@@ -1,4 +1,4 @@
-//! Schemas of the metadata quorum, broker removal and leader election requests.
+//! Schemas of the metadata quorum, broker removal, leader election and feature requests.
 
 use kafka_protocol::messages::describe_quorum_request::{
     DescribeQuorumRequest, PartitionData, TopicData,
@@ -8,9 +8,12 @@ use kafka_protocol::messages::elect_leaders_request::{ElectLeadersRequest, Topic
 use kafka_protocol::messages::elect_leaders_response::PartitionResult;
 use kafka_protocol::messages::remove_raft_voter_request::RemoveRaftVoterRequest;
 use kafka_protocol::messages::unregister_broker_request::UnregisterBrokerRequest;
+use kafka_protocol::messages::update_features_request::{FeatureUpdateKey, UpdateFeaturesRequest};
+use kafka_protocol::messages::update_features_response::UpdatableFeatureResult;
 
 use crate::bounds::schema::{
-    INT8, INT32, INT32_ARRAY, NULLABLE_STRING, STRING, Struct, UUID, array, field, nullable_array,
+    BOOL, INT8, INT16, INT32, INT32_ARRAY, NULLABLE_STRING, STRING, Struct, UUID, array, field,
+    nullable_array,
 };
 
 pub(super) static DESCRIBE_QUORUM: Struct =
@@ -41,4 +44,17 @@ pub(super) static ELECT_LEADERS: Struct = Struct::of::<ElectLeadersRequest>(&[
 static ELECTED_TOPIC: Struct = Struct::of::<TopicPartitions>(&[
     field("topic", STRING),
     field("partitions", INT32_ARRAY).with_partition_response::<PartitionResult>(),
+]);
+
+pub(super) static UPDATE_FEATURES: Struct = Struct::of::<UpdateFeaturesRequest>(&[
+    field("timeout_ms", INT32),
+    field("feature_updates", array(&FEATURE_UPDATE)).with_response::<UpdatableFeatureResult>(),
+    field("validate_only", BOOL).since(1),
+]);
+
+static FEATURE_UPDATE: Struct = Struct::of::<FeatureUpdateKey>(&[
+    field("feature", STRING),
+    field("max_version_level", INT16),
+    field("allow_downgrade", BOOL).until(0),
+    field("upgrade_type", INT8).since(1),
 ]);

@@ -1,0 +1,49 @@
+//! Tests of the SASL settings and their overrides.
+
+use strandline_config::{ClientAuth, Sources, describe_broker};
+
+use crate::{load, load_from};
+
+// Q-20
+#[test]
+fn mechanisms_override_listeners_and_listeners_override_the_broker() {
+    let file = "connections.max.reauth.ms=1\nlistener.name.a.connections.max.reauth.ms=2\n\
+                listener.name.a.scram-sha-256.connections.max.reauth.ms=3";
+    let loaded = load(file).unwrap();
+    assert_eq!(loaded.warnings, []);
+    let of = |name, mechanism| {
+        loaded
+            .config
+            .sasl(name, Some(mechanism))
+            .connections_max_reauth_ms
+    };
+    assert_eq!(
+        [of("B", "PLAIN"), of("A", "PLAIN"), of("A", "SCRAM-SHA-256")],
+        [1, 2, 3]
+    );
+}
+
+#[test]
+fn jaas_entries_come_from_the_environment_and_stay_hidden() {
+    let variable = "STRANDLINE_LISTENER_NAME_SASL_SSL_SCRAM_SHA_512_SASL_JAAS_CONFIG";
+    let sources = Sources {
+        file: None,
+        environment: vec![(variable.into(), "hunter2".into())],
+        flags: vec!["sasl.jaas.config=hunter3".into()],
+    };
+    let config = load_from(&sources).unwrap().config;
+    let sasl = config.sasl("SASL_SSL", Some("SCRAM-SHA-512"));
+    let described = describe_broker(&config, None);
+    assert!(!format!("{config:?} {sasl:?} {described:?}").contains("hunter"));
+    assert_eq!(sasl.jaas_config.unwrap().expose(), "hunter2");
+}
+
+#[test]
+fn a_sasl_listener_asks_for_certificates_only_with_its_own_setting() {
+    let file = "listeners=SSL://a:1,SASL_SSL://a:2\nssl.client.auth=required\n";
+    let auth = |file: &str, name| load(file).unwrap().config.ssl(name).client_auth;
+    assert_eq!(auth(file, "SSL"), ClientAuth::Required);
+    assert_eq!(auth(file, "SASL_SSL"), ClientAuth::None);
+    let own = format!("{file}listener.name.sasl_ssl.ssl.client.auth=required");
+    assert_eq!(auth(&own, "SASL_SSL"), ClientAuth::Required);
+}

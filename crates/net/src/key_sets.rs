@@ -1,0 +1,90 @@
+//! Reads the key set (JWKS) of an OAUTHBEARER listener, and keeps it current.
+//!
+//! **Retries**: after a failure, the listener keeps its keys, and the pause before the next read
+//! doubles. The URL is never logged, because it may contain a password.
+
+use std::io;
+use std::time::Duration;
+
+use strandline_env::Clock;
+use strandline_security::TokenValidator;
+use strandline_telemetry::Throttle;
+
+const MAX_BYTES: usize = 1 << 20;
+const TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Reads the key set once. Returns `false` after a failure.
+pub(crate) async fn refresh(tokens: &TokenValidator, listener: &str, clock: &Clock) -> bool {
+    static FAILURE_LOG: Throttle = Throttle::new(60_000);
+    let url = tokens
+        .settings()
+        .jwks_endpoint_url
+        .as_deref()
+        .unwrap_or_default();
+    let error = match clock.timeout(TIMEOUT, read(url)).await {
+        Ok(Ok(key_set)) if tokens.set_keys(&key_set) => return true,
+        Ok(Ok(_)) => "it has no RSA or EC key for signatures".to_owned(),
+        Ok(Err(error)) => error.to_string(),
+        Err(_) => "timed out".to_owned(),
+    };
+    if let Some(suppressed) = FAILURE_LOG.pass(clock.monotonic_ms()) {
+        tracing::warn!(
+            listener,
+            error,
+            suppressed,
+            "cannot read the key set at sasl.oauthbearer.jwks.endpoint.url: the listener keeps its previous keys, if any, and retries"
+        );
+    }
+    false
+}
+
+/// Reads the key set when it is due, or when a token has named an unknown key. Never returns.
+pub(crate) async fn follow(
+    tokens: &TokenValidator,
+    listener: &str,
+    clock: &Clock,
+    mut is_current: bool,
+) {
+    let settings = tokens.settings();
+    let interval = Duration::from_millis(settings.jwks_refresh_ms);
+    let max_pause = Duration::from_millis(settings.jwks_retry_backoff_max_ms);
+    let first_pause = Duration::from_millis(settings.jwks_retry_backoff_ms).min(max_pause);
+    let mut pause = first_pause;
+    loop {
+        if is_current {
+            pause = first_pause;
+            let began = clock.instant();
+            clock.sleep(max_pause.min(interval)).await;
+            while !tokens.take_missed_key() && clock.since(began) < interval {
+                clock.sleep(max_pause.min(Duration::from_secs(1))).await;
+            }
+        } else {
+            clock.sleep(pause).await;
+            pause = pause.saturating_mul(2).min(max_pause);
+        }
+        is_current = refresh(tokens, listener, clock).await;
+    }
+}
+
+async fn read(url: &str) -> io::Result<Vec<u8>> {
+    if let Some(path) = url.strip_prefix("file://").or(url.strip_prefix("file:")) {
+        return tokio::fs::read(path).await;
+    }
+    let failed = |error: reqwest::Error| io::Error::other(format!("{:?}", error.without_url()));
+    // A redirect must not remove the encryption.
+    let client = reqwest::Client::builder()
+        .https_only(url.starts_with("https:"))
+        .build();
+    let response = client.map_err(failed)?.get(url).send().await;
+    let mut response = response
+        .and_then(reqwest::Response::error_for_status)
+        .map_err(failed)?;
+    let mut body = Vec::new();
+    while let Some(chunk) = response.chunk().await.map_err(failed)? {
+        body.extend_from_slice(&chunk);
+        if body.len() > MAX_BYTES {
+            return Err(io::ErrorKind::FileTooLarge.into());
+        }
+    }
+    Ok(body)
+}

@@ -1,0 +1,107 @@
+//! SASL logins on the streams between nodes. The caller must enforce a timeout.
+
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use strandline_env::{Clock, random};
+use strandline_security::{NodeLogin, SaslContext};
+use strandline_wire::messages::{SaslAuthenticateRequest, SaslHandshakeRequest};
+use strandline_wire::{
+    FrameLimit, Request, StrBytes, decode_response, encode_request, frame_length, parse_header,
+};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+
+use crate::sasl_requests::Login;
+
+const MAX_FRAME: FrameLimit = FrameLimit(8 << 10);
+/// The version of both SaslHandshake and SaslAuthenticate.
+const VERSION: i16 = 1;
+
+/// Logs in to another node. Returns the session's lifetime if it has one.
+///
+/// # Errors
+/// Fails with [`io::ErrorKind::InvalidData`] if either side rejects the other.
+pub async fn log_in(
+    stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
+    login: &NodeLogin,
+) -> io::Result<Option<Duration>> {
+    let mechanism = login.mechanism();
+    let request =
+        SaslHandshakeRequest::default().with_mechanism(StrBytes::from_static_str(mechanism));
+    if call(stream, &request).await?.error_code != 0 {
+        return Err(rejected(format!(
+            "the other node does not offer {mechanism}"
+        )));
+    }
+    let (mut exchange, mut message) = login.start(random());
+    loop {
+        let request = SaslAuthenticateRequest::default().with_auth_bytes(message.into());
+        let response = call(stream, &request).await?;
+        if response.error_code != 0 {
+            return Err(rejected(
+                "the other node does not accept the name and password in sasl.jaas.config",
+            ));
+        }
+        let Some(next) = exchange.step(&response.auth_bytes).map_err(rejected)? else {
+            let lifetime_ms = u64::try_from(response.session_lifetime_ms).ok();
+            return Ok(lifetime_ms.filter(|ms| *ms > 0).map(Duration::from_millis));
+        };
+        message = next;
+    }
+}
+
+/// Runs the server side of another node's login.
+///
+/// # Errors
+/// Fails if the login is rejected or the connection ends.
+pub async fn accept(
+    stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
+    context: &Arc<SaslContext>,
+    peer: SocketAddr,
+    clock: &Clock,
+) -> io::Result<()> {
+    let mut login = Login::new(Arc::clone(context), peer, clock.clone());
+    while login.session.principal().is_none() {
+        let (header, body) = parse_header(read_frame(stream).await?).map_err(io::Error::other)?;
+        let reply = login.request(&header, body);
+        let is_last = reply.is_last;
+        stream
+            .write_all(&reply.delayed(clock.clone()).await)
+            .await?;
+        stream.flush().await?;
+        if is_last {
+            return Err(io::ErrorKind::PermissionDenied.into());
+        }
+    }
+    Ok(())
+}
+
+async fn call<R: Request>(
+    stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
+    request: &R,
+) -> io::Result<R::Response> {
+    let frame = encode_request(VERSION, 0, "strandline", request).map_err(rejected)?;
+    stream.write_all(&frame).await?;
+    stream.flush().await?;
+    decode_response::<R>(VERSION, read_frame(stream).await?).map_err(rejected)
+}
+
+async fn read_frame(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<Bytes> {
+    let mut length = [0; 4];
+    stream.read_exact(&mut length).await?;
+    let length = frame_length(&length, MAX_FRAME)
+        .map_err(|_| rejected("the other side does not use SASL"))?;
+    let mut frame = vec![0; length.unwrap_or(0)];
+    stream.read_exact(&mut frame).await?;
+    Ok(frame.into())
+}
+
+fn rejected(why: impl std::fmt::Display) -> io::Error {
+    io::Error::new(
+        io::ErrorKind::InvalidData,
+        format!("the SASL login failed: {why}"),
+    )
+}

@@ -1,0 +1,186 @@
+//! Translates between Kafka's SASL requests and the state machine. Rules.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use strandline_env::{Clock, random};
+use strandline_security::{LoginError, Moment, SaslContext, SaslSession, Step};
+use strandline_wire::messages::{
+    SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest, SaslHandshakeResponse,
+};
+use strandline_wire::{
+    Api, ErrorCode, RequestHeader, StrBytes, WireError, decode_request, encode_response,
+};
+
+/// The response to a frame of a login.
+#[derive(Default)]
+pub(crate) struct Reply {
+    /// The frame to send, which may be empty.
+    pub(crate) frame: Bytes,
+    pub(crate) delay: Duration,
+    /// Whether the connection closes after the frame.
+    pub(crate) is_last: bool,
+}
+
+/// The login of one connection.
+pub(crate) struct Login {
+    pub(crate) session: SaslSession,
+    /// After SaslHandshake version 0, the messages have no Kafka header.
+    pub(crate) is_raw: bool,
+    has_failed: bool,
+    peer: SocketAddr,
+    clock: Clock,
+}
+
+impl Login {
+    pub(crate) fn new(context: Arc<SaslContext>, peer: SocketAddr, clock: Clock) -> Self {
+        Self {
+            session: SaslSession::new(context),
+            is_raw: false,
+            has_failed: false,
+            peer,
+            clock,
+        }
+    }
+
+    /// Checks a request that follows the first login. Returns `None` if the service may handle it.
+    pub(crate) fn intercept(&mut self, header: &RequestHeader, body: &Bytes) -> Option<Reply> {
+        let now_ms = self.clock.monotonic_ms();
+        let renews = header.api.api == Api::SaslHandshake
+            && header.version > 0
+            && self.session.accepts_handshake(now_ms);
+        if renews || self.session.principal().is_none() {
+            return Some(self.request(header, body.clone()));
+        }
+        self.session.has_expired(now_ms).then(|| {
+            self.session.context().record_expiry();
+            Reply {
+                is_last: true,
+                ..Reply::default()
+            }
+        })
+    }
+
+    /// Handles a request during a login.
+    pub(crate) fn request(&mut self, header: &RequestHeader, body: Bytes) -> Reply {
+        let reply = match header.api.api {
+            Api::SaslHandshake => self.handshake(header, body),
+            Api::SaslAuthenticate => self.authenticate(header, body),
+            _ => return self.fail(LoginError::UnexpectedRequest, Bytes::new()),
+        };
+        reply.unwrap_or_else(|_| self.fail(LoginError::Malformed, Bytes::new()))
+    }
+
+    /// Handles a message without a Kafka header. Such a client learns of a failure only by the close.
+    pub(crate) fn raw(&mut self, message: &[u8]) -> Reply {
+        let step = self.step(message);
+        let frame = match &step {
+            Ok(Step::Challenge(next) | Step::Rejected(next, _) | Step::Complete(next, _)) => {
+                [&(next.len() as u32).to_be_bytes()[..], next]
+                    .concat()
+                    .into()
+            }
+            Err(_) => Bytes::new(),
+        };
+        self.reply(&step, frame)
+    }
+
+    /// Records a failure, at most once per connection, and returns the delayed last reply.
+    pub(crate) fn fail(&mut self, error: LoginError, frame: Bytes) -> Reply {
+        let context = self.session.context();
+        if !std::mem::replace(&mut self.has_failed, true) {
+            context.record_failure(self.peer, error, self.clock.monotonic_ms());
+        }
+        let delay = Duration::from_millis(context.settings().failed_authentication_delay_ms);
+        Reply {
+            frame,
+            delay,
+            is_last: true,
+        }
+    }
+
+    fn handshake(&mut self, header: &RequestHeader, body: Bytes) -> Result<Reply, WireError> {
+        let request: SaslHandshakeRequest = decode_request(header, body)?;
+        let result = self
+            .session
+            .handshake(&request.mechanism, self.clock.monotonic_ms());
+        self.is_raw = header.version == 0;
+        let names = self
+            .session
+            .context()
+            .mechanisms()
+            .map(StrBytes::from_static_str);
+        let response = SaslHandshakeResponse::default()
+            .with_error_code(result.err().map_or(0, code))
+            .with_mechanisms(names.collect());
+        let step = result.map(|()| Step::Challenge(Vec::new()));
+        Ok(self.reply(&step, encode_response(header, &response)?))
+    }
+
+    fn authenticate(&mut self, header: &RequestHeader, body: Bytes) -> Result<Reply, WireError> {
+        let request: SaslAuthenticateRequest = decode_request(header, body)?;
+        let step = self.step(&request.auth_bytes);
+        let response = SaslAuthenticateResponse::default().with_error_message(None);
+        let response = match step.clone() {
+            Ok(Step::Challenge(next) | Step::Rejected(next, _)) => {
+                response.with_auth_bytes(next.into())
+            }
+            Ok(Step::Complete(last, lifetime_ms)) => response
+                .with_auth_bytes(last.into())
+                .with_session_lifetime_ms(lifetime_ms),
+            Err(error) => {
+                let text = match error {
+                    LoginError::Changed | LoginError::UnexpectedRequest => error.to_string(),
+                    _ => "invalid credentials".to_owned(),
+                };
+                let text = StrBytes::from_string(format!("Authentication failed: {text}"));
+                response
+                    .with_error_code(code(error))
+                    .with_error_message(Some(text))
+            }
+        };
+        Ok(self.reply(&step, encode_response(header, &response)?))
+    }
+
+    fn step(&mut self, message: &[u8]) -> Result<Step, LoginError> {
+        let now = Moment {
+            wall_ms: self.clock.now_ms(),
+            monotonic_ms: self.clock.monotonic_ms(),
+        };
+        self.session.authenticate(message, now, random())
+    }
+
+    fn reply(&mut self, step: &Result<Step, LoginError>, frame: Bytes) -> Reply {
+        match step {
+            Ok(Step::Challenge(_) | Step::Complete(..)) => Reply {
+                frame,
+                ..Reply::default()
+            },
+            Ok(Step::Rejected(_, error)) => Reply {
+                is_last: false,
+                ..self.fail(*error, frame)
+            },
+            Err(error) => self.fail(*error, frame),
+        }
+    }
+}
+
+impl Reply {
+    /// Returns the frame after the delay.
+    pub(crate) async fn delayed(self, clock: Clock) -> Bytes {
+        if !self.delay.is_zero() {
+            clock.sleep(self.delay).await;
+        }
+        self.frame
+    }
+}
+
+fn code(error: LoginError) -> i16 {
+    match error {
+        LoginError::Mechanism => ErrorCode::UnsupportedSaslMechanism.code(),
+        LoginError::UnexpectedRequest => ErrorCode::IllegalSaslState.code(),
+        _ => ErrorCode::SaslAuthenticationFailed.code(),
+    }
+}

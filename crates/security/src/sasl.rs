@@ -1,0 +1,17 @@
+//! SASL: the mechanisms PLAIN, SCRAM and OAUTHBEARER, and the state machine of a login.
+
+pub(crate) mod client;
+pub(crate) mod context;
+pub(crate) mod error;
+mod jaas;
+mod jwks;
+pub(crate) mod jwt;
+mod mechanism;
+pub(crate) mod metrics;
+mod plain;
+pub(crate) mod scram;
+mod scram_server;
+pub(crate) mod scram_users;
+pub(crate) mod session;
+#[cfg(test)]
+mod tests;

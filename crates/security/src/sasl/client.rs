@@ -1,0 +1,174 @@
+//! The client side of PLAIN and SCRAM, with which a node logs in to another node.
+
+use std::fmt;
+
+use aws_lc_rs::constant_time::verify_slices_are_equal;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use parking_lot::Mutex;
+use strandline_config::BrokerConfig;
+use strandline_types::{ScramCredential, ScramMechanism};
+
+use crate::sasl::error::{LoginError, SaslError};
+use crate::sasl::jaas::Jaas;
+use crate::sasl::mechanism::{Mechanism, escape};
+use crate::sasl::scram::{hash, salt_password, sign, xor};
+
+/// A salt, a number of iterations, and the salted password for them.
+type Salted = (Vec<u8>, i32, Vec<u8>);
+
+/// The mechanism, name and password of this node on one listener.
+pub struct NodeLogin {
+    pub(super) mechanism: Mechanism,
+    user: String,
+    password: String,
+    /// Salting takes milliseconds, so reconnects reuse the last result.
+    salted: Mutex<Option<Salted>>,
+}
+
+impl NodeLogin {
+    /// Reads the login for the controller listener or an inter-broker listener.
+    ///
+    /// # Errors
+    /// Fails if nodes cannot use the mechanism, or if the name or the password is missing.
+    pub fn load(config: &BrokerConfig, listener: &str) -> Result<Self, SaslError> {
+        let settings = config.sasl(listener, None);
+        let is_controller = config.controller_sasl_listener.as_deref() == Some(listener);
+        let (setting, value) = match is_controller {
+            true => (
+                "sasl.mechanism.controller.protocol",
+                settings.mechanism_controller_protocol,
+            ),
+            false => (
+                "sasl.mechanism.inter.broker.protocol",
+                settings.mechanism_inter_broker_protocol,
+            ),
+        };
+        let Some(mechanism) = Mechanism::parse(&value).filter(|it| *it != Mechanism::OAuthBearer)
+        else {
+            return Err(SaslError::NodeMechanism { setting, value });
+        };
+        if !is_controller && !settings.enabled_mechanisms.contains(&value) {
+            return Err(SaslError::Setting(
+                "sasl.enabled.mechanisms must contain sasl.mechanism.inter.broker.protocol",
+            ));
+        }
+        let jaas = Jaas::load(config, listener, mechanism)?;
+        let (user, password) = jaas.own()?;
+        Ok(Self {
+            mechanism,
+            user: user.to_owned(),
+            password: password.to_owned(),
+            salted: Mutex::default(),
+        })
+    }
+
+    /// Returns the mechanism's name.
+    pub fn mechanism(&self) -> &'static str {
+        self.mechanism.name()
+    }
+
+    /// Starts an exchange and returns its first message. `random` must be unpredictable.
+    pub fn start(&self, random: [u8; 24]) -> (ClientExchange<'_>, Vec<u8>) {
+        let (state, first) = match self.mechanism {
+            Mechanism::Scram(mechanism) => {
+                let nonce = STANDARD.encode(random);
+                let bare = format!("n={},r={nonce}", escape(&self.user));
+                let first = format!("n,,{bare}");
+                (State::Challenge(mechanism, bare, nonce), first)
+            }
+            _ => (
+                State::Final(String::new()),
+                format!("\0{}\0{}", self.user, self.password),
+            ),
+        };
+        (ClientExchange { login: self, state }, first.into_bytes())
+    }
+
+    /// Returns the client's final message, and the final message that the server must send.
+    fn prove(
+        &self,
+        mechanism: ScramMechanism,
+        bare: &str,
+        own_nonce: &str,
+        first: &str,
+    ) -> Option<(String, String)> {
+        let mut fields = first.split(',');
+        let mut field = |name| fields.next()?.strip_prefix(name);
+        let nonce = field("r=").filter(|nonce| nonce.starts_with(own_nonce))?;
+        let salt = STANDARD.decode(field("s=")?).ok()?;
+        let iterations = field("i=")?
+            .parse()
+            .ok()
+            .filter(|n| ScramCredential::ITERATIONS.contains(n))?;
+        let mut cached = self.salted.lock();
+        cached.take_if(|(of_salt, of_iterations, _)| {
+            (&*of_salt, *of_iterations) != (&salt, iterations)
+        });
+        let (.., salted) = cached.get_or_insert_with(|| {
+            let salted = salt_password(mechanism, &self.password, &salt, iterations);
+            (salt, iterations, salted)
+        });
+        let signed = format!("c=biws,r={nonce}");
+        let all = format!("{bare},{first},{signed}");
+        let client_key = sign(mechanism, salted, "Client Key");
+        let proof = xor(
+            &client_key,
+            &sign(mechanism, &hash(mechanism, &client_key), &all),
+        );
+        let signature = sign(mechanism, &sign(mechanism, salted, "Server Key"), &all);
+        Some((
+            format!("{signed},p={}", STANDARD.encode(proof)),
+            format!("v={}", STANDARD.encode(signature)),
+        ))
+    }
+}
+
+enum State {
+    /// Waits for the SCRAM challenge. Holds the first message without its header, and the nonce.
+    Challenge(ScramMechanism, String, String),
+    /// Waits for this final message.
+    Final(String),
+}
+
+/// A login in progress.
+pub struct ClientExchange<'l> {
+    login: &'l NodeLogin,
+    state: State,
+}
+
+impl ClientExchange<'_> {
+    /// Reads a message from the server. Returns the next message, or `None` after the last one.
+    ///
+    /// # Errors
+    /// Fails if the message is malformed, or if a SCRAM server does not know the password.
+    pub fn step(&mut self, message: &[u8]) -> Result<Option<Vec<u8>>, LoginError> {
+        match &self.state {
+            State::Challenge(mechanism, bare, nonce) => {
+                let first = str::from_utf8(message).ok();
+                let proved =
+                    first.and_then(|first| self.login.prove(*mechanism, bare, nonce, first));
+                let (next, expected) = proved.ok_or(LoginError::Malformed)?;
+                self.state = State::Final(expected);
+                Ok(Some(next.into_bytes()))
+            }
+            State::Final(expected) => verify_slices_are_equal(expected.as_bytes(), message)
+                .map(|()| None)
+                .map_err(|_| LoginError::Credentials),
+        }
+    }
+}
+
+impl fmt::Debug for NodeLogin {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("NodeLogin")
+            .field("user", &self.user)
+            .finish_non_exhaustive()
+    }
+}
+
+impl fmt::Debug for ClientExchange<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ClientExchange").finish_non_exhaustive()
+    }
+}

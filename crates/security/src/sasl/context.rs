@@ -1,0 +1,146 @@
+//! The SASL mechanisms and limits of one listener.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use strandline_config::{BrokerConfig, SaslSettings};
+use strandline_telemetry::Throttle;
+
+use crate::sasl::client::NodeLogin;
+use crate::sasl::error::{LoginError, SaslError};
+use crate::sasl::jaas::Jaas;
+use crate::sasl::jwt::TokenValidator;
+use crate::sasl::mechanism::Mechanism;
+use crate::sasl::metrics::{Counters, SaslMetrics};
+use crate::sasl::plain::PlainUsers;
+use crate::sasl::scram_users::{NodeUsers, ScramUsers};
+
+/// What the connections of one SASL listener share.
+#[derive(Debug)]
+pub struct SaslContext {
+    listener: String,
+    settings: SaslSettings,
+    /// Each enabled mechanism with its `connections.max.reauth.ms`.
+    pub(super) mechanisms: Vec<(Mechanism, i64)>,
+    pub(super) plain: PlainUsers,
+    pub(super) scram: Arc<dyn ScramUsers>,
+    tokens: Option<TokenValidator>,
+    pub(super) metrics: SaslMetrics,
+    failure_log: Throttle,
+}
+
+impl SaslContext {
+    /// Reads the settings of a client listener.
+    ///
+    /// # Errors
+    /// Fails if a mechanism is unsupported, or lacks a setting.
+    pub fn for_clients(
+        config: &BrokerConfig,
+        listener: &str,
+        scram: Arc<dyn ScramUsers>,
+        metrics: SaslMetrics,
+    ) -> Result<Self, SaslError> {
+        let mut context = Self::new(config, listener, scram, metrics);
+        let names = &context.settings.enabled_mechanisms;
+        let enabled: Option<Vec<_>> = names.iter().map(|name| Mechanism::parse(name)).collect();
+        let enabled = enabled.filter(|all| !all.is_empty());
+        for mechanism in enabled.ok_or_else(|| SaslError::Mechanisms(names.join(",")))? {
+            let settings = config.sasl(listener, Some(mechanism.name()));
+            context
+                .mechanisms
+                .push((mechanism, settings.connections_max_reauth_ms));
+            match mechanism {
+                Mechanism::Plain => {
+                    context.plain =
+                        PlainUsers::new(Jaas::load(config, listener, mechanism)?.users())
+                }
+                Mechanism::Scram(_) => {}
+                Mechanism::OAuthBearer => context.tokens = Some(TokenValidator::new(settings)?),
+            }
+        }
+        Ok(context)
+    }
+
+    /// Reads the settings of the controller listener, whose sessions never expire. It accepts this
+    /// node's own login and the options `user_<name>`. `random` must be unpredictable.
+    ///
+    /// # Errors
+    /// Fails like [`NodeLogin::load`].
+    pub fn for_nodes(
+        config: &BrokerConfig,
+        listener: &str,
+        random: [u8; 32],
+        metrics: SaslMetrics,
+    ) -> Result<Self, SaslError> {
+        let mechanism = NodeLogin::load(config, listener)?.mechanism;
+        let jaas = Jaas::load(config, listener, mechanism)?;
+        let users: Vec<_> = jaas.users().chain([jaas.own()?]).collect();
+        let mut scram = NodeUsers::new(random);
+        if let Mechanism::Scram(mechanism) = mechanism {
+            for (user, password) in &users {
+                scram.add(user, password, mechanism);
+            }
+        }
+        Ok(Self {
+            mechanisms: vec![(mechanism, 0)],
+            plain: PlainUsers::new(users.into_iter()),
+            ..Self::new(config, listener, Arc::new(scram), metrics)
+        })
+    }
+
+    fn new(
+        config: &BrokerConfig,
+        listener: &str,
+        scram: Arc<dyn ScramUsers>,
+        metrics: SaslMetrics,
+    ) -> Self {
+        Self {
+            listener: listener.to_owned(),
+            settings: config.sasl(listener, None),
+            mechanisms: Vec::new(),
+            plain: PlainUsers::default(),
+            scram,
+            tokens: None,
+            metrics,
+            failure_log: Throttle::new(10_000),
+        }
+    }
+
+    /// Returns the listener's settings.
+    pub fn settings(&self) -> &SaslSettings {
+        &self.settings
+    }
+
+    /// Returns the names of the enabled mechanisms.
+    pub fn mechanisms(&self) -> impl Iterator<Item = &'static str> {
+        self.mechanisms
+            .iter()
+            .map(|(mechanism, _)| mechanism.name())
+    }
+
+    /// Returns the validator of tokens if OAUTHBEARER is enabled.
+    pub fn tokens(&self) -> Option<&TokenValidator> {
+        self.tokens.as_ref()
+    }
+
+    /// Counts and logs a failed login. The log omits the user name, which may be a misplaced password.
+    pub fn record_failure(&self, peer: SocketAddr, error: LoginError, monotonic_ms: i64) {
+        self.count(&self.metrics.failures, Some(("reason", error.reason())));
+        if let Some(suppressed) = self.failure_log.pass(monotonic_ms) {
+            tracing::info!(listener = self.listener, %peer, %error, suppressed, "a SASL login failed");
+        }
+    }
+
+    /// Counts a connection that is closed because its session has expired.
+    pub fn record_expiry(&self) {
+        self.count(&self.metrics.expired, None);
+    }
+
+    pub(super) fn count(&self, counters: &Counters, label: Option<(&'static str, &str)>) {
+        let labels = [("listener", self.listener.as_str())]
+            .into_iter()
+            .chain(label);
+        let labels = labels.map(|(name, value)| (name, value.to_owned()));
+        counters.get_or_create(&labels.collect()).inc();
+    }
+}

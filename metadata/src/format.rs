@@ -1,0 +1,76 @@
+//! Stores the first SCRAM credentials of a cluster before its first start (`strandline format`).
+//!
+//! **Crash safety**: the file is replaced atomically. The node deletes it after the controller has
+//! decided on the credentials, so that a restart cannot restore a deleted user.
+
+use std::fs::{self, File, OpenOptions};
+use std::io::{self, Write as _};
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::Path;
+
+use strandline_types::BrokerId;
+
+use crate::controller::scram;
+use crate::directory::Directory;
+use crate::error::OpenError;
+use crate::record::{Record, UserScramCredentialRecord, decode_records, encode_records};
+
+const FILE: &str = "bootstrap.records";
+
+/// Prepares a new metadata directory. The node submits the credentials at its first start.
+///
+/// # Errors
+/// Fails if a credential is invalid, or if the directory is locked or belongs to a cluster.
+pub fn format(
+    dir: &Path,
+    node_id: BrokerId,
+    credentials: &[UserScramCredentialRecord],
+) -> Result<(), OpenError> {
+    credentials
+        .iter()
+        .try_for_each(scram::check)
+        .map_err(OpenError::Credential)?;
+    let directory = Directory::open(dir, node_id, None)?;
+    if directory.cluster_id().is_some() {
+        return Err(OpenError::AlreadyFormatted(dir.to_path_buf()));
+    }
+    let records = credentials.iter().cloned().map(Record::UserScramCredential);
+    let bytes = encode_records(&records.collect::<Vec<_>>());
+    let (path, tmp) = (dir.join(FILE), dir.join("bootstrap.records.tmp"));
+    let write = || {
+        let mut options = OpenOptions::new();
+        let mut file = options
+            .write(true)
+            .create(true)
+            .truncate(true)
+            .mode(0o600)
+            .open(&tmp)?;
+        file.write_all(&bytes)?;
+        file.sync_all()?;
+        fs::rename(&tmp, &path)?;
+        File::open(dir)?.sync_all()
+    };
+    write().map_err(OpenError::io("write", &path))
+}
+
+/// Returns the credentials that [`format()`] stored, or `None` if there is no such file.
+pub(crate) fn read(dir: &Path) -> Result<Option<Vec<UserScramCredentialRecord>>, OpenError> {
+    let path = dir.join(FILE);
+    let decode = |bytes: Vec<u8>| decode_records(&bytes).map_err(io::Error::other);
+    let records = match fs::read(&path).and_then(decode) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+        other => other.map_err(OpenError::io("read", &path))?,
+    };
+    let credentials = records.into_iter().filter_map(|record| match record {
+        Record::UserScramCredential(credential) => Some(credential),
+        _ => None,
+    });
+    Ok(Some(credentials.collect()))
+}
+
+/// Deletes the file of [`format()`].
+pub(crate) fn remove(dir: &Path) -> Result<(), OpenError> {
+    let path = dir.join(FILE);
+    let removed = fs::remove_file(&path).and_then(|()| File::open(dir)?.sync_all());
+    removed.map_err(OpenError::io("delete", &path))
+}
