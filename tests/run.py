@@ -86,6 +86,7 @@ SUITES = [
     Suite("rebalance", "stories/rebalance.py", quick=False),
     Suite("everyday", "stories/everyday.py"),
     Suite("tls", "stories/tls.py", **ours("it checks Strandline's metrics and log"), cluster="it starts brokers of its own"),
+    Suite("sasl", "stories/sasl.py", **ours("it checks Strandline's metrics and log"), cluster="it starts brokers of its own"),
     Suite("bad-input-frames", "stories/bad_input_frames.py"),
     Suite("bad-input-batches", "stories/bad_input_batches.py"),
     Suite("bad-input-disk", "stories/bad_input_disk.py", limit=500, **ours("Kafka exits when a disk is full")),

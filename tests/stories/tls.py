@@ -275,7 +275,7 @@ def refused_starts(suite):
     jks = TESTS.parent / "crates/security/testdata/broker.jks"
     for name, settings, advice in (
             ("a JKS key store", {"listeners": "SSL://127.0.0.1:0", "ssl.keystore.location": jks}, "keytool -importkeystore"),
-            ("a SASL listener", {"listeners": "SASL_SSL://127.0.0.1:0"}, "use PLAINTEXT or SSL")):
+            ("a missing key store", {"listeners": "SSL://127.0.0.1:0"}, "ssl.keystore")):
         with suite.check(f"{name} stops the start with advice"), contextlib.closing(Strandline(settings)) as broker:
             _, said = broker.refuses()
             require(advice in said, said)

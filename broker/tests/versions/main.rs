@@ -22,6 +22,7 @@ mod offset_delete;
 mod quorum;
 mod reassignments;
 mod request_memory;
+mod sasl;
 mod topic_pages;
 mod transaction_ends;
 mod transactions;

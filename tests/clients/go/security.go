@@ -5,8 +5,12 @@ import (
 	"crypto/x509"
 	"encoding/json"
 	"os"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl/oauth"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
 // security translates CLIENT_SECURITY, which ../python/adapter.py describes.
@@ -15,8 +19,20 @@ func security() []kgo.Opt {
 	if text := os.Getenv("CLIENT_SECURITY"); text != "" {
 		must(json.Unmarshal([]byte(text), &settings))
 	}
-	if settings["security.protocol"] != "SSL" {
-		return nil
+	var options []kgo.Opt
+	user, password := settings["sasl.username"], settings["sasl.password"]
+	switch settings["sasl.mechanism"] {
+	case "PLAIN":
+		options = append(options, kgo.SASL(plain.Auth{User: user, Pass: password}.AsMechanism()))
+	case "SCRAM-SHA-256":
+		options = append(options, kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha256Mechanism()))
+	case "SCRAM-SHA-512":
+		options = append(options, kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha512Mechanism()))
+	case "OAUTHBEARER":
+		options = append(options, kgo.SASL(oauth.Auth{Token: password}.AsMechanism()))
+	}
+	if !strings.HasSuffix(settings["security.protocol"], "SSL") {
+		return options
 	}
 	trusted, err := os.ReadFile(settings["ssl.truststore.location"])
 	must(err)
@@ -27,5 +43,5 @@ func security() []kgo.Opt {
 		must(err)
 		config.Certificates = []tls.Certificate{own}
 	}
-	return []kgo.Opt{kgo.DialTLSConfig(config)}
+	return append(options, kgo.DialTLSConfig(config))
 }

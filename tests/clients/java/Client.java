@@ -53,6 +53,16 @@ public final class Client {
         Map<String, Object> all = new HashMap<>();
         all.put("bootstrap.servers", bootstrap);
         all.putAll(security);
+        String mechanism = security.getOrDefault("sasl.mechanism", ""), modules = "org.apache.kafka.common.security.";
+        if (mechanism.equals("OAUTHBEARER")) {
+            // The client reads its token from the file that `sasl.oauthbearer.token.endpoint.url` names.
+            System.setProperty("org.apache.kafka.sasl.oauthbearer.allowed.urls", security.get("sasl.oauthbearer.token.endpoint.url"));
+            all.put("sasl.login.callback.handler.class", modules + "oauthbearer.OAuthBearerLoginCallbackHandler");
+            all.put("sasl.jaas.config", modules + "oauthbearer.OAuthBearerLoginModule required;");
+        } else if (!mechanism.isEmpty()) {
+            all.put("sasl.jaas.config", "%s%s required username=\"%s\" password=\"%s\";".formatted(modules,
+                mechanism.equals("PLAIN") ? "plain.PlainLoginModule" : "scram.ScramLoginModule", security.get("sasl.username"), security.get("sasl.password")));
+        }
         for (String store : List.of("ssl.keystore", "ssl.truststore")) {
             if (security.containsKey(store + ".location")) {
                 all.put(store + ".type", "PEM");

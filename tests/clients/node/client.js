@@ -22,7 +22,10 @@ function security() {
   const settings = JSON.parse(process.env.CLIENT_SECURITY || '{}')
   const read = (name) => settings[name] && fs.readFileSync(settings[name])
   const own = read('ssl.keystore.location')
-  return settings['security.protocol'] === 'SSL' ? { ssl: { ca: read('ssl.truststore.location'), key: own, cert: own } } : {}
+  const ssl = settings['security.protocol']?.endsWith('SSL') ? { ca: read('ssl.truststore.location'), key: own, cert: own } : undefined
+  const { 'sasl.mechanism': mechanism, 'sasl.username': username, 'sasl.password': password } = settings
+  const oauthBearerProvider = async () => ({ value: password })
+  return { ssl, sasl: mechanism && { mechanism: mechanism.toLowerCase(), username, password, oauthBearerProvider } }
 }
 
 const [bootstrap, verb, ...rest] = process.argv.slice(2)

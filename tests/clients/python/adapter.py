@@ -9,12 +9,14 @@
 
 The variable CLIENT_SECURITY may hold security settings: a JSON object with the setting names of Kafka's Java client. Each adapter translates
 them for its library. Stores are PEM files, and the key store contains both the key and the certificates.
+For SASL, `sasl.username` and `sasl.password` replace the JAAS entry. With OAUTHBEARER, the password is the token.
 """
 
 import json
 import os
 import ssl
 import sys
+import time
 
 SECURITY = json.loads(os.environ.get("CLIENT_SECURITY", "{}"))
 
@@ -22,7 +24,10 @@ SECURITY = json.loads(os.environ.get("CLIENT_SECURITY", "{}"))
 def librdkafka_security(security=SECURITY):
     """Returns the security settings under librdkafka's names."""
     names = {"ssl.truststore.location": ["ssl.ca.location"], "ssl.keystore.location": ["ssl.certificate.location", "ssl.key.location"]}
-    return {own: value for name, value in security.items() for own in names.get(name, [name])}
+    settings = {own: value for name, value in security.items() for own in names.get(name, [name])}
+    if security.get("sasl.mechanism") == "OAUTHBEARER":
+        settings["oauth_cb"] = lambda _: (security["sasl.password"], time.time() + 3600)
+    return settings
 
 
 def python_security(security=SECURITY):
@@ -32,6 +37,9 @@ def python_security(security=SECURITY):
         arguments["ssl_context"] = ssl.create_default_context(cafile=security["ssl.truststore.location"])
     if "ssl.keystore.location" in security:
         arguments["ssl_context"].load_cert_chain(security["ssl.keystore.location"])
+    if "sasl.mechanism" in security:
+        arguments.update(sasl_mechanism=security["sasl.mechanism"], sasl_plain_username=security["sasl.username"],
+                         sasl_plain_password=security["sasl.password"])
     return arguments
 
 

@@ -4,13 +4,19 @@ import asyncio
 
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, TopicPartition
 from aiokafka.admin import AIOKafkaAdminClient, NewTopic
+from aiokafka.abc import AbstractTokenProvider
 
-from adapter import main, to_bytes, next_offsets, python_security, text
+from adapter import SECURITY, main, to_bytes, next_offsets, python_security, text
+
+
+class Token(AbstractTokenProvider):
+    async def token(self):
+        return SECURITY["sasl.password"]
 
 
 class Client:
     def connection(self):
-        return {"bootstrap_servers": self.bootstrap, **python_security()}
+        return {"bootstrap_servers": self.bootstrap, "sasl_oauth_token_provider": Token(), **python_security()}
 
     def create(self, *arguments):
         asyncio.run(self._create(*arguments))

@@ -6,8 +6,9 @@ from kafka import KafkaConsumer, KafkaProducer, TopicPartition
 from kafka.admin import KafkaAdminClient, NewTopic
 from kafka.errors import KafkaConnectionError
 from kafka.structs import OffsetAndMetadata
+from kafka.net.sasl.oauth import AbstractTokenProvider
 
-from adapter import main, to_bytes, next_offsets, python_security, text
+from adapter import SECURITY, main, to_bytes, next_offsets, python_security, text
 
 
 def messages(consumer):
@@ -20,9 +21,14 @@ def messages(consumer):
     raise SystemExit("the consumer lost its connection ten times")
 
 
+class Token(AbstractTokenProvider):
+    def token(self):
+        return SECURITY["sasl.password"]
+
+
 class Client:
     def connection(self):
-        return {"bootstrap_servers": self.bootstrap, **python_security()}
+        return {"bootstrap_servers": self.bootstrap, "sasl_oauth_token_provider": Token(), **python_security()}
 
     def create(self, topic, partitions, configs):
         admin = KafkaAdminClient(**self.connection())

@@ -1,0 +1,66 @@
+//! Fuzzes the SASL state machine. Each line of the input is a handshake or a message.
+//!
+//! The input knows no password and no private key, so no login may succeed.
+#![no_main]
+
+use std::sync::{Arc, LazyLock};
+
+use libfuzzer_sys::fuzz_target;
+use strandline_config::{BrokerConfig, Machine, Sources};
+use strandline_security::{
+    Moment, SaslContext, SaslMetrics, SaslSession, ScramUsers, decoy_credential,
+};
+use strandline_telemetry::MetricsRegistry;
+use strandline_types::{ScramCredential, ScramMechanism};
+
+const SETTINGS: &str = "sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER
+sasl.jaas.config=Plain required user_a=\"a password that is compared by its hash\";
+sasl.oauthbearer.jwks.endpoint.url=file:keys
+sasl.oauthbearer.expected.audience=a
+sasl.oauthbearer.expected.issuer=i";
+
+#[derive(Debug)]
+struct Decoys;
+
+impl ScramUsers for Decoys {
+    fn credential(&self, user: &str, mechanism: ScramMechanism) -> ScramCredential {
+        decoy_credential(b"secret", user, mechanism, None)
+    }
+}
+
+static CONTEXT: LazyLock<Arc<SaslContext>> = LazyLock::new(|| {
+    let sources = Sources {
+        file: Some(("file".into(), SETTINGS.into())),
+        ..Sources::default()
+    };
+    let machine = Machine {
+        memory_bytes: 1 << 30,
+        disk_free_bytes: &|_| 1 << 30,
+        host_name: "localhost".into(),
+        current_dir: "/".into(),
+    };
+    let config = BrokerConfig::load(&sources, &machine).unwrap().config;
+    let metrics = SaslMetrics::register(&MetricsRegistry::new());
+    let context = SaslContext::for_clients(&config, "A", Arc::new(Decoys), metrics).unwrap();
+    let keys = br#"{"keys":[{"kty":"RSA","n":"AQAB","e":"AQAB"},{"kty":"EC","crv":"P-256","x":"AA","y":"AA"}]}"#;
+    assert!(context.tokens().unwrap().set_keys(keys));
+    Arc::new(context)
+});
+
+fuzz_target!(|data: &[u8]| {
+    let mut session = SaslSession::new(Arc::clone(&CONTEXT));
+    let now = Moment {
+        wall_ms: 0,
+        monotonic_ms: 0,
+    };
+    let mut has_failed = false;
+    for line in data.split(|byte| *byte == b'\n') {
+        let is_accepted = match line.strip_prefix(b"!") {
+            Some(name) => session.handshake(&String::from_utf8_lossy(name), 0).is_ok(),
+            None => session.authenticate(line, now, [0; 16]).is_ok(),
+        };
+        assert!(!(has_failed && is_accepted), "a failure is final");
+        assert!(session.principal().is_none());
+        has_failed |= !is_accepted;
+    }
+});
