@@ -188,8 +188,9 @@ def crowd(broker, address):
                 with Login(address, "PLAIN") as login:
                     login.step(f"\0alice\0{PASSWORD}")
                     require(serves(login), "a client was not served")
-        grown = broker.memory()[0] - before
-        require(grown < 200 << 20, f"the broker grew by {grown >> 20} MiB")
+                # Without the listener's budget, the 500 large frames alone would take 240 MiB.
+                grown = broker.memory()[0] - before
+                require(grown < (120 << 20) + n * (40 << 10), f"the broker grew by {grown >> 20} MiB with {n} connections")
 
 
 def single_broker(suite, folder):
@@ -216,7 +217,7 @@ def single_broker(suite, folder):
         with check("kafka-configs adds a credential, and kafka-features accepts the metadata version", needed=True):
             server = ("--bootstrap-server", broker.bootstrap)
             tool("ConfigCommand", *server, "--alter", "--add-config", f"SCRAM-SHA-512=[password={PASSWORD}]", "--entity-type", "users", "--entity-name", "alice")
-            tool("org.apache.kafka.tools.FeatureCommand", *server, "upgrade", "--feature", "strandline.metadata.version=1")
+            tool("FeatureCommand", *server, "upgrade", "--feature", "strandline.metadata.version=1")
         clients(check, broker, address, folder)
         bad_input(check, broker, address["SASL_PLAINTEXT"])
         with check("a silent connection and an expired session are closed"), Login(address["SHORT"], "PLAIN") as login:
