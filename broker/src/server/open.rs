@@ -67,8 +67,7 @@ pub(crate) async fn open(
 ) -> Result<Arc<Broker>, ServerError> {
     // Register the metrics first, so that they exist during a slow startup.
     let metrics = BrokerMetrics::register(registry);
-    let network_metrics = NetworkMetrics::register(registry);
-    let sasl = SaslMetrics::register(registry);
+    let (network_metrics, sasl) = listener_metrics(registry);
     let node_id = BrokerId(config.settings.node_id);
     let live = Arc::new(LiveConfig::new(config));
     let background = (&clock, &tasks, shutdown);
@@ -251,6 +250,11 @@ fn directory_ids(log_dirs: &LogDirs) -> Vec<uuid::Uuid> {
 fn fetch_sessions(config: &BrokerConfig) -> FetchSessions {
     let slots = config.settings.max_incremental_fetch_session_cache_slots;
     FetchSessions::new(usize::try_from(slots).unwrap_or(0))
+}
+
+fn listener_metrics(registry: &MetricsRegistry) -> (NetworkMetrics, SaslMetrics) {
+    let network = NetworkMetrics::register(registry);
+    (network, SaslMetrics::register(registry))
 }
 
 fn network(
