@@ -182,7 +182,15 @@ impl RemotePartition {
         now_ms: i64,
         edit: impl FnMut(&mut Manifest) -> Result<Verdict, TieringError>,
     ) -> Result<Arc<Manifest>, TieringError> {
+        let before = self.chain.manifest();
         let committed = self.chain.commit(epoch, now_ms, edit).await;
+        // Lists leave a manifest only at its front.
+        let first = self.chain.manifest().sealed.first().map(|list| list.uuid);
+        let expired = before
+            .sealed
+            .iter()
+            .take_while(|list| Some(list.uuid) != first);
+        expired.for_each(|list| self.shared.lists.forget(list));
         self.count_bytes();
         committed
     }

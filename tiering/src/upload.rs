@@ -91,25 +91,28 @@ impl Uploader<'_> {
         summary: &SegmentSummary,
     ) -> Result<(), TieringError> {
         let key = &self.keys.segment(&entry.name());
+        let check_size = |found: u64| {
+            let sent = summary.object_bytes;
+            if found == sent {
+                return Ok(());
+            }
+            let why = format!("it has {found} bytes, but {sent} were uploaded");
+            Err(TieringError::corrupt(key, why))
+        };
         let start = summary.object_bytes - summary.footer_bytes;
         let read = self
             .bucket
             .get_range(key, start..summary.object_bytes)
             .await;
         let read = match read {
+            // The store rejects a range that starts after the end of a truncated object.
             Err(error) if error.kind() == BucketErrorKind::Invalid => {
-                let why = format!("the store cannot return its footer: {error}");
-                return Err(TieringError::corrupt(key, why));
+                check_size(self.bucket.head(key).await?.size)?;
+                return Err(error.into());
             }
             read => read?,
         };
-        if read.object_size != summary.object_bytes {
-            let why = format!(
-                "it has {} bytes, but {} were uploaded",
-                read.object_size, summary.object_bytes
-            );
-            return Err(TieringError::corrupt(key, why));
-        }
+        check_size(read.object_size)?;
         if crc32c::crc32c(&read.bytes) != summary.footer_crc {
             return Err(TieringError::corrupt(
                 key,

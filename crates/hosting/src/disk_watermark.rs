@@ -33,8 +33,6 @@ const TEST_INTERVAL: Duration = Duration::from_secs(4);
 struct Watermark {
     host: Host,
     tier: Arc<RemoteTier>,
-    /// Whether step 1 was not enough at the last check.
-    is_exceeded: AtomicBool,
     store: Mutex<Store>,
 }
 
@@ -54,7 +52,6 @@ pub fn start(host: &Host, shutdown: &Shutdown) {
     let watermark = Arc::new(Watermark {
         host: host.clone(),
         tier,
-        is_exceeded: AtomicBool::new(false),
         store: Mutex::new(Store::Untested),
     });
     let shutdown = shutdown.clone();
@@ -68,6 +65,11 @@ pub fn start(host: &Host, shutdown: &Shutdown) {
 }
 
 impl Watermark {
+    /// Returns the flag that says whether step 1 was not enough at the last check.
+    fn is_exceeded(&self) -> &AtomicBool {
+        &self.host.replicas.neighbours().is_above_watermark
+    }
+
     async fn watch_disks(self: &Arc<Self>) {
         loop {
             self.host.clock.sleep(CHECK_INTERVAL).await;
@@ -81,10 +83,19 @@ impl Watermark {
         let (clock, mut is_down) = (&self.host.clock, false);
         loop {
             clock.sleep(CHECK_INTERVAL).await;
-            if is_down || self.is_exceeded.load(Ordering::Relaxed) {
+            if is_down || self.is_exceeded().load(Ordering::Relaxed) {
                 // One failure may only mean that this process was stalled.
                 let test = || self.tier.accepts_uploads(TEST_TIMEOUT);
-                is_down = !test().await && (is_down || !test().await);
+                let was_down = is_down;
+                is_down = !test().await && (was_down || !test().await);
+                if was_down && !is_down {
+                    // Their next attempt shows whether the outage was the only cause.
+                    self.host
+                        .replicas
+                        .led()
+                        .iter()
+                        .for_each(|p| p.set_stuck(false));
+                }
                 *self.store.lock() = if is_down { Store::Down } else { Store::Up };
                 if !is_down {
                     clock.sleep(TEST_INTERVAL).await;
@@ -117,7 +128,8 @@ impl Watermark {
                 .is_some_and(|p| !p.is_store_on_log_disk());
             is_separate && dir.bytes_above(percent) > 0
         });
-        self.is_exceeded.store(!above.is_empty(), Ordering::Relaxed);
+        self.is_exceeded()
+            .store(!above.is_empty(), Ordering::Relaxed);
         let store = *self.store.lock();
         above.retain(|(dir, partitions)| match store {
             Store::Untested => false,

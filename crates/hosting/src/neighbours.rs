@@ -26,6 +26,8 @@ pub(crate) struct Neighbours {
     /// How much the leader epochs must be raised to exceed the epochs in the local logs, or 0.
     pub(crate) missing_epochs: AtomicU32,
     pub(crate) client_load: ClientLoad,
+    /// Whether a disk stays above its watermark without the local copies of tiered segments.
+    pub(crate) is_above_watermark: AtomicBool,
 }
 
 impl Neighbours {
@@ -38,6 +40,7 @@ impl Neighbours {
             has_damage: AtomicBool::new(false),
             missing_epochs: AtomicU32::new(0),
             client_load: ClientLoad::default(),
+            is_above_watermark: AtomicBool::new(false),
         }
     }
 

@@ -9,6 +9,7 @@ mod large_uploads;
 mod pace;
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures::stream::FuturesUnordered;
@@ -67,8 +68,14 @@ async fn run(host: Host, interval: Duration, shutdown: Shutdown) {
         let now_ms = host.clock.monotonic_ms();
         let may_upload = pace.allows(written, rate, now_ms);
         large.observe(clients.totals(), now_ms);
+        // A full disk would stop the producers altogether.
+        let is_urgent = host
+            .replicas
+            .neighbours()
+            .is_above_watermark
+            .load(Ordering::Relaxed);
         while running.len() < host.config.copiers()
-            && let Some((key, is_large)) = jobs.pop(large.has_room())
+            && let Some((key, is_large)) = jobs.pop(is_urgent || large.has_room())
         {
             let Ok(partition) = host.replicas.by_id(key.0, key.1) else {
                 jobs.finished(key);
@@ -82,20 +89,20 @@ async fn run(host: Host, interval: Duration, shutdown: Shutdown) {
         tokio::select! {
             () = shutdown.cancelled() => return,
             () = host.clock.sleep_until(next_scan) => {
-                next_scan = host.clock.after(scan(&host, &mut jobs, interval));
+                next_scan = host.clock.after(scan(&host, &mut jobs, &mut large, interval));
             }
             () = host.clock.sleep(PAUSE_CHECK), if large.is_pausing() => {}
             Some((partition, bytes, result)) = running.next() => {
                 large.observe(clients.totals(), host.clock.monotonic_ms());
                 large.ended(partition.remote.identity(), bytes);
-                end_turn(&host, &mut jobs, &partition, result);
+                end_turn(&host, &mut jobs, &mut large, &partition, result);
             }
         }
     }
 }
 
 /// Queues the partitions that have work to do. Returns the pause until the next scan.
-fn scan(host: &Host, jobs: &mut Jobs, interval: Duration) -> Duration {
+fn scan(host: &Host, jobs: &mut Jobs, large: &mut LargeUploads, interval: Duration) -> Duration {
     let (began, now_ms) = (thread_cpu_time(), host.clock.now_ms());
     let mut due = host.replicas.led();
     let partitions = due.len();
@@ -103,6 +110,7 @@ fn scan(host: &Host, jobs: &mut Jobs, interval: Duration) -> Duration {
     due.retain(|p| p.needs_tiering(now_ms));
     let took = thread_cpu_time().saturating_sub(began);
     jobs.promote_overdue(host.clock.monotonic_ms());
+    large.observe_backlog(due.iter().filter_map(|p| large_upload(p, now_ms)));
     for partition in due {
         enqueue(host, jobs, &partition);
     }
@@ -116,9 +124,18 @@ fn enqueue(host: &Host, jobs: &mut Jobs, partition: &Partition) {
     jobs.push(
         partition.remote.identity(),
         oldest_ms,
-        partition.tier_lag(host.clock.now_ms()).bytes >= LARGE_BYTES,
+        large_upload(partition, host.clock.now_ms()).is_some(),
         host.clock.monotonic_ms(),
     );
+}
+
+/// Returns the un-tiered bytes and their age in ms, if a large upload is due.
+fn large_upload(partition: &Partition, now_ms: i64) -> Option<(u64, i64)> {
+    let lag = partition
+        .is_upload_due(now_ms)
+        .then(|| partition.tier_lag(now_ms));
+    lag.filter(|lag| lag.bytes >= LARGE_BYTES)
+        .map(|lag| (lag.bytes, lag.age_ms))
 }
 
 /// Returns the CPU time that this thread has used.
@@ -162,8 +179,12 @@ async fn take_turn(
     });
     // A panic is logged, and the partition is scheduled again.
     let result = task.join().await.and_then(Result::ok);
+    let result = result.unwrap_or(Ok(false));
+    if may_upload || result.is_err() {
+        partition.set_stuck(result.as_ref().is_err_and(|error| !error.is_retriable()));
+    }
     let bytes = uploaded().saturating_sub(before);
-    (partition, bytes, result.unwrap_or(Ok(false)))
+    (partition, bytes, result)
 }
 
 async fn work(
@@ -193,16 +214,16 @@ async fn work(
 fn end_turn(
     host: &Host,
     jobs: &mut Jobs,
+    large: &mut LargeUploads,
     partition: &Partition,
     result: Result<bool, TieringError>,
 ) {
     let key = partition.remote.identity();
-    partition.note_tiering(&result);
     match result {
         Ok(has_more) => {
             if jobs.succeeded(key) {
                 // Let the partitions that have been backing off compete for the next turn.
-                scan(host, jobs, Duration::ZERO);
+                scan(host, jobs, large, Duration::ZERO);
             }
             if has_more {
                 enqueue(host, jobs, partition);

@@ -132,7 +132,7 @@ impl Chain {
             .filter_map(|object| keys.parse_manifest(&object.key));
         let tombstone = Manifest {
             number: numbers.max().unwrap_or(0).saturating_add(1),
-            leader_epoch: LeaderEpoch::MAX,
+            leader_epoch: 0,
             created_ms: now_ms,
             deleted: true,
             ..identity.empty()

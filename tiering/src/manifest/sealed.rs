@@ -214,10 +214,23 @@ impl SealedLists {
         let (this, keys) = (Arc::clone(self), Arc::clone(keys));
         strandline_env::spawn("preload sealed lists", async move {
             for (slot, pointer) in absent {
-                // A reader that needs the list tries again, and reports the error.
-                let _ = slot.get_or_try_init(|| this.fetch(&keys, &pointer)).await;
+                // The next call tries again. A reader that needs the list reports the error.
+                if slot
+                    .get_or_try_init(|| this.fetch(&keys, &pointer))
+                    .await
+                    .is_err()
+                {
+                    this.forget(&pointer);
+                }
             }
         });
+    }
+
+    /// Removes a list from the cache.
+    pub(crate) fn forget(&self, pointer: &SealedPointer) {
+        let mut slots = self.slots.lock();
+        let cached = slots.by_uuid.remove(&pointer.uuid);
+        slots.segments -= cached.map_or(0, |cached| cached.segments);
     }
 
     async fn fetch(

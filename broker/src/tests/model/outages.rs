@@ -114,11 +114,19 @@ async fn lost_manifests_cause_storage_errors_until_they_are_restored() {
             .for_each(|(file, _)| fs::remove_file(file).unwrap());
         world.restart().await;
         let partition = world.partition(TIERED);
+        // Retention is due, but must not take the number of a lost manifest.
+        world
+            .set_config(2, TOPICS[TIERED], "retention.bytes", 0)
+            .await;
         let tiered = partition.tier(&world.broker().io, world.clock()).await;
         assert!(
             matches!(tiered, Err(TieringError::Unaccounted { to: 4, .. })),
             "{tiered:?}"
         );
+        assert!(lost.iter().all(|(file, _)| !file.exists()));
+        world
+            .set_config(2, TOPICS[TIERED], "retention.bytes", -1)
+            .await;
         let read = partition.read_remote(first_lost, 1, true).await;
         assert!(matches!(read, Err(PartitionError::Storage)), "{read:?}");
         lost.iter()

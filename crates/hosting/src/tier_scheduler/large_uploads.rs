@@ -2,8 +2,8 @@
 //!
 //! Uploads compete with producers for the disk, the network and the processors. While clients write,
 //! the broker therefore runs just enough uploads to send twice as fast as they write. If even one
-//! upload delays their acknowledgements, it also pauses between uploads, down to the same rate. A
-//! backlog then takes at most as long to upload as it took to build up.
+//! upload delays their acknowledgements, it also pauses between uploads, down to the same rate.
+//! The rate at which a backlog built up also counts, so its upload takes at most as long as that.
 //!
 //! All `now_ms` parameters are monotonic times.
 
@@ -44,6 +44,8 @@ pub(super) struct LargeUploads {
     window_start: Moment,
     /// The clients' rate in the last window, in bytes per second.
     append_rate: u64,
+    /// The highest rate at which the current backlog has built up, in bytes per second.
+    backlog_rate: u64,
     /// The recent speed of a single upload in bytes per second, if one has finished.
     upload_rate: Option<u64>,
     last_upload_ms: i64,
@@ -66,6 +68,24 @@ impl LargeUploads {
         }
     }
 
+    /// Takes the un-tiered bytes and their age in ms of every partition that has a large upload due.
+    pub(super) fn observe_backlog(&mut self, lags: impl Iterator<Item = (u64, i64)>) {
+        let total: u64 = lags
+            .map(|(bytes, age_ms)| rate(bytes, age_ms.max(WINDOW_MS)))
+            .sum();
+        self.backlog_rate = if total == 0 {
+            0
+        } else {
+            total.max(self.backlog_rate)
+        };
+    }
+
+    fn wanted_rate(&self) -> u64 {
+        self.append_rate
+            .max(self.backlog_rate)
+            .saturating_mul(SPEED_FACTOR)
+    }
+
     pub(super) fn is_pausing(&self) -> bool {
         let (end_ms, end_bytes) = self.pause_end;
         self.append_rate > 0 && self.now.ms < end_ms && self.now.load.appended_bytes < end_bytes
@@ -73,7 +93,7 @@ impl LargeUploads {
 
     /// Returns `true` if another large upload may start.
     pub(super) fn has_room(&self) -> bool {
-        let wanted = self.append_rate.saturating_mul(SPEED_FACTOR);
+        let wanted = self.wanted_rate();
         let needed = self
             .upload_rate
             .map_or(1, |each| wanted.div_ceil(each.max(1)));
@@ -82,7 +102,7 @@ impl LargeUploads {
             .running
             .values()
             .filter(|began| self.now.ms - began.ms < counted_ms);
-        wanted == 0 || !self.is_pausing() && (counted.count() as u64) < needed
+        self.append_rate == 0 || !self.is_pausing() && (counted.count() as u64) < needed
     }
 
     pub(super) fn started(&mut self, key: Key) {
@@ -114,7 +134,9 @@ impl LargeUploads {
         if self.average_wait_since(began) > Some(limit_us) {
             let pause_ms = (PAUSE_FACTOR * self.last_upload_ms).min(MAX_PAUSE_MS);
             let end_bytes = began.load.appended_bytes + bytes / SPEED_FACTOR;
-            self.pause_end = (self.now.ms + pause_ms, end_bytes);
+            let period_ms = bytes.saturating_mul(1000) / self.wanted_rate().max(1);
+            let next_ms = began.ms.saturating_add_unsigned(period_ms);
+            self.pause_end = (next_ms.min(self.now.ms + pause_ms), end_bytes);
         }
     }
 
@@ -140,9 +162,13 @@ mod tests {
 
     /// Simulates an endless backlog for 1,000 s after ten calm seconds. Clients wait 1 ms for an
     /// acknowledgement, or `busy_wait_us` during an upload. Returns the uploads per 100 s.
-    fn uploads(append_rate: u64, upload_ms: i64, busy_wait_us: u64) -> u64 {
+    fn uploads(append_rate: u64, earlier_rate: u64, busy_wait_us: u64) -> u64 {
         let (mut uploads, mut load) = (LargeUploads::default(), LoadTotals::default());
         let mut started = 0;
+        // The lag shrinks during the catch-up, but the first rate still counts.
+        for bytes in [earlier_rate * 600, 1] {
+            uploads.observe_backlog([(bytes, 600_000)].into_iter());
+        }
         for now_ms in (10..=1_010_000).step_by(10) {
             let is_calm = uploads.running.is_empty();
             load.appended_bytes += append_rate / 100;
@@ -150,7 +176,7 @@ mod tests {
             load.waited_us += if is_calm { 1000 } else { busy_wait_us };
             uploads.observe(load, now_ms);
             for (key, began) in uploads.running.clone() {
-                if now_ms - began.ms >= upload_ms {
+                if now_ms - began.ms >= 1000 {
                     uploads.ended(key, UPLOAD_BYTES);
                 }
             }
@@ -175,13 +201,34 @@ mod tests {
             (100, 1300, 6),
             (150_000, 9000, 300),
         ] {
-            let found = uploads(append_rate, 1000, busy_wait_us);
+            let found = uploads(append_rate, 0, busy_wait_us);
             assert_eq!(found, expected, "{append_rate} {busy_wait_us}");
         }
     }
 
     #[test]
     fn hanging_upload_delays_the_others_only_briefly() {
-        assert_eq!(uploads(100, i64::MAX, 1000), 1, "all ten slots must fill");
+        let mut uploads = LargeUploads::default();
+        let mut has_room_at = |now_ms: i64| {
+            let load = LoadTotals {
+                appended_bytes: now_ms as u64,
+                ..LoadTotals::default()
+            };
+            uploads.observe(load, now_ms);
+            uploads.has_room() && {
+                uploads.started((TopicId::ZERO, now_ms as i32));
+                true
+            }
+        };
+        assert_eq!(
+            [1000, 3999, 4000, 6999, 7000].map(&mut has_room_at),
+            [true, false, true, false, true]
+        );
+    }
+
+    #[test]
+    fn backlog_keeps_its_pace_when_the_clients_slow_down() {
+        assert_eq!(uploads(100, 10_000, 1300), 20);
+        assert_eq!(uploads(100, 150_000, 1300), 300);
     }
 }

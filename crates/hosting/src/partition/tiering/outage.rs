@@ -33,10 +33,10 @@ impl Partition {
         self.remote.is_contested() || self.remote.has_failed_for_good.load(Ordering::Relaxed)
     }
 
-    pub(crate) fn note_tiering<T>(&self, result: &Result<T, TieringError>) {
-        let is_permanent = result.as_ref().is_err_and(|error| !error.is_retriable());
-        let flag = &self.remote.has_failed_for_good;
-        flag.store(is_permanent, Ordering::Relaxed);
+    pub(crate) fn set_stuck(&self, is_stuck: bool) {
+        self.remote
+            .has_failed_for_good
+            .store(is_stuck, Ordering::Relaxed);
     }
 
     pub(crate) fn set_refusing(&self, refuses: bool) {
@@ -130,12 +130,12 @@ impl Partition {
         }
     }
 
-    /// Records the offsets that are in neither tier as a gap, so that uploads can continue.
-    pub(super) async fn record_dropped(
+    /// Returns the offsets that are in neither tier. Fails if lost manifests may be the cause.
+    pub(super) async fn dropped_offsets(
         &self,
         remote: &RemotePartition,
         epoch: LeaderEpoch,
-    ) -> Result<(), TieringError> {
+    ) -> Result<Option<Range<Offset>>, TieringError> {
         let to = self.log.local_log_start_offset();
         let first_missing = || {
             let view = remote.view();
@@ -143,14 +143,14 @@ impl Partition {
             end.max(self.log.log_start_offset())
         };
         if first_missing() >= to {
-            return Ok(());
+            return Ok(None);
         }
         // An upload may have succeeded just before the outage.
         remote.commit_written(epoch, self.clock.now_ms()).await?;
         remote.refresh().await?;
         let from = first_missing();
         if from >= to {
-            return Ok(());
+            return Ok(None);
         }
         let is_expected = self.config().strandline_tier_outage_policy == OutagePolicy::Drop
             || self.remote.dropped_end.load(Ordering::Acquire) >= to;
@@ -159,6 +159,22 @@ impl Partition {
             let key = remote.manifests_key();
             return Err(TieringError::Unaccounted { key, from, to });
         }
+        Ok(Some(from..to))
+    }
+
+    /// Records the offsets that are in neither tier as a gap, so that uploads can continue.
+    pub(super) async fn record_dropped(
+        &self,
+        remote: &RemotePartition,
+        epoch: LeaderEpoch,
+    ) -> Result<(), TieringError> {
+        let Some(Range {
+            start: from,
+            end: to,
+        }) = self.dropped_offsets(remote, epoch).await?
+        else {
+            return Ok(());
+        };
         tracing::error!(
             partition = %self.id, from, to,
             "recording a gap: these records are neither on the disk nor in the manifest, and consumers will skip them"

@@ -58,6 +58,19 @@ impl Partition {
         delay_ms > 0 && since_ms.is_some_and(|at| waits_too_long(at, now_ms, delay_ms))
     }
 
+    /// Returns `true` if the chain is open, and a segment is sealed or has waited too long.
+    pub(crate) fn is_upload_due(&self, now_ms: i64) -> bool {
+        let Some(remote) = self.remote.get() else {
+            return false;
+        };
+        let next = remote
+            .highest_offset()
+            .map_or(self.log.log_start_offset(), |h| h + 1);
+        // Always call this, because it records when the first un-tiered record arrived.
+        let is_late = self.has_waited_too_long(next, now_ms);
+        self.is_uploading() && (is_late || self.log.active_base_offset() > next)
+    }
+
     /// Returns `true` if [`Partition::tier`] has work to do. This check is cheap.
     pub fn needs_tiering(&self, now_ms: i64) -> bool {
         let config = self.config();
@@ -75,10 +88,7 @@ impl Partition {
         let next = remote
             .highest_offset()
             .map_or(self.log.log_start_offset(), |h| h + 1);
-        let is_sealed = self.log.active_base_offset() > next;
-        // Always call this, because it records when the first un-tiered record arrived.
-        let is_late = self.has_waited_too_long(next, now_ms);
-        !config.remote_log_copy_disable && (is_sealed || is_late)
+        self.is_upload_due(now_ms)
             || self.log.log_start_offset() < remote.view().log_start_offset()
             || self.expiry_is_due(&remote, now_ms)
             || next < self.log.local_log_start_offset()
@@ -117,6 +127,8 @@ impl Partition {
         self.remote.check_matches_log(&remote, &self.log)?;
         self.find_tiered_end(&remote, io).await?;
         self.follow_log_start(&remote, io).await?;
+        // If manifests are lost, a commit would take their numbers and prevent their restoration.
+        self.dropped_offsets(&remote, epoch).await?;
         self.expire_or_wait(&remote, epoch, io, clock).await?;
         let mut has_uploaded = false;
         if !self.is_store_full() {
