@@ -178,8 +178,15 @@ impl<'a> ListenerSettings<'a> {
         let Some(name) = name.filter(|_| self.has_voters) else {
             return;
         };
-        // As in Kafka, the controller listener needs no entry in the protocol map.
-        let protocol = self.protocol_of(name).unwrap_or("PLAINTEXT");
+        // As in Kafka, the controller listener needs no entry in the protocol map if no listener
+        // is secured. Otherwise a forgotten entry would let any host add a user without a login.
+        let protocol = self.protocol_of(name);
+        let is_secured = |l: &Listener| l.security_protocol != SecurityProtocol::Plaintext;
+        if protocol.is_none() && out.listeners.iter().any(is_secured) {
+            let reason = "another listener uses TLS or SASL, so the controller listener needs a protocol in listener.security.protocol.map";
+            return out.conflict("controller.listener.names", name, reason);
+        }
+        let protocol = protocol.unwrap_or("PLAINTEXT");
         match supported("controller.listener.names", name, protocol) {
             Ok(protocol) => {
                 out.controller_tls = protocol.has_tls().then(|| name.to_ascii_uppercase());

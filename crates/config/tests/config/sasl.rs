@@ -47,3 +47,18 @@ fn a_sasl_listener_asks_for_certificates_only_with_its_own_setting() {
     let own = format!("{file}listener.name.sasl_ssl.ssl.client.auth=required");
     assert_eq!(auth(&own, "SASL_SSL"), ClientAuth::Required);
 }
+
+#[test]
+fn the_controller_listener_of_a_secured_node_has_no_default_protocol() {
+    let file = |protocol: &str| {
+        format!("controller.quorum.voters=1@a:2\nlisteners={protocol}://a:1,CONTROLLER://a:2\n")
+    };
+    assert!(load(&file("PLAINTEXT")).is_ok());
+    for protocol in ["SSL", "SASL_PLAINTEXT", "SASL_SSL"] {
+        let message = load(&file(protocol)).unwrap_err().to_string();
+        assert!(message.contains("needs a protocol"), "{message}");
+        let map =
+            format!("listener.security.protocol.map={protocol}:{protocol},CONTROLLER:PLAINTEXT");
+        assert!(load(&(file(protocol) + &map)).is_ok());
+    }
+}
