@@ -1,4 +1,4 @@
-"""SASL: every client with every mechanism, Kafka's tools, bad input, re-authentication, and a cluster whose nodes log in with SCRAM."""
+"""SASL: every client with every mechanism, Kafka's tools, bad input, re-authentication, and clusters whose nodes log in."""
 
 import base64
 import contextlib
@@ -17,6 +17,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from types import SimpleNamespace
 
+from confluent_kafka import KafkaError
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import padding, rsa
 
@@ -26,9 +27,10 @@ sys.path[:0] = [str(TESTS / each) for each in ("lib", "clients", "clients/python
 import ledger  # noqa: E402
 import load  # noqa: E402
 import wire  # noqa: E402
+from adapter import librdkafka_security  # noqa: E402
 from broker import free_ports, inherited  # noqa: E402
 from certificates import Authority, replace  # noqa: E402
-from checks import Suite, equal, require, wait_until  # noqa: E402
+from checks import Failed, Suite, equal, require, wait_until  # noqa: E402
 from clients import COMMANDS, Client  # noqa: E402
 from cluster import EXPECTED_AFTER_FAULTS, Cluster  # noqa: E402
 from kafka_tools import tool  # noqa: E402
@@ -45,12 +47,16 @@ def encode(data):
     return base64.urlsafe_b64encode(data).rstrip(b"=").decode()
 
 
+def key_set(names):
+    keys = [{"kty": "RSA", "kid": name, "e": "AQAB", "n": encode(KEYS[name].public_key().public_numbers().n.to_bytes(256))} for name in names]
+    return json.dumps({"keys": keys}).encode()
+
+
 class KeySet(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
-        keys = [{"kty": "RSA", "kid": name, "e": "AQAB", "n": encode(KEYS[name].public_key().public_numbers().n.to_bytes(256))} for name in PUBLISHED]
         self.send_response(200)
         self.end_headers()
-        self.wfile.write(json.dumps({"keys": keys}).encode())
+        self.wfile.write(key_set(PUBLISHED))
 
     def log_message(self, *_):
         pass
@@ -108,6 +114,14 @@ def serves(connection):
         return False
 
 
+def bearer(address, jwt):
+    """Returns whether the listener accepts this token."""
+    with Login(address, "OAUTHBEARER") as login:
+        if challenge := login.step(f"n,,\1auth=Bearer {jwt}\1\1"):
+            login.rejects("\1")
+        return not challenge and serves(login)
+
+
 def clients(check, broker, address, folder):
     def story(name, mechanism):
         security, topic, sent = credentials(mechanism), f"{name}-{mechanism}", ledger.rows(0, 20)
@@ -138,7 +152,7 @@ def bad_input(check, broker, address):
                 plain.rejects(f"\0{user}\0wrong")
                 scram.rejects(scram.proof(user, "wrong"))
                 salts.append(scram.salt)
-        require(salts[0] != salts[1] == salts[2] and len(salts[0]) == len(salts[1]) and salts[1].isalnum(), f"salts: {salts}")
+        require(salts[0] != salts[1] == salts[2] and all(20 <= len(salt) <= 26 and salt.isalnum() for salt in salts), f"salts: {salts}")
         equal(broker.metric(FAILURES, reason="credentials"), 6, "counted failures")
     with check("replayed and truncated SCRAM messages and delegation tokens get error 58"):
         with Login(address, "SCRAM-SHA-256") as login:
@@ -161,19 +175,30 @@ def bad_input(check, broker, address):
             with Login(address, "PLAIN", 0) as login:
                 login.frame(f"\0alice\0{password}".encode())
                 require(login.closed() if password == "wrong" else login.receive() == b"" and serves(login), password)
-
-    def bearer(jwt):
-        with Login(address, "OAUTHBEARER") as login:
-            if challenge := login.step(f"n,,\1auth=Bearer {jwt}\1\1"):
-                login.rejects("\1")
-            return not challenge and serves(login)
-
     with check("unsigned, forged, expired and foreign tokens are rejected; a new key is found"):
         for jwt in (token(algorithm="none"), token(algorithm="HS256"), token(exp=1), token(aud="x"), token(iss="x"), token(scope="x"), token("new")):
-            require(not bearer(jwt), f"accepted {jwt}")
+            require(not bearer(address, jwt), f"accepted {jwt}")
         PUBLISHED[:] = ["new"]
-        wait_until(lambda: bearer(token("new")), "the new key")
-        require(not bearer(token("old")), "accepted a withdrawn key")
+        wait_until(lambda: bearer(address, token("new")), "the new key")
+        require(not bearer(address, token("old")), "accepted a withdrawn key")
+
+
+def wrong_passwords(check, address, folder):
+    """A client must report the cause. After a mere disconnect, it would retry until its timeout."""
+    with check("librdkafka reports a wrong password as an authentication failure"):
+        for mechanism in ("PLAIN", "SCRAM-SHA-256"):
+            errors, security = [], librdkafka_security(credentials(mechanism, **{"sasl.password": "wrong"}))
+            producer = load.producer(address, error_cb=errors.append, **security)
+            wait_until(lambda: [producer.poll(0.05)] and any(
+                error.code() == KafkaError._AUTHENTICATION and "invalid credentials" in error.str() for error in errors), f"an error of {mechanism}")
+            del producer
+    with check("java reports a wrong password as an authentication failure"):
+        client, said = Client("java", address, 60, credentials("SCRAM-SHA-512", **{"sasl.password": "wrong"})), "no error"
+        try:
+            client.produce("denied", "none", ledger.write(folder / "denied", ledger.rows(0, 1)))
+        except Failed as error:
+            said = str(error)
+        require("SaslAuthenticationException: Authentication failed: invalid credentials" in said, said)
 
 
 def crowd(broker, address):
@@ -191,6 +216,8 @@ def crowd(broker, address):
                 # Without the listener's budget, the 500 large frames alone would take 240 MiB.
                 grown = broker.memory()[0] - before
                 require(grown < (120 << 20) + n * (40 << 10), f"the broker grew by {grown >> 20} MiB with {n} connections")
+            if n == 500:
+                require(bearer(address, token("new", groups="g" * 10_000)), "a large token was rejected")
 
 
 def single_broker(suite, folder):
@@ -207,6 +234,7 @@ def single_broker(suite, folder):
         **{f"listener.name.{name.lower()}.plain.sasl.jaas.config": f'Plain required user_alice="{PASSWORD}";' for name in list(address)[1:]},
         "listener.name.short.plain.connections.max.reauth.ms": "300",
         "listener.name.short.strandline.sasl.login.timeout.ms": "3000",
+        "listener.name.short.sasl.oauthbearer.jwks.endpoint.url": f"file://{replace(folder / 'keys.json', key_set(['old']))}",
         "strandline.sasl.login.timeout.ms": "60000",
         "sasl.oauthbearer.jwks.endpoint.url": f"http://127.0.0.1:{keys.server_port}/keys",
         "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms": "100",
@@ -220,6 +248,11 @@ def single_broker(suite, folder):
             tool("FeatureCommand", *server, "upgrade", "--feature", "strandline.metadata.version=1")
         clients(check, broker, address, folder)
         bad_input(check, broker, address["SASL_PLAINTEXT"])
+        wrong_passwords(check, address["SASL_PLAINTEXT"], folder)
+        with check("a key set is read from a file, and again after a change"):
+            require(bearer(address["SHORT"], token("old")) and not bearer(address["SHORT"], token("new")), "the listener has other keys")
+            replace(folder / "keys.json", key_set(["new"]))
+            wait_until(lambda: bearer(address["SHORT"], token("new")), "the new key")
         with check("a silent connection and an expired session are closed"), Login(address["SHORT"], "PLAIN") as login:  # Q-22
             login.step(f"\0alice\0{PASSWORD}")
             wait_until(lambda: not serves(login), "the session to expire")
@@ -268,6 +301,26 @@ def scram_cluster(suite):
             equal(cluster.complaints([*EXPECTED_AFTER_FAULTS, "does not accept the name and password"]) + cluster.logged(PASSWORD), [], "log lines")
 
 
+def encrypted_cluster(suite, folder):
+    """The plain listener only serves the checks."""
+    cluster = Cluster(settings={
+        "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,INTERNAL:SASL_SSL,CONTROLLER:SASL_SSL", "inter.broker.listener.name": "INTERNAL",
+        "ssl.keystore.location": replace(folder / "node.pem", AUTHORITY.issue("CN=node")),
+        "ssl.truststore.location": replace(folder / "nodes.pem", AUTHORITY.pem),
+        "sasl.enabled.mechanisms": "PLAIN", "sasl.mechanism.inter.broker.protocol": "PLAIN", "sasl.mechanism.controller.protocol": "PLAIN",
+        "sasl.jaas.config": f'Plain required username="node" password="{PASSWORD}" user_node="{PASSWORD}";'})
+    for broker in cluster.brokers.values():
+        broker.settings["listeners"] += ",INTERNAL://127.0.0.1:0"
+    with cluster, suite.check("cluster: replicates over SASL_SSL with PLAIN"):
+        load.create(cluster, "orders", retention_ms=-1)
+        load.send(cluster, "orders", ledger.rows(0, 20))
+        for listener in ("INTERNAL", "CONTROLLER"):
+            for name in ("strandline_sasl_logins_total", "strandline_tls_handshakes_total"):
+                wait_until(lambda: cluster.metric(name, listener=listener), f"{name} of {listener}")
+        cluster.await_in_sync()
+        equal(cluster.complaints(EXPECTED_AFTER_FAULTS) + cluster.logged(PASSWORD), [], "log lines")
+
+
 def main():
     suite = Suite("sasl")
     most = min(resource.getrlimit(resource.RLIMIT_NOFILE)[1], 32_768)
@@ -278,6 +331,8 @@ def main():
         require("list only PLAIN" in broker.refuses()[1], broker.log_tail())
     with suite.story():
         scram_cluster(suite)
+    with tempfile.TemporaryDirectory() as folder, suite.story():
+        encrypted_cluster(suite, Path(folder))
     suite.finish()
 
 

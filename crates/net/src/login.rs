@@ -20,8 +20,9 @@ use crate::service::{ClientConnection, Service};
 use crate::transport::Transport;
 use crate::writer::PartQueue;
 
-/// Frames up to this size need no share of the budget. Most tokens are smaller.
-const SMALL_BYTES: usize = 4 << 10;
+/// Frames up to this size need no share of the budget. Any host can exhaust the budget, so this
+/// size must cover a token that lists many groups.
+const SMALL_BYTES: usize = 16 << 10;
 /// Memory for the larger frames of all connections of a listener.
 const BUDGET_BYTES: usize = 16 << 20;
 /// A login needs at most five frames, including a repeated ApiVersions.

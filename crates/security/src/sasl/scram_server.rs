@@ -72,7 +72,11 @@ impl ScramServer {
     }
 
     /// Verifies the client's final message. Returns the user and the server's final message.
-    pub(super) fn finish(self, message: &str) -> Result<(String, String), LoginError> {
+    pub(super) fn finish(
+        self,
+        message: &str,
+        users: &dyn ScramUsers,
+    ) -> Result<(String, String), LoginError> {
         let (signed, proof) = message.rsplit_once(",p=").ok_or(Malformed)?;
         let proof = STANDARD.decode(proof).map_err(|_| Malformed)?;
         let mut fields = signed.split(',');
@@ -89,6 +93,10 @@ impl ScramServer {
         let client_key = xor(&proof, &sign(mechanism, &keys.stored_key, &all));
         verify_slices_are_equal(&hash(mechanism, &client_key), &keys.stored_key)
             .map_err(|_| Credentials)?;
+        // A client can delay the proof of a re-authentication until after its user is deleted.
+        if users.credential(&self.user, mechanism) != *keys {
+            return Err(Credentials);
+        }
         let signature = STANDARD.encode(sign(mechanism, &keys.server_key, &all));
         Ok((self.user, format!("v={signature}")))
     }

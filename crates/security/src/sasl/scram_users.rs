@@ -2,10 +2,15 @@
 
 use std::collections::HashMap;
 use std::fmt;
+use std::ops::RangeInclusive;
 
 use strandline_types::{ScramCredential, ScramMechanism};
 
 use crate::sasl::scram::{credential_of_password, sign};
+
+const DIGITS: &[u8; 36] = b"0123456789abcdefghijklmnopqrstuvwxyz";
+/// The usual lengths of a salt from Kafka's tools.
+const KAFKA_SALT_DIGITS: RangeInclusive<usize> = 22..=26;
 
 /// Looks up SCRAM credentials.
 pub trait ScramUsers: fmt::Debug + Send + Sync {
@@ -15,25 +20,26 @@ pub trait ScramUsers: fmt::Debug + Send + Sync {
 
 /// Returns a credential that no password matches. The same `secret` and user give the same salt.
 ///
-/// The decoy copies the iterations and the form of the salt from `model`, a real credential. Kafka's
-/// tools use a number in base 36 as the salt, so random bytes would be recognizable.
+/// The decoy copies the iterations and the form of the salt from `model`, a real credential.
+/// Without a model, the salt has the form that Kafka's tools use.
 pub fn decoy_credential(
     secret: &[u8],
     user: &str,
     mechanism: ScramMechanism,
     model: Option<&ScramCredential>,
 ) -> ScramCredential {
-    const DIGITS: &[u8; 36] = b"0123456789abcdefghijklmnopqrstuvwxyz";
-    let form = model.map_or(&DIGITS[1..27], |model| &model.salt);
     let block = |n: u32| sign(mechanism, secret, &format!("{n},{user}"));
-    let mut salt: Vec<u8> = (0..).flat_map(block).take(form.len()).collect();
-    if form.iter().all(|byte| DIGITS.contains(byte)) {
-        let rest = salt
-            .iter()
-            .skip(1)
-            .map(|byte| DIGITS[usize::from(*byte) % DIGITS.len()]);
-        salt = form.iter().take(1).copied().chain(rest).collect();
-    }
+    let random = (0..).flat_map(block);
+    let salt = match model.map(|model| &model.salt) {
+        Some(form) if !form.iter().all(|byte| DIGITS.contains(byte)) => {
+            random.take(form.len()).collect()
+        }
+        Some(form) if !KAFKA_SALT_DIGITS.contains(&form.len()) => {
+            let digit = |byte| DIGITS[usize::from(byte) % DIGITS.len()];
+            random.take(form.len()).map(digit).collect()
+        }
+        _ => kafka_salt(random),
+    };
     ScramCredential {
         salt,
         stored_key: vec![0; mechanism.hash_bytes()],
@@ -42,6 +48,24 @@ pub fn decoy_credential(
             model.iterations
         }),
     }
+}
+
+/// Returns a number of 130 bits in base 36, like Kafka's tools. The length and the first digit must
+/// vary as they do in real salts, or they would identify the real users.
+fn kafka_salt(random: impl Iterator<Item = u8>) -> Vec<u8> {
+    let mut number: Vec<usize> = random.take(17).map(usize::from).collect();
+    number.iter_mut().take(1).for_each(|first| *first &= 0b11);
+    let mut salt = Vec::new();
+    while salt.is_empty() || number.iter().any(|byte| *byte != 0) {
+        let mut remainder = 0;
+        for byte in &mut number {
+            let value = (remainder << 8) + *byte;
+            (*byte, remainder) = (value / DIGITS.len(), value % DIGITS.len());
+        }
+        salt.push(DIGITS[remainder]);
+    }
+    salt.reverse();
+    salt
 }
 
 /// The SCRAM users of the controller listener. They come from the settings, because a node needs

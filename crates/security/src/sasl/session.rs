@@ -167,7 +167,7 @@ impl SaslSession {
                 }
             }
             (State::AwaitsProof(server), _) => {
-                let (user, last) = server.finish(message?)?;
+                let (user, last) = server.finish(message?, &*self.context.scram)?;
                 self.complete(&user, last.into_bytes(), None, now)
             }
             (State::AwaitsAcknowledgement(error), _) => Err(error),

@@ -1,17 +1,21 @@
 //! Tests of the SASL state machine.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use aws_lc_rs::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, KeyPair as _};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 use strandline_config::{BrokerConfig, Machine, Sources};
 use strandline_telemetry::MetricsRegistry;
-use strandline_types::ScramMechanism::Sha256;
+use strandline_types::ScramCredential;
+use strandline_types::ScramMechanism::{self, Sha256};
 
 use crate::{
-    LoginError, Moment, NodeLogin, NodeUsers, SaslContext, SaslMetrics, SaslSession, Step,
+    LoginError, Moment, NodeLogin, NodeUsers, SaslContext, SaslMetrics, SaslSession, ScramUsers,
+    Step, decoy_credential,
 };
 
 const NOW: Moment = Moment {
@@ -103,6 +107,51 @@ fn scram_needs_the_password_and_a_complete_fresh_proof() {
     for length in (0..proof.len()).step_by(9) {
         assert!(run("hunter2", &|proof| proof[..length].to_vec(), 1).is_err());
     }
+}
+
+#[derive(Debug)]
+struct ChangingUsers(Mutex<NodeUsers>);
+
+impl ScramUsers for ChangingUsers {
+    fn credential(&self, user: &str, mechanism: ScramMechanism) -> ScramCredential {
+        self.0.lock().credential(user, mechanism)
+    }
+}
+
+#[test]
+fn a_user_that_is_deleted_during_the_exchange_cannot_complete_it() {
+    let users = Arc::new(ChangingUsers(Mutex::new(NodeUsers::new([1; 32]))));
+    users.0.lock().add("a,=", "hunter2", Sha256);
+    let metrics = SaslMetrics::register(&MetricsRegistry::new());
+    let context = SaslContext::for_clients(&config(), "A", Arc::clone(&users) as _, metrics);
+    let mut server = SaslSession::new(Arc::new(context.unwrap()));
+    server.handshake("SCRAM-SHA-256", 0).unwrap();
+    let login = NodeLogin::load(&config(), "A").unwrap();
+    let (mut client, first) = login.start([7; 24]);
+    let Ok(Step::Challenge(challenge)) = server.authenticate(&first, NOW, [0; 16]) else {
+        panic!("no challenge");
+    };
+    let proof = client.step(&challenge).unwrap().unwrap();
+    *users.0.lock() = NodeUsers::new([1; 32]);
+    assert_eq!(
+        server.authenticate(&proof, NOW, [0; 16]),
+        Err(LoginError::Credentials)
+    );
+}
+
+//
+#[test]
+fn the_salts_of_unknown_users_vary_like_those_of_kafka() {
+    let mut model = decoy_credential(b"", "", Sha256, None);
+    model.salt = b"1h0y8c3k5m2p7q9r4s6t1u0v2w".to_vec();
+    let salt = |n: u32| decoy_credential(b"secret", &n.to_string(), Sha256, Some(&model)).salt;
+    let salts: Vec<_> = (0..1000).map(salt).collect();
+    // Of all numbers with 130 bits, 41 % have 26 digits. The largest starts with "1o".
+    let long: Vec<_> = salts.iter().filter(|salt| salt.len() > 25).collect();
+    assert!((350..470).contains(&long.len()), "{}", long.len());
+    assert!(long.iter().all(|salt| salt[..] < b"1p"[..]));
+    let first_digits: BTreeSet<_> = salts.iter().map(|salt| salt[0]).collect();
+    assert_eq!(first_digits.len(), 35);
 }
 
 //
