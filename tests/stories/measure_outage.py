@@ -2,7 +2,7 @@
 
     measure_outage.py [--outage-s 600] [--calm-s 60] [--mb-per-s 10] [--brokers 3] [--partitions 6] [--segment-mib 64]
 
-The brokers use their default settings. Each broker and the store keep all records: by default, 30 GB in total.
+The brokers use their default settings. Each broker and the store keep all records: by default, 45 GB in total.
 Latency is the time from a record's scheduled send to its acknowledgement with acks=all.
 """
 
