@@ -140,8 +140,8 @@ pub enum TieringError {
         /// A description of the damage.
         why: String,
     },
-    /// The local segment cannot be read.
-    #[error("cannot read the local segment")]
+    /// The local log cannot be read or written.
+    #[error("cannot use the local log: {0}")]
     Source(#[from] std::io::Error),
     /// The partition was deleted from the bucket.
     #[error("the partition was deleted from the bucket")]

@@ -44,6 +44,7 @@ pub use partition::following::{Followed, FollowerPosition, LeaderOffsets};
 pub use partition::read::{ReadPlan, ReadRequest, Visible};
 pub use partition::remote_state::RemoteState;
 pub use partition::tiering::lookup::OffsetLookup;
+pub use partition::tiering::setbacks::Setbacks;
 pub use partition::{CommitError, Partition, PartitionError};
 pub use producer_ids::ProducerIds;
 pub use replica_manager::{Applied, ReplicaManager, Stopped};

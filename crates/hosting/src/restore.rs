@@ -58,6 +58,9 @@ pub async fn restore_waiting(
         let jobs = some.iter().map(|id| host.replicas.restore(id, &host.io));
         for (id, done) in some.iter().zip(futures::future::join_all(jobs).await) {
             let Err(error) = done else { continue };
+            if matches!(error, RestoreError::Local(LogError::Deleted(_))) {
+                continue;
+            }
             if let RestoreError::OlderMetadata { bucket, ours } = error {
                 missing_epochs.push((id, bucket.saturating_sub(ours) + 1));
                 continue;

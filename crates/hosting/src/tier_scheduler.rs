@@ -20,6 +20,7 @@ use strandline_types::LeaderEpoch;
 
 use crate::host::Host;
 use crate::partition::Partition;
+use crate::partition::tiering::setbacks::Setbacks;
 use crate::replica_manager::Stopped;
 use jobs::{BACKOFF, Jobs};
 use large_uploads::{LARGE_BYTES, LargeUploads};
@@ -192,17 +193,23 @@ async fn work(
     partition: &Arc<Partition>,
     may_upload: bool,
 ) -> Result<bool, TieringError> {
-    let tiered = partition.tier_with(may_upload, &host.io, &host.clock).await;
-    if tiered.as_ref().is_err_and(TieringError::is_gone) {
+    let mut setbacks = Setbacks::default();
+    let tiered = partition
+        .tier_with(may_upload, &mut setbacks, &host.io, &host.clock)
+        .await;
+    if setbacks
+        .errors()
+        .chain(tiered.as_ref().err())
+        .any(TieringError::is_gone)
+    {
         // Another broker may have learned of the topic's deletion first.
         host.controller.has_newest_metadata().await;
     }
+    setbacks.log(partition);
     match tiered {
         // The topic was deleted, or another broker leads: there is nothing left to do here.
         Err(TieringError::LeadershipOver { .. }) => Ok(false),
-        Err(_) if partition.log.is_deleted() || partition.remote.leadership.epoch().is_none() => {
-            Ok(false)
-        }
+        Err(_) if partition.has_stopped_tiering() => Ok(false),
         Err(TieringError::Fenced { by_epoch, .. }) if !partition.remote.is_contested() => {
             on_fenced(host, partition, by_epoch).await;
             Ok(false)

@@ -6,7 +6,7 @@ use futures::poll;
 use prometheus_client::registry::Registry;
 use strandline_bucket::testing::{Fault, FaultyStore, On};
 use strandline_bucket::{Bucket, BucketOptions};
-use strandline_hosting::RemoteState;
+use strandline_hosting::{RemoteState, Setbacks};
 use strandline_records::{BatchBuilder, Compression};
 use strandline_tiering::{
     ExpireRequest, Leadership, RemotePartitionId, RemoteTier, RemoteTierOptions, TieringError,
@@ -115,21 +115,29 @@ async fn failed_expiry_does_not_block_uploads() {
     let (io, clock) = (&world.broker().io, world.clock());
     assert!(partition.expiry_is_due(&remote, world.now_ms()));
     store.plan(On::Put, "", [Some(Fault::Denied)]);
+    let setbacks = &mut Setbacks::default();
     partition
-        .expire_or_wait(&remote, 0, io, clock)
+        .expire_or_wait(&remote, 0, setbacks, io, clock)
         .await
         .unwrap();
     assert_eq!(remote.view().segment_count(), 3);
     assert!(!partition.expiry_is_due(&remote, world.now_ms()));
     world.advance(10);
-    let stale = partition.expire_or_wait(&remote, 7, io, clock).await;
+    let stale = partition
+        .expire_or_wait(&remote, 7, setbacks, io, clock)
+        .await;
     assert!(stale.is_err(), "the caller must learn of a leader change");
     world.advance(10);
     partition
-        .expire_or_wait(&remote, 0, io, clock)
+        .expire_or_wait(&remote, 0, setbacks, io, clock)
         .await
         .unwrap();
     assert!(remote.view().segment_count() < 3);
+    assert_eq!(setbacks.log(&partition), 1);
+
+    // Retention also fails if the topic is deleted during the turn, but that needs no warning.
+    partition.delete().unwrap();
+    assert_eq!(setbacks.log(&partition), 0);
 }
 
 // S-21: with LogAppendTime, a batch keeps the client's base timestamp even if the client's clock is

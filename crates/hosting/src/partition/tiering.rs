@@ -7,6 +7,7 @@ mod full_disk;
 pub(crate) mod lookup;
 mod outage;
 mod savings;
+pub(crate) mod setbacks;
 mod upkeep;
 
 use strandline_tiering::{RemoteRead, TieringError};
@@ -33,6 +34,10 @@ impl Partition {
     /// Logs a cold tier error and converts it to the error for the reader.
     pub(super) fn remote_error(&self, error: &TieringError) -> PartitionError {
         let partition = &self.id;
+        if self.log.is_deleted() {
+            // The objects of a deleted topic may disappear during a read.
+            return PartitionError::Moved;
+        }
         if self.remote.lists_missing_segment(error) {
             tracing::error!(%partition, %error, "an object listed in the manifest is missing from the bucket: its records cannot be read");
             return PartitionError::Storage;

@@ -7,6 +7,7 @@ use strandline_env::{Clock, Pool};
 use strandline_tiering::{ExpireRequest, RemotePartition, TieringError};
 use strandline_types::LeaderEpoch;
 
+use super::setbacks::Setbacks;
 use crate::partition::Partition;
 
 /// Maximum delay before failed retention in the bucket is retried.
@@ -64,28 +65,20 @@ impl Partition {
         self: &Arc<Self>,
         remote: &Arc<RemotePartition>,
         epoch: LeaderEpoch,
+        setbacks: &mut Setbacks,
         io: &Pool,
         clock: &Clock,
     ) -> Result<(), TieringError> {
         let expired = self.expire(remote, epoch, io, clock).await;
-        match expired {
-            // A leader change or a deleted topic is not a failure of retention.
-            Err(
-                TieringError::LeadershipOver { .. }
-                | TieringError::Fenced { .. }
-                | TieringError::Deleted,
-            ) => expired,
-            Err(error) if !self.must_expire_first(remote) => {
-                self.remote.has_expiry_failed.store(true, Ordering::Relaxed);
-                let wait_ms = self.remote.expiry_interval_ms.min(MAX_EXPIRY_WAIT_MS);
-                let next_ms = clock.now_ms().saturating_add(wait_ms);
-                self.remote.next_expiry_ms.store(next_ms, Ordering::Relaxed);
-                let partition = &self.id;
-                tracing::warn!(%partition, %error, wait_ms, "retention in the bucket failed, will try again");
-                Ok(())
-            }
-            other => other,
+        if expired.is_ok() || self.must_expire_first(remote) {
+            return expired;
         }
+        setbacks.tolerate("retention in the bucket", expired)?;
+        self.remote.has_expiry_failed.store(true, Ordering::Relaxed);
+        let wait_ms = self.remote.expiry_interval_ms.min(MAX_EXPIRY_WAIT_MS);
+        let next_ms = clock.now_ms().saturating_add(wait_ms);
+        self.remote.next_expiry_ms.store(next_ms, Ordering::Relaxed);
+        Ok(())
     }
 
     /// Expires tiered segments that are below the log start or past retention, and then advances

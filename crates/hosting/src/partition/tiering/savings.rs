@@ -4,6 +4,7 @@
 use strandline_tiering::{MergeLimits, RemotePartition, TieringError};
 use strandline_types::LeaderEpoch;
 
+use super::setbacks::Setbacks;
 use crate::partition::Partition;
 
 /// With the default upload delay, a quiet partition keeps one object per day.
@@ -20,6 +21,7 @@ impl Partition {
         &self,
         remote: &RemotePartition,
         epoch: LeaderEpoch,
+        setbacks: &mut Setbacks,
     ) -> Result<(), TieringError> {
         let now_ms = self.clock.now_ms();
         if !self.is_sweep_due(now_ms) {
@@ -27,7 +29,7 @@ impl Partition {
         }
         let swept = remote.sweep(epoch, now_ms).await;
         self.remote.sweeps.ended(self.clock.now_ms(), &swept);
-        self.report(swept, "the sweep")
+        setbacks.tolerate("the sweep", swept)
     }
 
     pub(super) fn is_class_change_due(&self, now_ms: i64) -> bool {
@@ -45,6 +47,7 @@ impl Partition {
         &self,
         remote: &RemotePartition,
         epoch: LeaderEpoch,
+        setbacks: &mut Setbacks,
     ) -> Result<(), TieringError> {
         let (config, now_ms) = (self.config(), self.clock.now_ms());
         if !self.is_class_change_due(now_ms) {
@@ -56,7 +59,7 @@ impl Partition {
         if !matches!(has_more, Ok(true)) {
             self.remote.class_changes.ended(now_ms, &has_more);
         }
-        self.report(has_more.map(drop), "changing the storage class")
+        setbacks.tolerate("changing the storage class", has_more.map(drop))
     }
 
     /// Merges small segments, up to the size of a local segment.
@@ -64,6 +67,7 @@ impl Partition {
         &self,
         remote: &RemotePartition,
         epoch: LeaderEpoch,
+        setbacks: &mut Setbacks,
     ) -> Result<(), TieringError> {
         let config = self.config();
         let limits = MergeLimits {
@@ -72,22 +76,6 @@ impl Partition {
             span_ms: MergeLimits::span_ms(config.segment_ms, config.retention_ms),
         };
         let merged = remote.merge(limits, epoch, self.clock.now_ms()).await;
-        self.report(merged, "merging small segments")
-    }
-
-    /// Logs a failure, unless it ends this broker's work on the partition.
-    fn report(&self, result: Result<(), TieringError>, work: &str) -> Result<(), TieringError> {
-        match result {
-            Ok(())
-            | Err(
-                TieringError::LeadershipOver { .. }
-                | TieringError::Fenced { .. }
-                | TieringError::Deleted,
-            ) => result,
-            Err(error) => {
-                tracing::warn!(partition = %self.id, %error, "{work} failed, will try again");
-                Ok(())
-            }
-        }
+        setbacks.tolerate("merging small segments", merged)
     }
 }

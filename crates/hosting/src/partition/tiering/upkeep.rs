@@ -9,6 +9,7 @@ use strandline_log::{Damage, LogError, LogPosition, LogRange, RetentionOutcome, 
 use strandline_tiering::{RemotePartition, TieringError};
 use strandline_types::{LeaderEpoch, Offset};
 
+use super::setbacks::Setbacks;
 use crate::partition::Partition;
 
 /// The size and age of a partition's un-tiered records.
@@ -100,13 +101,22 @@ impl Partition {
     /// Returns `true` if there may be more to upload. Fails if the current leadership ends during
     /// the call.
     pub async fn tier(self: &Arc<Self>, io: &Pool, clock: &Clock) -> Result<bool, TieringError> {
-        self.tier_with(true, io, clock).await
+        let mut setbacks = Setbacks::default();
+        let tiered = self.tier_with(true, &mut setbacks, io, clock).await;
+        setbacks.log(self);
+        tiered
+    }
+
+    /// Returns `true` if the topic was deleted or another broker leads the partition.
+    pub(crate) fn has_stopped_tiering(&self) -> bool {
+        self.log.is_deleted() || self.remote.leadership.epoch().is_none()
     }
 
     /// Like [`Partition::tier`], but skips the upload unless `may_upload` is set.
     pub(crate) async fn tier_with(
         self: &Arc<Self>,
         may_upload: bool,
+        setbacks: &mut Setbacks,
         io: &Pool,
         clock: &Clock,
     ) -> Result<bool, TieringError> {
@@ -129,7 +139,8 @@ impl Partition {
         self.follow_log_start(&remote, io).await?;
         // If manifests are lost, a commit would take their numbers and prevent their restoration.
         self.dropped_offsets(&remote, epoch).await?;
-        self.expire_or_wait(&remote, epoch, io, clock).await?;
+        self.expire_or_wait(&remote, epoch, setbacks, io, clock)
+            .await?;
         let mut has_uploaded = false;
         if !self.is_store_full() {
             self.record_dropped(&remote, epoch).await?;
@@ -138,12 +149,12 @@ impl Partition {
                 && self.upload_next(&remote, epoch, io, clock).await?;
         }
         if has_uploaded {
-            self.merge(&remote, epoch).await?;
+            self.merge(&remote, epoch, setbacks).await?;
         }
-        self.sweep_if_due(&remote, epoch).await?;
+        self.sweep_if_due(&remote, epoch, setbacks).await?;
         if !has_uploaded {
             // Copying objects takes long, so it waits until the partition has no backlog.
-            self.change_class_if_due(&remote, epoch).await?;
+            self.change_class_if_due(&remote, epoch, setbacks).await?;
         }
         remote.preload_lists();
         // The steps above may have loaded another writer's manifests.
