@@ -17,14 +17,14 @@ use crate::read::fill::SegmentRef;
 use crate::read::plan::Part;
 use crate::segment_object::SegmentTail;
 
-/// Size of one request.
-pub(super) const CHUNK_BYTES: u64 = 4 << 20;
+/// Size of one request. A store does less work for a whole object than for its ranges.
+pub(super) const CHUNK_BYTES: u64 = 16 << 20;
 /// Number of objects checked concurrently, over all partitions.
 pub(super) const PARALLEL_OBJECTS: usize = 64;
 /// Number of concurrent requests for one object.
 const PARALLEL_CHUNKS: usize = 8;
 /// Memory for all downloads.
-const MEMORY_BYTES: u64 = 128 << 20;
+const MEMORY_BYTES: u64 = 256 << 20;
 
 /// Checks segment objects within one memory budget.
 #[derive(Debug)]

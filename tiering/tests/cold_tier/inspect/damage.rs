@@ -51,13 +51,13 @@ async fn damaged_truncated_extended_and_replaced_objects_are_corrupt() {
 async fn every_chunk_of_a_large_object_is_checked() {
     let bucket = bucket("memory:");
     let leader = lead(&tier(small(&bucket)), id(0), 1).await;
-    Log::new(&[vec![Spec::plain(1, 1 << 20, 0); 9]])
+    Log::new(&[vec![Spec::plain(1, 1 << 20, 0); 18]])
         .upload(&leader)
         .await;
     let key = &objects(&bucket, 0, "0").await[0];
     let good = bucket.get(key).await.unwrap();
     assert_eq!(verify(&bucket).await.bytes, good.len() as u64);
-    for at in [0, 5 << 20, 9 << 20, good.len() - 1000, good.len() - 11] {
+    for at in [0, 15 << 20, 17 << 20, good.len() - 1000, good.len() - 11] {
         let mut bad = good.to_vec();
         bad[at] ^= 1;
         put(&bucket, key, &bad).await;
