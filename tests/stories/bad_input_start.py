@@ -19,6 +19,7 @@ from checks import Suite, equal, require, wait_until  # noqa: E402
 from mounts import SmallDisk  # noqa: E402
 from seaweed import SeaweedFS  # noqa: E402
 from strandline import Strandline  # noqa: E402
+from sts import web_identity  # noqa: E402
 
 
 @contextlib.contextmanager
@@ -157,6 +158,12 @@ def stores(suite):
         with suite.check("store: startup succeeds with a valid configuration"):
             with Strandline(s3.settings(), s3.environment()) as broker:
                 equal(broker.get("/readyz")[0], 200, "/readyz")
+        with suite.check("store: startup succeeds with an AWS web identity, and fails with a wrong token"):
+            with web_identity() as environment:
+                with Strandline(s3.settings("s3://strandline/pod"), environment):
+                    wait_until(lambda: s3.keys("s3://strandline/pod"), "the broker's first object", 30)
+                Path(environment["AWS_WEB_IDENTITY_TOKEN_FILE"]).write_text("another token")
+                refused(s3.settings(), ["InvalidIdentityToken"], env=environment, timeout=60)
         with suite.check("store: startup fails if the bucket does not exist"):
             refused(s3.settings("s3://absent-bucket/tests"), ["absent-bucket"], env=s3.environment(), timeout=60)
         with suite.check("store: startup fails with wrong credentials"):
