@@ -111,4 +111,8 @@ step node "$tests/clients/node/package-lock.json"
 step bench "$tests"/bench/load/*
 step clock "$tests/stories/histories/clock.c"
 step go "$tests"/clients/go/*.go "$tests/clients/go/go.sum"
+# Only the audit needs cargo-deny. Compiling it would take several minutes.
+if command -v micromamba >/dev/null && [ ! -x "$tools/deny/bin/cargo-deny" ]; then
+  micromamba create -q -y -p "$tools/deny" -c conda-forge cargo-deny=0.19 >/dev/null || echo "install: cannot install cargo-deny" >&2
+fi
 wait "$azurite"

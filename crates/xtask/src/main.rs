@@ -4,6 +4,7 @@
     reason = "the commands of the project may use the real time"
 )]
 
+mod audit;
 mod background;
 mod bench;
 mod budgets;
@@ -24,8 +25,9 @@ usage: cargo xtask <command>
 
   test [--quick] [--only NAME]   installs the test dependencies and runs all tests
   cluster [--fresh]              runs three brokers and an S3 server on this machine until Ctrl-C
-  ci                             runs all CI steps: formatting, lints, tidy, tests, fuzzers, budgets
+  ci                             runs all CI steps: formatting, lints, tidy, tests, fuzzers, audit, budgets
   checks                         checks formatting, then runs tidy and clippy
+  audit                          checks the licenses, sources and known vulnerabilities of the dependencies
   tidy                           checks the project's style rules; see docs/STYLE.md
   files                          writes docs/FILES.md, the list of all source files
   fuzz [SECONDS]                 runs every fuzz target for SECONDS (default: 60)
@@ -44,6 +46,7 @@ fn main() -> ExitCode {
         "cluster" => cluster::run(rest),
         "ci" => ci(),
         "checks" => checks::run(),
+        "audit" => audit::run(),
         "tidy" => tidy::run(),
         "files" => tidy::write_index(),
         "fuzz" => fuzz::run(rest.first().and_then(|s| s.parse().ok()).unwrap_or(60)),
@@ -74,6 +77,7 @@ fn ci() -> Result<(), Failure> {
     tests::run_crate_tests(tests::Lints::Yes)?;
     run::step("fuzzers", || fuzz::run(60))?;
     tools.finish()?;
+    run::step("audit of the dependencies", audit::offline)?;
     release.finish()?;
     tests::run_system_tests(&[])?;
     run::step("instruction budgets", || budgets::run(&[]))?;
