@@ -21,10 +21,13 @@ use crate::response::FileRange;
 pub(crate) const PIECE_BYTES: usize = 256 << 10;
 /// Maximum plaintext size of a TLS record.
 pub(crate) const RECORD_BYTES: usize = 16 << 10;
+/// Where file data starts in [`PIECE`]. `rustls` copies it to five bytes after the start of a page. If
+/// it came from the start of a page, that copy would take 17 times as long on AMD processors.
+const FILE_DATA_START: usize = 2048;
 
 thread_local! {
     /// Holds one piece during a step, so that an idle connection needs no buffer of its own.
-    static PIECE: RefCell<Vec<u8>> = RefCell::new(vec![0; PIECE_BYTES]);
+    static PIECE: RefCell<Vec<u8>> = RefCell::new(vec![0; FILE_DATA_START + PIECE_BYTES]);
 }
 
 /// The TLS session of a connection.
@@ -89,6 +92,7 @@ impl Encrypted {
     pub(crate) async fn encrypt_file(&self, range: &FileRange) -> io::Result<usize> {
         let (position, len) = (range.position, range.len.min(PIECE_BYTES));
         let cached = PIECE.with_borrow_mut(|piece| {
+            let piece = &mut piece[FILE_DATA_START..];
             let into = &mut [IoSliceMut::new(&mut piece[..len])];
             // This fails instead of waiting for the disk. Some file systems always reject it.
             let read = preadv2(&*range.file, into, position, ReadWriteFlags::NOWAIT);
@@ -100,11 +104,15 @@ impl Encrypted {
         }
         let file = Arc::clone(&range.file);
         let read = self.io.run(move || {
-            let mut piece = vec![0; len];
-            file.read_exact_at(&mut piece, position).map(|()| piece)
+            let mut piece = vec![0; FILE_DATA_START + len];
+            let read = file.read_exact_at(&mut piece[FILE_DATA_START..], position);
+            read.map(|()| piece)
         });
         let piece = read.await.map_err(io::Error::other)??;
-        self.session.lock().writer().write(&piece)
+        self.session
+            .lock()
+            .writer()
+            .write(&piece[FILE_DATA_START..])
     }
 
     /// Sends encrypted bytes without waiting. Returns 0 if none are left.
