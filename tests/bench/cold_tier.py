@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures the cold tier on SeaweedFS: requests per GiB, replay speed, and produce latency beside a replay."""
+"""Measures the cold tier on an S3 server: requests per GiB, replay speed, and produce latency beside a replay."""
 
 import argparse
 import contextlib
@@ -21,8 +21,8 @@ from checks import require  # noqa: E402
 from harness import clients, subjects  # noqa: E402
 from harness.link import Link  # noqa: E402
 from harness.scenarios.cold import SETTINGS, requests  # noqa: E402
+from measured_stores import STORES  # noqa: E402
 from s3_server import REGION  # noqa: E402
-from seaweed import SeaweedFS  # noqa: E402
 
 MIB = 1 << 20
 FIGURES = ("requests", "replay", "isolation")
@@ -150,16 +150,17 @@ def isolation(server, link, broker, records, scale, rounds):
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--only", choices=FIGURES, action="append", help="measure only this figure; may be repeated")
+    parser.add_argument("--store", choices=STORES, default="seaweedfs")
     parser.add_argument("--rounds", type=int, default=3, help="rounds of the isolation figure")
     parser.add_argument("--smoke", action="store_true", help="use 1/64 of the data; the figures mean nothing")
     options = parser.parse_args()
     figures, scale = options.only or FIGURES, 64 if options.smoke else 1
-    with SeaweedFS() as server:
+    with STORES[options.store]() as server:
         if "requests" in figures:
             count_requests(server, scale)
         if {"replay", "isolation"} & set(figures):
             with filled(server, "replay", 128 * MIB // scale, 30) as (broker, records):
-                link = Link(server.ports["s3.port"])
+                link = Link(server.port)
                 broker.settings["strandline.store.s3.endpoint"] = link.endpoint
                 os.sync()
                 if "replay" in figures:

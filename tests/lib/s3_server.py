@@ -15,6 +15,8 @@ ACCESS_KEY, SECRET_KEY, REGION = "strandline-tests", "strandline-tests-secret", 
 
 class S3Server:
     endpoint = None
+    # A command that starts the server's program, for example with a lower priority.
+    launcher = ()
 
     def settings(self, url="s3://strandline/tests"):
         return {"strandline.store.url": url, "strandline.store.s3.endpoint": self.endpoint,

@@ -19,7 +19,8 @@ class SeaweedFS(S3Server):
         self.process = None
         self.ports = ports or dict(zip(("master.port", "master.port.grpc", "volume.port", "volume.port.grpc", "filer.port", "filer.port.grpc",
                                         "s3.port", "s3.port.grpc"), free_ports(8)))
-        self.endpoint = f"http://127.0.0.1:{self.ports['s3.port']}"
+        self.port = self.ports["s3.port"]
+        self.endpoint = f"http://127.0.0.1:{self.port}"
 
     def start(self):
         """Starts the server. Data from earlier starts is kept."""
@@ -31,7 +32,7 @@ class SeaweedFS(S3Server):
             {"name": "reader", "credentials": [{"accessKey": "reader", "secretKey": "reader-secret"}], "actions": ["Read", "List"]}]}))
         log = open(self.dir / "weed.log", "ab")
         self.process = subprocess.Popen(
-            [str(TOOLS / "venv/bin/weed"), "server", "-s3", f"-s3.config={self.dir / 's3.json'}", f"-dir={self.dir}", "-ip=127.0.0.1",
+            [*self.launcher, str(TOOLS / "venv/bin/weed"), "server", "-s3", f"-s3.config={self.dir / 's3.json'}", f"-dir={self.dir}", "-ip=127.0.0.1",
              "-ip.bind=127.0.0.1", "-volume.max=200", "-master.volumeSizeLimitMB=256", "-master.telemetry=false",
              # Disable two unused services, whose fixed ports would conflict between instances.
              "-s3.port.iceberg=0", "-s3.port.lance=0",

@@ -1,9 +1,10 @@
 """Measures produce latency around an outage of the store, and the time to catch up. Run manually on an idle machine.
 
-    measure_outage.py [--outage-s 600] [--calm-s 60] [--mb-per-s 10] [--brokers 3] [--partitions 6] [--segment-mib 64]
+    measure_outage.py [--store seaweedfs|minio] [--outage-s 600] [--calm-s 60] [--mb-per-s 10] [--brokers 3] [--partitions 6] [--segment-mib 64]
 
 The brokers use their default settings. Each broker and the store keep all records: by default, 45 GB in total.
 Latency is the time from a record's scheduled send to its acknowledgement with acks=all.
+A real store runs on other machines, so this one gets only the processor time that brokers and clients leave.
 """
 
 import argparse
@@ -19,7 +20,7 @@ from bucket_commands import BucketCommands  # noqa: E402
 from checks import wait_until  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from flight_topic import MIB  # noqa: E402
-from seaweed import SeaweedFS  # noqa: E402
+from measured_stores import STORES  # noqa: E402
 from steady_load import SteadyLoad  # noqa: E402
 
 TOPIC = "steady"
@@ -33,9 +34,12 @@ def main():
     options = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     for name, default in {"outage-s": 600, "calm-s": 60, "mb-per-s": 10, "brokers": 3, "partitions": 6, "segment-mib": 64}.items():
         options.add_argument(f"--{name}", type=int, default=default)
+    options.add_argument("--store", choices=STORES, default="seaweedfs")
     chosen = options.parse_args()
     strandline.DEFAULTS.clear()
-    with SeaweedFS() as s3, Cluster(chosen.brokers, s3.settings(), env=s3.environment()) as cluster:
+    s3 = STORES[chosen.store]()
+    s3.launcher = ("chrt", "--idle", "0")
+    with s3, Cluster(chosen.brokers, s3.settings(), env=s3.environment()) as cluster:
         load.create(cluster, TOPIC, chosen.partitions, segment_bytes=chosen.segment_mib * MIB)
         steady = SteadyLoad(cluster.bootstrap, TOPIC, chosen.partitions, chosen.mb_per_s * 1e6, linger_ms=0)
         steady.start()
