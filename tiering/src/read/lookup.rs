@@ -39,7 +39,7 @@ pub(crate) async fn offset_for_timestamp(
         let next = entry.next_offset();
         let segment = fetcher.segment(keys, entry);
         let start = fetcher
-            .seek(&segment, Target::Timestamp(timestamp), 0)
+            .seek(&segment, Target::Timestamp(timestamp, from), 0)
             .await?;
         let mut reader = SegmentReader::new(fetcher, &segment, None, start);
         let fits = |header: &BatchHeader| {
@@ -72,16 +72,19 @@ pub(crate) async fn max_timestamp(
     view: &ManifestView,
     from: Offset,
 ) -> Result<Option<TimestampedOffset>, TieringError> {
-    let (mut best, mut whole_from) = (None, from);
     let first = view.segment_for_offset(from).await?;
-    let is_partial = |entry: &SegmentEntry| entry.base_offset < from && !entry.is_gap();
-    if let Some(entry) = first.filter(is_partial) {
-        // The first segment's maximum may belong to a deleted record, so scan the segment.
-        whole_from = entry.next_offset();
-        best = max_timestamp_in_segment(fetcher, keys, entry, from).await?;
-    }
-    let so_far = best.map_or(NO_TIMESTAMP, |found| found.timestamp);
+    let partial = first.filter(|entry| entry.base_offset < from && !entry.is_gap());
+    let whole_from = partial.as_ref().map_or(from, SegmentEntry::next_offset);
     let greatest = view.segment_with_max_timestamp(whole_from).await?;
+    let later = greatest
+        .as_ref()
+        .map_or(NO_TIMESTAMP, |entry| entry.max_timestamp);
+    // The first segment's maximum may belong to a deleted record, so only a search can confirm it.
+    let best = match partial.filter(|entry| entry.max_timestamp >= later) {
+        Some(entry) => max_timestamp_in_segment(fetcher, keys, entry, from).await?,
+        None => None,
+    };
+    let so_far = best.map_or(NO_TIMESTAMP, |found| found.timestamp);
     match greatest.filter(|entry| entry.max_timestamp > so_far) {
         Some(entry) => max_timestamp_in_segment(fetcher, keys, entry, from).await,
         None => Ok(best),
@@ -95,16 +98,36 @@ async fn max_timestamp_in_segment(
     entry: SegmentEntry,
     from: Offset,
 ) -> Result<Option<TimestampedOffset>, TieringError> {
-    let (greatest, is_whole) = (entry.max_timestamp, entry.base_offset >= from);
     let segment = fetcher.segment(keys, entry);
-    let start = if is_whole {
-        fetcher
-            .seek(&segment, Target::Timestamp(greatest), 0)
-            .await?
-    } else {
-        Start::at(0)
-    };
-    let mut reader = SegmentReader::new(fetcher, &segment, None, start);
+    let greatest = segment.entry.max_timestamp;
+    let start = fetcher
+        .seek(&segment, Target::Timestamp(greatest, from), 0)
+        .await?;
+    let position = start.position;
+    let found = scan_for_max_timestamp(fetcher, &segment, start, from).await?;
+    if segment.entry.base_offset >= from || found.is_some_and(|found| found.timestamp >= greatest) {
+        return Ok(found);
+    }
+    // No remaining record has the segment's maximum, so the records that the seek skipped matter.
+    let first = fetcher.tail(&segment).await?.position_for_offset(from);
+    if first == position {
+        return Ok(found);
+    }
+    scan_for_max_timestamp(fetcher, &segment, Start::at(first), from).await
+}
+
+/// Like [`max_timestamp_in_segment`], but ignores the batches before `start`.
+async fn scan_for_max_timestamp(
+    fetcher: &Fetcher,
+    segment: &SegmentRef,
+    start: Start,
+    from: Offset,
+) -> Result<Option<TimestampedOffset>, TieringError> {
+    let (greatest, is_whole) = (
+        segment.entry.max_timestamp,
+        segment.entry.base_offset >= from,
+    );
+    let mut reader = SegmentReader::new(fetcher, segment, None, start);
     let mut best: Option<TimestampedOffset> = None;
     loop {
         let so_far = best.map_or(NO_TIMESTAMP, |found| found.timestamp);
@@ -116,7 +139,7 @@ async fn max_timestamp_in_segment(
         let Some((header, bytes)) = reader.next_batch(fits).await? else {
             return Ok(best);
         };
-        let found = search_batch(&segment, &header, bytes, move |batch| {
+        let found = search_batch(segment, &header, bytes, move |batch| {
             let found = max_timestamp_record(batch, from, MAX_LOOKUP_BYTES);
             or_from_header(batch, found, RecordPosition::max_timestamp_from_header)
         });

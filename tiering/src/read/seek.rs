@@ -1,5 +1,7 @@
 //! Finds a position in a segment, and requests the chunks there in the same round trip.
 
+use std::ops::Range;
+
 use strandline_records::BATCH_HEAD_BYTES;
 use strandline_types::Offset;
 
@@ -17,7 +19,8 @@ const MAX_CHUNKS: usize = 8;
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Target {
     Offset(Offset),
-    Timestamp(i64),
+    /// The first record that has at least this timestamp and this offset.
+    Timestamp(i64, Offset),
 }
 
 /// Where a reader starts.
@@ -41,7 +44,24 @@ impl Target {
     fn position(self, tail: &SegmentTail) -> u64 {
         match self {
             Self::Offset(offset) => tail.position_for_offset(offset),
-            Self::Timestamp(timestamp) => tail.position_for_timestamp(timestamp),
+            Self::Timestamp(timestamp, from) => tail
+                .position_for_timestamp(timestamp)
+                .max(tail.position_for_offset(from)),
+        }
+    }
+
+    /// Estimates [`Target::position`] without the tail.
+    fn bounds(self, hints: &SeekHints, base_offset: Offset) -> Range<u64> {
+        match self {
+            Self::Offset(offset) => hints.offsets.bounds(offset - base_offset),
+            Self::Timestamp(timestamp, from) => {
+                let by_time = hints.times.bounds(timestamp.saturating_sub(1));
+                if from <= base_offset {
+                    return by_time;
+                }
+                let by_offset = Self::Offset(from).bounds(hints, base_offset);
+                by_time.start.max(by_offset.start)..by_time.end.max(by_offset.end)
+            }
         }
     }
 }
@@ -83,10 +103,9 @@ impl Fetcher {
             .tails
             .get(entry.uuid)
             .map(|tail| target.position(&tail));
-        let bounds = match (known, target) {
-            (Some(position), _) => position..position,
-            (None, Target::Offset(offset)) => hints.offsets.bounds(offset - entry.base_offset),
-            (None, Target::Timestamp(timestamp)) => hints.times.bounds(timestamp.saturating_sub(1)),
+        let bounds = match known {
+            Some(position) => position..position,
+            None => target.bounds(&hints, entry.base_offset),
         };
         let width =
             bounds.end - bounds.start + u64::from(hints.step_bytes) + BATCH_HEAD_BYTES as u64;

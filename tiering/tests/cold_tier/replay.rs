@@ -124,6 +124,27 @@ async fn r14_seek_takes_one_round_trip() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn r14_seek_by_time_skips_deleted_records() {
+    let segment = |times: std::ops::Range<i64>| times.map(|at| Spec::plain(1, 951, at)).collect();
+    let (latency, from) = (MS * 1000, 300);
+    // The greatest timestamp is in the first segment, and then in the second.
+    for (second, newest) in [(0..9, 399), (400..409, 408)] {
+        let store = stored(&Log::new(&[segment(0..400), segment(second)]), 1).await;
+        for expected in [from, newest] {
+            let reader = &open(scaled(&distant(&store, latency)), 1).await[0];
+            let began = Instant::now();
+            let found = if expected == from {
+                reader.offset_for_timestamp(1, from).await
+            } else {
+                reader.max_timestamp(from).await
+            };
+            assert_eq!(found.unwrap().unwrap().offset, expected);
+            assert!(began.elapsed() < latency * 2, "{expected}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn r14_seek_into_a_sealed_list_takes_one_round_trip() {
     let ((store, bucket), log, latency) = (faulty(), log_of(9, 8), MS * 1000);
     let mut options = scaled(&bucket);
