@@ -104,7 +104,9 @@ fn address(endpoint: &str, bucket: &str, path_style: bool) -> (String, bool) {
     let name = host.rsplit_once(':').map_or(host, |(name, _)| name);
     let no_name =
         name == "localhost" || name.starts_with('[') || name.parse::<std::net::Ipv4Addr>().is_ok();
-    if path_style || no_name {
+    // A wildcard certificate covers only one label of a host name.
+    let has_no_certificate = scheme == "https" && bucket.contains('.');
+    if path_style || no_name || has_no_certificate {
         (format!("{scheme}://{host}"), false)
     } else {
         (format!("{scheme}://{bucket}.{host}"), true)
@@ -137,6 +139,10 @@ mod tests {
         assert_eq!(
             at("https://s3.x.org:9000", true),
             ("https://s3.x.org:9000".into(), false)
+        );
+        assert_eq!(
+            address("https://s3.x.org", "a.b", false),
+            ("https://s3.x.org".into(), false)
         );
     }
 }

@@ -5,6 +5,7 @@ use bytes::Bytes;
 use super::http_faults::upload;
 use super::server::{Server, error, object, reply, store, with_headers};
 use crate::PutNew;
+use crate::options::ServerSideEncryption;
 
 #[tokio::test]
 async fn put_if_absent_uses_each_stores_condition() {
@@ -40,6 +41,34 @@ async fn all_stores_use_the_proxy_even_for_large_reads() {
             .len(),
         3
     );
+}
+
+#[tokio::test]
+async fn s3_uploads_ask_for_encryption() {
+    let kms = ServerSideEncryption::Kms {
+        key: Some("mine".into()),
+    };
+    for (encryption, header) in [
+        (
+            ServerSideEncryption::Aes256,
+            "x-amz-server-side-encryption: AES256",
+        ),
+        (kms, "x-amz-server-side-encryption-aws-kms-key-id: mine"),
+    ] {
+        let server = Server::start().await;
+        let bucket = server.open("s3://b", |o| o.s3.server_side_encryption = encryption);
+        assert!(
+            bucket
+                .put("k", Bytes::from("v"))
+                .await
+                .unwrap_err()
+                .is_denied()
+        );
+        assert!(upload(&bucket).await.unwrap_err().is_denied());
+        for method in ["PUT /", "POST /"] {
+            assert!(server.requests(method)[0].contains(header), "{method}");
+        }
+    }
 }
 
 #[tokio::test]

@@ -99,3 +99,44 @@ async fn azure_uses_the_workload_identity() {
     let bucket = open(&server, "az://b", &variables);
     assert_reads_as(&server, &bucket, "Bearer IDENTITY").await;
 }
+
+#[tokio::test]
+async fn azure_uses_a_client_secret_a_key_or_a_signature() {
+    let server = Server::start().await;
+    server.on("POST /tenant/oauth2", [reply(200, AZURE_TOKEN)]);
+    let client = [
+        ("AZURE_AUTHORITY_HOST", &*server.endpoint),
+        ("AZURE_CLIENT_ID", "app"),
+        ("AZURE_TENANT_ID", "tenant"),
+        ("AZURE_CLIENT_SECRET", "secret"),
+    ];
+    let connection = "AZURE_STORAGE_CONNECTION_STRING";
+    for (variables, identity) in [
+        (&client[..], "Bearer IDENTITY"),
+        (&[("AZURE_STORAGE_KEY", "a2V5cw==")], "SharedKey a:"),
+        (&[(connection, "AccountKey=a2V5cw==")], "SharedKey a:"),
+        (
+            &[(connection, "SharedAccessSignature=sv=1&sig=mine")],
+            "sig=mine",
+        ),
+    ] {
+        assert_reads_as(&server, &open(&server, "az://b", variables), identity).await;
+    }
+}
+
+#[tokio::test]
+async fn gcs_uses_the_key_file_of_a_service_account() {
+    let account = serde_json::json!({
+        "type": "service_account",
+        "client_email": "broker@example.org",
+        "private_key_id": "1",
+        "private_key": include_str!("../../../security/testdata/broker-pkcs1.pem"),
+    });
+    let (server, file) = (Server::start().await, file_with(&account.to_string()));
+    let variables = [(
+        "GOOGLE_APPLICATION_CREDENTIALS",
+        file.path().to_str().unwrap(),
+    )];
+    // The key signs a JSON Web Token.
+    assert_reads_as(&server, &open(&server, "gs://b", &variables), "Bearer eyJ").await;
+}
