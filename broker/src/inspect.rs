@@ -102,7 +102,9 @@ fn with_bucket<T>(
 ) -> Result<T, InspectFailure> {
     tokio::runtime::Runtime::new()?.block_on(async {
         let url = config.store_url.clone();
-        let options = server::bucket_options(config, &Clock::system());
+        let mut options = server::bucket_options(config, &Clock::system());
+        // Verification reads ranges that are four times as large as those of a fetch.
+        options.retry.read.request_timeout *= 4;
         let bucket = Bucket::open_existing(&url, options, &mut Registry::default())?;
         let result = command(&bucket).await;
         result.map_err(|source| InspectFailure::Inspect { url, source })
