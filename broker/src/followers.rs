@@ -311,7 +311,10 @@ impl Follower {
     }
 
     fn failed(&self, partition: &Partition, error: &dyn std::fmt::Display) -> Outcome {
-        if let Some(suppressed) = self.failures.pass(self.broker.clock.monotonic_ms()) {
+        // A response may arrive after its topic was deleted.
+        if !partition.log.is_deleted()
+            && let Some(suppressed) = self.failures.pass(self.broker.clock.monotonic_ms())
+        {
             let partition = &partition.id;
             tracing::warn!(%partition, %error, suppressed, "cannot apply the leader's fetch response to the local log: retrying");
         }

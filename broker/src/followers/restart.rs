@@ -83,9 +83,16 @@ fn in_background(
     leader: BrokerId,
     restarted: impl Future<Output = Result<(), String>> + Send + 'static,
 ) {
-    let partition = partition.id.clone();
+    let (partition, topic_id) = (partition.id.clone(), partition.log.topic_id());
+    let (controller, metadata) = (Arc::clone(&broker.controller), broker.metadata.clone());
     broker.tasks.spawn("restart a follower log", async move {
-        if let Err(error) = restarted.await {
+        let Err(error) = restarted.await else { return };
+        // A restart also fails if the topic was deleted or the leader has changed.
+        controller.has_newest_metadata().await;
+        let image = metadata.image();
+        let topic = image.topics().by_id(topic_id);
+        let current = topic.and_then(|topic| topic.partition(partition.partition));
+        if current.is_some_and(|current| current.leader == Some(leader)) {
             tracing::warn!(%partition, %leader, error, "cannot restart the follower's log yet: retrying");
         }
     });

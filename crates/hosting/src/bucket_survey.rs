@@ -66,7 +66,11 @@ async fn survey(host: &Host, metadata: &Metadata, tier: &RemoteTier) -> Result<(
                 prefix = stored.keys.prefix(),
                 "deleting the remaining objects of a deleted topic"
             );
-            result = result.and(tier.finish_deletion(&stored, host.clock.now_ms()).await);
+            let deleted = tier.finish_deletion(&stored, host.clock.now_ms()).await;
+            // The last leader is still writing. It deletes the objects when it learns of the deletion.
+            if !matches!(deleted, Err(TieringError::Fenced { .. })) {
+                result = result.and(deleted);
+            }
         } else if topic.is_none_or(|topic| topic.partition(stored.partition).is_none()) {
             unknown.push(stored);
         }

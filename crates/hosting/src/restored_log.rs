@@ -72,13 +72,24 @@ pub(crate) async fn remote_start(
     remote: &RemoteState,
 ) -> Result<Option<RemoteStart>, RestoreError> {
     let remote = remote.open().await?;
-    let view = remote.view();
-    // Even if all segments have expired, offsets below the log start must not be reused.
-    let next_offset = view.end_offset().unwrap_or(view.log_start_offset());
-    if next_offset == 0 {
-        return Ok(None);
-    }
-    let snapshot = match remote.state_at(next_offset).await {
+    let (view, next_offset, state) = loop {
+        let view = remote.view();
+        // Even if all segments have expired, offsets below the log start must not be reused.
+        let next_offset = view.end_offset().unwrap_or(view.log_start_offset());
+        if next_offset == 0 {
+            return Ok(None);
+        }
+        let state = remote.state_at(next_offset).await;
+        if state.as_ref().is_err_and(TieringError::is_gone) {
+            // The leader may have merged or deleted the object since the manifest was read.
+            remote.refresh().await?;
+            if remote.view().manifest().number != view.manifest().number {
+                continue;
+            }
+        }
+        break (view, next_offset, state);
+    };
+    let snapshot = match state {
         Ok(snapshot) => snapshot.map(|(bytes, _)| bytes),
         Err(error) if error.is_gone() || error.is_corruption() => {
             let (topic, partition) = (&remote.id().topic, remote.id().partition);

@@ -200,9 +200,8 @@ async fn work(
     if setbacks
         .errors()
         .chain(tiered.as_ref().err())
-        .any(TieringError::is_gone)
+        .any(may_be_outdated)
     {
-        // Another broker may have learned of the topic's deletion first.
         host.controller.has_newest_metadata().await;
     }
     setbacks.log(partition);
@@ -216,6 +215,12 @@ async fn work(
         }
         other => other,
     }
+}
+
+/// Returns `true` if `error` can mean that another broker has learned of the topic's deletion or of a
+/// leader change before this one.
+fn may_be_outdated(error: &TieringError) -> bool {
+    error.is_gone() || matches!(error, TieringError::NotTheTieredLog { .. })
 }
 
 fn end_turn(
@@ -256,15 +261,18 @@ fn end_turn(
 pub async fn on_fenced(host: &Host, partition: &Arc<Partition>, by_epoch: LeaderEpoch) {
     let (id, epoch) = (&partition.id, partition.leader_epoch());
     let has_written = partition.remote.get().is_some_and(|r| r.has_written());
-    // First rule out that another broker of this cluster has become leader.
+    // First rule out that the topic was deleted, or that another broker of this cluster has become leader.
     let is_newest = host.controller.has_newest_metadata().await;
-    if !is_newest || partition.remote.leadership.epoch() != Some(epoch) {
+    if !is_newest
+        || partition.log.is_deleted()
+        || partition.remote.leadership.epoch() != Some(epoch)
+    {
         return;
     }
     if has_written && by_epoch >= epoch {
         tracing::error!(
             partition = %id, epoch, by_epoch,
-            "another cluster uses the same bucket and cluster id: uploads of this partition stop until a restart. \
+            "another cluster uses the same bucket and cluster id: uploads of this partition stop until a restart or a leader change. \
              Give each cluster a bucket or prefix of its own"
         );
         partition.remote.mark_contested();

@@ -227,7 +227,9 @@ async fn k1_append_just_before_retention_does_not_count_tiered_records_twice() {
     write(&world, TIERED, 1).await;
     let partition = world.partition(TIERED);
     let (remote, epoch) = (partition.remote.get().unwrap(), partition.leader_epoch());
-    let expired = partition.expire_or_wait(&remote, epoch, &world.broker().io, world.clock());
+    let setbacks = &mut strandline_hosting::Setbacks::default();
+    let expired =
+        partition.expire_or_wait(&remote, epoch, setbacks, &world.broker().io, world.clock());
     expired.await.unwrap();
     assert_eq!(partition.log.log_start_offset(), 0);
 }

@@ -351,7 +351,8 @@ impl RemoteState {
         Ok(())
     }
 
-    /// Records that another cluster writes to this partition's chain. Uploads stop until a restart.
+    /// Records that another cluster writes to this partition's chain. Uploads stop until a
+    /// restart or a leader change.
     pub(crate) fn mark_contested(&self) {
         self.is_contested.store(true, Ordering::Release);
     }
