@@ -79,6 +79,7 @@ SUITES = [
     Suite("cluster-flights-faulty", "stories/cluster_flights.py", "--faulty", "--small", limit=900, quick=False, **OWN_STORE),
     Suite("cluster-flights-moto", "stories/cluster_flights.py", "--store", "moto", "--small", limit=500, quick=False, **OWN_STORE),
     Suite("sweep", "stories/sweep.py", limit=500, quick=False, **OWN_STORE),
+    Suite("cold-reads", "stories/cold_reads.py", limit=300, quick=False, **OWN_STORE),
     Suite("savings", "stories/savings.py", limit=500, quick=False, **OWN_STORE),
     Suite("store-outage", "stories/store_outage.py", limit=900, quick=False, **OWN_STORE),
     Suite("bad-input-bucket", "stories/bad_input_bucket.py", limit=500, quick=False, **OWN_STORE),

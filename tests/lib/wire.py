@@ -322,9 +322,9 @@ def produce_answer(reader):
     return error, base, reader.compact()
 
 
-def fetch_many_body(places, max_wait=500, min_bytes=1, max_bytes=1 << 20, rack=""):
+def fetch_many_body(places, max_wait=500, min_bytes=1, max_bytes=1 << 20, rack="", partition_bytes=None):
     """Encodes a sessionless Fetch v12 request body for a list of (topic, partition, offset)."""
-    topics = [compact(topic) + uvarint(2) + struct.pack(">iiqiqi", partition, -1, offset, -1, -1, max_bytes) + b"\0\0"
+    topics = [compact(topic) + uvarint(2) + struct.pack(">iiqiqi", partition, -1, offset, -1, -1, partition_bytes or max_bytes) + b"\0\0"
               for topic, partition, offset in places]
     return (struct.pack(">iiii", -1, max_wait, min_bytes, max_bytes) + struct.pack(">bii", 0, 0, -1) + uvarint(len(topics) + 1)
             + b"".join(topics) + uvarint(1) + compact(rack) + b"\0")
