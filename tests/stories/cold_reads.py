@@ -55,7 +55,7 @@ def between_the_tiers(broker, store):
     topic = FlightTopic(broker, "moving", local_retention_bytes=-1).send(3)
     offset = read_on(broker, topic, 0)
     topic.make_cold().send(0.5)
-    require(0 < offset < topic.offset(wire.EARLIEST_LOCAL) < topic.ends[0], "the consumer is not behind the local records")
+    require(0 < offset < topic.offset(wire.EARLIEST_LOCAL) < topic.ends[0], "the next record is not cold, or no record is local")
     store.hook = lambda request: SLOW if request.operation == "download" else None
     while offset < topic.ends[0]:
         offset = read_on(broker, topic, offset)
