@@ -93,6 +93,7 @@ pub(crate) fn for_metadata(error: &RequestError) -> ErrorCode {
         RequestError::BrokerIdNotRegistered(_) => ErrorCode::BrokerIdNotRegistered,
         RequestError::VoterNotFound(_) => ErrorCode::VoterNotFound,
         RequestError::NotController | RequestError::Unavailable(_) => ErrorCode::NotController,
+        RequestError::ThrottlingQuotaExceeded => ErrorCode::ThrottlingQuotaExceeded,
         RequestError::InvalidUpdateVersion(_) => ErrorCode::InvalidUpdateVersion,
         RequestError::MetadataVersionTooLow { .. } => ErrorCode::UnsupportedVersion,
         RequestError::CredentialNotFound => ErrorCode::ResourceNotFound,

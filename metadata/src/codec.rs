@@ -20,6 +20,9 @@ pub enum DecodeError {
     /// A topic name is invalid (D-1).
     #[error("invalid topic name")]
     TopicName,
+    /// A quota has an unknown key or entity type.
+    #[error("a quota has an unknown key or entity type")]
+    QuotaName,
     /// A field has an invalid value.
     #[error("invalid value {value} for {what}")]
     Value {

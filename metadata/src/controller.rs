@@ -10,6 +10,7 @@ pub(crate) mod features;
 pub(crate) mod partitions;
 pub(crate) mod placement;
 pub(crate) mod producer_ids;
+pub(crate) mod quotas;
 pub(crate) mod reassignments;
 pub(crate) mod scram;
 pub(crate) mod throttles;

@@ -40,6 +40,7 @@ impl Delta {
                 image.configs.remove_all(&ConfigResource::topic(&name));
             }
             Record::Config(record) => image.configs.replay(record),
+            Record::ClientQuota(record) => image.quotas.replay(record),
             Record::FeatureLevel(record) => image.features.replay(record),
             Record::UserScramCredential(record) => image.scram.replay(record),
             Record::Bucket(record) => image.bucket = Some(Arc::new(record.clone())),

@@ -48,6 +48,9 @@ pub enum RequestError {
     /// D-9, D-11: POLICY_VIOLATION (44).
     #[error("{0}")]
     PolicyViolation(String),
+    /// D-10: THROTTLING_QUOTA_EXCEEDED (89).
+    #[error("the client has exceeded its controller_mutation_rate: retry after the throttle time")]
+    ThrottlingQuotaExceeded,
     /// STALE_BROKER_EPOCH (77): a newer registration of the broker exists.
     #[error("broker epoch {given} is not the current epoch {current}")]
     StaleBrokerEpoch {

@@ -18,6 +18,7 @@ use crate::controller::configs::AlterConfigs;
 use crate::controller::features::FeatureUpdate;
 use crate::controller::partitions::{AlterPartition, Election, ElectionResult, ReplicaEnd};
 use crate::controller::producer_ids::ProducerIdBlock;
+use crate::controller::quotas::AlterQuotas;
 use crate::controller::reassignments::Reassign;
 use crate::controller::topics::{
     CreateTopics, CreatedTopic, DeletedTopic, NewPartitions, PerTopic, TopicRef,
@@ -408,6 +409,14 @@ impl Metadata {
         changes: Vec<UserScramCredentialRecord>,
     ) -> Result<Vec<Result<(), RequestError>>, RequestError> {
         self.inner.member.submit(AlterScram { changes }).await
+    }
+
+    /// Sets or removes client quotas. Returns one result per entry, in request order.
+    pub async fn alter_quotas(
+        &self,
+        request: AlterQuotas,
+    ) -> Result<Vec<Result<(), RequestError>>, RequestError> {
+        self.inner.member.submit(request).await
     }
 
     /// Finalizes feature levels atomically (D-61).

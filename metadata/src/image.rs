@@ -8,6 +8,7 @@ mod configs;
 mod features;
 mod partition;
 mod producer_ids;
+mod quotas;
 mod scram;
 mod sorted_map;
 mod topics;
@@ -21,6 +22,7 @@ pub use configs::{ConfigMap, ConfigsImage};
 pub use features::FeaturesImage;
 pub use partition::PartitionImage;
 pub use producer_ids::ProducerIdsImage;
+pub use quotas::{AppliedQuota, QuotaValues, QuotasImage};
 pub use scram::ScramImage;
 pub(crate) use sorted_map::Change;
 pub use topics::{TopicImage, TopicsImage};
@@ -36,6 +38,7 @@ pub struct Image {
     pub(crate) cluster: ClusterImage,
     pub(crate) topics: TopicsImage,
     pub(crate) configs: ConfigsImage,
+    pub(crate) quotas: QuotasImage,
     pub(crate) producer_ids: ProducerIdsImage,
     pub(crate) features: FeaturesImage,
     pub(crate) scram: ScramImage,
@@ -53,6 +56,7 @@ impl Image {
             cluster: ClusterImage::default(),
             topics: TopicsImage::default(),
             configs: ConfigsImage::default(),
+            quotas: QuotasImage::default(),
             producer_ids: ProducerIdsImage::default(),
             features: FeaturesImage::default(),
             scram: ScramImage::default(),
@@ -100,6 +104,11 @@ impl Image {
         &self.configs
     }
 
+    /// Returns the client quotas.
+    pub fn quotas(&self) -> &QuotasImage {
+        &self.quotas
+    }
+
     /// Returns the state of producer id allocation.
     pub fn producer_ids(&self) -> ProducerIdsImage {
         self.producer_ids
@@ -131,6 +140,7 @@ impl Image {
         self.producer_ids.records(&mut each);
         self.topics.records(&mut each);
         self.configs.records(&mut each);
+        self.quotas.records(&mut each);
         self.scram.records(&mut each);
     }
 }

@@ -32,6 +32,7 @@ pub use controller::configs::{AlterConfigs, ConfigAlteration, ConfigChange, Conf
 pub use controller::features::FeatureUpdate;
 pub use controller::partitions::{AlterPartition, Election, ElectionResult, ReplicaEnd};
 pub use controller::producer_ids::{PRODUCER_ID_BLOCK_SIZE, ProducerIdBlock};
+pub use controller::quotas::{AlterQuotas, QuotaAlteration};
 pub use controller::reassignments::{NewReplicas, Reassign};
 pub use controller::topics::{
     CreateTopics, CreatedTopic, DeletedTopic, NewPartitions, NewTopic, TopicRef,
@@ -41,6 +42,7 @@ pub use delta::ImageChanges;
 pub use error::{OpenError, ReplayError, RequestError};
 pub use format::format;
 pub use handle::{ClusterOptions, Metadata, MetadataOptions};
+pub use image::{AppliedQuota, QuotaValues, QuotasImage};
 pub use image::{
     BrokerImage, ClusterImage, ConfigMap, ConfigsImage, FeaturesImage, Image, PartitionImage,
     ProducerIdsImage, ScramImage, TopicImage, TopicsImage,
@@ -54,6 +56,7 @@ pub use record::{
     ProducerIdsRecord, Record, RegisterBrokerRecord, RemoveTopicRecord, SecurityProtocol,
     SupportedFeature, TopicRecord, UnregisterBrokerRecord, UserScramCredentialRecord,
 };
+pub use record::{ClientQuotaRecord, EntityType, QuotaEntity, QuotaKey, QuotaValue};
 pub use recover::recover;
 pub use strandline_peer::{ClusterSecret, PeerEncryption, PeerStream, Secured};
 pub use strandline_types::BrokerList;

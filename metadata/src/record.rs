@@ -5,6 +5,7 @@
 //! `record/encoding.rs` and `docs/formats/metadata-log.md`.
 
 mod encoding;
+mod quota;
 mod scram;
 
 use serde::{Deserialize, Serialize};
@@ -15,6 +16,7 @@ use uuid::Uuid;
 use strandline_types::BrokerList;
 
 pub(crate) use encoding::{decode_records, encode_record, encode_records};
+pub use quota::{ClientQuotaRecord, EntityType, QuotaEntity, QuotaKey, QuotaValue};
 pub use scram::UserScramCredentialRecord;
 
 /// The feature that says which record types the controller may write. A node that is too old for
@@ -363,6 +365,8 @@ pub enum Record {
     Bucket(BucketRecord),
     /// Starts a new quorum generation after a recovery.
     Generation(GenerationRecord),
+    /// Sets or removes a client quota.
+    ClientQuota(ClientQuotaRecord),
     /// Sets or removes a SCRAM credential.
     UserScramCredential(UserScramCredentialRecord),
 }

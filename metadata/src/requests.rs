@@ -14,6 +14,7 @@ use crate::controller::configs::{self, AlterConfigs};
 use crate::controller::features::{self, FeatureUpdate};
 use crate::controller::partitions::{self, AlterPartition, Election, ElectionResult, ReplicaEnd};
 use crate::controller::producer_ids::{self, ProducerIdBlock};
+use crate::controller::quotas::{self, AlterQuotas};
 use crate::controller::reassignments::{self, Reassign};
 use crate::controller::topics::{
     self, CreateTopics, CreatedTopic, DeletedTopic, NewPartitions, PerTopic, TopicRef,
@@ -140,6 +141,8 @@ requests! {
         };
     AlterConfigs(AlterConfigs) -> Vec<Result<(), RequestError>>, false,
         |request, image, validator| configs::alter_configs(image, request, validator);
+    AlterQuotas(AlterQuotas) -> Vec<Result<(), RequestError>>, true,
+        |request, image, _validator| quotas::alter(image, request);
     AllocateProducerIds(AllocateProducerIds) -> ProducerIdBlock, true,
         |request, image, _validator| {
             producer_ids::allocate(image, request.id, request.epoch, request.at_least)

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use strandline_env::Clock;
 use strandline_metadata::{
-    AlterConfigs, AlterPartition, CreateTopics, CreatedTopic, DeletedTopic, Election,
+    AlterConfigs, AlterPartition, AlterQuotas, CreateTopics, CreatedTopic, DeletedTopic, Election,
     ElectionResult, Metadata, NewPartitions, Reassign, ReplicaEnd, RequestError, TopicRef,
 };
 use strandline_types::{BrokerId, TopicId};
@@ -169,6 +169,12 @@ impl Controller {
     /// Changes configs; see [`Metadata::alter_configs`].
     pub async fn alter_configs(&self, request: AlterConfigs) -> Result<PerTopic<()>, RequestError> {
         self.await_applied(DEFAULT_TIMEOUT, self.metadata.alter_configs(request))
+            .await
+    }
+
+    /// Changes client quotas; see [`Metadata::alter_quotas`].
+    pub async fn alter_quotas(&self, request: AlterQuotas) -> Result<PerTopic<()>, RequestError> {
+        self.await_applied(DEFAULT_TIMEOUT, self.metadata.alter_quotas(request))
             .await
     }
 

@@ -6,6 +6,7 @@
 //! make this node's image differ from the rest of the cluster.
 
 mod partition;
+mod quota;
 mod scram;
 
 use strandline_types::{BrokerId, TopicId, TopicName};
@@ -81,6 +82,12 @@ const FEATURE_LEVEL: Kind = Kind {
     level: 0,
     name: "FeatureLevelRecord",
 };
+const CLIENT_QUOTA: Kind = Kind {
+    id: 14,
+    newest: 0,
+    level: 1,
+    name: "ClientQuotaRecord",
+};
 const PRODUCER_IDS: Kind = Kind {
     id: 15,
     newest: 0,
@@ -114,7 +121,7 @@ const BUCKET: Kind = Kind {
     name: "BucketRecord",
 };
 
-const KINDS: [Kind; 14] = [
+const KINDS: [Kind; 15] = [
     REGISTER_BROKER,
     UNREGISTER_BROKER,
     TOPIC,
@@ -124,6 +131,7 @@ const KINDS: [Kind; 14] = [
     REMOVE_TOPIC,
     USER_SCRAM_CREDENTIAL,
     FEATURE_LEVEL,
+    CLIENT_QUOTA,
     PRODUCER_IDS,
     BROKER_CHANGE,
     BROKER_LEADERSHIPS,
@@ -143,6 +151,7 @@ pub(super) fn kind_of(record: &Record) -> Kind {
         Record::RemoveTopic(_) => REMOVE_TOPIC,
         Record::Config(_) => CONFIG,
         Record::FeatureLevel(_) => FEATURE_LEVEL,
+        Record::ClientQuota(_) => CLIENT_QUOTA,
         Record::ProducerIds(_) => PRODUCER_IDS,
         Record::Generation(_) => GENERATION,
         Record::Bucket(_) => BUCKET,
@@ -233,6 +242,7 @@ fn encode_fields(record: &Record, out: &mut Writer) {
             out.str(&it.name);
             out.opt_str(it.value.as_deref());
         }
+        Record::ClientQuota(it) => quota::encode(it, out),
         Record::FeatureLevel(it) => {
             out.str(&it.name);
             out.varint(it.level.into());
@@ -288,6 +298,7 @@ fn decode_fields(kind: &Kind, version: u64, from: &mut Reader<'_>) -> Result<Rec
             name: from.str()?.to_owned(),
             value: from.opt_str()?.map(str::to_owned),
         }),
+        id if id == CLIENT_QUOTA.id => Record::ClientQuota(quota::decode(from)?),
         id if id == FEATURE_LEVEL.id => Record::FeatureLevel(FeatureLevelRecord {
             name: from.str()?.to_owned(),
             level: from.i16()?,
