@@ -3,6 +3,7 @@
 mod add_offsets_to_txn;
 mod add_partitions_to_txn;
 pub(crate) mod admission;
+mod alter_client_quotas;
 mod alter_configs;
 mod alter_partition_reassignments;
 mod alter_user_scram_credentials;
@@ -15,6 +16,7 @@ mod create_topics;
 mod delete_groups;
 mod delete_records;
 mod delete_topics;
+mod describe_client_quotas;
 mod describe_cluster;
 mod describe_configs;
 mod describe_groups;
@@ -38,6 +40,7 @@ mod list_offsets;
 mod list_partition_reassignments;
 mod list_transactions;
 mod metadata;
+mod mutations;
 mod offset_commit;
 mod offset_delete;
 mod offset_fetch;
@@ -52,7 +55,9 @@ mod unregister_broker;
 mod update_features;
 mod write_txn_markers;
 
+use std::net::IpAddr;
 use std::sync::Arc;
+use std::time::Instant;
 
 use bytes::Bytes;
 use strandline_net::{ClientConnection, Service, Slot};
@@ -61,14 +66,22 @@ use strandline_wire::{Api, RequestHeader, WireError, decode_request};
 use crate::api::context::{RequestContext, respond};
 use crate::api::produce::retries::AwaitedRetries;
 use crate::broker::Broker;
+use crate::quotas::{Meter, QuotaSession};
+
+/// The state that the handlers keep for each connection.
+#[derive(Debug, Default)]
+pub(crate) struct Session {
+    retries: AwaitedRetries,
+    quotas: QuotaSession,
+}
 
 impl Service for Broker {
-    type Session = AwaitedRetries;
+    type Session = Session;
 
     async fn start(
         self: &Arc<Self>,
         client: &ClientConnection,
-        retries: &mut AwaitedRetries,
+        session: &mut Session,
         header: RequestHeader,
         body: Bytes,
     ) -> Result<Slot, WireError> {
@@ -77,9 +90,19 @@ impl Service for Broker {
         let context = RequestContext {
             broker: Arc::clone(self),
             client: client.clone(),
+            meter: session
+                .quotas
+                .meter(&self.quotas, &client.principal, &header),
             header,
         };
-        Ok(match start(context, retries, body).await? {
+        let slot = match context.meter.clone() {
+            None => start(context, &mut session.retries, body).await?,
+            // The box keeps a second copy of the handlers' state out of every connection's task.
+            Some(meter) => {
+                Box::pin(start_metered(meter, context, &mut session.retries, body)).await?
+            }
+        };
+        Ok(match slot {
             Slot::Ready(outcome) => {
                 let took = self.clock.since(started);
                 self.metrics.requests.observe(api, took);
@@ -96,6 +119,32 @@ impl Service for Broker {
             }
         })
     }
+
+    fn muted_until(&self, session: &Session) -> Option<Instant> {
+        session.quotas.muted_until(&self.quotas)
+    }
+
+    fn connection_rate(&self, address: IpAddr) -> Option<f64> {
+        self.quotas.connection_rate(address)
+    }
+}
+
+/// Starts a request to which a quota applies.
+async fn start_metered(
+    meter: Arc<Meter>,
+    context: RequestContext,
+    retries: &mut AwaitedRetries,
+    body: Bytes,
+) -> Result<Slot, WireError> {
+    let (api, bytes) = (context.header.api.api, body.len());
+    let slot = meter.timed(start(context, retries, body)).await?;
+    if api == Api::Produce {
+        meter.produce(bytes, matches!(slot, Slot::Pending(_)));
+    }
+    Ok(match slot {
+        Slot::Pending(future) => Slot::pending(async move { meter.complete(future).await }),
+        ready => ready,
+    })
 }
 
 async fn start(
@@ -108,7 +157,7 @@ async fn start(
             let request = decode_request(&context.header, body)?;
             Slot::pending(async move {
                 let response = $handler(&context, request).await;
-                respond(&context.header, &response)
+                respond(&context, response)
             })
         }};
     }
@@ -138,6 +187,8 @@ async fn start(
         Api::DescribeConfigs => serve!(describe_configs::handle),
         Api::AlterConfigs => serve!(alter_configs::handle_legacy),
         Api::IncrementalAlterConfigs => serve!(alter_configs::handle_incremental),
+        Api::DescribeClientQuotas => serve!(describe_client_quotas::handle),
+        Api::AlterClientQuotas => serve!(alter_client_quotas::handle),
         Api::DescribeCluster => serve!(describe_cluster::handle),
         Api::DescribeQuorum => serve!(describe_quorum::handle),
         Api::UnregisterBroker => serve!(unregister_broker::handle),

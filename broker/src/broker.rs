@@ -17,6 +17,7 @@ use crate::departures::Departures;
 use crate::fetch_session::FetchSessions;
 use crate::followed::Followed;
 use crate::metrics::BrokerMetrics;
+use crate::quotas::Quotas;
 use crate::settings;
 
 /// Timeout for topic creation that the broker itself starts. The client retries after a timeout.
@@ -48,6 +49,7 @@ pub(crate) struct Broker {
     pub(crate) followed: Followed,
     pub(crate) departures: Departures,
     pub(crate) sessions: FetchSessions,
+    pub(crate) quotas: Arc<Quotas>,
     pub(crate) network: Arc<Network>,
     pub(crate) listeners: OpenListeners,
     pub(crate) metrics: Arc<BrokerMetrics>,

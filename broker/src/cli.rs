@@ -322,6 +322,7 @@ fn load(args: &ServerArgs) -> Result<Loaded, Vec<String>> {
         file,
         environment,
         flags: args.set.clone(),
+        read_file: Some(|path| std::fs::read_to_string(path)),
     };
     let machine = Machine {
         memory_bytes: strandline_env::memory_bytes(),

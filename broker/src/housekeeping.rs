@@ -59,6 +59,7 @@ pub(crate) async fn apply_image(
     applied: &watch::Sender<i64>,
 ) {
     let settings_changed = configs::follow(&broker.config, &image, broker.node_id);
+    broker.quotas.follow(&image, broker.config.get());
     let (replicas, offset) = (Arc::clone(&broker.replicas), image.offset());
     let followed = Arc::clone(&image);
     let apply = move || {

@@ -1,21 +1,29 @@
 //! The HTTP endpoints for metrics and health checks. No other module uses axum.
 
+mod access;
+mod tls_listener;
+
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use axum::Router;
 use axum::extract::State;
 use axum::http::{StatusCode, header};
 use axum::response::IntoResponse;
 use axum::routing::get;
-use strandline_env::Shutdown;
+use strandline_config::BrokerConfig;
+use strandline_env::{Clock, Shutdown};
 use strandline_metadata::Metadata;
+use strandline_security::TlsContext;
 use strandline_telemetry::MetricsRegistry;
 use tokio::net::TcpListener;
 
 use crate::broker::Broker;
 use crate::cluster_metrics::ClusterMetrics;
 use crate::gauges;
+use crate::http::access::Access;
+use crate::http::tls_listener::TlsListener;
 
 /// State of the HTTP server, which starts before the node is ready.
 #[derive(Debug, Clone)]
@@ -58,16 +66,36 @@ impl HttpState {
     }
 }
 
-/// Serves until shutdown.
-pub(crate) async fn serve(listener: TcpListener, state: HttpState, shutdown: Shutdown) {
+/// Serves until shutdown. With `tls`, the listener accepts only encrypted connections.
+pub(crate) async fn serve(
+    listener: TcpListener,
+    tls: Option<Arc<TlsContext>>,
+    config: BrokerConfig,
+    state: HttpState,
+    (clock, shutdown): (Clock, Shutdown),
+) {
+    let access = Arc::new(Access::new(&config.strandline, &state.metrics));
     let app = Router::new()
         .route("/metrics", get(metrics))
         .route("/livez", get(|| async { "ok\n" }))
         .route("/readyz", get(readyz))
+        .layer(axum::middleware::from_fn_with_state(access, access::check))
         .with_state(state);
-    let served = axum::serve(listener, app)
-        .with_graceful_shutdown(async move { shutdown.cancelled().await })
-        .await;
+    let stop = async move { shutdown.cancelled().await };
+    let served = match tls {
+        None => {
+            axum::serve(listener, app)
+                .with_graceful_shutdown(stop)
+                .await
+        }
+        Some(context) => {
+            let timeout = Duration::from_millis(config.strandline.ssl_handshake_timeout_ms);
+            let listener = TlsListener::new(listener, context, clock, timeout);
+            axum::serve(listener, app)
+                .with_graceful_shutdown(stop)
+                .await
+        }
+    };
     if let Err(e) = served {
         tracing::error!(error = %e, "the HTTP server failed: metrics and health checks are unavailable until a restart");
     }

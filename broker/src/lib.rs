@@ -28,6 +28,7 @@ mod leader_balance;
 mod metrics;
 mod peers;
 mod progress;
+mod quotas;
 mod server;
 mod settings;
 #[cfg(test)]

@@ -15,11 +15,12 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use strandline_config::BrokerConfig;
+use strandline_config::{BrokerConfig, HTTP_LISTENER};
 use strandline_env::{Clock, Shutdown, Tasks};
 use strandline_hosting::{bucket_survey, disk_watermark, isr, restore, tier_scheduler};
 use strandline_metadata::Image;
 use strandline_net::BoundListener;
+use strandline_security::TlsContexts;
 use strandline_telemetry::MetricsRegistry;
 use strandline_tiering::LastRun;
 use tokio::net::TcpListener;
@@ -59,16 +60,16 @@ async fn serve(config: BrokerConfig) -> Result<(), ServerError> {
     let registry = MetricsRegistry::new();
     // Bind the sockets first, because an address in use is the most common startup failure.
     let sockets = bind(&config).await?;
-    let controller_socket = match &config.controller_listener {
-        Some(at) => Some(bind_to(&at.host, at.port).await?.0),
-        None => None,
-    };
+    let controller_socket = bind_controller(&config).await?;
     let http_state = HttpState::new(registry.clone());
-    let http_address = serve_http(&config, &http_state, &tasks, &shutdown).await?;
+    let background = (&clock, &tasks, &shutdown);
+    let tls = tls::open_tls(&config, &registry, background)?;
+    let http_address = serve_http(&config, &http_state, &tls, background).await?;
     if !config.settings.is_broker() {
         let node = ControllerNode {
             config,
             socket: controller_socket,
+            tls,
             http: (http_state, http_address),
             clock,
             tasks,
@@ -80,6 +81,7 @@ async fn serve(config: BrokerConfig) -> Result<(), ServerError> {
     let sockets_of = Sockets {
         clients: &sockets,
         controller: controller_socket,
+        tls,
     };
     // Allow a stop signal here, because startup may wait a long time for the quorum. Interrupting
     // startup is equivalent to a crash.
@@ -99,7 +101,7 @@ async fn serve(config: BrokerConfig) -> Result<(), ServerError> {
     restore::start(&broker.host(), &shutdown);
     broker.cleaner.start().map_err(ServerError::Runtime)?;
     broker.listeners.follow_settings(&broker, sockets).await;
-    announce(&broker, http_address, clock.since(started));
+    announce(&broker, &http_address, clock.since(started));
     http_state.set_node(Node::Broker(Arc::clone(&broker)));
     let ready = async {
         // Group and transaction requests are rejected until the coordinators are loaded.
@@ -197,6 +199,13 @@ async fn bind_to(host: &str, port: u16) -> Result<(TcpListener, SocketAddr), Ser
     Ok((listener, bound))
 }
 
+async fn bind_controller(config: &BrokerConfig) -> Result<Option<TcpListener>, ServerError> {
+    match &config.controller_listener {
+        Some(at) => Ok(Some(bind_to(&at.host, at.port).await?.0)),
+        None => Ok(None),
+    }
+}
+
 async fn bind(config: &BrokerConfig) -> Result<Vec<BoundListener>, ServerError> {
     let mut out = Vec::new();
     for listener in &config.listeners {
@@ -209,23 +218,35 @@ async fn bind(config: &BrokerConfig) -> Result<Vec<BoundListener>, ServerError> 
     Ok(out)
 }
 
+/// Starts the HTTP listener. Returns its URL, or `off`.
 async fn serve_http(
     config: &BrokerConfig,
     state: &HttpState,
-    tasks: &Tasks,
-    shutdown: &Shutdown,
-) -> Result<Option<SocketAddr>, ServerError> {
+    contexts: &TlsContexts,
+    (clock, tasks, shutdown): (&Clock, &Tasks, &Shutdown),
+) -> Result<String, ServerError> {
     let Some(address) = &config.http_listener else {
-        return Ok(None);
+        return Ok("off".to_owned());
     };
     let (listener, bound) = bind_to(&address.host, address.port).await?;
-    let served = http::serve(listener, state.clone(), shutdown.clone());
+    let tls = config
+        .has_https()
+        .then(|| tls::open(contexts, config, HTTP_LISTENER));
+    let scheme = if tls.is_some() { "https" } else { "http" };
+    let background = (clock.clone(), shutdown.clone());
+    let served = http::serve(
+        listener,
+        tls.transpose()?,
+        config.clone(),
+        state.clone(),
+        background,
+    );
     tasks.spawn("serve HTTP", served);
-    Ok(Some(bound))
+    Ok(format!("{scheme}://{bound}"))
 }
 
 /// Logs and prints the broker's addresses and bucket.
-fn announce(broker: &Broker, http: Option<SocketAddr>, took: Duration) {
+fn announce(broker: &Broker, http: &str, took: Duration) {
     let config = broker.config.get();
     let kafka: Vec<String> = broker
         .listeners
@@ -233,7 +254,6 @@ fn announce(broker: &Broker, http: Option<SocketAddr>, took: Duration) {
         .iter()
         .map(ToString::to_string)
         .collect();
-    let http = http.map_or_else(|| "off".to_owned(), |a| format!("http://{a}"));
     let bucket = if config.settings.remote_log_storage_system_enable {
         config.store_url.as_str()
     } else {

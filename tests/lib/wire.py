@@ -8,6 +8,8 @@ import struct
 from crc32c import crc32c
 
 LATEST, EARLIEST, MAX_TIMESTAMP, EARLIEST_LOCAL, LATEST_TIERED = -1, -2, -3, -4, -5
+# The types of config resources.
+TOPIC, BROKER = 2, 4
 # The ssl.SSLContext for each address that needs TLS.
 TLS = {}
 
@@ -51,12 +53,14 @@ def flexible(key, version):
 class Connection:
     """One socket; requests are sent and responses read separately so that tests can pipeline."""
 
-    def __init__(self, address, timeout=10, receive_buffer=None, tls=None):
+    def __init__(self, address, timeout=10, receive_buffer=None, tls=None, source=None):
         # Use the first address of a list.
         host, port = address.split(",")[0].rsplit(":", 1)
         self.socket = socket.socket()
         if receive_buffer:
             self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, receive_buffer)
+        if source:
+            self.socket.bind((source, 0))
         self.socket.settimeout(timeout)
         self.socket.connect((host, int(port)))
         if tls := tls or TLS.get(f"{host}:{port}"):
@@ -250,8 +254,12 @@ def delete_topic(address, topic):
 
 
 def set_topic_config(address, topic, name, value):
+    return set_config(address, TOPIC, topic, name, value)
+
+
+def set_config(address, kind, resource, name, value):
     """Sends IncrementalAlterConfigs to one broker and returns the error code."""
-    body = struct.pack(">ib", 1, 2) + string(topic) + struct.pack(">i", 1) + string(name) + b"\0" + string(str(value)) + b"\0"
+    body = struct.pack(">ib", 1, kind) + string(resource) + struct.pack(">i", 1) + string(name) + b"\0" + string(str(value)) + b"\0"
     with Connection(address, timeout=31) as connection:
         reader = connection.ask(44, 0, body)
     reader.take(8)
@@ -334,9 +342,9 @@ def fetch_body(topic, offset=0, partition=0, **options):
     return fetch_many_body([(topic, partition, offset)], **options)
 
 
-def fetch_many(connection, places, **options):
+def fetch_many(connection, places, client_id="tests", **options):
     """Sends a Fetch. Returns the top-level error code and [(topic, error code, high watermark, record bytes)] in response order."""
-    reader = connection.ask(1, 12, fetch_many_body(places, **options))
+    reader = connection.ask(1, 12, fetch_many_body(places, **options), client_id)
     reader.int32()
     top = reader.int16()
     reader.int32()

@@ -258,6 +258,10 @@ def single_broker(suite, folder):
             wait_until(lambda: not serves(login), "the session to expire")
             require(silent.closed() and broker.metric(FAILURES, reason="timeout"), "no timeout")
             equal(broker.metric("strandline_sasl_expired_connections_total"), 1, "expired connections")
+        with check("a re-authentication that is never completed times out"), Login(address["SHORT"], "PLAIN") as login:
+            login.step(f"\0alice\0{PASSWORD}")
+            equal(login.ask(17, 1, wire.string("PLAIN")).int16(), 0, "the second handshake")
+            require(login.closed() and broker.metric(FAILURES, reason="timeout") >= 2, "no timeout")
         with check("10,000 connections that never log in use little memory, and clients are served"):
             crowd(broker, address["SASL_PLAINTEXT"])
         with check("the log shows no secret; the log and the metrics are clean"):

@@ -201,6 +201,12 @@ class SingleBroker:
         with check("plain text to a TLS port closes the connection"), self.fails("not_tls"), wire.Connection(self.tls) as connection:
             connection.send(18, 0, b"")
             require(connection.closed(), "the broker responded")
+        with check("a downgrade to TLS 1.1 is rejected"), self.fails("protocol"), wire.Connection(self.tls) as connection:
+            # A ClientHello with one cipher suite that TLS 1.2 would accept, and with signature algorithms.
+            hello = b"\x03\x02" + bytes(33) + b"\0\x02\xc0\x2b\x01\0" + b"\0\x08\0\x0d\0\x04\0\x02\x04\x03"
+            connection.socket.sendall(struct.pack(">BHHI", 0x16, 0x0301, len(hello) + 4, 1 << 24 | len(hello)) + hello)
+            alert = connection.exactly(7)
+            equal((alert[0], alert[6]), (21, 70), "the record type and the alert (protocol_version)")
         with check("an oversized handshake message closes the connection"), self.fails("protocol"), wire.Connection(self.tls) as connection:
             with contextlib.suppress(ConnectionError):
                 connection.socket.sendall((b"\x16\x03\x01\x40\x00" + b"\x01\xff\xff\xff".ljust(1 << 14, b"\0")) * 8)

@@ -28,13 +28,13 @@ pub(super) fn handle(context: &RequestContext, body: Bytes) -> Result<Outcome, W
         // W-11: the connection stays open.
         let response =
             ApiVersionsResponse::default().with_error_code(ErrorCode::InvalidRequest.code());
-        return Ok(respond(header, &response));
+        return Ok(respond(context, response));
     }
     let mut response = ApiVersionsResponse::default().with_api_keys(keys());
     if header.version >= 3 {
         add_features(context, &mut response);
     }
-    Ok(respond(header, &response))
+    Ok(respond(context, response))
 }
 
 fn keys() -> Vec<ApiVersion> {

@@ -7,10 +7,11 @@ use bytes::Bytes;
 use strandline_metadata::BrokerImage;
 use strandline_net::{ClientConnection, Outcome};
 use strandline_telemetry::Throttle;
-use strandline_wire::{Encodable, RequestHeader, StrBytes, encode_response};
+use strandline_wire::{RequestHeader, StrBytes, ThrottleTime, encode_response};
 
 use crate::broker::Broker;
 use crate::peers::{SENDER_TAG, Sender};
+use crate::quotas::Meter;
 
 /// The broker, connection and header of a request.
 #[derive(Debug)]
@@ -18,6 +19,8 @@ pub(crate) struct RequestContext {
     pub(crate) broker: Arc<Broker>,
     pub(crate) client: ClientConnection,
     pub(crate) header: RequestHeader,
+    /// `None` if no quota applies to the request.
+    pub(crate) meter: Option<Arc<Meter>>,
 }
 
 impl RequestContext {
@@ -55,7 +58,12 @@ impl RequestContext {
                 "it belongs to another cluster"
             }
             Some(sender) => match image.cluster().broker(sender.broker_id) {
-                Some(registered) if sender.is(registered) => return Ok(Some(sender)),
+                Some(registered) if sender.is(registered) => {
+                    if let Some(meter) = &self.meter {
+                        meter.exempt_connection();
+                    }
+                    return Ok(Some(sender));
+                }
                 Some(_) => "its broker epoch or token is not the registered one",
                 None => "it is not registered",
             },
@@ -87,9 +95,12 @@ impl RequestContext {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct UnknownSender;
 
-/// Encodes a response in the version of its request.
-pub(super) fn respond<T: Encodable>(header: &RequestHeader, response: &T) -> Outcome {
-    match encode_response(header, response) {
+/// Encodes a response in the version of its request, with its throttle time (W-9).
+pub(super) fn respond(context: &RequestContext, mut response: impl ThrottleTime) -> Outcome {
+    if let Some(meter) = &context.meter {
+        response.set_throttle_time(meter.throttle_time_ms());
+    }
+    match encode_response(&context.header, &response) {
         Ok(bytes) => Outcome::frame(bytes),
         Err(e) => {
             tracing::error!(error = %e, "cannot encode a response: closing the connection");

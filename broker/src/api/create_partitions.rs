@@ -11,6 +11,7 @@ use strandline_wire::messages::create_partitions_response::{
 };
 
 use crate::api::context::{RequestContext, some_text};
+use crate::api::mutations::within_quota;
 use crate::error_codes;
 
 pub(super) async fn handle(
@@ -19,11 +20,9 @@ pub(super) async fn handle(
 ) -> CreatePartitionsResponse {
     let topics: Vec<NewPartitions> = request.topics.iter().map(new_partitions).collect();
     let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
-    let outcome = context
-        .broker
-        .controller
-        .create_partitions(topics, request.validate_only, timeout)
-        .await;
+    let controller = &context.broker.controller;
+    let submit = |topics| controller.create_partitions(topics, request.validate_only, timeout);
+    let outcome = within_quota(context, topics, submit).await;
     let results = match outcome {
         Ok(results) => results,
         Err(e) => request.topics.iter().map(|_| Err(e.clone())).collect(),

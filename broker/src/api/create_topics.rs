@@ -13,6 +13,7 @@ use strandline_wire::messages::create_topics_response::{
 };
 
 use crate::api::context::{RequestContext, some_text, text};
+use crate::api::mutations::within_quota;
 use crate::configs;
 use crate::error_codes;
 
@@ -31,14 +32,16 @@ pub(super) async fn handle(
         .iter()
         .filter(|t| counts[t.name.as_str()] == 1)
         .collect();
-    let command = CreateTopics {
-        topics: unique.iter().map(|t| new_topic(t)).collect(),
+    let command = |topics| CreateTopics {
+        topics,
         validate_only: request.validate_only,
         default_num_partitions: broker.config.num_partitions(),
         default_replication_factor: broker.default_replication_factor(),
     };
     let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
-    let results = match broker.controller.create_topics(command, timeout).await {
+    let topics = unique.iter().map(|t| new_topic(t)).collect();
+    let submit = |topics| broker.controller.create_topics(command(topics), timeout);
+    let results = match within_quota(context, topics, submit).await {
         Ok(results) => results,
         Err(e) => unique.iter().map(|_| Err(e.clone())).collect(),
     };

@@ -12,6 +12,7 @@ use strandline_wire::messages::delete_topics_response::{
 };
 
 use crate::api::context::{RequestContext, some_text, text};
+use crate::api::mutations::within_quota;
 use crate::error_codes;
 
 /// One topic of the request. `target` is an error if the entry is invalid.
@@ -43,12 +44,8 @@ pub(super) async fn handle(
         .filter_map(|a| a.target.clone().ok())
         .collect();
     let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
-    let mut results = match context
-        .broker
-        .controller
-        .delete_topics(targets.clone(), timeout)
-        .await
-    {
+    let submit = |targets| context.broker.controller.delete_topics(targets, timeout);
+    let mut results = match within_quota(context, targets.clone(), submit).await {
         Ok(results) => results.into_iter(),
         Err(e) => targets
             .iter()

@@ -27,11 +27,31 @@ pub(super) async fn handle(context: &RequestContext, request: FetchRequest) -> O
     let broker = &context.broker;
     let now_ms = broker.clock.now_ms();
     let follower = follower(context, &request);
-    let session = session_request(context, &request, &follower);
+    let mut session = session_request(context, &request, &follower);
+    let meter = context
+        .meter
+        .as_ref()
+        .filter(|_| matches!(follower, Ok(None)));
+    let throttle_time_ms = meter.map_or(0, |meter| meter.begin_fetch());
+    if throttle_time_ms > 0 && session.epoch == 0 {
+        // F-46: a throttled full fetch opens no session.
+        session.epoch = -1;
+    }
     let fetch = match broker.sessions.begin(session, now_ms, broker.random_id()) {
         Ok(fetch) => fetch,
-        Err(error) => return top_level_error(context, error_codes::for_fetch_session(error)),
+        Err(error) => {
+            let code = error_codes::for_fetch_session(error);
+            return without_partitions(context, code, 0, throttle_time_ms);
+        }
     };
+    if throttle_time_ms > 0 {
+        return without_partitions(
+            context,
+            ErrorCode::None,
+            fetch.session_id(),
+            throttle_time_ms,
+        );
+    }
     let mut limits = Limits::new(context, &request, matches!(follower, Ok(Some(_))));
     let mut wanted = resolve(context, &fetch, &limits, follower.is_err());
     if limits.has_rack && limits.selects_replicas {
@@ -52,7 +72,15 @@ pub(super) async fn handle(context: &RequestContext, request: FetchRequest) -> O
             limits.max_wait = limits.max_wait.min(Throttles::RETRY);
         }
     }
+    if let Some(meter) = meter {
+        let is_remote = |w| matches!(pass::plan(w, &limits), Ok((_, ReadPlan::Remote)));
+        let is_remote = meter.limits_remote() && wanted.iter().any(is_remote);
+        limits.apply_quotas(meter, is_remote);
+    }
     let pass = poll(context, &wanted, &limits, &reported).await;
+    if let Some(meter) = meter {
+        meter.fetched(pass.bytes);
+    }
     for (_, read) in wanted
         .iter()
         .zip(&pass.reads)
@@ -228,9 +256,16 @@ fn watch(wanted: &[RequestedPartition], notify: &Arc<Notify>) {
     }
 }
 
-/// Returns a response that has only a top-level error (F-40).
-fn top_level_error(context: &RequestContext, code: ErrorCode) -> Outcome {
+/// Returns a response that has only a top-level error (F-40) or a throttle time (W-9).
+fn without_partitions(
+    context: &RequestContext,
+    code: ErrorCode,
+    session_id: i32,
+    throttle_time_ms: i32,
+) -> Outcome {
     let head = FetchResponseHead {
+        throttle_time_ms,
+        session_id,
         error_code: code.code(),
         ..FetchResponseHead::default()
     };

@@ -9,6 +9,7 @@ use strandline_wire::messages::metadata_response::{
 use strandline_wire::messages::{MetadataRequest, TopicName as WireTopicName};
 
 use super::authorized_operations;
+use super::mutations;
 use super::once::once;
 use crate::api::context::{RequestContext, some_text, text};
 use crate::auto_create::{self, AutoCreation};
@@ -118,6 +119,7 @@ async fn named_topics(
             vec![AutoCreation::NotCreated; missing.len()]
         };
         for (name, outcome) in missing.iter().zip(outcomes) {
+            mutations::charge_auto_creation(context, name, outcome);
             let code = error_codes::for_auto_creation(outcome);
             out.push(topic_error(Some(wire_name(name)), TopicId::ZERO, code));
         }

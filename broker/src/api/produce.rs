@@ -204,10 +204,14 @@ async fn validate_on_pool(
     let broker = &context.broker;
     let options = partition.validate_options(broker.config.full_produce_check());
     let now_ms = broker.clock.now_ms();
-    let checked = broker
-        .cpu
-        .run(move || validate_produce(records, &options, now_ms))
-        .await;
+    let (meter, check) = (context.meter.clone(), move || {
+        validate_produce(records, &options, now_ms)
+    });
+    let job = move || match meter {
+        Some(meter) => meter.timed_call(check),
+        None => check(),
+    };
+    let checked = broker.cpu.run(job).await;
     (at, checked.ok().map(|checked| (partition, checked)))
 }
 

@@ -1,13 +1,12 @@
 //! A controller-only node (`process.roles=controller`). It stores no records and serves no clients.
 
 use std::io::Write;
-use std::net::SocketAddr;
 use std::sync::Arc;
 
 use strandline_config::{BrokerConfig, LiveConfig};
 use strandline_env::{Clock, Shutdown, Tasks};
 use strandline_metadata::Metadata;
-use strandline_security::SaslMetrics;
+use strandline_security::{SaslMetrics, TlsContexts};
 use strandline_telemetry::MetricsRegistry;
 use strandline_types::BrokerId;
 use tokio::net::TcpListener;
@@ -16,14 +15,15 @@ use crate::cluster_metrics::ClusterMetrics;
 use crate::http::{HttpState, Node};
 use crate::server::error::ServerError;
 use crate::server::metadata::open_metadata;
-use crate::server::tls::open_tls;
 use crate::{configs, leader_balance};
 
 /// The resources needed to run a controller-only node.
 pub(super) struct ControllerNode {
     pub(super) config: BrokerConfig,
     pub(super) socket: Option<TcpListener>,
-    pub(super) http: (HttpState, Option<SocketAddr>),
+    pub(super) tls: Arc<TlsContexts>,
+    /// The state of the HTTP listener, and its URL.
+    pub(super) http: (HttpState, String),
     pub(super) clock: Clock,
     pub(super) tasks: Tasks,
     pub(super) shutdown: Shutdown,
@@ -42,10 +42,9 @@ impl ControllerNode {
         let data = self.config.metadata_log_dir.clone();
         let live = Arc::new(LiveConfig::new(self.config));
         let background = (&self.clock, &self.tasks, &self.shutdown);
-        let tls = open_tls(&live.get(), registry, background)?;
         let sasl = SaslMetrics::register(registry);
         let metadata = tokio::select! {
-            opened = open_metadata(&live, self.socket, (&tls, &sasl), background) => opened?,
+            opened = open_metadata(&live, self.socket, (&self.tls, &sasl), background) => opened?,
             () = &mut stop => {
                 tracing::info!("stopped during startup");
                 return Ok(());
@@ -53,9 +52,8 @@ impl ControllerNode {
         };
         leader_balance::start(&metadata, &live.get(), background);
         follow_settings(&metadata, &live, background);
-        let (http, http_address) = self.http;
+        let (http, http_shown) = self.http;
         let listens = address.map_or_else(String::new, |address| address.to_string());
-        let http_shown = http_address.map_or_else(|| "off".to_owned(), |a| format!("http://{a}"));
         let cluster = metadata.cluster_id().to_owned();
         tracing::info!(cluster, controller = listens, http = http_shown, data = %data.display(), "ready");
         let text = format!(

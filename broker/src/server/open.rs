@@ -32,13 +32,13 @@ use crate::heartbeat;
 use crate::housekeeping;
 use crate::metrics::BrokerMetrics;
 use crate::peers::{Peers, RequestOrder};
+use crate::quotas::Quotas;
 use crate::server::bucket_check::{self, CheckedBucket, if_reachable};
 use crate::server::error::ServerError;
 use crate::server::logs::open_logs;
 use crate::server::metadata::open_metadata;
 use crate::server::sasl::scram_users;
 use crate::server::tier::open_tier;
-use crate::server::tls::open_tls;
 use crate::settings;
 
 /// A write of transaction state times out if it is not committed within this time.
@@ -54,6 +54,8 @@ pub(crate) struct Sockets<'a> {
     pub(crate) clients: &'a [BoundListener],
     /// The controller listener, or `None` on a standalone node.
     pub(crate) controller: Option<TcpListener>,
+    /// The certificates of the listeners.
+    pub(crate) tls: Arc<TlsContexts>,
 }
 
 /// Opens a broker that hosts its partitions but does not accept connections yet.
@@ -70,8 +72,7 @@ pub(crate) async fn open(
     let (network_metrics, sasl) = listener_metrics(registry);
     let node_id = BrokerId(config.settings.node_id);
     let live = Arc::new(LiveConfig::new(config));
-    let background = (&clock, &tasks, shutdown);
-    let tls = open_tls(&live.get(), registry, background)?;
+    let (tls, background) = (sockets.tls, (&clock, &tasks, shutdown));
     let metadata = open_metadata(&live, sockets.controller, (&tls, &sasl), background).await?;
     let (config, cluster_id) = (live.get(), metadata.cluster_id().to_owned());
     let (io, cpu) = (pool("io", 4)?, pool("cpu", 2)?);
@@ -105,6 +106,7 @@ pub(crate) async fn open(
     let (groups, markers, transactions) = coordinators(&host, &metadata, &ids, &tls, shutdown);
     let broker = Arc::new(Broker {
         started: host.clock.instant(),
+        quotas: Quotas::new(registry, &host.clock),
         cleaner: CleanerThreads::new(host.clone(), Arc::clone(&metrics.cleaner)),
         node_id,
         broker_epoch: run.broker_epoch,

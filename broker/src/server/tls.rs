@@ -53,7 +53,7 @@ pub(super) fn controller_encryption(
     )?))))
 }
 
-fn open(
+pub(super) fn open(
     contexts: &TlsContexts,
     config: &BrokerConfig,
     listener: &str,

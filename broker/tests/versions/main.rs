@@ -20,6 +20,7 @@ mod kept_frames;
 mod many_groups;
 mod offset_delete;
 mod quorum;
+mod quotas;
 mod reassignments;
 mod request_memory;
 mod sasl;

@@ -40,6 +40,12 @@ impl Transport {
         settings: &BucketOptions,
         buffers: &BufferPool,
     ) -> object_store::Result<Self> {
+        if endpoint.contains(['@', '?']) {
+            // Errors of the HTTP library would show these parts of the URL.
+            return Err(failure(
+                "the endpoint must not contain a user, a password or a query",
+            ));
+        }
         // `object_store` would panic at the first request.
         url::Url::parse(endpoint).map_err(failure)?;
         endpoint.parse::<http::Uri>().map_err(failure)?;

@@ -9,9 +9,9 @@ use crate::broker::{BrokerConfig, broker_setting, unsupported};
 use crate::def::{ConfigType, Setting};
 use crate::describe::{ConfigEntry, describe_broker, describe_topic};
 use crate::error::{ConfigError, ConfigErrors, Origin, quote};
-use crate::layers::{DynamicFor, unknown_broker_name};
-use crate::listener_overrides::listener_override;
+use crate::layers::{DynamicFor, setting_of, unknown_broker_name};
 use crate::rules::{check_change, check_default_policy, conflict};
+use crate::secrets;
 use crate::table::{Given, parse};
 use crate::topic::{Overrides, TopicConfig, TopicKind, topic_setting, unknown_topic_name};
 
@@ -204,9 +204,14 @@ pub(crate) fn check_dynamic(
     value: &str,
     broker: &BrokerConfig,
 ) -> Result<(), ConfigError> {
-    let cannot_be_set = || unsupported(name, value, "it cannot be set");
-    let overridden = || listener_override(name).map(|(_, setting)| setting);
-    let Some(setting) = broker_setting(name).or_else(overridden) else {
+    let cannot_be_set = || {
+        unsupported(
+            name,
+            &secrets::hide_unknown(name, value),
+            "it cannot be set",
+        )
+    };
+    let Some(setting) = setting_of(name) else {
         return Err(match kafka_status(name) {
             KafkaStatus::Known => cannot_be_set(),
             KafkaStatus::Removed | KafkaStatus::Unknown => {
@@ -217,7 +222,7 @@ pub(crate) fn check_dynamic(
     if !setting.supported {
         return Err(cannot_be_set());
     }
-    if !setting.dynamic {
+    if !setting.dynamic || setting.name != name {
         return Err(ConfigError::ReadOnly { name: quote(name) });
     }
     let given = Given {

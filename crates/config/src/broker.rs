@@ -19,13 +19,16 @@ use crate::error::{ConfigError, ConfigErrors, ConfigWarning, quote};
 use crate::layers::{DynamicConfigs, Layers, Sources};
 use crate::listeners::{HostPort, Listener, ListenerSettings};
 use crate::quorum::{check_quorum, read_voters};
-use crate::rules::{check_broker, check_inter_broker_listener};
+use crate::rules::{check_broker, check_inter_broker_listener, conflict};
 use crate::sasl::{SASL_SETTINGS, SaslSettings};
 use crate::ssl::{SSL_SETTINGS, SslSettings};
 use crate::storage_class;
 use crate::strandline::{STRANDLINE_SETTINGS, StrandlineSettings};
 use crate::table::{Given, Reader};
 use strandline_types::VoterAddress;
+
+/// The name under which the HTTP listener finds its `ssl.*` settings.
+pub const HTTP_LISTENER: &str = "HTTP";
 
 const MIB: u64 = 1 << 20;
 const GIB: u64 = 1 << 30;
@@ -162,6 +165,12 @@ impl BrokerConfig {
             strandline,
             layers: Arc::new(layers),
         };
+        if config.has_https() && config.tls_listeners().any(|name| name == HTTP_LISTENER) {
+            let reason = "another listener with TLS has the name HTTP: rename it";
+            errors
+                .0
+                .push(conflict(&[("strandline.http.ssl.enable", &true)], reason));
+        }
         errors.into_result(Loaded { config, warnings })
     }
 
@@ -227,7 +236,13 @@ impl BrokerConfig {
 
     /// Returns the TLS settings of a listener, including its `listener.name.<name>.ssl.*` overrides.
     pub fn ssl(&self, listener: &str) -> SslSettings {
-        SslSettings::of_listener(&self.layers, listener, self.has_sasl(listener))
+        let is_http = self.has_https() && listener == HTTP_LISTENER;
+        SslSettings::of_listener(&self.layers, listener, is_http || self.has_sasl(listener))
+    }
+
+    /// Returns `true` if the HTTP listener is enabled and uses TLS.
+    pub fn has_https(&self) -> bool {
+        self.http_listener.is_some() && self.strandline.http_ssl_enable
     }
 
     /// Returns the SASL settings of a listener, including the overrides for one of its mechanisms.

@@ -5,6 +5,7 @@
 use crate::broker::{BrokerConfig, broker_setting, broker_settings, broker_synonyms};
 use crate::def::{ConfigType, Setting};
 use crate::layers::ConfigSource;
+use crate::secrets::hide_in_url;
 use crate::topic::{Overrides, TOPIC_SETTINGS, TopicConfig, TopicKind, given};
 
 /// The sources (layers) of a broker setting, highest precedence first.
@@ -189,7 +190,8 @@ fn display_value(setting: &Setting, text: Option<String>) -> Option<String> {
     if setting.config_type.is_sensitive() {
         return None;
     }
-    text.map(|text| setting.parse(&text).map_or(text, |value| value.to_string()))
+    let text = text.map(|text| setting.parse(&text).map_or(text, |value| value.to_string()))?;
+    Some(hide_in_url(setting.name, &text))
 }
 
 fn is_requested(keys: Option<&[String]>, name: &str) -> bool {

@@ -99,6 +99,16 @@ pub enum ConfigError {
     /// Settings contradict each other.
     #[error("{0}")]
     Conflict(Conflict),
+    /// A reference such as `${file:path:key}` has no value.
+    #[error("{origin}: {name}: {reason}")]
+    Unresolved {
+        /// Name of the setting.
+        name: String,
+        /// Where the value was set.
+        origin: Origin,
+        /// The reference, and why it has no value.
+        reason: String,
+    },
     /// A line of a file or a flag cannot be parsed as `KEY=VALUE`.
     #[error("{origin}: {reason}")]
     Malformed {

@@ -10,10 +10,13 @@ use std::fmt;
 
 use crate::broker::known::{KNOWN_TO_KAFKA, KafkaStatus, REMOVED_FROM_KAFKA, kafka_status};
 use crate::broker::{broker_setting, broker_settings};
+use crate::def::Setting;
 use crate::error::{ConfigError, ConfigErrors, ConfigWarning, Origin, quote};
 use crate::listener_overrides::{listener_override, override_of_variable};
 use crate::nearest::nearest;
 use crate::properties::parse_properties;
+use crate::providers::{Providers, ReadFile, declared_name};
+use crate::secrets::HIDDEN;
 use crate::table::{Given, parse};
 use crate::topic::topic_setting;
 
@@ -28,6 +31,8 @@ pub struct Sources {
     pub environment: Vec<(String, String)>,
     /// The arguments of `--set`, each `KEY=VALUE`, in their order.
     pub flags: Vec<String>,
+    /// Reads the files that values refer to with `${file:path:key}`.
+    pub read_file: Option<ReadFile>,
 }
 
 impl fmt::Debug for Sources {
@@ -164,13 +169,32 @@ pub(crate) struct Merged {
     pub(crate) layers: Layers,
     pub(crate) warnings: Vec<ConfigWarning>,
     pub(crate) errors: ConfigErrors,
+    providers: Providers,
+    /// The providers' classes that the sources have declared so far.
+    declared: BTreeMap<String, String>,
 }
 
 impl Sources {
     /// Merges the file, the environment and the flags. Validates every value, even if it is
     /// overridden.
     pub(crate) fn merge(&self) -> Merged {
-        let mut merged = Merged::default();
+        let merged = self.merge_with(BTreeMap::new());
+        // A provider may be declared after its first use.
+        match merged.declared.is_empty() {
+            true => merged,
+            false => self.merge_with(merged.declared),
+        }
+    }
+
+    fn merge_with(&self, classes: BTreeMap<String, String>) -> Merged {
+        let mut merged = Merged {
+            providers: Providers {
+                classes,
+                environment: self.environment.clone(),
+                read_file: self.read_file,
+            },
+            ..Merged::default()
+        };
         if let Some((name, text)) = &self.file {
             merged.file(name, text);
         }
@@ -198,6 +222,7 @@ impl Merged {
         };
         match parse_properties(text) {
             Ok(properties) => {
+                let mut follows_secret = false;
                 for property in properties {
                     let count = |marker| property.value.matches(marker).count();
                     if count("-----BEGIN ") > count("-----END ") {
@@ -208,6 +233,20 @@ impl Merged {
                         });
                         return;
                     }
+                    // Such a line is probably the rest of a secret whose previous line lacks a `\`.
+                    if follows_secret
+                        && kafka_status(&property.name) == KafkaStatus::Unknown
+                        && !property.name.contains('.')
+                        && broker_setting(&property.name).is_none()
+                    {
+                        self.warnings.push(ConfigWarning::Unknown(ConfigError::Malformed {
+                            origin: origin(property.line),
+                            reason: "the line is not a setting: to continue a value, end its line with \\",
+                        }));
+                        continue;
+                    }
+                    follows_secret =
+                        setting_of(&property.name).is_some_and(|it| it.config_type.is_sensitive());
                     self.set(&property.name, property.value, origin(property.line));
                 }
             }
@@ -229,6 +268,10 @@ impl Merged {
         ours.sort();
         for (variable, value) in ours {
             let name = names.get(variable).map(|name| (*name).to_owned());
+            let dotted = variable[ENVIRONMENT_PREFIX.len()..]
+                .to_ascii_lowercase()
+                .replace('_', ".");
+            let name = name.or_else(|| declared_name(&dotted).map(|_| dotted.clone()));
             match name.or_else(|| override_of_variable(variable)) {
                 Some(name) => {
                     self.set(&name, value.clone(), Origin::Environment(variable.clone()));
@@ -256,9 +299,43 @@ impl Merged {
         }
     }
 
-    /// Adds a value to the layers, or records a warning or an error.
+    /// Resolves the references in a value, and adds it.
     fn set(&mut self, name: &str, text: String, origin: Origin) {
-        let given = Given { text, origin };
+        if let Some(provider) = declared_name(name) {
+            self.declared
+                .insert(provider.to_owned(), text.trim().to_owned());
+            return;
+        }
+        let Some(setting) = setting_of(name).filter(|setting| setting.supported) else {
+            return self.add(name, Given { text, origin });
+        };
+        match self.providers.resolve(&text) {
+            Ok(value) => match setting.parse(&value) {
+                // The value came from a provider, so it may be a secret.
+                Err(allowed) if value != text => self.errors.0.push(ConfigError::InvalidValue {
+                    name: name.to_owned(),
+                    value: HIDDEN.to_owned(),
+                    allowed,
+                    origin,
+                }),
+                _ => self.add(
+                    name,
+                    Given {
+                        text: value,
+                        origin,
+                    },
+                ),
+            },
+            Err(reason) => self.errors.0.push(ConfigError::Unresolved {
+                name: name.to_owned(),
+                origin,
+                reason,
+            }),
+        }
+    }
+
+    /// Adds a value to the layers, or records a warning or an error.
+    fn add(&mut self, name: &str, given: Given) {
         if let Some((listener, setting)) = listener_override(name) {
             self.errors.0.extend(parse(setting, &given).err());
             let key = (listener, setting.name);
@@ -304,6 +381,11 @@ impl Merged {
             origin,
         });
     }
+}
+
+/// Returns the definition of a broker setting or of a listener's override.
+pub(crate) fn setting_of(name: &str) -> Option<&'static Setting> {
+    broker_setting(name).or_else(|| Some(listener_override(name)?.1))
 }
 
 /// Creates the error for an unknown broker setting. For a topic setting, suggests its broker
@@ -421,7 +503,7 @@ mod tests {
         let sources = Sources {
             file: Some(("f".into(), "node.id=31337".into())),
             environment: vec![("AWS_SECRET_ACCESS_KEY".into(), "31337".into())],
-            flags: vec![],
+            ..Sources::default()
         };
         let layers = sources.merge().layers;
         assert!(!format!("{sources:?} {layers:?}").contains("31337"));

@@ -12,6 +12,7 @@
 
 mod alter;
 mod broker;
+mod connection_limits;
 mod def;
 mod describe;
 mod error;
@@ -21,10 +22,12 @@ mod listeners;
 mod live;
 mod nearest;
 mod properties;
+mod providers;
 mod quorum;
 mod reference;
 mod rules;
 mod sasl;
+mod secrets;
 mod ssl;
 mod storage_class;
 mod strandline;
@@ -38,7 +41,8 @@ pub use alter::{
     validate_topic_overrides,
 };
 pub use broker::settings::BrokerSettings;
-pub use broker::{BrokerConfig, Loaded, Machine};
+pub use broker::{BrokerConfig, HTTP_LISTENER, Loaded, Machine};
+pub use connection_limits::ConnectionLimits;
 pub use def::{Allowed, ConfigType, DefaultValue, Scope, Setting, Synonym};
 pub use describe::{
     ConfigEntry, ConfigSynonym, describe_broker, describe_broker_defaults, describe_topic,
@@ -48,6 +52,7 @@ pub use layers::{ConfigSource, DynamicConfigs, DynamicFor, Sources, environment_
 pub use listeners::{HostPort, Listener, SecurityProtocol};
 pub use live::LiveConfig;
 pub use properties::{PropertiesError, Property, parse_properties};
+pub use providers::ReadFile;
 pub use reference::reference_markdown;
 pub use sasl::SaslSettings;
 pub use ssl::SslSettings;

@@ -1,5 +1,7 @@
 //! Recognizes the names of settings for one listener: `listener.name.<name>.<setting>`.
 
+use crate::broker::settings::KAFKA_SETTINGS;
+use crate::connection_limits::PER_LISTENER;
 use crate::def::Setting;
 use crate::sasl::SASL_SETTINGS;
 use crate::ssl::SSL_SETTINGS;
@@ -10,13 +12,10 @@ const MECHANISMS: [&str; 4] = ["plain", "scram-sha-256", "scram-sha-512", "oauth
 /// name in upper case, optionally followed by `.` and a SASL mechanism.
 pub(crate) fn listener_override(name: &str) -> Option<(String, &'static Setting)> {
     let rest = name.strip_prefix("listener.name.")?;
-    SSL_SETTINGS
-        .iter()
-        .chain(SASL_SETTINGS)
-        .find_map(|setting| {
-            let prefix = rest.strip_suffix(setting.name)?.strip_suffix('.')?;
-            Some((prefix.to_ascii_uppercase(), setting))
-        })
+    overridable().find_map(|setting| {
+        let prefix = rest.strip_suffix(setting.name)?.strip_suffix('.')?;
+        Some((prefix.to_ascii_uppercase(), setting))
+    })
 }
 
 /// Returns the name of the override that an environment variable sets.
@@ -27,18 +26,21 @@ pub(crate) fn override_of_variable(variable: &str) -> Option<String> {
         let text = text.strip_suffix(&name.replace(['.', '-'], "_"))?;
         Some(text.strip_suffix('_')?.to_owned())
     };
-    SSL_SETTINGS
+    overridable().find_map(|setting| {
+        let listener = strip(&rest, setting.name)?;
+        // A listener's name may end like a mechanism, so only this setting is split further.
+        let mechanisms = MECHANISMS
+            .iter()
+            .filter(|_| setting.name == "sasl.jaas.config");
+        let mut split = mechanisms.filter_map(|m| Some(format!("{}.{m}", strip(&listener, m)?)));
+        let prefix = split.next().unwrap_or_else(|| listener.clone());
+        Some(format!("listener.name.{prefix}.{}", setting.name))
+    })
+}
+
+fn overridable() -> impl Iterator<Item = &'static Setting> {
+    let limits = KAFKA_SETTINGS
         .iter()
-        .chain(SASL_SETTINGS)
-        .find_map(|setting| {
-            let listener = strip(&rest, setting.name)?;
-            // A listener's name may end like a mechanism, so only this setting is split further.
-            let mechanisms = MECHANISMS
-                .iter()
-                .filter(|_| setting.name == "sasl.jaas.config");
-            let mut split =
-                mechanisms.filter_map(|m| Some(format!("{}.{m}", strip(&listener, m)?)));
-            let prefix = split.next().unwrap_or_else(|| listener.clone());
-            Some(format!("listener.name.{prefix}.{}", setting.name))
-        })
+        .filter(|setting| PER_LISTENER.contains(&setting.name));
+    SSL_SETTINGS.iter().chain(SASL_SETTINGS).chain(limits)
 }

@@ -65,15 +65,6 @@ impl LiveConfig {
         (idle >= 0).then(|| ms(idle))
     }
 
-    /// Returns `max.connections` and `max.connections.per.ip`.
-    pub fn max_connections(&self) -> (usize, usize) {
-        let settings = &self.current.load().settings;
-        (
-            size(settings.max_connections),
-            size(settings.max_connections_per_ip),
-        )
-    }
-
     /// Returns `auto.create.topics.enable`.
     pub fn auto_create_topics_enable(&self) -> bool {
         self.current.load().settings.auto_create_topics_enable
@@ -200,9 +191,12 @@ mod tests {
         let is_change = |dynamic| live.set_dynamic(dynamic).is_some();
         assert!(!is_change(DynamicConfigs::default()));
         assert!(is_change(stored("7")));
-        assert_eq!((live.max_connections().0, live.num_partitions()), (9, 1));
+        assert_eq!(
+            (live.get().settings.max_connections, live.num_partitions()),
+            (9, 1)
+        );
         assert!(!is_change(stored("7")));
         assert!(is_change(DynamicConfigs::default()));
-        assert_eq!(live.max_connections().0, usize::try_from(i32::MAX).unwrap());
+        assert_eq!(live.get().settings.max_connections, i32::MAX);
     }
 }

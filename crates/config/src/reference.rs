@@ -29,6 +29,8 @@ Add the prefix `STRANDLINE_` unless it is already there. For example, `log.segme
 To set an `ssl.*` or `sasl.*` setting for one listener only, add the prefix `listener.name.<name>.`. See
 [Encrypt connections with TLS](../operations/security.md).
 
+A value may contain `${file:PATH:KEY}`. See [Keep secrets in files](../operations/secrets.md).
+
 The broker checks every name and value:
 
 | Problem | Result |

@@ -24,10 +24,10 @@ settings! {
     connections_max_reauth_ms: i64 = long("connections.max.reauth.ms", "0");
     "Delay of the response to a failed login, in ms."
     failed_authentication_delay_ms: u64 = int("connection.failed.authentication.delay.ms", "100").at_least(0);
-    "Time that a new connection has to log in, in ms."
+    "Time that a connection has to log in or to complete a re-authentication, in ms."
     login_timeout_ms: u64 = long("strandline.sasl.login.timeout.ms", "10000").at_least(1);
     "URL of the key set (JWKS) that verifies OAUTHBEARER tokens: `https:`, `http:` or `file:`."
-    jwks_endpoint_url: Option<String> = optional("sasl.oauthbearer.jwks.endpoint.url", Text);
+    jwks_endpoint_url: Option<Secret> = optional("sasl.oauthbearer.jwks.endpoint.url", Text);
     "How often the broker reads the key set, in ms. A token with an unknown key causes an earlier read."
     jwks_refresh_ms: u64 = long("sasl.oauthbearer.jwks.endpoint.refresh.ms", "3600000").at_least(1);
     "Pause after the first failed read of the key set, in ms. It doubles with each further failure."

@@ -47,10 +47,10 @@ settings! {
 
 impl SslSettings {
     /// Reads the settings of a listener. Its overrides take precedence over the general settings.
-    pub(crate) fn of_listener(layers: &Layers, listener: &str, has_sasl: bool) -> Self {
+    pub(crate) fn of_listener(layers: &Layers, listener: &str, has_login: bool) -> Self {
         let lookup = |setting: &Setting| {
-            // As in Kafka, a SASL listener asks for certificates only if its own setting says so.
-            let inherits = !has_sasl || setting.name != "ssl.client.auth";
+            // As in Kafka, a listener with logins asks for certificates only if its own setting says so.
+            let inherits = !has_login || setting.name != "ssl.client.auth";
             let own = layers.listener_value(listener, setting.name);
             own.or_else(|| layers.value(setting.name).filter(|_| inherits))
         };

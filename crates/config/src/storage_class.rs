@@ -2,7 +2,9 @@
 
 use crate::error::ConfigError;
 use crate::rules::conflict;
+use crate::secrets::hide_in_url;
 
+const URL: &str = "strandline.store.url";
 pub(crate) const NAME: &str = "strandline.tier.storage.class";
 pub(crate) const ALLOWED: &str = "none; for S3 STANDARD_IA, ONEZONE_IA, INTELLIGENT_TIERING, GLACIER_IR; for GCS NEARLINE, COLDLINE, ARCHIVE; for Azure Cool, Cold";
 
@@ -25,7 +27,7 @@ pub(crate) fn is_known(class: &str) -> bool {
 pub(crate) fn check(class: &str, store_url: &str) -> Option<ConfigError> {
     (!store_url.starts_with(scheme_of(class)?)).then(|| {
         conflict(
-            &[(NAME, &class), ("strandline.store.url", &store_url)],
+            &[(NAME, &class), (URL, &hide_in_url(URL, store_url))],
             "this kind of store has no such storage class",
         )
     })

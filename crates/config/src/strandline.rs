@@ -15,6 +15,16 @@ settings! {
     data_dir: String = string("strandline.data.dir", "./data").check("STRING, not empty", is_not_empty);
     "Address of the HTTP endpoints for metrics and health, as `host:port`. An empty value disables HTTP."
     http_listener: String = string("strandline.http.listener", "127.0.0.1:9644").check("`host:port`, or empty for no HTTP", crate::listeners::is_host_port_or_empty);
+    "Whether the HTTP listener uses TLS. It has the `ssl.*` settings of a listener with the name `HTTP`."
+    http_ssl_enable: bool = boolean("strandline.http.ssl.enable", "false");
+    "Bearer token for the HTTP listener. If a token or a password is set, only `/livez` and `/readyz` need no login."
+    http_token: Option<Secret> = optional("strandline.http.token", Password).check("PASSWORD, printable ASCII without spaces", is_token);
+    "User name of the basic login for the HTTP listener."
+    http_username: String = string("strandline.http.username", "admin").check("STRING, not empty", is_not_empty);
+    "Password of the basic login for the HTTP listener."
+    http_password: Option<Secret> = optional("strandline.http.password", Password).check("PASSWORD, not empty", is_not_empty);
+    "Whether `/metrics` needs no login, even if the HTTP listener has a token or a password."
+    http_metrics_public: bool = boolean("strandline.http.metrics.public", "false");
     "Cluster id to use at the first start. If not set, an id is generated and stored. The node refuses to start if this value differs from the stored id."
     cluster_id: Option<String> = optional("strandline.cluster.id", Text).check("STRING, 22 characters of URL-safe base64, not all zero", is_cluster_id);
     "Shared secret of the cluster. Nodes without the secret cannot join. If not set, only nodes with loopback or private addresses can join."
@@ -47,6 +57,8 @@ settings! {
     store_proxy_url: Option<Secret> = optional("strandline.store.proxy.url", Password).check("`http://` or `https://` URL", is_http_url);
     "Whether topics are tiered by default. A topic can override this with `remote.storage.enable`. Compacted and internal topics are never tiered."
     remote_storage_enable: bool = boolean("strandline.remote.storage.enable", "true");
+    "Maximum number of reads per second from the cold tier, for all consumers of this broker together. A Fetch request needs one read per cold partition. The readers share the rate fairly."
+    remote_fetch_max_requests_per_second: i64 = long("strandline.remote.fetch.max.requests.per.second", "9223372036854775807").at_least(1).dynamic();
     "Maximum time before a record is uploaded to the bucket, in ms. With 0, records are uploaded only after their segment is rolled."
     tier_max_delay_ms: i64 = long("strandline.tier.max.delay.ms", "3600000").at_least(0).dynamic();
     "Default of the topic setting `strandline.tier.outage.policy`."
@@ -85,6 +97,10 @@ fn is_not_empty(text: &str) -> bool {
     !text.is_empty()
 }
 
+fn is_token(text: &str) -> bool {
+    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_graphic())
+}
+
 /// Returns `true` for a non-zero UUID in Kafka's base64 format.
 fn is_cluster_id(text: &str) -> bool {
     text.parse::<strandline_types::TopicId>()
@@ -120,6 +136,8 @@ fn is_store_url(text: &str) -> bool {
         matches!(scheme, "s3" | "gs" | "az")
             && (3..=63).contains(&bucket.len())
             && bucket.bytes().all(legal)
+            // A query would hold a credential, and this URL appears in logs.
+            && !rest.contains('?')
     })
 }
 

@@ -3,6 +3,7 @@
 
 use crate::def::{DefaultValue, Setting};
 use crate::error::{ConfigError, ConfigErrors, Origin, quote};
+use crate::secrets::{HIDDEN, hide_in_url};
 use crate::value::{Field, Value};
 
 /// Generates a struct of typed settings and the table of their definitions from the same rows.
@@ -109,9 +110,9 @@ pub(crate) fn parse(setting: &Setting, given: &Given) -> Result<Value, ConfigErr
 fn invalid(setting: &Setting, text: &str, allowed: String, origin: Origin) -> ConfigError {
     let hidden = setting.config_type.is_sensitive();
     let value = if hidden {
-        "[hidden]".to_owned()
+        HIDDEN.to_owned()
     } else {
-        quote(text)
+        quote(&hide_in_url(setting.name, text))
     };
     ConfigError::InvalidValue {
         name: setting.name.to_owned(),

@@ -52,8 +52,9 @@ impl InFlight {
         MAX_BYTES - self.room.available_permits() > FREE_BYTES
     }
 
-    fn is_empty(&self) -> bool {
-        self.requests.load(Ordering::Relaxed) == 0
+    /// Returns the number of requests whose responses have not been sent.
+    pub(crate) fn count(&self) -> usize {
+        self.requests.load(Ordering::Relaxed)
     }
 }
 
@@ -161,7 +162,7 @@ impl<'c> ClientTimeouts<'c> {
         loop {
             match self.clock.timeout(idle, socket.readable()).await {
                 Ok(ready) => return ready,
-                Err(_) if !self.in_flight.is_empty() => {}
+                Err(_) if self.in_flight.count() > 0 => {}
                 Err(_) => return Err(io::ErrorKind::TimedOut.into()),
             }
         }

@@ -1,6 +1,6 @@
 //! Serves one client connection: reads requests and writes the responses in request order.
 //!
-//! Rules: W-1, W-5, W-6, W-7, W-8, W-10, Q-20. A produce request is validated and appended when it
+//! Rules: W-1, W-5, W-6, W-7, W-8, W-9, W-10, Q-20. A produce request is validated and appended when it
 //! is read, so several can be in flight. Any other request starts when all earlier responses are
 //! ready. Unlike Kafka, the broker does not wait until those responses are sent. One task does both
 //! the reading and the writing.
@@ -21,7 +21,7 @@ use tokio::sync::{OwnedSemaphorePermit, mpsc};
 use crate::client_timeouts::{ClientTimeouts, InFlight, YieldCounter};
 use crate::login::LoggedIn;
 use crate::network::Network;
-use crate::request_memory::{FREE_BYTES, Share};
+use crate::request_memory::{FREE_BYTES, Progress, Share};
 use crate::response::Outcome;
 use crate::sasl_requests::{Login, Reply};
 use crate::service::{ClientConnection, Service, Slot};
@@ -201,6 +201,14 @@ impl<S: Service> RequestReader<'_, S> {
         let mut yields = YieldCounter::default();
         let mut session = S::Session::default();
         loop {
+            // A muted connection must not hold memory that other clients need.
+            if let Some(end) = self
+                .service
+                .muted_until(&session)
+                .filter(|_| share.is_none())
+            {
+                self.network.clock.sleep_until(end).await;
+            }
             match frame_length(&buffer, limit) {
                 Ok(Some(length)) if buffer.len() >= 4 + length => {
                     largest = largest.max(length);
@@ -231,11 +239,8 @@ impl<S: Service> RequestReader<'_, S> {
                 Ok(None) => {}
                 Err(e) => return CloseReason::Wire(e),
             }
-            let socket = &self.transport.socket;
-            if !self.transport.has_input()
-                && let Err(e) = timeouts.readable(socket, &progress, share.is_some()).await
-            {
-                return e.into();
+            if let Err(end) = self.readable(timeouts, &progress, share.is_some()).await {
+                return end;
             }
             if buffer.capacity() - buffer.len() < 4096 {
                 buffer.reserve(READ_BYTES);
@@ -255,6 +260,27 @@ impl<S: Service> RequestReader<'_, S> {
                 Err(e) if e.kind() == io::ErrorKind::WouldBlock => {}
                 Err(e) => return CloseReason::Io(e),
             }
+        }
+    }
+
+    /// Waits for the client's next bytes.
+    async fn readable(
+        &mut self,
+        timeouts: &ClientTimeouts<'_>,
+        progress: &Progress,
+        has_share: bool,
+    ) -> Result<(), CloseReason> {
+        if self.transport.has_input() {
+            return Ok(());
+        }
+        let readable = timeouts.readable(&self.transport.socket, progress, has_share);
+        match self.login.as_mut().filter(|login| login.is_renewing()) {
+            None => Ok(readable.await?),
+            // The box keeps this rare state out of every connection's task.
+            Some(login) => tokio::select! {
+                ready = readable => Ok(ready?),
+                () = Box::pin(login.time_out(self.in_flight)) => Err(CloseReason::SessionEnded),
+            },
         }
     }
 
@@ -292,7 +318,7 @@ impl<S: Service> RequestReader<'_, S> {
         let reply = self
             .login
             .as_mut()
-            .and_then(|login| login.intercept(&header, &body));
+            .and_then(|login| login.intercept(&header, &body, self.in_flight));
         let is_last = reply.as_ref().is_some_and(|reply| reply.is_last);
         let slot = match reply {
             None => self.service.start(self.client, session, header, body).await,

@@ -1,17 +1,33 @@
-//! Limits the number of open connections, in total and per IP address (`max.connections`).
+//! Limits the number of open connections: in total, per listener and per IP address.
 
 use std::collections::HashMap;
+use std::hash::Hash;
 use std::net::IpAddr;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-/// Connections that are open now, by address.
+/// Connections that are open now.
 #[derive(Debug)]
 pub(crate) struct ConnectionCount {
-    by_ip: Mutex<HashMap<IpAddr, usize>>,
+    open: Mutex<Open>,
     /// Number of file descriptors available for connections.
     capacity: usize,
+}
+
+#[derive(Debug, Default)]
+struct Open {
+    total: usize,
+    by_listener: HashMap<Arc<str>, usize>,
+    by_ip: HashMap<IpAddr, usize>,
+}
+
+/// The limits for a new connection.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct MaxOpen {
+    pub(crate) total: usize,
+    pub(crate) on_listener: usize,
+    pub(crate) from_ip: usize,
 }
 
 impl ConnectionCount {
@@ -21,7 +37,7 @@ impl ConnectionCount {
     pub(crate) fn new(handles: u64) -> Self {
         let capacity = handles - handles / 4 - handles / 8;
         Self {
-            by_ip: Mutex::default(),
+            open: Mutex::default(),
             capacity: usize::try_from(capacity).unwrap_or(usize::MAX),
         }
     }
@@ -29,44 +45,58 @@ impl ConnectionCount {
     /// Counts a connection, unless one of the limits is reached.
     pub(super) fn admit(
         self: &Arc<Self>,
+        listener: &Arc<str>,
         ip: IpAddr,
-        max: usize,
-        max_per_ip: usize,
+        max: MaxOpen,
     ) -> Option<ConnectionPermit> {
-        let mut by_ip = self.by_ip.lock();
-        let total: usize = by_ip.values().sum();
-        let of_ip = by_ip.get(&ip).copied().unwrap_or(0);
-        if total >= max.min(self.capacity) || of_ip >= max_per_ip {
+        let mut open = self.open.lock();
+        let on_listener = open.by_listener.get(listener).copied().unwrap_or(0);
+        let from_ip = open.by_ip.get(&ip).copied().unwrap_or(0);
+        if open.total >= max.total.min(self.capacity)
+            || on_listener >= max.on_listener
+            || from_ip >= max.from_ip
+        {
             return None;
         }
-        by_ip.insert(ip, of_ip + 1);
+        open.total += 1;
+        open.by_listener
+            .insert(Arc::clone(listener), on_listener + 1);
+        open.by_ip.insert(ip, from_ip + 1);
         Some(ConnectionPermit {
             count: Arc::clone(self),
+            listener: Arc::clone(listener),
             ip,
         })
     }
 
     /// Returns the number of open connections.
     pub(crate) fn total(&self) -> usize {
-        self.by_ip.lock().values().sum()
+        self.open.lock().total
     }
 }
 
 /// Counts as one open connection until it is dropped.
 #[derive(Debug)]
-pub(super) struct ConnectionPermit {
+pub(crate) struct ConnectionPermit {
     count: Arc<ConnectionCount>,
+    listener: Arc<str>,
     ip: IpAddr,
 }
 
 impl Drop for ConnectionPermit {
     fn drop(&mut self) {
-        let mut by_ip = self.count.by_ip.lock();
-        if let Some(n) = by_ip.get_mut(&self.ip) {
-            *n -= 1;
-            if *n == 0 {
-                by_ip.remove(&self.ip);
-            }
+        let mut open = self.count.open.lock();
+        open.total -= 1;
+        decrement(&mut open.by_listener, &self.listener);
+        decrement(&mut open.by_ip, &self.ip);
+    }
+}
+
+fn decrement<K: Hash + Eq>(counts: &mut HashMap<K, usize>, key: &K) {
+    if let Some(n) = counts.get_mut(key) {
+        *n -= 1;
+        if *n == 0 {
+            counts.remove(key);
         }
     }
 }
@@ -78,14 +108,25 @@ mod tests {
     #[test]
     fn connection_limit_reserves_file_descriptors_for_the_broker() {
         let count = Arc::new(ConnectionCount::new(1024));
-        let admit = |last: u8, max: usize| count.admit(IpAddr::from([127, 0, 0, last]), max, 1000);
+        let admit = |last: u8, total, on_listener| {
+            let max = MaxOpen {
+                total,
+                on_listener,
+                from_ip: 1000,
+            };
+            count.admit(
+                &last.to_string().into(),
+                IpAddr::from([127, 0, 0, last]),
+                max,
+            )
+        };
         let mut open: Vec<_> = (0..640)
-            .map(|n| admit(n as u8 % 2, usize::MAX).unwrap())
+            .map(|n| admit(n as u8 % 2, usize::MAX, 1000).unwrap())
             .collect();
-        assert!(admit(1, usize::MAX).is_none());
+        assert!(admit(1, usize::MAX, 1000).is_none());
         open.truncate(600);
-        assert!(admit(1, 600).is_none());
-        assert!(admit(1, 601).is_some());
+        assert!(admit(1, 600, 1000).is_none() && admit(1, 601, 300).is_none());
+        assert!(admit(1, 601, 301).is_some());
         assert_eq!(count.total(), 600);
     }
 }

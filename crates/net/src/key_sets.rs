@@ -19,8 +19,8 @@ pub(crate) async fn refresh(tokens: &TokenValidator, listener: &str, clock: &Clo
     let url = tokens
         .settings()
         .jwks_endpoint_url
-        .as_deref()
-        .unwrap_or_default();
+        .as_ref()
+        .map_or("", |url| url.expose());
     let error = match clock.timeout(TIMEOUT, read(url)).await {
         Ok(Ok(key_set)) if tokens.set_keys(&key_set) => return true,
         Ok(Ok(_)) => "it has no RSA or EC key for signatures".to_owned(),

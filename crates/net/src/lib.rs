@@ -9,10 +9,12 @@
     allow(clippy::disallowed_methods, reason = "tests may use the real time")
 )]
 
+mod admission;
 mod client;
 mod client_timeouts;
 mod connection;
 mod connection_count;
+mod connection_rates;
 mod encrypted;
 mod handshake;
 mod key_sets;

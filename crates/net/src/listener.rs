@@ -7,6 +7,7 @@ use strandline_env::Shutdown;
 use strandline_types::Principal;
 use tokio::net::{TcpListener, TcpStream};
 
+use crate::admission::{self, Admitted};
 use crate::handshake::Handshakes;
 use crate::login::Logins;
 use crate::network::Network;
@@ -46,8 +47,12 @@ pub(crate) async fn accept<S: Service>(
                     listener: Arc::clone(&listener_name),
                     principal: principal.clone(),
                 };
+                let admitted = admission::admit(&client, &network, &service);
+                let Some(Some(admitted)) = shutdown.run_until(admitted).await else {
+                    continue;
+                };
                 start(
-                    socket,
+                    (socket, admitted),
                     client,
                     Arc::clone(&phases),
                     &network,
@@ -64,7 +69,7 @@ pub(crate) async fn accept<S: Service>(
 }
 
 fn start<S: Service>(
-    socket: TcpStream,
+    (socket, admitted): (TcpStream, Admitted),
     client: ClientConnection,
     phases: Arc<Phases>,
     network: &Arc<Network>,
@@ -72,22 +77,20 @@ fn start<S: Service>(
     shutdown: &Shutdown,
 ) {
     let peer = client.peer;
-    let (max, max_per_ip) = network.config.max_connections();
-    let Some(permit) = network.connections.admit(peer.ip(), max, max_per_ip) else {
-        tracing::warn!(%peer, "connection refused: max.connections, max.connections.per.ip or the open file limit is reached");
-        return;
-    };
     if let Err(e) = socket_options::set(&socket, peer) {
         tracing::debug!(%peer, error = %e, "cannot set socket options");
     }
     let (network, service) = (Arc::clone(network), Arc::clone(service));
     let shutdown = shutdown.clone();
     strandline_env::spawn("serve a connection", async move {
-        tokio::select! {
-            () = serve(socket, client, phases, &network, &service) => {}
-            () = shutdown.cancelled() => {}
+        match admitted.close_after {
+            Some(delay) => network.clock.sleep(delay).await,
+            None => tokio::select! {
+                () = serve(socket, client, phases, &network, &service) => {}
+                () = shutdown.cancelled() => {}
+            },
         }
-        drop(permit);
+        drop(admitted.permit);
     });
 }
 

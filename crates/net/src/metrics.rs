@@ -12,6 +12,8 @@ pub struct NetworkMetrics {
     pub(crate) connections: Gauge,
     pub(crate) request_memory: Gauge,
     pub(crate) stalled_connections: Counter,
+    pub(crate) refused_connections: Counter,
+    pub(crate) throttled_connections: Counter,
 }
 
 impl NetworkMetrics {
@@ -22,6 +24,16 @@ impl NetworkMetrics {
             connections: Gauge::default(),
             request_memory: Gauge::default(),
             stalled_connections: Counter::default(),
+            refused_connections: registry.register(
+                "strandline_connections_refused_total",
+                "Connections closed because too many were open",
+                Counter::default(),
+            ),
+            throttled_connections: registry.register(
+                "strandline_connections_throttled_total",
+                "Delays of new connections that exceeded a creation rate",
+                Counter::default(),
+            ),
         };
         registry.register(
             "strandline_network_received_bytes_total",

@@ -9,6 +9,7 @@ use strandline_security::{SaslMetrics, ScramUsers, TlsContexts};
 use strandline_telemetry::Throttle;
 
 use crate::connection_count::ConnectionCount;
+use crate::connection_rates::ConnectionRates;
 use crate::metrics::NetworkMetrics;
 use crate::request_memory::RequestMemory;
 
@@ -39,8 +40,11 @@ pub struct Network {
     /// Pool for reads that may block on the disk.
     pub(crate) io: Pool,
     pub(crate) connections: Arc<ConnectionCount>,
+    pub(crate) rates: ConnectionRates,
     pub(crate) metrics: NetworkMetrics,
     pub(crate) clock: Clock,
+    /// Throttles log lines about refused connections.
+    refusals: Throttle,
     /// Throttles log lines about stalled clients.
     stalled_clients: Throttle,
     /// Throttles log lines about clients that do not use the Kafka protocol.
@@ -68,6 +72,8 @@ impl Network {
             io,
             metrics,
             clock,
+            rates: ConnectionRates::default(),
+            refusals: Throttle::new(REPEATED_LINE_INTERVAL_MS),
             stalled_clients: Throttle::new(REPEATED_LINE_INTERVAL_MS),
             other_protocols: Throttle::new(REPEATED_LINE_INTERVAL_MS),
         }
@@ -80,6 +86,14 @@ impl Network {
         self.metrics.connections.set(signed(connections));
         let memory = self.memory.used_bytes();
         self.metrics.request_memory.set(signed(memory));
+    }
+
+    /// Records that a connection was refused because too many are open.
+    pub(super) fn note_refused(&self, peer: SocketAddr) {
+        self.metrics.refused_connections.inc();
+        if let Some(suppressed) = self.refusals.pass(self.clock.monotonic_ms()) {
+            tracing::warn!(%peer, suppressed, "connection refused: max.connections, max.connections.per.ip or the open file limit is reached");
+        }
     }
 
     /// Records that a stalled connection was closed to free its memory. The log line is throttled,

@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use strandline_env::{Clock, random};
@@ -13,6 +13,8 @@ use strandline_wire::messages::{
 use strandline_wire::{
     Api, ErrorCode, RequestHeader, StrBytes, WireError, decode_request, encode_response,
 };
+
+use crate::client_timeouts::InFlight;
 
 /// The response to a frame of a login.
 #[derive(Default)]
@@ -30,6 +32,8 @@ pub(crate) struct Login {
     /// After SaslHandshake version 0, the messages have no Kafka header.
     pub(crate) is_raw: bool,
     has_failed: bool,
+    /// The end of the time for a re-authentication, and whether earlier responses delayed it.
+    renewal: Option<(Instant, bool)>,
     peer: SocketAddr,
     clock: Clock,
 }
@@ -40,17 +44,26 @@ impl Login {
             session: SaslSession::new(context),
             is_raw: false,
             has_failed: false,
+            renewal: None,
             peer,
             clock,
         }
     }
 
     /// Checks a request that follows the first login. Returns `None` if the service may handle it.
-    pub(crate) fn intercept(&mut self, header: &RequestHeader, body: &Bytes) -> Option<Reply> {
+    pub(crate) fn intercept(
+        &mut self,
+        header: &RequestHeader,
+        body: &Bytes,
+        in_flight: &InFlight,
+    ) -> Option<Reply> {
         let now_ms = self.clock.monotonic_ms();
         let renews = header.api.api == Api::SaslHandshake
             && header.version > 0
             && self.session.accepts_handshake(now_ms);
+        if renews {
+            self.renewal = Some((self.deadline(), in_flight.count() > 1));
+        }
         if renews || self.session.principal().is_none() {
             return Some(self.request(header, body.clone()));
         }
@@ -61,6 +74,27 @@ impl Login {
                 ..Reply::default()
             }
         })
+    }
+
+    /// Returns `true` during a re-authentication.
+    pub(crate) fn is_renewing(&self) -> bool {
+        self.session.principal().is_none()
+    }
+
+    /// Completes when a re-authentication has timed out. The time starts again while responses are
+    /// outstanding, because a long fetch may delay the response that the client waits for.
+    pub(crate) async fn time_out(&mut self, in_flight: &InFlight) {
+        while let Some((deadline, was_delayed)) = self.renewal {
+            self.clock.sleep_until(deadline).await;
+            let is_delayed = in_flight.count() > 0;
+            self.renewal = (was_delayed || is_delayed).then(|| (self.deadline(), is_delayed));
+        }
+        self.fail(LoginError::Timeout, Bytes::new());
+    }
+
+    fn deadline(&self) -> Instant {
+        let limit_ms = self.session.context().settings().login_timeout_ms;
+        self.clock.after(Duration::from_millis(limit_ms))
     }
 
     /// Handles a request during a login.

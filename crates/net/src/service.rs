@@ -2,9 +2,10 @@
 
 use std::fmt;
 use std::future::Future;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::pin::Pin;
 use std::sync::Arc;
+use std::time::Instant;
 
 use bytes::Bytes;
 use strandline_types::Principal;
@@ -38,6 +39,16 @@ pub trait Service: Send + Sync + 'static {
         header: RequestHeader,
         body: Bytes,
     ) -> impl Future<Output = Result<Slot, WireError>> + Send;
+
+    /// Returns the end of a throttle time. The connection reads no request before it (W-9).
+    fn muted_until(&self, _session: &Self::Session) -> Option<Instant> {
+        None
+    }
+
+    /// Returns the number of connections per second that an address may open, if that is limited.
+    fn connection_rate(&self, _address: IpAddr) -> Option<f64> {
+        None
+    }
 }
 
 /// A response that is ready or pending.

@@ -7,9 +7,15 @@
 //! A [`SaslContext`] holds the mechanisms of a listener, and a [`SaslSession`] is the state machine
 //! of one connection. [`NodeLogin`] is the client side, for connections between nodes.
 
+mod http_login;
+mod quota;
 mod sasl;
 mod tls;
 
+pub use http_login::HttpLogin;
+pub use quota::allowance::{Allowance, Rate};
+pub use quota::fair_shares::{FairShares, Reader};
+pub use quota::ledger::Ledger;
 pub use sasl::client::{ClientExchange, NodeLogin};
 pub use sasl::context::SaslContext;
 pub use sasl::error::{LoginError, SaslError};

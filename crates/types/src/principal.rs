@@ -13,6 +13,11 @@ impl Principal {
         Self("User:ANONYMOUS".into())
     }
 
+    /// Returns the user's name, without `User:`.
+    pub fn name(&self) -> &str {
+        self.0.strip_prefix("User:").unwrap_or(&self.0)
+    }
+
     /// Returns the principal of the user with this name.
     pub fn user(name: &str) -> Self {
         Self(format!("User:{name}").into())

@@ -60,6 +60,8 @@ apis! {
     AlterPartitionReassignments = 45, AlterPartitionReassignmentsRequest, min 0, flexible 0;
     ListPartitionReassignments = 46, ListPartitionReassignmentsRequest, min 0, flexible 0;
     OffsetDelete = 47, OffsetDeleteRequest, min 0, flexible 32767;
+    DescribeClientQuotas = 48, DescribeClientQuotasRequest, min 0, flexible 1;
+    AlterClientQuotas = 49, AlterClientQuotasRequest, min 0, flexible 1;
     DescribeUserScramCredentials = 50, DescribeUserScramCredentialsRequest, min 0, flexible 0;
     AlterUserScramCredentials = 51, AlterUserScramCredentialsRequest, min 0, flexible 0;
     DescribeQuorum = 55, DescribeQuorumRequest, min 0, flexible 0;

@@ -1,4 +1,4 @@
-//! How much a fetch may read, and how long it may wait. Rules: F-3.
+//! How much a fetch may read, and how long it may wait. Rules: F-3, F-63.
 
 use std::time::Duration;
 
@@ -6,6 +6,7 @@ use strandline_types::IsolationLevel;
 use strandline_wire::messages::FetchRequest;
 
 use crate::api::context::RequestContext;
+use crate::quotas::Meter;
 
 /// The size limits, wait time and read options of one fetch.
 #[derive(Debug, Clone, Copy)]
@@ -24,6 +25,8 @@ pub(super) struct Limits {
     pub(super) may_hold_batches: bool,
     /// The replication rate limit is exceeded, so throttled partitions return no records.
     pub(super) is_over_rate: bool,
+    /// A quota for the cold tier is exceeded, so partitions in the bucket return no records.
+    pub(super) defers_remote: bool,
 }
 
 impl Limits {
@@ -41,6 +44,20 @@ impl Limits {
             selects_replicas: context.broker.config.selects_replicas(),
             may_hold_batches: true,
             is_over_rate: false,
+            defers_remote: false,
+        }
+    }
+
+    /// Applies a consumer's quotas. `is_remote` says whether the fetch would read from the bucket.
+    pub(super) fn apply_quotas(&mut self, meter: &Meter, is_remote: bool) {
+        let wait = is_remote.then(|| meter.remote_wait()).flatten();
+        self.max_bytes = self
+            .max_bytes
+            .min(meter.max_fetch_bytes(is_remote && wait.is_none()));
+        self.min_bytes = self.min_bytes.min(self.max_bytes);
+        if let Some(wait) = wait {
+            self.defers_remote = true;
+            self.max_wait = self.max_wait.min(wait);
         }
     }
 }

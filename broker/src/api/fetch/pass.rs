@@ -341,6 +341,7 @@ pub(super) fn plan(
         Ok((visible, ReadPlan::Local | ReadPlan::Remote)) if gets_no_records => {
             Ok((visible, ReadPlan::AtEnd))
         }
+        Ok((visible, ReadPlan::Remote)) if limits.defers_remote => Ok((visible, ReadPlan::AtEnd)),
         plan => plan.map_err(error_codes::for_partition),
     }
 }

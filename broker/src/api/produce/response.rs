@@ -51,7 +51,7 @@ pub(super) fn finish(
     let deadline = context.broker.clock.after(timeout);
     Slot::pending(async move {
         let results = acknowledge(results, acks, deadline, &context.broker.clock).await;
-        respond(&context.header, &response(&context, topics, results))
+        respond(&context, response(&context, topics, results))
     })
 }
 

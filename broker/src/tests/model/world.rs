@@ -17,6 +17,7 @@ use strandline_env::{Clock, ManualClock, Shutdown, Tasks};
 use strandline_hosting::{Partition, restore};
 use strandline_net::{ClientConnection, Outcome, Part, Service};
 use strandline_records::BatchHeader;
+use strandline_security::TlsContexts;
 use strandline_telemetry::MetricsRegistry;
 use strandline_transaction_coordinator::TransactionState;
 use strandline_types::{Principal, TRANSACTION_STATE_TOPIC, TopicId};
@@ -82,6 +83,7 @@ impl World {
         let sockets = Sockets {
             clients: &[],
             controller: None,
+            tls: Arc::new(TlsContexts::new(&registry, Clock::system())),
         };
         let broker = server::open(
             config,

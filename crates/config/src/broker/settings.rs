@@ -21,6 +21,8 @@ settings! {
     node_id: i32 = derived("node.id", Int, "`broker.id` if that is set, else 1").at_least(0);
     "Older name of `node.id`. -1 means not set."
     broker_id: i32 = int("broker.id", "-1").at_least(-1);
+    "Names of the providers for `${name:path:key}` in values. `config.providers.<name>.class` selects Kafka's `FileConfigProvider`, `DirectoryConfigProvider` or `EnvVarConfigProvider`. The name `file` needs neither setting."
+    config_providers: Vec<String> = list("config.providers", "");
     "Rack or availability zone of this broker. Clients see it in Metadata responses."
     broker_rack: Option<String> = optional("broker.rack", Text);
     "Comma-separated addresses to listen on, each as `NAME://host:port`. An empty host means all interfaces. Port 0 picks a free port."
@@ -73,6 +75,18 @@ settings! {
     max_connections: i32 = int("max.connections", "2147483647").at_least(0).dynamic();
     "Maximum number of connections from one IP address."
     max_connections_per_ip: i32 = int("max.connections.per.ip", "2147483647").at_least(0).dynamic();
+    "Limits that replace `max.connections.per.ip` for single addresses, such as `10.0.0.7:200,[::1]:50`."
+    max_connections_per_ip_overrides: String = string("max.connections.per.ip.overrides", "").check("STRING, comma-separated `IP address:count` pairs", crate::connection_limits::is_overrides).dynamic();
+    "Maximum number of new connections per second. The broker delays further ones."
+    max_connection_creation_rate: i32 = int("max.connection.creation.rate", "2147483647").at_least(0).dynamic();
+    "An idle client may save its quotas for one window less than this number."
+    quota_window_num: i32 = int("quota.window.num", "11").at_least(1);
+    "Length of a window of `quota.window.num`, in seconds. It is also the longest throttle time that `request_percentage` causes."
+    quota_window_size_seconds: i32 = int("quota.window.size.seconds", "1").at_least(1);
+    "An idle client may save its `controller_mutation_rate` for this number of windows."
+    controller_quota_window_num: i32 = int("controller.quota.window.num", "11").at_least(1);
+    "Length of a window of `controller.quota.window.num`, in seconds."
+    controller_quota_window_size_seconds: i32 = int("controller.quota.window.size.seconds", "1").at_least(1);
     "Maximum size of a Fetch response, in bytes. The first batch is returned even if it is larger."
     fetch_max_bytes: i32 = int("fetch.max.bytes", "57671680").at_least(1024);
     "Maximum number of cached fetch sessions. 0 disables fetch sessions."
@@ -195,6 +209,8 @@ settings! {
     remote_log_manager_copier_thread_pool_size: i32 = int("remote.log.manager.copier.thread.pool.size", "10").at_least(1).dynamic();
     "Maximum average upload rate of this broker, in bytes per second. The broker pauses between segments."
     remote_log_manager_copy_max_bytes_per_second: u64 = long("remote.log.manager.copy.max.bytes.per.second", "9223372036854775807").at_least(1).dynamic();
+    "Maximum rate at which all consumers of this broker together read from the cold tier, in bytes per second. The readers share it fairly."
+    remote_log_manager_fetch_max_bytes_per_second: i64 = long("remote.log.manager.fetch.max.bytes.per.second", "9223372036854775807").at_least(1).dynamic();
     "Maximum time that a Fetch request waits for the cold tier, in ms."
     remote_fetch_max_wait_ms: i32 = int("remote.fetch.max.wait.ms", "500").at_least(1).dynamic();
     "Maximum time that a ListOffsets request waits for the cold tier, in ms."

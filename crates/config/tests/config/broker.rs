@@ -69,6 +69,7 @@ fn later_layers_override_earlier_layers() {
             ("HOME".into(), "/root".into()),
         ],
         flags: vec!["num.partitions=5".into(), "num.partitions=6".into()],
+        read_file: None,
     };
     let config = load_from(&sources).unwrap().config;
     assert_eq!(config.settings.num_partitions, 6);
@@ -123,6 +124,7 @@ fn all_errors_are_reported_together() {
             "listeners=Q://:9093".into(),
             "listener.security.protocol.map=Q:QUIC".into(),
         ],
+        read_file: None,
     };
     let messages = errors(load_from(&sources));
     let expected = [
@@ -169,6 +171,7 @@ fn unsupported_kafka_settings_cause_warnings() {
             ("STRANDLINE_ZOOKEEPER_X".into(), "p".into()),
         ],
         flags: vec![],
+        read_file: None,
     };
     let loaded = load_from(&sources).unwrap();
     let messages: Vec<_> = loaded.warnings.iter().map(ToString::to_string).collect();

@@ -4,9 +4,11 @@
 
 mod alter;
 mod broker;
+mod connection_limits;
 mod kafka;
 mod reference;
 mod sasl;
+mod secrets;
 mod ssl;
 mod topic;
 

@@ -30,6 +30,7 @@ fn jaas_entries_come_from_the_environment_and_stay_hidden() {
         file: None,
         environment: vec![(variable.into(), "hunter2".into())],
         flags: vec!["sasl.jaas.config=hunter3".into()],
+        read_file: None,
     };
     let config = load_from(&sources).unwrap().config;
     let sasl = config.sasl("SASL_SSL", Some("SCRAM-SHA-512"));

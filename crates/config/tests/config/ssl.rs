@@ -17,6 +17,7 @@ fn listener_overrides_take_precedence() {
         file: Some(("f".into(), file.into())),
         environment: vec![(variable.into(), "none".into())],
         flags: vec![],
+        read_file: None,
     };
     let loaded = load_from(&sources).unwrap();
     assert_eq!(loaded.warnings, []);

@@ -26,7 +26,10 @@ pub struct TokenValidator {
 impl TokenValidator {
     pub(super) fn new(mut settings: SaslSettings) -> Result<Self, SaslError> {
         settings.expected_issuer.take_if(|issuer| issuer.is_empty());
-        let url = settings.jwks_endpoint_url.as_deref().unwrap_or_default();
+        let url = settings
+            .jwks_endpoint_url
+            .as_ref()
+            .map_or("", |url| url.expose());
         let problem = if !["https://", "http://", "file:"]
             .iter()
             .any(|scheme| url.starts_with(scheme))

@@ -6,6 +6,7 @@
 mod admin;
 mod groups;
 mod quorum;
+mod quotas;
 mod reassignments;
 mod records;
 mod security;
@@ -51,6 +52,8 @@ pub(super) fn request(api: Api) -> &'static Struct {
         Api::AlterConfigs => &admin::ALTER_CONFIGS,
         Api::IncrementalAlterConfigs => &admin::INCREMENTAL_ALTER_CONFIGS,
         Api::DescribeLogDirs => &admin::DESCRIBE_LOG_DIRS,
+        Api::DescribeClientQuotas => &quotas::DESCRIBE,
+        Api::AlterClientQuotas => &quotas::ALTER,
         Api::DescribeCluster => &admin::DESCRIBE_CLUSTER,
         Api::DescribeQuorum => &quorum::DESCRIBE_QUORUM,
         Api::ElectLeaders => &quorum::ELECT_LEADERS,

@@ -3,7 +3,7 @@
 use bytes::{BufMut, Bytes, BytesMut};
 use strandline_wire::messages as m;
 use strandline_wire::{
-    Api, Decodable, Encodable, RequestHeader, ServedApi, WireError, decode_request,
+    Api, Decodable, Encodable, RequestHeader, ServedApi, ThrottleTime, WireError, decode_request,
     encode_response, served_apis,
 };
 
@@ -44,10 +44,14 @@ macro_rules! requests {
             }
         }
 
-        /// Returns a response frame with default values.
+        /// Returns a response frame with default values and a throttle time (W-9).
         pub(crate) fn default_response(header: &RequestHeader) -> Result<Bytes, WireError> {
             match header.api.api {
-                $(Api::$api => encode_response(header, &m::$response::default()),)*
+                $(Api::$api => {
+                    let mut response = m::$response::default();
+                    response.set_throttle_time(7);
+                    encode_response(header, &response)
+                })*
             }
         }
 
@@ -99,6 +103,8 @@ requests! {
     ListPartitionReassignments: ListPartitionReassignmentsRequest, ListPartitionReassignmentsResponse, list_reassignments;
     IncrementalAlterConfigs: IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse, incremental;
     OffsetDelete: OffsetDeleteRequest, OffsetDeleteResponse, offset_delete;
+    DescribeClientQuotas: DescribeClientQuotasRequest, DescribeClientQuotasResponse, describe_quotas;
+    AlterClientQuotas: AlterClientQuotasRequest, AlterClientQuotasResponse, alter_quotas;
     DescribeCluster: DescribeClusterRequest, DescribeClusterResponse, describe_cluster;
     DescribeQuorum: DescribeQuorumRequest, DescribeQuorumResponse, describe_quorum;
     UnregisterBroker: UnregisterBrokerRequest, UnregisterBrokerResponse, unregister_broker;

@@ -32,6 +32,7 @@ macro_rules! fill {
 }
 
 mod quorum;
+mod quotas;
 mod security;
 mod transactions;
 
@@ -39,6 +40,7 @@ pub(crate) use quorum::{
     describe_quorum, elect_leaders, list_reassignments, reassign, remove_raft_voter,
     unregister_broker, update_features,
 };
+pub(crate) use quotas::{alter_quotas, describe_quotas};
 pub(crate) use security::{alter_scram, describe_scram, sasl_authenticate, sasl_handshake};
 pub(crate) use transactions::{
     add_offsets_to_txn, add_partitions_to_txn, describe_producers, describe_transactions, end_txn,

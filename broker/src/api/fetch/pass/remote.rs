@@ -136,6 +136,10 @@ async fn read_bucket(
         .await
         .transpose();
     context.broker.metrics.cold.observe(&result);
+    if let Some(meter) = &context.meter {
+        let parts = result.iter().flatten().flat_map(|read| &read.parts);
+        meter.read_remote(parts.map(bytes::Bytes::len).sum());
+    }
     let result = result.map_err(|error| partition.unless_deleted(error));
     (at, result.map(|read| read.map(|read| (read, memory))))
 }

@@ -1,0 +1,58 @@
+//! Requires a login for every HTTP path except the health checks and, optionally, the metrics.
+
+use std::sync::Arc;
+
+use axum::extract::{Request, State};
+use axum::http::{StatusCode, header};
+use axum::middleware::Next;
+use axum::response::{AppendHeaders, IntoResponse, Response};
+use prometheus_client::metrics::counter::Counter;
+use strandline_config::StrandlineSettings;
+use strandline_security::HttpLogin;
+use strandline_telemetry::MetricsRegistry;
+
+/// The rules for access to the HTTP listener.
+#[derive(Debug)]
+pub(super) struct Access {
+    login: Option<HttpLogin>,
+    has_public_metrics: bool,
+    failures: Counter,
+}
+
+impl Access {
+    pub(super) fn new(settings: &StrandlineSettings, registry: &MetricsRegistry) -> Self {
+        Self {
+            login: HttpLogin::of(settings),
+            has_public_metrics: settings.http_metrics_public,
+            failures: registry.register(
+                "strandline_http_login_failures_total",
+                "HTTP requests that were rejected because their login was missing or wrong",
+                Counter::default(),
+            ),
+        }
+    }
+}
+
+/// Passes a request on if it may be served, and otherwise responds with status 401.
+pub(super) async fn check(
+    State(access): State<Arc<Access>>,
+    request: Request,
+    next: Next,
+) -> Response {
+    let is_public = match request.uri().path() {
+        "/livez" | "/readyz" => true,
+        "/metrics" => access.has_public_metrics,
+        _ => false,
+    };
+    let given = request.headers().get(header::AUTHORIZATION);
+    let given = given.and_then(|value| value.to_str().ok());
+    match &access.login {
+        Some(login) if !is_public && !given.is_some_and(|given| login.accepts(given)) => {
+            access.failures.inc();
+            let challenges = login.challenges().map(|it| (header::WWW_AUTHENTICATE, it));
+            let text = "this path requires a login\n";
+            (StatusCode::UNAUTHORIZED, AppendHeaders(challenges), text).into_response()
+        }
+        _ => next.run(request).await,
+    }
+}

@@ -1,0 +1,248 @@
+//! Charges one request to its client's quotas, and chooses its throttle time (W-9).
+
+use std::future::poll_fn;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use strandline_env::Clock;
+use strandline_metadata::QuotaKey::{
+    self, ConsumerByteRate, ControllerMutationRate, ProducerByteRate, RemoteByteRate,
+    RemoteRequestRate, RequestPercentage,
+};
+use strandline_net::Outcome;
+
+use crate::quotas::accounts::Accounts;
+
+const REMOTE: [QuotaKey; 2] = [RemoteByteRate, RemoteRequestRate];
+
+/// The throttle times of one connection, which its requests share.
+#[derive(Debug, Default)]
+pub(super) struct Pauses(Mutex<PauseState>);
+
+#[derive(Debug, Default)]
+struct PauseState {
+    /// The connection reads no request before this time.
+    reading: Option<Instant>,
+    /// Requests that were already read do not start before this time.
+    queued: Option<Instant>,
+    /// The previous fetch was throttled, so the next one is served. Otherwise a faster consumer
+    /// with the same quota could always be first.
+    has_fetch_turn: bool,
+    is_broker: bool,
+}
+
+impl Pauses {
+    pub(super) fn is_broker(&self) -> bool {
+        self.0.lock().is_broker
+    }
+
+    pub(super) fn muted_until(&self, clock: &Clock) -> Option<Instant> {
+        let mut state = self.0.lock();
+        state.reading.take_if(|end| *end <= clock.instant());
+        state.reading
+    }
+}
+
+/// The quota use of one request.
+#[derive(Debug)]
+pub(crate) struct Meter {
+    accounts: Arc<Accounts>,
+    pauses: Arc<Pauses>,
+    state: Mutex<State>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    /// Thread time that is not charged yet.
+    busy: Duration,
+    /// The violation with the longest wait, in ms.
+    worst: Option<(i64, QuotaKey)>,
+    /// The throttle time, once it is chosen.
+    throttle_ms: Option<i32>,
+}
+
+impl Meter {
+    pub(super) fn new(accounts: Arc<Accounts>, pauses: Arc<Pauses>) -> Self {
+        let state = Mutex::default();
+        Self {
+            accounts,
+            pauses,
+            state,
+        }
+    }
+
+    /// Exempts the connection from all quotas, because it belongs to a broker of this cluster.
+    pub(crate) fn exempt_connection(&self) {
+        *self.pauses.0.lock() = PauseState {
+            is_broker: true,
+            ..PauseState::default()
+        };
+    }
+
+    /// Runs a part of the request, and counts the time during which it occupies a thread.
+    pub(crate) async fn timed<T>(&self, work: impl Future<Output = T>) -> T {
+        let mut work = pin!(work);
+        poll_fn(|cx| self.timed_call(|| work.as_mut().poll(cx))).await
+    }
+
+    /// Like [`Meter::timed`], for work that does not wait.
+    pub(crate) fn timed_call<T>(&self, work: impl FnOnce() -> T) -> T {
+        if !self.accounts.limits(RequestPercentage) {
+            return work();
+        }
+        let began = self.clock().instant();
+        let result = work();
+        self.state.lock().busy += self.clock().since(began);
+        result
+    }
+
+    /// Completes a pending request. A request that was pipelined after a throttled one first waits.
+    pub(crate) async fn complete(&self, response: impl Future<Output = Outcome>) -> Outcome {
+        let is_started = self.state.lock().throttle_ms.is_some();
+        let queued = self.pauses.0.lock().queued.filter(|_| !is_started);
+        if let Some(end) = queued.filter(|end| *end > self.clock().instant()) {
+            self.clock().sleep_until(end).await;
+        }
+        self.timed(response).await
+    }
+
+    /// Returns the throttle time for the response, and mutes the connection for that long.
+    pub(crate) fn throttle_time_ms(&self) -> i32 {
+        let chosen = self.state.lock().throttle_ms;
+        chosen.unwrap_or_else(|| {
+            self.charge_time();
+            self.mute(true)
+        })
+    }
+
+    /// Charges a produce request before the connection reads the next one (P-85). A request without
+    /// a response is not throttled for its time.
+    pub(crate) fn produce(&self, bytes: usize, has_response: bool) {
+        self.charge(ProducerByteRate, bytes as f64);
+        if has_response {
+            self.charge_time();
+        }
+        self.mute(false);
+    }
+
+    /// Returns the throttle time of a fetch. If it is above 0, the fetch must return no data.
+    pub(crate) fn begin_fetch(&self) -> i32 {
+        if std::mem::take(&mut self.pauses.0.lock().has_fetch_turn) {
+            return 0;
+        }
+        self.charge(ConsumerByteRate, 0.0);
+        let throttle_ms = self.throttle_time_ms();
+        self.pauses.0.lock().has_fetch_turn = throttle_ms > 0;
+        throttle_ms
+    }
+
+    /// Returns the most bytes that one fetch may return (F-3). The limit for the cold tier keeps one
+    /// huge read from delaying a user's other readers.
+    pub(crate) fn max_fetch_bytes(&self, is_remote: bool) -> usize {
+        let remote = is_remote.then(|| self.accounts.burst(RemoteByteRate));
+        self.accounts
+            .burst(ConsumerByteRate)
+            .min(remote.unwrap_or(usize::MAX))
+    }
+
+    /// Charges the records of a fetch response. An excess throttles the next fetch.
+    pub(crate) fn fetched(&self, bytes: usize) {
+        self.accounts.charge(ConsumerByteRate, bytes as f64);
+    }
+
+    /// Returns `true` if the client's reads from the bucket are limited.
+    pub(crate) fn limits_remote(&self) -> bool {
+        REMOTE.iter().any(|key| self.accounts.limits(*key))
+    }
+
+    /// Returns how long the client must not read from the bucket (F-63).
+    pub(crate) fn remote_wait(&self) -> Option<Duration> {
+        let waits = REMOTE.map(|key| (self.accounts.charge(key, 0.0), key));
+        let (wait_ms, key) = waits.into_iter().max().filter(|(ms, _)| *ms > 0)?;
+        self.accounts.quotas().count_throttle(key, wait_ms);
+        Some(Duration::from_millis(wait_ms.unsigned_abs()))
+    }
+
+    /// Charges one read of a partition from the bucket.
+    pub(crate) fn read_remote(&self, bytes: usize) {
+        self.accounts.charge(RemoteByteRate, bytes as f64);
+        self.accounts.charge(RemoteRequestRate, 1.0);
+    }
+
+    /// Returns which of these mutations are admitted, in order (D-10). A mutation is admitted
+    /// unless the client is in debt, so one large topic is always possible.
+    pub(crate) fn admit_mutations(&self, costs: &[usize]) -> Vec<bool> {
+        let Some((mut allowance, rate)) = self.accounts.snapshot(ControllerMutationRate) else {
+            return vec![true; costs.len()];
+        };
+        let now_ms = self.clock().monotonic_ms();
+        let is_admitted = |cost: &usize| {
+            let has_room = allowance.wait_ms(rate, now_ms) == 0;
+            allowance.charge(*cost as f64, rate, now_ms);
+            has_room || *cost == 0
+        };
+        costs.iter().map(is_admitted).collect()
+    }
+
+    /// Charges created or deleted partitions. With `throttles`, a debt also throttles this request.
+    pub(crate) fn mutated(&self, partitions: usize, throttles: bool) {
+        self.accounts
+            .charge(ControllerMutationRate, partitions as f64);
+        if throttles {
+            self.charge(ControllerMutationRate, 0.0);
+        }
+    }
+
+    fn clock(&self) -> &Clock {
+        &self.accounts.quotas().clock
+    }
+
+    fn charge_time(&self) {
+        let busy = std::mem::take(&mut self.state.lock().busy);
+        self.charge(RequestPercentage, busy.as_secs_f64() * 100.0);
+    }
+
+    fn charge(&self, key: QuotaKey, units: f64) {
+        if self.pauses.is_broker() {
+            return;
+        }
+        let mut wait_ms = self.accounts.charge(key, units);
+        if key == RequestPercentage {
+            // A pause of the process looks like thread time, so this wait is limited.
+            wait_ms = wait_ms.min(self.accounts.window_ms());
+        }
+        let mut state = self.state.lock();
+        state.worst = state.worst.max((wait_ms > 0).then_some((wait_ms, key)));
+    }
+
+    /// Chooses the throttle time. A produce request does not delay queued requests, because it is
+    /// charged while earlier requests may still be queued.
+    fn mute(&self, delays_queued: bool) -> i32 {
+        let mut state = self.state.lock();
+        let Some((wait_ms, key)) = state.worst else {
+            return *state.throttle_ms.insert(0);
+        };
+        self.accounts.quotas().count_throttle(key, wait_ms);
+        let end = Some(
+            self.clock()
+                .after(Duration::from_millis(wait_ms.unsigned_abs())),
+        );
+        let mut pauses = self.pauses.0.lock();
+        pauses.reading = pauses.reading.max(end);
+        if delays_queued {
+            pauses.queued = end;
+        }
+        *state
+            .throttle_ms
+            .insert(i32::try_from(wait_ms).unwrap_or(i32::MAX))
+    }
+}
+
+impl Drop for Meter {
+    /// Charges the time that followed the choice of the throttle time.
+    fn drop(&mut self) {
+        self.charge_time();
+    }
+}

@@ -1,0 +1,82 @@
+//! The limits on connections that apply to one listener.
+
+use std::net::IpAddr;
+
+use crate::broker::BrokerConfig;
+
+/// The limits that a listener can have in addition to those of the broker.
+pub(crate) const PER_LISTENER: [&str; 2] = ["max.connections", "max.connection.creation.rate"];
+
+/// Limits on the connections of one listener, or of all listeners together.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub struct ConnectionLimits {
+    /// Maximum number of open connections.
+    pub max_open: usize,
+    /// Maximum number of new connections per second.
+    pub per_second: Option<f64>,
+}
+
+impl ConnectionLimits {
+    fn new(max_open: i32, per_second: i32) -> Self {
+        Self {
+            max_open: usize::try_from(max_open).unwrap_or(0),
+            per_second: (per_second < i32::MAX).then_some(f64::from(per_second)),
+        }
+    }
+}
+
+impl BrokerConfig {
+    /// Returns the limits of all listeners together.
+    pub fn connection_limits(&self) -> ConnectionLimits {
+        let settings = &self.settings;
+        ConnectionLimits::new(
+            settings.max_connections,
+            settings.max_connection_creation_rate,
+        )
+    }
+
+    /// Returns the limits that a listener has of its own.
+    pub fn connection_limits_of(&self, listener: &str) -> ConnectionLimits {
+        let [max_open, per_second] = PER_LISTENER.map(|name| {
+            let given = self.layers.listener_value(listener, name);
+            let number = given.and_then(|given| given.text.trim().parse().ok());
+            number.unwrap_or(i32::MAX)
+        });
+        ConnectionLimits::new(max_open, per_second)
+    }
+
+    /// Returns the maximum number of open connections from an address.
+    pub fn max_connections_of(&self, address: IpAddr) -> usize {
+        let overrides = overrides(&self.settings.max_connections_per_ip_overrides).flatten();
+        let own = overrides
+            .filter(|(other, _)| *other == address.to_canonical())
+            .last();
+        let general = usize::try_from(self.settings.max_connections_per_ip).unwrap_or(0);
+        own.map_or(general, |(_, count)| count)
+    }
+
+    /// Returns `true` if this listener is reserved for brokers, because clients have another one.
+    pub fn is_inter_broker_only(&self, listener: &str) -> bool {
+        let name = self.settings.inter_broker_listener();
+        self.listeners.len() > 1 && name.is_some_and(|name| name.eq_ignore_ascii_case(listener))
+    }
+
+    /// Returns the longest idle time whose quota a client may save, in ms.
+    pub fn quota_burst_ms(&self) -> f64 {
+        let windows = f64::from((self.settings.quota_window_num - 1).max(1));
+        windows * f64::from(self.settings.quota_window_size_seconds) * 1000.0
+    }
+}
+
+pub(crate) fn is_overrides(text: &str) -> bool {
+    overrides(text).all(|pair| pair.is_some())
+}
+
+/// Parses `max.connections.per.ip.overrides`. Yields `None` for an invalid pair.
+fn overrides(text: &str) -> impl Iterator<Item = Option<(IpAddr, usize)>> {
+    text.split_terminator(',').map(|pair| {
+        let (address, count) = pair.rsplit_once(':')?;
+        let address: IpAddr = address.trim_matches([' ', '[', ']']).parse().ok()?;
+        Some((address.to_canonical(), count.trim().parse().ok()?))
+    })
+}

@@ -1,0 +1,89 @@
+//! A token bucket that may run into debt.
+
+/// A debt never takes longer than this to repay, so one huge request cannot lock a client out.
+const MAX_WAIT_MS: f64 = 600_000.0;
+
+/// A limit on the use of a resource.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub struct Rate {
+    /// Units per second.
+    pub per_second: f64,
+    /// The longest idle time whose units a client may save, in ms.
+    pub burst_ms: f64,
+}
+
+/// The recent use of a resource. The default has its whole burst available. The rate is a parameter,
+/// so a changed quota applies at once.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Allowance {
+    /// The used units that time has not repaid yet.
+    used: f64,
+    updated_ms: i64,
+}
+
+impl Allowance {
+    /// Adds `units` to the use. Returns the time until the use is within the limit again, in ms.
+    pub fn charge(&mut self, units: f64, rate: Rate, now_ms: i64) -> i64 {
+        let per_ms = rate.per_second / 1000.0;
+        let elapsed_ms = (now_ms - self.updated_ms).max(0);
+        self.updated_ms += elapsed_ms;
+        let unpaid = (self.used - per_ms * elapsed_ms as f64).max(0.0);
+        self.used = (unpaid + units).min(per_ms * (rate.burst_ms + MAX_WAIT_MS));
+        // A rate of 0 gives NaN, which `max` turns into 0.
+        (self.used / per_ms - rate.burst_ms).max(0.0).round() as i64
+    }
+
+    /// Returns the time until the use is within the limit again, in ms.
+    pub fn wait_ms(&mut self, rate: Rate, now_ms: i64) -> i64 {
+        self.charge(0.0, rate, now_ms)
+    }
+
+    /// Charges one unit if that stays within the limit. Otherwise returns the time until it would.
+    pub fn take_one(&mut self, rate: Rate, now_ms: i64) -> Result<(), i64> {
+        let mut next = *self;
+        match next.charge(1.0, rate, now_ms) {
+            0 => *self = next,
+            wait_ms => return Err(wait_ms),
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const RATE: Rate = Rate {
+        per_second: 100.0,
+        burst_ms: 10_000.0,
+    };
+
+    // W-9
+    #[test]
+    fn a_client_that_waits_gets_the_burst_and_then_the_rate() {
+        let (mut allowance, mut now_ms) = (Allowance::default(), 1_000_000);
+        assert_eq!(allowance.charge(1000.0, RATE, now_ms), 0);
+        for _ in 0..100 {
+            now_ms += allowance.charge(30.0, RATE, now_ms);
+        }
+        assert_eq!(now_ms, 1_030_000);
+        assert_eq!(allowance.charge(1100.0, RATE, now_ms + 3_600_000), 1000);
+    }
+
+    #[test]
+    fn a_debt_is_bounded_and_a_higher_rate_repays_it_sooner() {
+        let mut allowance = Allowance::default();
+        assert_eq!(allowance.charge(1e18, RATE, 0), 600_000);
+        let per_second = 1000.0;
+        assert_eq!(allowance.wait_ms(Rate { per_second, ..RATE }, 0), 51_000);
+    }
+
+    #[test]
+    fn rejected_attempts_cost_nothing() {
+        let mut allowance = Allowance::default();
+        allowance.charge(1000.0, RATE, 0);
+        assert!((0..50).all(|_| allowance.take_one(RATE, 0) == Err(10)));
+        assert_eq!(allowance.take_one(RATE, 10), Ok(()));
+        assert_eq!(allowance.take_one(RATE, 10), Err(10));
+    }
+}

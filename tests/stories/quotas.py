@@ -1,0 +1,203 @@
+"""Quotas: Kafka's tool sets them, real clients are throttled, replays share the bucket, and replication is exempt.
+
+Load can only slow clients down, so the checks require minimum durations and throttle times.
+"""
+
+import struct
+import sys
+import tempfile
+import time
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from types import SimpleNamespace
+
+TESTS = Path(__file__).resolve().parent.parent
+sys.path[:0] = [str(TESTS / each) for each in ("lib", "clients", "clients/python")]
+
+import ledger  # noqa: E402
+import load  # noqa: E402
+import wire  # noqa: E402
+from adapter import librdkafka_security  # noqa: E402
+from broker import free_ports  # noqa: E402
+from brokers import check_log  # noqa: E402
+from checks import Suite, equal, require, wait_until  # noqa: E402
+from clients import Client  # noqa: E402
+from cluster import EXPECTED_AFTER_FAULTS, Cluster  # noqa: E402
+from kafka_tools import tool  # noqa: E402
+from quota_requests import describe, set_quotas  # noqa: E402
+from sasl import PASSWORD, Login, credentials, serves  # noqa: E402
+from strandline import Strandline  # noqa: E402
+
+RATE = 20_000
+THROTTLED = "strandline_quota_throttled_requests_total"
+BATCH = wire.batch(wire.record(0, None, bytes(30_000)))
+
+
+def lasts(seconds, work):
+    began = time.monotonic()
+    result = work()
+    took = time.monotonic() - began
+    require(took >= seconds, f"it took {took:.2f} s instead of at least {seconds:.2f} s")
+    return result
+
+
+def is_muted(connection, client_id):
+    connection.socket.settimeout(0.3)
+    try:
+        connection.ask(3, 1, struct.pack(">i", 0), client_id)
+    except TimeoutError:
+        return True
+    return False
+
+
+def real_clients(check, broker, logins, folder):
+    """Each user has its own allowance. A record is larger than the burst of one second, so every record is throttled."""
+    rows = [{**row, "value": "x" * 30_000} for row in ledger.rows(0, 4)]
+    # The last record is served before its throttle time, and the burst is free.
+    seconds, target = (3 * 30_000 - RATE) / RATE - 0.01, SimpleNamespace(bootstrap=logins)
+
+    def produces():
+        lasts(seconds, lambda: load.send(target, "librdkafka", rows, batch_num_messages=1, **librdkafka_security(credentials("PLAIN", "alice"))))
+
+    def consumes():
+        settings = {**librdkafka_security(credentials("PLAIN", "bob")), "fetch.wait.max.ms": 10}
+        found = lasts(seconds, lambda: load.read_all(broker, "filled", bootstrap_servers=logins, **settings))
+        ledger.compare(found, rows, "consumed", ("key", "value"))
+
+    def java():
+        Client("java", logins, 60, credentials("PLAIN", "carol")).produce("java", "none", ledger.write(folder / "rows", rows[:2]))
+        ledger.compare(load.read_all(broker, "java", fetch_wait_max_ms=10), rows[:2], "produced", ("key", "value"))
+
+    for topic in ("librdkafka", "java", "filled"):
+        load.create(broker, topic, retention_ms=-1)
+    load.send(broker, "filled", rows, batch_num_messages=1)
+    stories = {"librdkafka produces no faster than its quota": produces, "librdkafka consumes no faster than its quota": consumes,
+               "java delivers every record although it is throttled": java}
+    with ThreadPoolExecutor() as pool:
+        for name, result in [(name, pool.submit(story)) for name, story in stories.items()]:
+            with check(name):
+                result.result()
+    with check("the metrics count each throttled request"):
+        require(broker.metric(THROTTLED, quota="producer_byte_rate") >= 5, "too few throttled requests")
+
+
+def muting(broker):
+    set_quotas(broker.bootstrap, [("user", None), ("client-id", "slow")], producer_byte_rate=1)
+    set_quotas(broker.bootstrap, [("user", "ANONYMOUS"), ("client-id", "slow")], producer_byte_rate=100)
+    with wire.Connection(broker.bootstrap, 30) as slow, wire.Connection(broker.bootstrap) as silent, wire.Connection(broker.bootstrap, 30) as other:
+        for connection, client_id, throttle_s in ((slow, "slow", 300), (other, "other", 0)):
+            reader = connection.ask(0, 9, wire.produce_body("filled", 0, BATCH), client_id)
+            equal((wire.produce_answer(reader)[0], round(struct.unpack(">i", reader.data[-5:-1])[0] / 10_000) * 10), (0, throttle_s), "error and throttle time")
+        silent.send(0, 9, wire.produce_body("filled", 0, BATCH, acks=0), "slow")
+        require(is_muted(slow, "slow") and is_muted(silent, "slow") and serves(other), "the wrong connections are muted")
+
+
+def set_broker_config(broker, name, value):
+    equal(wire.set_config(broker.bootstrap, wire.BROKER, "", name, value), 0, name)
+
+
+def cold_reads(check, broker, logins):
+    def fetch(client_id, *topics, user=None):
+        """Returns whether each topic returned records."""
+        with Login(logins, "PLAIN") if user else wire.Connection(broker.bootstrap, 30) as connection:
+            if user:
+                connection.step(f"\0{user}\0{PASSWORD}")
+            _, found = wire.fetch_many(connection, [(topic, 0, 0) for topic in topics], client_id=client_id, max_wait=50, max_bytes=4 << 20)
+        equal([error for _, error, _, _ in found], [0] * len(topics), "errors")
+        return [bool(records) for *_, records in found]
+
+    with check("a replay that has used up the broker's budget still reads hot data, and another user gets its share", needed=True):  # F-63
+        broker.wait_cold("cold")
+        set_broker_config(broker, "remote.log.manager.fetch.max.bytes.per.second", 1)
+        wait_until(lambda: fetch("replay", "cold") == [True], "the first cold read")
+        equal(fetch("replay", "cold", "filled"), [False, True], "topics with records")
+        wait_until(lambda: fetch("replay", "cold", user="alice") == [True], "a cold read of another user")
+        set_broker_config(broker, "remote.log.manager.fetch.max.bytes.per.second", 2**63 - 1)
+    with check("remote_request_rate limits one client id"):
+        set_quotas(broker.bootstrap, [("client-id", "rare")], remote_request_rate=0.001)
+        fetch("rare", "cold")
+        equal(fetch("rare", "cold"), [False], "topics with records")
+        require(broker.metric(THROTTLED, quota="remote_request_rate"), "no throttled request")
+    with check("librdkafka replays no faster than its remote_byte_rate"):
+        set_quotas(broker.bootstrap, [("client-id", "paced")], remote_byte_rate=300_000)
+        # The first segment has 34 batches. The burst and the last fetch are free.
+        found = lasts(1.5, lambda: load.read_all(broker, "cold", client_id="paced", max_partition_fetch_bytes=200_000, fetch_wait_max_ms=100))
+        equal(len(found), 40, "records")
+
+
+def connections(check, broker, slow_listener):
+    def is_served(address, source=None):
+        with wire.Connection(address, 30, source=source) as connection:
+            return serves(connection)
+
+    with check("an address above its rate or its limit is disconnected, and other addresses are served"):
+        wait_until(lambda: not is_served(broker.bootstrap, "127.0.0.2"), "a closed connection", interval=0)
+        require(not is_served(broker.bootstrap, "127.0.0.3") and all(is_served(broker.bootstrap) for _ in range(5)), "the wrong address is limited")
+        wait_until(lambda: is_served(broker.bootstrap, "127.0.0.2"), "the address to be served again")
+    with check("a listener and the broker delay connections above their rates"):
+        require(lasts(0.49, lambda: all(is_served(slow_listener) for _ in range(6))), "a connection was closed")
+        set_broker_config(broker, "max.connection.creation.rate", 4)
+        require(lasts(0.49, lambda: all(is_served(broker.bootstrap) for _ in range(6))), "a connection was closed")
+
+
+def single_broker(suite, folder):
+    check, (port, http_port, *ports) = suite.check, free_ports(4)
+    logins, slow = (f"127.0.0.1:{each}" for each in ports)
+    users = " ".join(f'user_{user}="{PASSWORD}"' for user in ("alice", "bob", "carol"))
+    broker = Strandline({
+        "listeners": f"PLAINTEXT://127.0.0.1:{port},LOGINS://{logins},SLOW://{slow}",
+        "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,LOGINS:SASL_PLAINTEXT,SLOW:PLAINTEXT",
+        "sasl.enabled.mechanisms": "PLAIN", "sasl.jaas.config": f"Plain required {users};", "quota.window.num": "2",
+        "listener.name.slow.max.connection.creation.rate": "4", "max.connections.per.ip.overrides": "127.0.0.3:0"})
+    broker.port, broker.second_port = port, http_port
+    with broker:
+        load.create(broker, "cold", segment_bytes=1 << 20, retention_ms=-1, local_retention_ms=1)
+        with wire.Connection(broker.bootstrap, 30) as connection:
+            for _ in range(40):
+                wire.produce(connection, "cold", 0, BATCH)
+        with check("kafka-configs sets and shows quotas", needed=True):
+            configs = ("ConfigCommand", "--bootstrap-server", broker.bootstrap)
+            set_quotas(broker.bootstrap, [("user", "ANONYMOUS")], producer_byte_rate=1e12, consumer_byte_rate=1e12)
+            tool(*configs, "--alter", "--add-config", f"producer_byte_rate={RATE},consumer_byte_rate={RATE}", "--user-defaults")
+            set_quotas(broker.bootstrap, [("ip", "127.0.0.2")], connection_creation_rate=1)
+            said = tool(*configs, "--describe", "--entity-type", "ips")
+            require("'127.0.0.2' are connection_creation_rate=1.0" in said, said)
+        real_clients(check, broker, logins, folder)
+        with check("a throttled producer gets its response at once, and is then muted"):  # W-9, P-85
+            muting(broker)
+        cold_reads(check, broker, logins)
+        connections(check, broker, slow)
+        check_log(suite, broker, ["connection refused: max.connections"])
+
+
+def replication(suite):
+    with Cluster() as cluster, suite.check("cluster: every broker has the quotas, and followers are exempt"):
+        load.create(cluster, "orders", retention_ms=-1)
+        cluster.await_in_sync()
+        for client_id in ("tests", "rdkafka", "quota-admin"):
+            set_quotas(cluster.bootstrap, [("user", "ANONYMOUS"), ("client-id", client_id)], request_percentage=1e9)
+        set_quotas(cluster.bootstrap, [("user", None)], consumer_byte_rate=1, request_percentage=1e-9)
+        for address in cluster.bootstrap.split(","):
+            wait_until(lambda: len(describe(address)[2]) == 4, "the quota on every broker")
+        load.send(cluster, "orders", [{**row, "value": "x" * 30_000} for row in ledger.rows(0, 5)], batch_num_messages=1, max_in_flight=1)
+        equal(cluster.metric(THROTTLED) or 0, 0, "throttled requests")
+
+        def is_throttled():
+            with wire.Connection(wire.leader_of(cluster.bootstrap, "orders"), 30) as connection:
+                return connection.ask(1, 12, wire.fetch_body("orders")).int32() > 0
+
+        wait_until(is_throttled, "a throttled consumer")
+        equal(cluster.complaints(EXPECTED_AFTER_FAULTS), [], "log lines")
+
+
+def main():
+    suite = Suite("quotas")
+    with tempfile.TemporaryDirectory() as folder, suite.story():
+        single_broker(suite, Path(folder))
+    with suite.story():
+        replication(suite)
+    suite.finish()
+
+
+if __name__ == "__main__":
+    main()
