@@ -87,6 +87,7 @@ SUITES = [
     Suite("everyday", "stories/everyday.py"),
     Suite("tls", "stories/tls.py", **ours("it checks Strandline's metrics and log"), cluster="it starts brokers of its own"),
     Suite("sasl", "stories/sasl.py", **ours("it checks Strandline's metrics and log"), cluster="it starts brokers of its own"),
+    Suite("acls", "stories/acls.py", **ours("it checks Strandline's metrics and logs"), cluster="it starts brokers of its own"),
     Suite("quotas", "stories/quotas.py", **ours("it checks Strandline's metrics and its quotas for cold reads"), cluster="it starts brokers of its own"),
     Suite("secrets", "stories/hidden_secrets.py", **ours("it uses Strandline-specific settings"), cluster="it starts brokers of its own"),
     Suite("bad-input-frames", "stories/bad_input_frames.py"),

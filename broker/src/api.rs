@@ -1,5 +1,7 @@
 //! Dispatches each request to the handler of its API.
 
+mod access;
+mod acl_filter;
 mod add_offsets_to_txn;
 mod add_partitions_to_txn;
 pub(crate) mod admission;
@@ -8,14 +10,19 @@ mod alter_configs;
 mod alter_partition_reassignments;
 mod alter_user_scram_credentials;
 mod api_versions;
+mod audit;
 mod authorized_operations;
+mod changes;
 mod committing;
 mod context;
+mod create_acls;
 mod create_partitions;
 mod create_topics;
+mod delete_acls;
 mod delete_groups;
 mod delete_records;
 mod delete_topics;
+mod describe_acls;
 mod describe_client_quotas;
 mod describe_cluster;
 mod describe_configs;
@@ -30,6 +37,7 @@ mod elect_leaders;
 mod end_txn;
 mod fetch;
 mod find_coordinator;
+mod gates;
 mod heartbeat;
 mod init_producer_id;
 mod join_group;
@@ -60,10 +68,14 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
+use strandline_metadata::TopicDecisions;
 use strandline_net::{ClientConnection, Service, Slot};
 use strandline_wire::{Api, RequestHeader, WireError, decode_request};
 
+use crate::api::audit::Audited;
 use crate::api::context::{RequestContext, respond};
+use crate::api::gates::Gate;
 use crate::api::produce::retries::AwaitedRetries;
 use crate::broker::Broker;
 use crate::quotas::{Meter, QuotaSession};
@@ -73,6 +85,7 @@ use crate::quotas::{Meter, QuotaSession};
 pub(crate) struct Session {
     retries: AwaitedRetries,
     quotas: QuotaSession,
+    decisions: Arc<Mutex<TopicDecisions>>,
 }
 
 impl Service for Broker {
@@ -94,6 +107,7 @@ impl Service for Broker {
                 .quotas
                 .meter(&self.quotas, &client.principal, &header),
             header,
+            decisions: Arc::clone(&session.decisions),
         };
         let slot = match context.meter.clone() {
             None => start(context, &mut session.retries, body).await?,
@@ -147,19 +161,29 @@ async fn start_metered(
     })
 }
 
+/// Decodes a request, and runs its handler if the request passes its [`Gate`].
+macro_rules! pending {
+    ($context:ident, $body:ident, $handler:path $(, $audited:ident)?) => {{
+        let request = decode_request(&$context.header, $body)?;
+        Slot::pending(async move {
+            $(let $audited = Audited::begin(&$context, &request);)?
+            let response = match Gate::denial(&request, &$context) {
+                None => $handler(&$context, request).await,
+                Some(denial) => denial,
+            };
+            $($audited.finish(&response);)?
+            respond(&$context, response)
+        })
+    }};
+}
+
 async fn start(
     context: RequestContext,
     retries: &mut AwaitedRetries,
     body: Bytes,
 ) -> Result<Slot, WireError> {
     macro_rules! serve {
-        ($handler:path) => {{
-            let request = decode_request(&context.header, body)?;
-            Slot::pending(async move {
-                let response = $handler(&context, request).await;
-                respond(&context, response)
-            })
-        }};
+        ($($arguments:tt)*) => { pending!(context, body, $($arguments)*) };
     }
     Ok(match context.header.api.api {
         Api::Produce => produce::start(context, retries, body).await?,
@@ -176,25 +200,28 @@ async fn start(
         Api::AddOffsetsToTxn => serve!(add_offsets_to_txn::handle),
         Api::EndTxn => serve!(end_txn::handle),
         Api::TxnOffsetCommit => serve!(txn_offset_commit::handle),
-        Api::WriteTxnMarkers => serve!(write_txn_markers::handle),
+        Api::WriteTxnMarkers => serve!(write_txn_markers::handle, audited),
         Api::DescribeProducers => serve!(describe_producers::handle),
         Api::DescribeTransactions => serve!(describe_transactions::handle),
         Api::ListTransactions => serve!(list_transactions::handle),
-        Api::CreateTopics => serve!(create_topics::handle),
-        Api::DeleteTopics => serve!(delete_topics::handle),
-        Api::CreatePartitions => serve!(create_partitions::handle),
-        Api::DeleteRecords => serve!(delete_records::handle),
+        Api::CreateTopics => serve!(create_topics::handle, audited),
+        Api::DeleteTopics => serve!(delete_topics::handle, audited),
+        Api::CreatePartitions => serve!(create_partitions::handle, audited),
+        Api::DeleteRecords => serve!(delete_records::handle, audited),
+        Api::DescribeAcls => serve!(describe_acls::handle),
+        Api::CreateAcls => serve!(create_acls::handle, audited),
+        Api::DeleteAcls => serve!(delete_acls::handle, audited),
         Api::DescribeConfigs => serve!(describe_configs::handle),
-        Api::AlterConfigs => serve!(alter_configs::handle_legacy),
-        Api::IncrementalAlterConfigs => serve!(alter_configs::handle_incremental),
+        Api::AlterConfigs => serve!(alter_configs::handle_legacy, audited),
+        Api::IncrementalAlterConfigs => serve!(alter_configs::handle_incremental, audited),
         Api::DescribeClientQuotas => serve!(describe_client_quotas::handle),
-        Api::AlterClientQuotas => serve!(alter_client_quotas::handle),
+        Api::AlterClientQuotas => serve!(alter_client_quotas::handle, audited),
         Api::DescribeCluster => serve!(describe_cluster::handle),
         Api::DescribeQuorum => serve!(describe_quorum::handle),
-        Api::UnregisterBroker => serve!(unregister_broker::handle),
-        Api::RemoveRaftVoter => serve!(remove_raft_voter::handle),
-        Api::ElectLeaders => serve!(elect_leaders::handle),
-        Api::AlterPartitionReassignments => serve!(alter_partition_reassignments::handle),
+        Api::UnregisterBroker => serve!(unregister_broker::handle, audited),
+        Api::RemoveRaftVoter => serve!(remove_raft_voter::handle, audited),
+        Api::ElectLeaders => serve!(elect_leaders::handle, audited),
+        Api::AlterPartitionReassignments => serve!(alter_partition_reassignments::handle, audited),
         Api::ListPartitionReassignments => serve!(list_partition_reassignments::handle),
         Api::DescribeLogDirs => serve!(describe_log_dirs::handle),
         Api::DescribeTopicPartitions => serve!(describe_topic_partitions::handle),
@@ -205,14 +232,14 @@ async fn start(
         Api::LeaveGroup => serve!(leave_group::handle),
         Api::OffsetCommit => serve!(offset_commit::handle),
         Api::OffsetFetch => serve!(offset_fetch::handle),
-        Api::OffsetDelete => serve!(offset_delete::handle),
+        Api::OffsetDelete => serve!(offset_delete::handle, audited),
         Api::ListGroups => serve!(list_groups::handle),
         Api::DescribeGroups => serve!(describe_groups::handle),
-        Api::DeleteGroups => serve!(delete_groups::handle),
-        Api::UpdateFeatures => serve!(update_features::handle),
+        Api::DeleteGroups => serve!(delete_groups::handle, audited),
+        Api::UpdateFeatures => serve!(update_features::handle, audited),
         Api::SaslHandshake => serve!(sasl::handle_handshake),
         Api::SaslAuthenticate => serve!(sasl::handle_authenticate),
         Api::DescribeUserScramCredentials => serve!(describe_user_scram_credentials::handle),
-        Api::AlterUserScramCredentials => serve!(alter_user_scram_credentials::handle),
+        Api::AlterUserScramCredentials => serve!(alter_user_scram_credentials::handle, audited),
     })
 }

@@ -12,6 +12,7 @@ use strandline_net::{Network, OpenListeners};
 use strandline_telemetry::Throttle;
 use strandline_types::{BrokerId, TopicPartition};
 
+use crate::authorization::Authorization;
 use crate::coordinators::{GroupCoordinators, MarkerWriter, RetryPolicy, TransactionCoordinators};
 use crate::departures::Departures;
 use crate::fetch_session::FetchSessions;
@@ -37,6 +38,7 @@ pub(crate) struct Broker {
     pub(crate) clock: Clock,
     pub(crate) started: Instant,
     pub(crate) metadata: Metadata,
+    pub(crate) authorization: Arc<Authorization>,
     pub(crate) controller: Arc<Controller>,
     pub(crate) log_dirs: Arc<LogDirs>,
     pub(crate) tail: Arc<TailBudget>,

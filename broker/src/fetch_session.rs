@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use strandline_types::Principal;
 use uuid::Uuid;
 
 /// How long a session must be unused before it can be evicted as idle (F-48).
@@ -52,6 +53,7 @@ pub(crate) struct PartitionOutcome {
 /// The session fields of a fetch request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct SessionRequest {
+    pub(crate) principal: Principal,
     pub(crate) session_id: i32,
     pub(crate) epoch: i32,
     pub(crate) uses_topic_ids: bool,
@@ -149,6 +151,8 @@ struct Session {
 #[derive(Debug)]
 struct Entry {
     session: Arc<Mutex<Session>>,
+    /// Other principals cannot use or close the session, because it reveals topic names.
+    owner: Principal,
     is_follower: bool,
     size: usize,
     bytes: usize,
@@ -206,7 +210,11 @@ impl FetchSessions {
             return self.continue_session(request, now_ms);
         }
         if request.session_id != 0 {
-            self.entries.lock().remove(&request.session_id);
+            let mut entries = self.entries.lock();
+            let closed = entries.get(&request.session_id);
+            if closed.is_some_and(|entry| entry.owner == request.principal) {
+                entries.remove(&request.session_id);
+            }
         }
         let session = if request.epoch == 0 && !request.partitions.is_empty() {
             self.create(&request, now_ms, random_id)
@@ -228,6 +236,7 @@ impl FetchSessions {
         let mut entries = self.entries.lock();
         let entry = entries
             .get_mut(&request.session_id)
+            .filter(|entry| entry.owner == request.principal)
             .ok_or(SessionError::Unknown)?;
         let shared = Arc::clone(&entry.session);
         let mut session = shared.lock();
@@ -307,6 +316,7 @@ impl FetchSessions {
         }));
         let entry = Entry {
             session: Arc::clone(&session),
+            owner: request.principal.clone(),
             is_follower: request.is_follower,
             size,
             bytes,

@@ -5,6 +5,7 @@
 )]
 
 mod api;
+mod authorization;
 mod auto_create;
 mod broker;
 pub mod cli;

@@ -2,11 +2,13 @@
 
 mod bucket_check;
 mod controller;
+mod controller_listener;
 pub(crate) mod error;
 mod logs;
 mod metadata;
 mod open;
 mod sasl;
+mod security;
 mod tier;
 mod tls;
 
@@ -231,7 +233,7 @@ async fn serve_http(
     let (listener, bound) = bind_to(&address.host, address.port).await?;
     let tls = config
         .has_https()
-        .then(|| tls::open(contexts, config, HTTP_LISTENER));
+        .then(|| tls::open_context(contexts, config, HTTP_LISTENER));
     let scheme = if tls.is_some() { "https" } else { "http" };
     let background = (clock.clone(), shutdown.clone());
     let served = http::serve(
@@ -307,4 +309,5 @@ pub(crate) async fn close(broker: &Arc<Broker>) {
         }
     }
     broker.metadata.shutdown().await;
+    security::flush_audit(&broker.authorization.audit).await;
 }

@@ -4,6 +4,7 @@
 //! These functions use no clock, randomness or I/O. The caller passes in random values. The crate
 //! documentation shows the path of a request.
 
+pub(crate) mod acls;
 pub(crate) mod cluster;
 pub(crate) mod configs;
 pub(crate) mod features;

@@ -39,6 +39,8 @@ impl Delta {
                 let name = image.topics.remove(record)?;
                 image.configs.remove_all(&ConfigResource::topic(&name));
             }
+            Record::AccessControlEntry(acl) => image.acls.add(acl),
+            Record::RemoveAccessControlEntry(acl) => image.acls.remove(acl),
             Record::Config(record) => image.configs.replay(record),
             Record::ClientQuota(record) => image.quotas.replay(record),
             Record::FeatureLevel(record) => image.features.replay(record),

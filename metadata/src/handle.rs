@@ -7,12 +7,13 @@ use std::time::Duration;
 
 use strandline_env::{Clock, Shutdown, Tasks};
 use strandline_peer::{ClusterSecret, PeerEncryption};
-use strandline_types::{BrokerId, ProducerId, TopicId, VoterAddress};
+use strandline_types::{Acl, BrokerId, ProducerId, TopicId, VoterAddress};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use uuid::Uuid;
 
 use crate::controller::ConfigValidator;
+use crate::controller::acls::AclFilter;
 use crate::controller::cluster::BrokerRegistration;
 use crate::controller::configs::AlterConfigs;
 use crate::controller::features::FeatureUpdate;
@@ -32,9 +33,10 @@ use crate::quorum::{StartOptions, open_alone, open_cluster};
 use crate::raft::QuorumState;
 use crate::record::{Listener, UserScramCredentialRecord};
 use crate::requests::{
-    AllocateProducerIds, AlterPartitions, AlterScram, BeginStop, Bootstrap, CreatePartitions,
-    DeleteTopics, ElectLeaders, GiveUpReplicas, Heartbeat, RaiseLeaderEpochs, ReportLogEnds,
-    UnfenceBroker, UnregisterBroker, UpdateFeatures, UpdateListeners, UseBucket,
+    AllocateProducerIds, AlterPartitions, AlterScram, BeginStop, Bootstrap, CreateAcls,
+    CreatePartitions, DeleteAcls, DeleteTopics, ElectLeaders, GiveUpReplicas, Heartbeat,
+    RaiseLeaderEpochs, ReportLogEnds, UnfenceBroker, UnregisterBroker, UpdateFeatures,
+    UpdateListeners, UseBucket,
 };
 
 /// Options for opening a node's metadata.
@@ -371,6 +373,22 @@ impl Metadata {
         request: AlterConfigs,
     ) -> Result<Vec<Result<(), RequestError>>, RequestError> {
         self.inner.member.submit(request).await
+    }
+
+    /// Stores ACLs. Returns one result per ACL, in request order.
+    pub async fn create_acls(
+        &self,
+        acls: Vec<Acl>,
+    ) -> Result<Vec<Result<(), RequestError>>, RequestError> {
+        self.inner.member.submit(CreateAcls { acls }).await
+    }
+
+    /// Deletes ACLs. Returns the ACLs that each filter selected, in request order.
+    pub async fn delete_acls(
+        &self,
+        filters: Vec<AclFilter>,
+    ) -> Result<Vec<Vec<Acl>>, RequestError> {
+        self.inner.member.submit(DeleteAcls { filters }).await
     }
 
     /// Allocates a block of producer ids to a registered broker (T-5). The block starts at or above

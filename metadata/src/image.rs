@@ -3,6 +3,7 @@
 //! Images are cheap to clone and compare. They supply the data for rules A-20…A-28. Invariants
 //! M-1…M-6 are in `invariants.rs`.
 
+mod acls;
 mod cluster;
 mod configs;
 mod features;
@@ -17,6 +18,8 @@ use std::sync::Arc;
 
 use crate::record::{BucketRecord, GenerationRecord, Record};
 
+pub use acls::AclsImage;
+pub(crate) use acls::{AclGeneration, WILDCARD, acl_of};
 pub use cluster::{BrokerImage, ClusterImage};
 pub use configs::{ConfigMap, ConfigsImage};
 pub use features::FeaturesImage;
@@ -39,6 +42,7 @@ pub struct Image {
     pub(crate) topics: TopicsImage,
     pub(crate) configs: ConfigsImage,
     pub(crate) quotas: QuotasImage,
+    pub(crate) acls: AclsImage,
     pub(crate) producer_ids: ProducerIdsImage,
     pub(crate) features: FeaturesImage,
     pub(crate) scram: ScramImage,
@@ -57,6 +61,7 @@ impl Image {
             topics: TopicsImage::default(),
             configs: ConfigsImage::default(),
             quotas: QuotasImage::default(),
+            acls: AclsImage::default(),
             producer_ids: ProducerIdsImage::default(),
             features: FeaturesImage::default(),
             scram: ScramImage::default(),
@@ -109,6 +114,11 @@ impl Image {
         &self.quotas
     }
 
+    /// Returns the ACLs.
+    pub fn acls(&self) -> &AclsImage {
+        &self.acls
+    }
+
     /// Returns the state of producer id allocation.
     pub fn producer_ids(&self) -> ProducerIdsImage {
         self.producer_ids
@@ -139,6 +149,7 @@ impl Image {
         self.cluster.records(&mut each);
         self.producer_ids.records(&mut each);
         self.topics.records(&mut each);
+        self.acls.records(&mut each);
         self.configs.records(&mut each);
         self.quotas.records(&mut each);
         self.scram.records(&mut each);

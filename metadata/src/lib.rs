@@ -4,6 +4,7 @@
     allow(clippy::disallowed_methods, reason = "tests may use the real time")
 )]
 
+mod authorizer;
 mod codec;
 mod controller;
 mod delta;
@@ -26,7 +27,10 @@ pub mod testing;
 #[cfg(test)]
 mod tests;
 
+pub use authorizer::cache::TopicDecisions;
+pub use authorizer::{Authorizer, Requester};
 pub use codec::DecodeError;
+pub use controller::acls::{AclFilter, PatternFilter};
 pub use controller::cluster::BrokerRegistration;
 pub use controller::configs::{AlterConfigs, ConfigAlteration, ConfigChange, ConfigOp, altered};
 pub use controller::features::FeatureUpdate;
@@ -42,11 +46,11 @@ pub use delta::ImageChanges;
 pub use error::{OpenError, ReplayError, RequestError};
 pub use format::format;
 pub use handle::{ClusterOptions, Metadata, MetadataOptions};
-pub use image::{AppliedQuota, QuotaValues, QuotasImage};
 pub use image::{
-    BrokerImage, ClusterImage, ConfigMap, ConfigsImage, FeaturesImage, Image, PartitionImage,
-    ProducerIdsImage, ScramImage, TopicImage, TopicsImage,
+    AclsImage, BrokerImage, ClusterImage, ConfigMap, ConfigsImage, FeaturesImage, Image,
+    PartitionImage, ProducerIdsImage, ScramImage, TopicImage, TopicsImage,
 };
+pub use image::{AppliedQuota, QuotaValues, QuotasImage};
 pub use invariants::check as check_invariants;
 pub use raft::{QuorumState, QuorumVoter, Recovered};
 pub use record::{

@@ -10,7 +10,7 @@ mod scram;
 
 use serde::{Deserialize, Serialize};
 use strandline_replication::Reassignment;
-use strandline_types::{BrokerId, LeaderEpoch, TopicId, TopicName};
+use strandline_types::{Acl, BrokerId, LeaderEpoch, TopicId, TopicName};
 use uuid::Uuid;
 
 use strandline_types::BrokerList;
@@ -361,6 +361,10 @@ pub enum Record {
     FeatureLevel(FeatureLevelRecord),
     /// Allocates a block of producer ids.
     ProducerIds(ProducerIdsRecord),
+    /// Adds an ACL.
+    AccessControlEntry(Acl),
+    /// Removes an ACL.
+    RemoveAccessControlEntry(Acl),
     /// Sets the cluster's bucket.
     Bucket(BucketRecord),
     /// Starts a new quorum generation after a recovery.

@@ -6,9 +6,10 @@ use std::collections::BTreeSet;
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use strandline_types::{BrokerId, ProducerId, TopicId};
+use strandline_types::{Acl, BrokerId, ProducerId, TopicId};
 use uuid::Uuid;
 
+use crate::controller::acls::{self, AclFilter};
 use crate::controller::cluster::{self, BrokerRegistration};
 use crate::controller::configs::{self, AlterConfigs};
 use crate::controller::features::{self, FeatureUpdate};
@@ -143,6 +144,10 @@ requests! {
         |request, image, validator| configs::alter_configs(image, request, validator);
     AlterQuotas(AlterQuotas) -> Vec<Result<(), RequestError>>, true,
         |request, image, _validator| quotas::alter(image, request);
+    CreateAcls(CreateAcls) -> Vec<Result<(), RequestError>>, true,
+        |request, image, _validator| acls::create(image, &request.acls);
+    DeleteAcls(DeleteAcls) -> Vec<Vec<Acl>>, false,
+        |request, image, _validator| acls::delete(image, &request.filters);
     AllocateProducerIds(AllocateProducerIds) -> ProducerIdBlock, true,
         |request, image, _validator| {
             producer_ids::allocate(image, request.id, request.epoch, request.at_least)
@@ -247,6 +252,16 @@ pub(crate) struct ReportLogEnds {
     /// The reports of all brokers. The controller fills this in.
     #[serde(skip)]
     pub(crate) known: Vec<(BrokerId, i64, ReplicaEnd)>,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct CreateAcls {
+    pub(crate) acls: Vec<Acl>,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct DeleteAcls {
+    pub(crate) filters: Vec<AclFilter>,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]

@@ -24,6 +24,7 @@ from cryptography.hazmat.primitives.asymmetric import padding, rsa
 TESTS = Path(__file__).resolve().parent.parent
 sys.path[:0] = [str(TESTS / each) for each in ("lib", "clients", "clients/python")]
 
+import access  # noqa: E402
 import ledger  # noqa: E402
 import load  # noqa: E402
 import wire  # noqa: E402
@@ -273,6 +274,7 @@ def scram_cluster(suite):
     jaas = f'Scram required username="node" password="{PASSWORD}";'
     cluster = Cluster(settings={
         "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,INTERNAL:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT",
+        **access.authorizer("ANONYMOUS", "node"),
         "inter.broker.listener.name": "INTERNAL", "sasl.enabled.mechanisms": "SCRAM-SHA-512", "connections.max.reauth.ms": "2000",
         "sasl.mechanism.inter.broker.protocol": "SCRAM-SHA-512", "listener.name.internal.scram-sha-512.sasl.jaas.config": jaas,
         "sasl.mechanism.controller.protocol": "SCRAM-SHA-256", "listener.name.controller.scram-sha-256.sasl.jaas.config": jaas})
@@ -312,7 +314,7 @@ def encrypted_cluster(suite, folder):
         "ssl.keystore.location": replace(folder / "node.pem", AUTHORITY.issue("CN=node")),
         "ssl.truststore.location": replace(folder / "nodes.pem", AUTHORITY.pem),
         "sasl.enabled.mechanisms": "PLAIN", "sasl.mechanism.inter.broker.protocol": "PLAIN", "sasl.mechanism.controller.protocol": "PLAIN",
-        "sasl.jaas.config": f'Plain required username="node" password="{PASSWORD}" user_node="{PASSWORD}";'})
+        **dict.fromkeys(("sasl.jaas.config", "listener.name.controller.plain.sasl.jaas.config"), access.jaas(["node"], own="node"))})
     for broker in cluster.brokers.values():
         broker.settings["listeners"] += ",INTERNAL://127.0.0.1:0"
     with cluster, suite.check("cluster: replicates over SASL_SSL with PLAIN"):

@@ -15,6 +15,7 @@ from types import SimpleNamespace
 TESTS = Path(__file__).resolve().parent.parent
 sys.path[:0] = [str(TESTS / each) for each in ("lib", "clients", "clients/python")]
 
+import access  # noqa: E402
 import ledger  # noqa: E402
 import load  # noqa: E402
 import wire  # noqa: E402
@@ -288,18 +289,21 @@ def refused_starts(suite):
 
 
 def mutual_cluster(suite, stores):
-    """The nodes trust only each other. The SSL listener for clients trusts only the applications."""
+    """The nodes trust only each other. The SSL listener for clients trusts only the applications. Alice has only ACLs."""
     cluster = Cluster(settings={
         "listener.security.protocol.map": "SSL:SSL,INTERNAL:SSL,CONTROLLER:SSL",
         "inter.broker.listener.name": "INTERNAL",
         "ssl.client.auth": "required",
         "ssl.truststore.location": stores.write("trusted.pem", NODES.pem),
         "listener.name.ssl.ssl.truststore.location": stores.write("apps.pem", APPS.pem),
+        **access.authorizer("CN=admin", *(f"CN=node {node}" for node in (1, 2, 3))),
+        "strandline.audit.log.file": "audit.log",
         **RELOADS_QUICKLY})
+    admin = context(stores.client("admin", APPS.issue("CN=admin")))
     for node, broker in cluster.brokers.items():
         broker.settings["listeners"] = broker.settings["listeners"].replace("PLAINTEXT", "SSL") + ",INTERNAL://127.0.0.1:0"
         broker.settings["ssl.keystore.location"] = stores.write(f"node-{node}.pem", NODES.issue(f"CN=node {node}"))
-        wire.TLS[broker.bootstrap] = context(stores.alice)
+        wire.TLS[broker.bootstrap] = admin
 
     def change(name, contents, listeners):
         """Replaces a store and waits until this many listeners have loaded it."""
@@ -310,6 +314,7 @@ def mutual_cluster(suite, stores):
     with cluster:
         with suite.check("cluster: replicates over mutual TLS", needed=True):
             load.create(cluster, "orders", 3, retention_ms=-1)
+            access.grant(cluster.bootstrap, "CN=Alice,OU=apps", "Write Topic orders", "Read Topic orders", "Read Group reader")
             producing = Load(cluster, "orders", 3, stores.alice)
             cluster.await_in_sync()
             for listener in ("SSL", "INTERNAL", "CONTROLLER"):
@@ -325,15 +330,20 @@ def mutual_cluster(suite, stores):
             cluster.kill(lost)
             producing.progresses()
         with suite.check("cluster: rejects a node with a certificate for another host, until it is renewed", needed=True):
-            stores.write(f"node-{lost}.pem", NEW_NODES.issue("CN=elsewhere", address="192.0.2.1"))
+            stores.write(f"node-{lost}.pem", NEW_NODES.issue(f"CN=node {lost}", address="192.0.2.1"))
             cluster.brokers[lost].spawn()
             wait_until(lambda: cluster.logged("the handshake was refused", "not valid for name"), "a rejection")
             stores.write(f"node-{lost}.pem", NEW_NODES.issue(f"CN=node {lost}"))
             wait_until(cluster.brokers[lost].ready, "the node to join", 60)
             cluster.await_in_sync()
+        with suite.check("cluster: rejects a trusted certificate without ClusterAction on the controller listener, and audits it"):
+            node, stranger = cluster.brokers[lost], context(stores.client("stranger", NEW_NODES.issue("CN=stranger")))
+            with wire.Connection(node.settings["controller.quorum.voters"].split(",")[lost - 1].split("@")[1], tls=stranger):
+                lines = wait_until(lambda: [each for each in (node.dir / "audit.log").read_text().split("\n")[:-1] if "stranger" in each][1:], "a denial")
+            require('"event":"denial"' in lines[0] and "ClusterAction" in lines[0], lines[0])
         with suite.check("cluster: every record is stored once, and the logs are clean"):
             producing.finish()
-            equal(cluster.complaints([*EXPECTED_AFTER_FAULTS, "not valid for name"]), [], "unexpected log lines")
+            equal(cluster.complaints([*EXPECTED_AFTER_FAULTS, "not valid for name", "lacks ClusterAction.*CN=stranger"]), [], "unexpected log lines")
 
 
 def main():

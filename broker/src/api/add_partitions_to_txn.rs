@@ -4,7 +4,8 @@
 use futures::future::join_all;
 use strandline_coordinator::Producer;
 use strandline_transaction_coordinator::{AddPartitionsRequest, TransactionVersion};
-use strandline_types::{TopicName, TopicPartition};
+use strandline_types::AclOperation::Write;
+use strandline_types::{Resource, TopicName, TopicPartition};
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::add_partitions_to_txn_request::{
     AddPartitionsToTxnRequest, AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction,
@@ -56,6 +57,20 @@ pub(super) async fn handle(
     AddPartitionsToTxnResponse::default().with_results_by_transaction(results)
 }
 
+pub(super) fn failed(
+    version: i16,
+    request: &AddPartitionsToTxnRequest,
+    code: ErrorCode,
+) -> AddPartitionsToTxnResponse {
+    let response = AddPartitionsToTxnResponse::default();
+    if version >= 4 {
+        return response.with_error_code(code.code());
+    }
+    let topics = &request.v3_and_below_topics;
+    let count = topics.iter().map(|topic| topic.partitions.len()).sum();
+    response.with_results_by_topic_v3_and_below(results(topics, &vec![code; count]))
+}
+
 /// The part of a request that concerns one transaction.
 struct TransactionRequest<'a> {
     transactional_id: &'a str,
@@ -83,19 +98,26 @@ async fn add(
     client_version: TransactionVersion,
 ) -> Vec<ErrorCode> {
     let image = context.broker.metadata.image();
-    let find = |(topic, partition): (&str, i32)| {
-        let known = image.topics().by_name(topic)?;
-        known.partition(partition)?;
-        Some(TopicPartition::new(known.name().clone(), partition))
-    };
-    let found: Vec<Option<TopicPartition>> = requested.pairs().map(find).collect();
-    if found.iter().any(Option::is_none) {
-        // T-10: if one partition is unknown, none is added.
-        let code = |found: &Option<TopicPartition>| match found {
-            Some(_) => ErrorCode::OperationNotAttempted,
-            None => ErrorCode::UnknownTopicOrPartition,
-        };
-        return found.iter().map(code).collect();
+    // A broker has already checked the permissions of its producer.
+    let is_from_broker = client_version == TransactionVersion::V2;
+    let mut found = Vec::new();
+    for topic in requested.topics {
+        let known = image.topics().by_name(&topic.name);
+        let is_allowed = is_from_broker || context.may(Write, Resource::topic(&topic.name));
+        found.extend(topic.partitions.iter().map(|index| {
+            match known.filter(|known| known.partition(*index).is_some()) {
+                _ if !is_allowed => Err(ErrorCode::TopicAuthorizationFailed),
+                Some(known) => Ok(TopicPartition::new(known.name().clone(), *index)),
+                None => Err(ErrorCode::UnknownTopicOrPartition),
+            }
+        }));
+    }
+    if found.iter().any(Result::is_err) {
+        // T-10: if one partition is unknown or denied, none is added.
+        let codes = found.into_iter().map(Result::err);
+        return codes
+            .map(|code| code.unwrap_or(ErrorCode::OperationNotAttempted))
+            .collect();
     }
     let request = AddPartitionsRequest {
         transactional_id: requested.transactional_id.to_owned(),

@@ -1,6 +1,7 @@
 //! AlterClientQuotas (49).
 
 use strandline_metadata::{AlterQuotas, QuotaAlteration, QuotaValue};
+use strandline_wire::ErrorCode;
 use strandline_wire::messages::alter_client_quotas_request::EntryData as RequestedEntry;
 use strandline_wire::messages::alter_client_quotas_response::{EntityData, EntryData};
 use strandline_wire::messages::{AlterClientQuotasRequest, AlterClientQuotasResponse};
@@ -22,23 +23,37 @@ pub(super) async fn handle(
     };
     let entries = request
         .entries
-        .into_iter()
+        .iter()
         .zip(results)
-        .map(|(entry, result)| {
-            let entity = entry.entity.into_iter().map(|part| {
-                EntityData::default()
-                    .with_entity_type(part.entity_type)
-                    .with_entity_name(part.entity_name)
-            });
-            let entry = EntryData::default().with_entity(entity.collect());
-            match result {
-                Ok(()) => entry.with_error_message(None),
-                Err(error) => entry
-                    .with_error_code(error_codes::for_metadata(&error).code())
-                    .with_error_message(some_text(error.to_string())),
-            }
+        .map(|(entry, result)| match result {
+            Ok(()) => entity_of(entry).with_error_message(None),
+            Err(e) => error(entry, error_codes::for_metadata(&e), &e.to_string()),
         });
     AlterClientQuotasResponse::default().with_entries(entries.collect())
+}
+
+pub(super) fn failed(
+    request: &AlterClientQuotasRequest,
+    code: ErrorCode,
+    why: &str,
+) -> AlterClientQuotasResponse {
+    let entries = request.entries.iter().map(|entry| error(entry, code, why));
+    AlterClientQuotasResponse::default().with_entries(entries.collect())
+}
+
+fn error(entry: &RequestedEntry, code: ErrorCode, why: &str) -> EntryData {
+    entity_of(entry)
+        .with_error_code(code.code())
+        .with_error_message(some_text(why))
+}
+
+fn entity_of(entry: &RequestedEntry) -> EntryData {
+    let entity = entry.entity.iter().map(|part| {
+        EntityData::default()
+            .with_entity_type(part.entity_type.clone())
+            .with_entity_name(part.entity_name.clone())
+    });
+    EntryData::default().with_entity(entity.collect())
 }
 
 fn alteration(entry: &RequestedEntry) -> QuotaAlteration {

@@ -6,7 +6,7 @@ use strandline_metadata::{
     AlterConfigs, ConfigAlteration, ConfigChange, ConfigOp, ConfigResource, ConfigResourceType,
     RequestError, altered,
 };
-use strandline_types::BrokerId;
+use strandline_types::{AclOperation, BrokerId};
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::alter_configs_response::{
     AlterConfigsResourceResponse, AlterConfigsResponse,
@@ -16,11 +16,13 @@ use strandline_wire::messages::incremental_alter_configs_response::{
 };
 use strandline_wire::messages::{AlterConfigsRequest, IncrementalAlterConfigsRequest};
 
+use crate::api::access::DENIED;
 use crate::api::context::{RequestContext, text};
 use crate::configs::Validator;
 use crate::error_codes;
 
-type Change = Result<(ConfigResource, ConfigAlteration), RequestError>;
+type Failure = (ErrorCode, String);
+type Change = Result<(ConfigResource, ConfigAlteration), Failure>;
 
 pub(super) async fn handle_legacy(
     context: &RequestContext,
@@ -56,13 +58,13 @@ pub(super) async fn handle_incremental(
     request: IncrementalAlterConfigsRequest,
 ) -> IncrementalAlterConfigsResponse {
     let changes = request.resources.iter().map(|r| {
-        let changes: Result<Vec<ConfigChange>, RequestError> = r
+        let changes: Result<Vec<ConfigChange>, Failure> = r
             .configs
             .iter()
             .map(|c| {
                 let op = ConfigOp::from_id(c.config_operation).ok_or_else(|| {
                     let text = format!("config operation {} is unknown", c.config_operation);
-                    RequestError::InvalidRequest(text)
+                    (ErrorCode::InvalidRequest, text)
                 })?;
                 let value = c.value.as_ref().map(|v| v.as_str().to_owned());
                 Ok(ConfigChange {
@@ -90,11 +92,9 @@ pub(super) async fn handle_incremental(
     IncrementalAlterConfigsResponse::default().with_responses(responses.collect())
 }
 
-fn resource(
-    context: &RequestContext,
-    kind: i8,
-    name: &str,
-) -> Result<ConfigResource, RequestError> {
+fn resource(context: &RequestContext, kind: i8, name: &str) -> Result<ConfigResource, Failure> {
+    let access = context.require_for_settings(AclOperation::AlterConfigs, kind, name);
+    access.map_err(|code| (code, DENIED.to_owned()))?;
     match ConfigResourceType::from_id(kind) {
         Some(ConfigResourceType::Topic) => Ok(ConfigResource::topic(name)),
         Some(ConfigResourceType::Broker) if name.is_empty() => Ok(ConfigResource::default_broker()),
@@ -102,12 +102,13 @@ fn resource(
             Ok(id) if id == context.broker.node_id.0 => Ok(ConfigResource::broker(BrokerId(id))),
             _ => {
                 let text = format!("this is broker {}, not '{name}'", context.broker.node_id);
-                Err(RequestError::InvalidRequest(text))
+                Err((ErrorCode::InvalidRequest, text))
             }
         },
-        _ => Err(RequestError::InvalidRequest(format!(
-            "resource type {kind} is not supported"
-        ))),
+        _ => Err((
+            ErrorCode::InvalidRequest,
+            format!("resource type {kind} is not supported"),
+        )),
     }
 }
 
@@ -120,7 +121,7 @@ fn validate_locally(context: &RequestContext, change: Change) -> Change {
     }
     let image = context.broker.metadata.image();
     let validator = Validator::new(Arc::clone(&context.broker.config));
-    let stored = altered(&image, &resource, &alteration, &validator)?;
+    let stored = altered(&image, &resource, &alteration, &validator).map_err(failure)?;
     match &mut alteration {
         ConfigAlteration::Replace(entries) => {
             entries.retain(|(name, _)| stored.contains_key(name));
@@ -159,15 +160,24 @@ async fn alter(
             .collect::<Vec<_>>()
             .into_iter(),
     };
-    let to_outcome = |result: Result<(), RequestError>| match result {
+    let to_outcome = |result: Result<(), Failure>| match result {
         Ok(()) => (ErrorCode::None, None),
-        Err(e) => (error_codes::for_metadata(&e), Some(e.to_string())),
+        Err((code, message)) => (code, Some(message)),
     };
     changes
         .into_iter()
         .map(|change| match change {
-            Ok(_) => to_outcome(results.next().unwrap_or(Err(RequestError::NotController))),
+            Ok(_) => to_outcome(
+                results
+                    .next()
+                    .unwrap_or(Err(RequestError::NotController))
+                    .map_err(failure),
+            ),
             Err(e) => to_outcome(Err(e)),
         })
         .collect()
+}
+
+fn failure(error: RequestError) -> Failure {
+    (error_codes::for_metadata(&error), error.to_string())
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use strandline_metadata::{NewReplicas, Reassign, RequestError};
 use strandline_types::{BrokerId, TopicName};
+use strandline_wire::ErrorCode;
 use strandline_wire::messages::alter_partition_reassignments_request::{
     AlterPartitionReassignmentsRequest, ReassignableTopic,
 };
@@ -47,6 +48,27 @@ pub(super) async fn handle(
     });
     response
         .with_error_message(None)
+        .with_responses(topics.collect())
+}
+
+pub(super) fn failed(
+    request: &AlterPartitionReassignmentsRequest,
+    code: ErrorCode,
+    why: &str,
+) -> AlterPartitionReassignmentsResponse {
+    let partition = ReassignablePartitionResponse::default()
+        .with_error_code(code.code())
+        .with_error_message(some_text(why));
+    let topics = request.topics.iter().map(|topic| {
+        let indexes = topic.partitions.iter().map(|it| it.partition_index);
+        let partitions = indexes.map(|index| partition.clone().with_partition_index(index));
+        ReassignableTopicResponse::default()
+            .with_name(topic.name.clone())
+            .with_partitions(partitions.collect())
+    });
+    AlterPartitionReassignmentsResponse::default()
+        .with_error_code(code.code())
+        .with_error_message(some_text(why))
         .with_responses(topics.collect())
 }
 

@@ -1,6 +1,6 @@
 //! AlterUserScramCredentials (51). The salted password never leaves this broker.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use strandline_metadata::{MAX_RECORDS_PER_USER_OP, RequestError, UserScramCredentialRecord};
 use strandline_security::credential_of_salted;
@@ -67,6 +67,24 @@ pub(super) async fn handle(
                 .with_error_message(some_text(why)),
         }
     });
+    AlterUserScramCredentialsResponse::default().with_results(results.collect())
+}
+
+pub(super) fn failed(
+    request: &AlterUserScramCredentialsRequest,
+    code: ErrorCode,
+    why: &str,
+) -> AlterUserScramCredentialsResponse {
+    let deleted = request.deletions.iter().map(|it| &it.name);
+    let users: BTreeSet<_> = deleted
+        .chain(request.upsertions.iter().map(|it| &it.name))
+        .collect();
+    let result = AlterUserScramCredentialsResult::default()
+        .with_error_code(code.code())
+        .with_error_message(some_text(why));
+    let results = users
+        .into_iter()
+        .map(|user| result.clone().with_user(user.clone()));
     AlterUserScramCredentialsResponse::default().with_results(results.collect())
 }
 

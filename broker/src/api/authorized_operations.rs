@@ -1,71 +1,36 @@
-//! Bit fields of authorized operations, indexed by the codes of Kafka's AclOperation.
-//!
-//! There is no authorizer, so responses list every operation that the resource supports.
+//! The bit fields in responses that list the operations that a client may perform.
 
-const READ: u32 = 3;
-const WRITE: u32 = 4;
-const CREATE: u32 = 5;
-const DELETE: u32 = 6;
-const ALTER: u32 = 7;
-const DESCRIBE: u32 = 8;
-const CLUSTER_ACTION: u32 = 9;
-const DESCRIBE_CONFIGS: u32 = 10;
-const ALTER_CONFIGS: u32 = 11;
-const IDEMPOTENT_WRITE: u32 = 12;
+use strandline_types::AclOperation::{
+    self, Alter, AlterConfigs, ClusterAction, Create, Delete, Describe, DescribeConfigs,
+    IdempotentWrite, Read, Write,
+};
+use strandline_types::{Operations, Resource};
+
+use crate::api::context::RequestContext;
 
 /// The value for a client that did not request the authorized operations.
 pub(super) const NOT_REQUESTED: i32 = i32::MIN;
 
-/// All operations on a topic.
-const TOPIC: i32 = bits(&[
-    READ,
-    WRITE,
-    CREATE,
-    DELETE,
-    ALTER,
-    DESCRIBE,
-    DESCRIBE_CONFIGS,
-    ALTER_CONFIGS,
-]);
-const CLUSTER: i32 = bits(&[
-    CREATE,
-    ALTER,
-    DESCRIBE,
-    CLUSTER_ACTION,
-    DESCRIBE_CONFIGS,
-    ALTER_CONFIGS,
-    IDEMPOTENT_WRITE,
-]);
-const GROUP: i32 = bits(&[READ, DELETE, DESCRIBE, DESCRIBE_CONFIGS, ALTER_CONFIGS]);
+pub(super) fn of_topic(context: &RequestContext, name: &str) -> i32 {
+    let supported = [Read, Write, Create, Delete, Alter];
+    bits(context, Resource::topic(name), &supported)
+}
 
-const fn bits(operations: &[u32]) -> i32 {
-    let (mut out, mut at) = (0, 0);
-    while at < operations.len() {
-        out |= 1 << operations[at];
-        at += 1;
+pub(super) fn of_group(context: &RequestContext, id: &str) -> i32 {
+    bits(context, Resource::group(id), &[Read, Delete])
+}
+
+/// Returns no operations if the client may not describe the cluster.
+pub(super) fn of_cluster(context: &RequestContext) -> i32 {
+    if !context.may_quietly(Describe, Resource::CLUSTER) {
+        return 0;
     }
-    out
+    let supported = [Create, Alter, ClusterAction, IdempotentWrite];
+    bits(context, Resource::CLUSTER, &supported)
 }
 
-pub(super) const fn of_topic(requested: bool) -> i32 {
-    if requested { TOPIC } else { NOT_REQUESTED }
-}
-
-pub(super) const fn of_cluster(requested: bool) -> i32 {
-    if requested { CLUSTER } else { NOT_REQUESTED }
-}
-
-pub(super) const fn of_group(requested: bool) -> i32 {
-    if requested { GROUP } else { NOT_REQUESTED }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    // Kafka returns these values when it has no authorizer.
-    #[test]
-    fn authorized_operations_match_kafka() {
-        assert_eq!([TOPIC, CLUSTER, GROUP], [3576, 8096, 3400]);
-    }
+/// `supported` omits the operations that all three types of resources have.
+fn bits(context: &RequestContext, resource: Resource<'_>, supported: &[AclOperation]) -> i32 {
+    let shared = Operations::of(&[Describe, DescribeConfigs, AlterConfigs]);
+    i32::from(context.operations(resource).0 & (shared.0 | Operations::of(supported).0))
 }

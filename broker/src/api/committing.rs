@@ -1,14 +1,15 @@
 //! Shared code for requests that commit or delete offsets: filters out unknown partitions (G-50)
-//! and computes each partition's error code.
+//! and topics that the client may not read, and computes each partition's error code.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use strandline_group_coordinator::{
     GroupError, OffsetCommitPartition, OffsetCommitTopic, PartitionErrors,
 };
 use strandline_metadata::Image;
-use strandline_types::{LeaderEpoch, Offset};
+use strandline_types::AclOperation::Read;
+use strandline_types::{LeaderEpoch, Offset, Resource};
 use strandline_wire::ErrorCode;
 
 use crate::api::context::RequestContext;
@@ -17,20 +18,28 @@ use crate::api::context::RequestContext;
 pub(super) type Errors = HashMap<(String, i32), Option<GroupError>>;
 
 /// A metadata snapshot, so that all steps of a request agree on which partitions exist.
-pub(super) struct ExistingPartitions(Arc<Image>);
+pub(super) struct ExistingPartitions {
+    image: Arc<Image>,
+    /// The requested topics that the client may not read. They count as missing.
+    denied: HashSet<String>,
+}
 
 impl ExistingPartitions {
-    pub(super) fn new(context: &RequestContext) -> Self {
-        Self(context.broker.metadata.image())
+    pub(super) fn new<'r>(context: &RequestContext, topics: impl Iterator<Item = &'r str>) -> Self {
+        let denied = topics.filter(|name| !context.may(Read, Resource::topic(name)));
+        Self {
+            image: context.broker.metadata.image(),
+            denied: denied.map(str::to_owned).collect(),
+        }
     }
 
     pub(super) fn image(&self) -> &Image {
-        &self.0
+        &self.image
     }
 
     pub(super) fn exists(&self, topic: &str, partition: i32) -> bool {
-        let topic = self.0.topics().by_name(topic);
-        topic.is_some_and(|t| t.partition(partition).is_some())
+        let found = self.image.topics().by_name(topic);
+        !self.denied.contains(topic) && found.is_some_and(|t| t.partition(partition).is_some())
     }
 
     /// Keeps only the partitions that exist. Unknown partitions do not reach the coordinator
@@ -44,7 +53,7 @@ impl ExistingPartitions {
     {
         let topics = topics.map(|(name, partitions)| OffsetCommitTopic {
             name: name.to_owned(),
-            id: self.0.topics().by_name(name).map(|topic| topic.id()),
+            id: self.image.topics().by_name(name).map(|topic| topic.id()),
             partitions: partitions
                 .filter(|p| self.exists(name, p.partition))
                 .collect(),
@@ -60,6 +69,9 @@ impl ExistingPartitions {
         outcome: &Result<Errors, ErrorCode>,
         to_code: impl Fn(GroupError) -> ErrorCode,
     ) -> ErrorCode {
+        if self.denied.contains(topic) {
+            return ErrorCode::TopicAuthorizationFailed;
+        }
         if !self.exists(topic, partition) {
             return ErrorCode::UnknownTopicOrPartition;
         }

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use strandline_metadata::BrokerImage;
+use parking_lot::Mutex;
+use strandline_metadata::{BrokerImage, TopicDecisions};
 use strandline_net::{ClientConnection, Outcome};
 use strandline_telemetry::Throttle;
 use strandline_wire::{RequestHeader, StrBytes, ThrottleTime, encode_response};
@@ -21,6 +22,8 @@ pub(crate) struct RequestContext {
     pub(crate) header: RequestHeader,
     /// `None` if no quota applies to the request.
     pub(crate) meter: Option<Arc<Meter>>,
+    /// Shared by the requests of one connection, whose principal never changes.
+    pub(super) decisions: Arc<Mutex<TopicDecisions>>,
 }
 
 impl RequestContext {

@@ -2,14 +2,17 @@
 
 use std::time::Duration;
 
-use strandline_metadata::NewPartitions;
-use strandline_types::BrokerId;
+use strandline_metadata::{NewPartitions, RequestError};
+use strandline_types::AclOperation::Alter;
+use strandline_types::{BrokerId, Resource};
+use strandline_wire::ErrorCode;
 use strandline_wire::messages::CreatePartitionsRequest;
 use strandline_wire::messages::create_partitions_request::CreatePartitionsTopic;
 use strandline_wire::messages::create_partitions_response::{
     CreatePartitionsResponse, CreatePartitionsTopicResult,
 };
 
+use crate::api::access::DENIED;
 use crate::api::context::{RequestContext, some_text};
 use crate::api::mutations::within_quota;
 use crate::error_codes;
@@ -18,7 +21,11 @@ pub(super) async fn handle(
     context: &RequestContext,
     request: CreatePartitionsRequest,
 ) -> CreatePartitionsResponse {
-    let topics: Vec<NewPartitions> = request.topics.iter().map(new_partitions).collect();
+    let may_alter =
+        |topic: &CreatePartitionsTopic| context.may(Alter, Resource::topic(&topic.name));
+    let requested: Vec<_> = request.topics.iter().map(|t| (t, may_alter(t))).collect();
+    let allowed = requested.iter().filter(|(_, is_allowed)| *is_allowed);
+    let topics: Vec<NewPartitions> = allowed.map(|(t, _)| new_partitions(t)).collect();
     let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
     let controller = &context.broker.controller;
     let submit = |topics| controller.create_partitions(topics, request.validate_only, timeout);
@@ -27,9 +34,16 @@ pub(super) async fn handle(
         Ok(results) => results,
         Err(e) => request.topics.iter().map(|_| Err(e.clone())).collect(),
     };
-    let results = request.topics.iter().zip(results).map(|(topic, result)| {
+    let mut results = results.into_iter();
+    let results = requested.into_iter().map(|(topic, is_allowed)| {
         let out = CreatePartitionsTopicResult::default().with_name(topic.name.clone());
-        match result {
+        if !is_allowed {
+            let code = ErrorCode::TopicAuthorizationFailed.code();
+            return out
+                .with_error_code(code)
+                .with_error_message(some_text(DENIED));
+        }
+        match results.next().unwrap_or(Err(RequestError::Timeout)) {
             Ok(()) => out,
             Err(e) => out
                 .with_error_code(error_codes::for_metadata(&e).code())

@@ -4,7 +4,8 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use strandline_metadata::{CreateTopics, CreatedTopic, NewTopic, RequestError};
-use strandline_types::{BrokerId, TopicId};
+use strandline_types::AclOperation::{Create, DescribeConfigs};
+use strandline_types::{BrokerId, Resource, TopicId};
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::CreateTopicsRequest;
 use strandline_wire::messages::create_topics_request::CreatableTopic;
@@ -12,6 +13,7 @@ use strandline_wire::messages::create_topics_response::{
     CreatableTopicConfigs, CreatableTopicResult, CreateTopicsResponse,
 };
 
+use crate::api::access::DENIED;
 use crate::api::context::{RequestContext, some_text, text};
 use crate::api::mutations::within_quota;
 use crate::configs;
@@ -27,11 +29,12 @@ pub(super) async fn handle(
     for topic in &request.topics {
         *counts.entry(topic.name.as_str()).or_default() += 1;
     }
-    let unique: Vec<&CreatableTopic> = request
+    let may_create_all = context.may_quietly(Create, Resource::CLUSTER);
+    let (unique, denied): (Vec<&CreatableTopic>, Vec<_>) = request
         .topics
         .iter()
         .filter(|t| counts[t.name.as_str()] == 1)
-        .collect();
+        .partition(|t| may_create_all || context.may(Create, Resource::topic(&t.name)));
     let command = |topics| CreateTopics {
         topics,
         validate_only: request.validate_only,
@@ -61,9 +64,16 @@ pub(super) async fn handle(
         topics.push(error_result(
             context,
             name,
-            &RequestError::InvalidRequest(text),
+            ErrorCode::InvalidRequest,
+            &text,
         ));
     }
+    let code = ErrorCode::TopicAuthorizationFailed;
+    topics.extend(
+        denied
+            .iter()
+            .map(|t| error_result(context, &t.name, code, DENIED)),
+    );
     CreateTopicsResponse::default().with_topics(topics)
 }
 
@@ -93,12 +103,17 @@ fn new_topic(topic: &CreatableTopic) -> NewTopic {
     }
 }
 
-fn error_result(context: &RequestContext, name: &str, e: &RequestError) -> CreatableTopicResult {
+fn error_result(
+    context: &RequestContext,
+    name: &str,
+    code: ErrorCode,
+    why: &str,
+) -> CreatableTopicResult {
     let out = CreatableTopicResult::default()
         .with_name(text(name).into())
         .with_topic_id(TopicId::ZERO.0)
-        .with_error_code(error_codes::for_metadata(e).code())
-        .with_error_message(some_text(e.to_string()));
+        .with_error_code(code.code())
+        .with_error_message(some_text(why));
     if context.version() >= 5 {
         out.with_num_partitions(-1)
             .with_replication_factor(-1)
@@ -115,13 +130,23 @@ fn result(
 ) -> CreatableTopicResult {
     let created = match result {
         Ok(created) => created,
-        Err(e) => return error_result(context, name, &e),
+        Err(e) => {
+            return error_result(context, name, error_codes::for_metadata(&e), &e.to_string());
+        }
     };
     let out = CreatableTopicResult::default()
         .with_name(text(created.name.as_str()).into())
         .with_error_code(ErrorCode::None.code());
     if context.version() < 5 {
         return out;
+    }
+    let out = if context.version() >= 7 {
+        out.with_topic_id(created.topic_id.0)
+    } else {
+        out
+    };
+    if !context.may_quietly(DescribeConfigs, Resource::topic(name)) {
+        return out.with_topic_config_error_code(ErrorCode::TopicAuthorizationFailed.code());
     }
     // D-14: all effective settings, sorted by name.
     let entries = configs::describe_topic(&context.broker, &created.name, &created.configs, None);
@@ -133,13 +158,7 @@ fn result(
             .with_config_source(entry.source.wire())
             .with_is_sensitive(entry.is_sensitive)
     });
-    let out = out
-        .with_num_partitions(created.num_partitions)
+    out.with_num_partitions(created.num_partitions)
         .with_replication_factor(created.replication_factor)
-        .with_configs(Some(configs.collect()));
-    if context.version() >= 7 {
-        out.with_topic_id(created.topic_id.0)
-    } else {
-        out
-    }
+        .with_configs(Some(configs.collect()))
 }

@@ -4,7 +4,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use strandline_hosting::Partition;
-use strandline_types::{Offset, is_internal_topic};
+use strandline_types::AclOperation::Delete;
+use strandline_types::{Offset, Resource, is_internal_topic};
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::DeleteRecordsRequest;
 use strandline_wire::messages::delete_records_response::{
@@ -25,8 +26,12 @@ pub(super) async fn handle(
     let mut deletions = Vec::with_capacity(request.topics.len());
     for topic in &request.topics {
         let mut of_topic = Vec::with_capacity(topic.partitions.len());
+        let access = context.require(Delete, Resource::topic(&topic.name));
         for p in &topic.partitions {
-            of_topic.push(delete(context, &topic.name, p.partition_index, p.offset).await);
+            of_topic.push(match access {
+                Ok(()) => delete(context, &topic.name, p.partition_index, p.offset).await,
+                Err(code) => Err(code),
+            });
         }
         deletions.push(of_topic);
     }

@@ -4,22 +4,30 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use strandline_metadata::{DeletedTopic, RequestError, TopicRef};
-use strandline_types::TopicId;
+use strandline_types::AclOperation::{Delete, Describe};
+use strandline_types::{Resource, TopicId};
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::DeleteTopicsRequest;
 use strandline_wire::messages::delete_topics_response::{
     DeletableTopicResult, DeleteTopicsResponse,
 };
 
+use crate::api::access::DENIED;
 use crate::api::context::{RequestContext, some_text, text};
 use crate::api::mutations::within_quota;
 use crate::error_codes;
 
-/// One topic of the request. `target` is an error if the entry is invalid.
+/// One topic of the request. `target` is an error if the entry is invalid or denied.
 struct RequestedTopic {
     name: Option<String>,
     id: TopicId,
-    target: Result<TopicRef, RequestError>,
+    target: Result<TopicRef, Failure>,
+}
+
+type Failure = (ErrorCode, String);
+
+fn failure(error: &RequestError) -> Failure {
+    (error_codes::for_metadata(error), error.to_string())
 }
 
 pub(super) async fn handle(
@@ -38,6 +46,12 @@ pub(super) async fn handle(
             .map(|a| error_result(context, a, code, "topic deletion is disabled"));
         return DeleteTopicsResponse::default().with_responses(responses.collect());
     }
+    // This must come first, or a duplicate would reveal the name that belongs to an id.
+    if !context.may_quietly(Delete, Resource::CLUSTER) {
+        for topic in &mut requested {
+            authorize(context, topic);
+        }
+    }
     reject_duplicates(context, &mut requested);
     let targets: Vec<TopicRef> = requested
         .iter()
@@ -55,7 +69,10 @@ pub(super) async fn handle(
     };
     let responses = requested.into_iter().map(|a| {
         let result = match &a.target {
-            Ok(_) => results.next().unwrap_or(Err(RequestError::NotController)),
+            Ok(_) => results
+                .next()
+                .unwrap_or(Err(RequestError::NotController))
+                .map_err(|e| failure(&e)),
             Err(e) => Err(e.clone()),
         };
         respond(context, &a, result)
@@ -78,13 +95,47 @@ fn requested(context: &RequestContext, request: &DeleteTopicsRequest) -> Vec<Req
         let target = match (&name, id.is_zero()) {
             (Some(name), true) => Ok(TopicRef::Name(name.clone())),
             (None, false) => Ok(TopicRef::Id(id)),
-            _ => Err(RequestError::InvalidRequest(
+            _ => Err((
+                ErrorCode::InvalidRequest,
                 "specify exactly one of topic name and topic id".to_owned(),
             )),
         };
         RequestedTopic { name, id, target }
     };
     request.topics.iter().map(state).collect()
+}
+
+/// Rejects a topic that the client may not delete. The client learns the topic's name, and whether
+/// it exists, only if it may describe the topic.
+fn authorize(context: &RequestContext, topic: &mut RequestedTopic) {
+    let image = context.broker.metadata.image();
+    let denied = || (ErrorCode::TopicAuthorizationFailed, DENIED.to_owned());
+    let rejection = match &topic.target {
+        Err(_) => return,
+        Ok(TopicRef::Id(id)) => match image.topics().by_id(*id).map(|it| it.name().as_str()) {
+            // The controller may already know the id, so it must not get the request.
+            None => failure(&RequestError::UnknownTopicId(*id)),
+            Some(name) if context.may(Delete, Resource::topic(name)) => return,
+            Some(name) => {
+                let may_describe = context.may_quietly(Describe, Resource::topic(name));
+                topic.name = may_describe.then(|| name.to_owned());
+                denied()
+            }
+        },
+        Ok(TopicRef::Name(name)) => {
+            let resource = Resource::topic(name);
+            if !context.may(Describe, resource) {
+                denied()
+            } else if context.may(Delete, resource) {
+                return;
+            } else if image.topics().by_name(name).is_none() {
+                failure(&RequestError::UnknownTopicOrPartition(name.clone()))
+            } else {
+                denied()
+            }
+        }
+    };
+    topic.target = Err(rejection);
 }
 
 /// Rejects topics that are listed twice, including once by name and once by id.
@@ -105,7 +156,7 @@ fn reject_duplicates(context: &RequestContext, requested: &mut [RequestedTopic])
         let is_repeated = matches!(&a.target, Ok(target) if counts[&identity(target)] > 1);
         if is_repeated {
             let text = "a topic is named more than once".to_owned();
-            a.target = Err(RequestError::InvalidRequest(text));
+            a.target = Err((ErrorCode::InvalidRequest, text));
         }
     }
 }
@@ -113,7 +164,7 @@ fn reject_duplicates(context: &RequestContext, requested: &mut [RequestedTopic])
 fn respond(
     context: &RequestContext,
     requested: &RequestedTopic,
-    result: Result<DeletedTopic, RequestError>,
+    result: Result<DeletedTopic, Failure>,
 ) -> DeletableTopicResult {
     match result {
         Ok(deleted) => {
@@ -125,12 +176,7 @@ fn respond(
                 out
             }
         }
-        Err(e) => error_result(
-            context,
-            requested,
-            error_codes::for_metadata(&e),
-            &e.to_string(),
-        ),
+        Err((code, message)) => error_result(context, requested, code, &message),
     }
 }
 

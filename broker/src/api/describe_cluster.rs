@@ -55,12 +55,15 @@ pub(super) async fn handle(
             out
         })
     });
+    let operations = if request.include_cluster_authorized_operations {
+        authorized_operations::of_cluster(context)
+    } else {
+        authorized_operations::NOT_REQUESTED
+    };
     DescribeClusterResponse::default()
         .with_endpoint_type(ENDPOINT_BROKERS)
         .with_cluster_id(text(context.broker.cluster_id.as_str()))
         .with_controller_id(context.broker.node_id.0.into())
         .with_brokers(brokers.collect())
-        .with_cluster_authorized_operations(authorized_operations::of_cluster(
-            request.include_cluster_authorized_operations,
-        ))
+        .with_cluster_authorized_operations(operations)
 }

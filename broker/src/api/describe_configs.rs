@@ -2,6 +2,7 @@
 
 use strandline_config::ConfigEntry;
 use strandline_metadata::ConfigResourceType;
+use strandline_types::AclOperation::DescribeConfigs;
 use strandline_types::TopicName;
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::DescribeConfigsRequest;
@@ -12,6 +13,7 @@ use strandline_wire::messages::describe_configs_response::{
 };
 
 use super::once::once;
+use crate::api::access::DENIED;
 use crate::api::context::{RequestContext, some_text, text};
 use crate::configs;
 
@@ -64,6 +66,8 @@ fn entries(
     let keys = keys(resource);
     let keys = keys.as_deref();
     let name = resource.resource_name.as_str();
+    let access = context.require_for_settings(DescribeConfigs, resource.resource_type, name);
+    access.map_err(|code| (code, DENIED.to_owned()))?;
     match ConfigResourceType::from_id(resource.resource_type) {
         Some(ConfigResourceType::Topic) => {
             TopicName::new(name).map_err(|e| (ErrorCode::InvalidTopicException, e.to_string()))?;

@@ -1,6 +1,8 @@
 //! DescribeGroups (15). Rules: G-80.
 
 use strandline_group_coordinator::{GroupDescription, GroupError};
+use strandline_types::AclOperation::Describe;
+use strandline_types::Resource;
 use strandline_wire::messages::DescribeGroupsRequest;
 use strandline_wire::messages::describe_groups_response::{
     DescribeGroupsResponse, DescribedGroup, DescribedGroupMember,
@@ -28,6 +30,10 @@ pub(super) async fn handle(
         let out = DescribedGroup::default()
             .with_group_id(id.clone())
             .with_authorized_operations(authorized_operations::NOT_REQUESTED);
+        if let Err(code) = context.require(Describe, Resource::group(id)) {
+            groups.push(out.with_error_code(code.code()));
+            continue;
+        }
         let mut group = match context.broker.groups.describe(id) {
             Ok(description) => described(version, out, description),
             Err(GroupError::GroupIdNotFound) if version >= 6 => out
@@ -38,8 +44,8 @@ pub(super) async fn handle(
             Err(e) => out.with_error_code(error_codes::for_group(e).code()),
         };
         let is_requested = version >= 3 && request.include_authorized_operations;
-        if group.error_code == ErrorCode::None.code() {
-            group.authorized_operations = authorized_operations::of_group(is_requested);
+        if is_requested && group.error_code == ErrorCode::None.code() {
+            group.authorized_operations = authorized_operations::of_group(context, id);
         }
         groups.push(group);
     }

@@ -1,13 +1,16 @@
 //! DescribeProducers (61): the producer state of partitions. Rules: T-53.
 
 use strandline_log::ProducerEntry;
+use strandline_types::AclOperation::Read;
+use strandline_types::Resource;
 use strandline_wire::messages::describe_producers_request::DescribeProducersRequest;
 use strandline_wire::messages::describe_producers_response::{
     DescribeProducersResponse, PartitionResponse, ProducerState, TopicResponse,
 };
 
 use super::once::once;
-use crate::api::context::RequestContext;
+use crate::api::access::DENIED;
+use crate::api::context::{RequestContext, some_text};
 use crate::error_codes;
 
 pub(super) async fn handle(
@@ -16,9 +19,15 @@ pub(super) async fn handle(
 ) -> DescribeProducersResponse {
     let topics = once(&request.topics, |topic| topic.name.clone());
     let topics = topics.map(|topic| {
+        let access = context.require(Read, Resource::topic(&topic.name));
         let indexes = once(&topic.partition_indexes, |index| **index);
         let partitions = indexes.map(|index| {
             let out = PartitionResponse::default().with_partition_index(*index);
+            if let Err(code) = access {
+                return out
+                    .with_error_code(code.code())
+                    .with_error_message(some_text(DENIED));
+            }
             let found = context.broker.replicas.by_name(&topic.name, *index);
             match found.and_then(|partition| partition.check_online().map(|()| partition)) {
                 Ok(partition) => {

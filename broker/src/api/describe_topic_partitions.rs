@@ -1,7 +1,8 @@
 //! DescribeTopicPartitions (75), with pagination.
 
 use strandline_metadata::{Image, TopicImage};
-use strandline_types::{BrokerId, TopicName, is_internal_topic};
+use strandline_types::AclOperation::Describe;
+use strandline_types::{BrokerId, Resource, TopicName, is_internal_topic};
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::DescribeTopicPartitionsRequest;
 use strandline_wire::messages::describe_topic_partitions_response::{
@@ -29,6 +30,7 @@ pub(super) async fn handle(
         image
             .topics()
             .iter()
+            .filter(|t| context.may_quietly(Describe, Resource::topic(t.name())))
             .map(|t| t.name().to_string())
             .collect()
     } else {
@@ -44,14 +46,19 @@ pub(super) async fn handle(
     if let Some(cursor) = start {
         names.retain(|n| n.as_str() >= cursor.topic_name.as_str());
     }
+    let may_describe = |name: &String| context.may(Describe, Resource::topic(name));
+    let (names, denied): (Vec<_>, Vec<_>) = names.into_iter().partition(may_describe);
     let mut response = DescribeTopicPartitionsResponse::default();
     for name in names {
         let first = match start {
             Some(c) if c.topic_name.as_str() == name => c.partition_index,
             _ => 0,
         };
+        let operations = authorized_operations::of_topic(context, &name);
         let Some(topic) = image.topics().by_name(&name) else {
-            response.topics.push(missing(&name));
+            response
+                .topics
+                .push(missing(&name).with_topic_authorized_operations(operations));
             continue;
         };
         if left == 0 {
@@ -60,12 +67,18 @@ pub(super) async fn handle(
         }
         let (described, next) = describe(&image, topic, first, left);
         left -= described.partitions.len();
-        response.topics.push(described);
+        response
+            .topics
+            .push(described.with_topic_authorized_operations(operations));
         if let Some(next) = next {
             response.next_cursor = Some(cursor(&name, next));
             break;
         }
     }
+    let denied = denied
+        .iter()
+        .map(|name| failed(name, ErrorCode::TopicAuthorizationFailed));
+    response.topics.extend(denied);
     response
 }
 
@@ -83,12 +96,8 @@ fn has_valid_cursor(request: &DescribeTopicPartitionsRequest) -> bool {
 /// Sets the error on each topic, because the response has no top-level error. If the request lists
 /// no topics, the response is empty, as in Kafka.
 fn invalid_request(request: &DescribeTopicPartitionsRequest) -> DescribeTopicPartitionsResponse {
-    let topics = once(&request.topics, |t| t.name.as_str()).map(|t| {
-        DescribeTopicPartitionsResponseTopic::default()
-            .with_error_code(ErrorCode::InvalidRequest.code())
-            .with_name(Some(t.name.clone()))
-            .with_topic_authorized_operations(authorized_operations::NOT_REQUESTED)
-    });
+    let topics = once(&request.topics, |t| t.name.as_str())
+        .map(|t| failed(&t.name, ErrorCode::InvalidRequest));
     DescribeTopicPartitionsResponse::default().with_topics(topics.collect())
 }
 
@@ -103,11 +112,14 @@ fn missing(name: &str) -> DescribeTopicPartitionsResponseTopic {
         Ok(_) => ErrorCode::UnknownTopicOrPartition,
         Err(_) => ErrorCode::InvalidTopicException,
     };
+    failed(name, code).with_is_internal(is_internal_topic(name))
+}
+
+fn failed(name: &str, code: ErrorCode) -> DescribeTopicPartitionsResponseTopic {
     DescribeTopicPartitionsResponseTopic::default()
         .with_error_code(code.code())
         .with_name(Some(text(name).into()))
-        .with_is_internal(is_internal_topic(name))
-        .with_topic_authorized_operations(authorized_operations::of_topic(true))
+        .with_topic_authorized_operations(authorized_operations::NOT_REQUESTED)
 }
 
 /// Describes up to `limit` partitions, starting at `first`. Also returns the next index if more
@@ -152,7 +164,6 @@ fn describe(
         .with_name(Some(text(topic.name().as_str()).into()))
         .with_topic_id(topic.id().0)
         .with_is_internal(topic.name().is_internal())
-        .with_partitions(partitions)
-        .with_topic_authorized_operations(authorized_operations::of_topic(true));
+        .with_partitions(partitions);
     (out, next)
 }

@@ -1,7 +1,8 @@
 //! DescribeTransactions (65).
 
 use strandline_transaction_coordinator::Transaction;
-use strandline_types::{NO_PRODUCER_EPOCH, NO_PRODUCER_ID};
+use strandline_types::AclOperation::Describe;
+use strandline_types::{NO_PRODUCER_EPOCH, NO_PRODUCER_ID, Resource};
 use strandline_wire::messages::describe_transactions_response::{
     DescribeTransactionsResponse, TopicData, TransactionState,
 };
@@ -18,8 +19,11 @@ pub(super) async fn handle(
     let ids = once(&request.transactional_ids, |id| id.as_str());
     let states = ids.map(|id| {
         let out = TransactionState::default().with_transactional_id(id.clone());
+        if let Err(code) = context.require(Describe, Resource::transactional_id(id)) {
+            return out.with_error_code(code.code());
+        }
         match context.broker.transactions.describe(id) {
-            Ok(transaction) => describe(id, &transaction),
+            Ok(transaction) => describe(context, id, &transaction),
             Err(e) => out
                 .with_error_code(error_codes::for_transaction(e, Fenced::Known).code())
                 .with_producer_id(NO_PRODUCER_ID.into())
@@ -29,7 +33,11 @@ pub(super) async fn handle(
     DescribeTransactionsResponse::default().with_transaction_states(states.collect())
 }
 
-fn describe(id: &TransactionalId, transaction: &Transaction) -> TransactionState {
+fn describe(
+    context: &RequestContext,
+    id: &TransactionalId,
+    transaction: &Transaction,
+) -> TransactionState {
     let mut topics: Vec<TopicData> = Vec::new();
     for partition in &transaction.partitions {
         let name = partition.topic.as_str();
@@ -42,6 +50,7 @@ fn describe(id: &TransactionalId, transaction: &Transaction) -> TransactionState
             ),
         }
     }
+    topics.retain(|it| context.may_quietly(Describe, Resource::topic(&it.topic)));
     TransactionState::default()
         .with_transactional_id(id.clone())
         .with_transaction_state(text(transaction.state.as_str()))

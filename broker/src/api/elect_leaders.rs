@@ -68,7 +68,11 @@ pub(super) async fn handle(
 }
 
 /// Sets the error on every requested partition, because version 0 has no top-level error.
-fn failed(request: &ElectLeadersRequest, version: i16, code: ErrorCode) -> ElectLeadersResponse {
+pub(super) fn failed(
+    request: &ElectLeadersRequest,
+    version: i16,
+    code: ErrorCode,
+) -> ElectLeadersResponse {
     let topics = request.topic_partitions.iter().flatten().map(|topic| {
         let results = topic.partitions.iter().map(|index| {
             PartitionResult::default()

@@ -10,12 +10,13 @@ use std::sync::Arc;
 
 use strandline_hosting::{ReadPlan, Side, Throttles};
 use strandline_net::Outcome;
-use strandline_types::TopicId;
+use strandline_types::AclOperation::{ClusterAction, Read};
+use strandline_types::{Resource, TopicId};
 use strandline_wire::messages::FetchRequest;
 use strandline_wire::{ErrorCode, FetchResponseHead, encode_fetch_response};
 use tokio::sync::Notify;
 
-use crate::api::context::{RequestContext, UnknownSender};
+use crate::api::context::RequestContext;
 use crate::api::fetch::limits::Limits;
 use crate::api::fetch::partition_read::RequestedPartition;
 use crate::api::fetch::pass::Pass;
@@ -53,7 +54,7 @@ pub(super) async fn handle(context: &RequestContext, request: FetchRequest) -> O
         );
     }
     let mut limits = Limits::new(context, &request, matches!(follower, Ok(Some(_))));
-    let mut wanted = resolve(context, &fetch, &limits, follower.is_err());
+    let mut wanted = resolve(context, &fetch, &limits, &follower);
     if limits.has_rack && limits.selects_replicas {
         for w in &mut wanted {
             let partition = w.partition.as_ref().ok();
@@ -103,7 +104,7 @@ fn replica_id(context: &RequestContext, request: &FetchRequest) -> i32 {
 fn session_request(
     context: &RequestContext,
     request: &FetchRequest,
-    follower: &Result<Option<Sender>, UnknownSender>,
+    follower: &Result<Option<Sender>, ErrorCode>,
 ) -> SessionRequest {
     let mut partitions = Vec::new();
     for topic in &request.topics {
@@ -130,6 +131,7 @@ fn session_request(
         })
     });
     SessionRequest {
+        principal: context.client.principal.clone(),
         session_id: request.session_id,
         // Versions below 7 have no session fields: always a full fetch (F-40).
         epoch: if context.version() >= 7 && follower.is_ok() {
@@ -145,18 +147,17 @@ fn session_request(
 }
 
 /// Returns the follower that sent the request, or `None` for a consumer. Fails if the request has a
-/// replica id but does not come from a registered broker.
-fn follower(
-    context: &RequestContext,
-    request: &FetchRequest,
-) -> Result<Option<Sender>, UnknownSender> {
+/// replica id but does not come from a registered broker with ClusterAction.
+fn follower(context: &RequestContext, request: &FetchRequest) -> Result<Option<Sender>, ErrorCode> {
     if replica_id(context, request) < 0 {
         return Ok(None);
     }
-    let sender = context.sender(&request.unknown_tagged_fields)?;
-    sender
-        .map(Some)
-        .ok_or_else(|| context.reject_sender("it has no token"))
+    if !context.may(ClusterAction, Resource::CLUSTER) {
+        return Err(ErrorCode::TopicAuthorizationFailed);
+    }
+    let sender = context.sender(&request.unknown_tagged_fields);
+    let sender = sender.and_then(|it| it.ok_or_else(|| context.reject_sender("it has no token")));
+    sender.map(Some).map_err(|_| ErrorCode::NotLeaderOrFollower)
 }
 
 /// Reports the follower's fetch offset and log start offset to each partition.
@@ -177,18 +178,16 @@ fn record_follower_position(follower: &Sender, wanted: &mut [RequestedPartition]
     }
 }
 
-/// Looks up the partitions on every fetch, because an unknown topic id may become known (F-47).
+/// Looks up the partitions on every fetch, because an unknown topic id may become known (F-47). The
+/// ACLs may change too, so the partitions of a session are authorized each time.
 fn resolve(
     context: &RequestContext,
     fetch: &FetchContext,
     limits: &Limits,
-    is_rejected: bool,
+    follower: &Result<Option<Sender>, ErrorCode>,
 ) -> Vec<RequestedPartition> {
     let replicas = &context.broker.replicas;
     let find = |f: &PartitionFetch| {
-        if is_rejected {
-            return Err(ErrorCode::NotLeaderOrFollower);
-        }
         let found = if context.version() >= 13 {
             replicas.by_id(TopicId(f.key.topic_id), f.key.partition)
         } else {
@@ -201,16 +200,25 @@ fn resolve(
         });
         found.map_err(error_codes::for_partition)
     };
-    fetch
-        .partitions
-        .iter()
-        .map(|f| RequestedPartition {
-            partition: find(f),
+    let is_same_topic = |a: &PartitionFetch, b: &PartitionFetch| {
+        a.key.topic_id == b.key.topic_id && a.key.topic == b.key.topic
+    };
+    let mut wanted = Vec::with_capacity(fetch.partitions.len());
+    for of_topic in fetch.partitions.chunk_by(is_same_topic) {
+        let key = &of_topic[0].key;
+        let access = match follower {
+            Ok(None) => context.require_for_records(Read, &key.topic, key.topic_id),
+            Ok(Some(_)) => Ok(()),
+            Err(code) => Err(*code),
+        };
+        wanted.extend(of_topic.iter().map(|f| RequestedPartition {
+            partition: access.and_then(|()| find(f)),
             fetch: f.clone(),
             is_throttled: false,
             read_replica: None,
-        })
-        .collect()
+        }));
+    }
+    wanted
 }
 
 /// Reads until there are enough bytes or the wait times out (F-6, F-8). `reported` holds the

@@ -4,13 +4,15 @@ use std::sync::Arc;
 
 use strandline_coordinator::partition_for_key;
 use strandline_metadata::Image;
-use strandline_types::{CONSUMER_OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC};
+use strandline_types::AclOperation::Describe;
+use strandline_types::{CONSUMER_OFFSETS_TOPIC, Resource, TRANSACTION_STATE_TOPIC};
 use strandline_wire::messages::FindCoordinatorRequest;
 use strandline_wire::messages::find_coordinator_response::{Coordinator, FindCoordinatorResponse};
 use strandline_wire::{ErrorCode, StrBytes};
 use tokio::task::coop::consume_budget;
 
 use super::once::once;
+use crate::api::access::DENIED;
 use crate::api::context::{RequestContext, text};
 use crate::auto_create;
 
@@ -27,8 +29,7 @@ pub(super) async fn handle(
         } else {
             KEY_TYPE_GROUP
         };
-        let coordinators = Coordinators::of(context, key_type).await;
-        let found = coordinators.find(context, key_type, request.key);
+        let found = find(context, &mut None, key_type, request.key).await;
         let out = FindCoordinatorResponse::default()
             .with_error_code(found.error_code)
             .with_node_id(found.node_id)
@@ -40,14 +41,37 @@ pub(super) async fn handle(
             out
         };
     }
-    let coordinators = Coordinators::of(context, request.key_type).await;
+    let mut coordinators = None;
     let mut out = Vec::with_capacity(request.coordinator_keys.len());
     for key in once(&request.coordinator_keys, |key| key.as_str()) {
-        out.push(coordinators.find(context, request.key_type, key.clone()));
+        out.push(find(context, &mut coordinators, request.key_type, key.clone()).await);
         // Yield to other tasks, because one request may list a million keys.
         consume_budget().await;
     }
     FindCoordinatorResponse::default().with_coordinators(out)
+}
+
+/// Finds the coordinator of one key. The first authorized key sets `coordinators`, so a denied
+/// client cannot create an internal topic.
+async fn find(
+    context: &RequestContext,
+    coordinators: &mut Option<Coordinators>,
+    key_type: i8,
+    key: StrBytes,
+) -> Coordinator {
+    let access = match key_type {
+        KEY_TYPE_GROUP => context.require(Describe, Resource::group(&key)),
+        KEY_TYPE_TRANSACTION => context.require(Describe, Resource::transactional_id(&key)),
+        _ => Ok(()),
+    };
+    if let Err(code) = access {
+        return reject(key, code, StrBytes::from_static_str(DENIED));
+    }
+    let coordinators = match coordinators {
+        Some(known) => known,
+        None => coordinators.insert(Coordinators::of(context, key_type).await),
+    };
+    coordinators.find(context, key_type, key)
 }
 
 /// The location of the coordinators for one key type, shared by all keys of a request.

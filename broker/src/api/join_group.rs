@@ -1,6 +1,6 @@
 //! JoinGroup (11). Rules: G-1 … G-12, G-20.
 
-use strandline_group_coordinator::{JoinReply, JoinRequest, Reply, Request};
+use strandline_group_coordinator::{GroupError, JoinReply, JoinRequest, Reply, Request};
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::JoinGroupRequest;
 use strandline_wire::messages::join_group_response::{JoinGroupResponse, JoinGroupResponseMember};
@@ -43,13 +43,15 @@ pub(super) async fn handle(
     };
     let reply = match context.broker.groups.submit(Request::Join(join)).await {
         Ok(Reply::Join(reply)) => reply,
-        Ok(_) => JoinReply::failed(
-            member_id,
-            strandline_group_coordinator::GroupError::UnknownServerError,
-        ),
+        Ok(_) => JoinReply::failed(member_id, GroupError::UnknownServerError),
         Err(e) => JoinReply::failed(member_id, e),
     };
     response(version, reply)
+}
+
+pub(super) fn failed(version: i16, code: ErrorCode) -> JoinGroupResponse {
+    let reply = JoinReply::failed(String::new(), GroupError::UnknownServerError);
+    response(version, reply).with_error_code(code.code())
 }
 
 fn response(version: i16, reply: JoinReply) -> JoinGroupResponse {

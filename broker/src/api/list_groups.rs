@@ -1,6 +1,8 @@
 //! ListGroups (16). Rules: G-81, G-82.
 
 use strandline_group_coordinator::ListGroupsFilter;
+use strandline_types::AclOperation::Describe;
+use strandline_types::Resource;
 use strandline_wire::messages::ListGroupsRequest;
 use strandline_wire::messages::list_groups_response::{ListGroupsResponse, ListedGroup};
 
@@ -30,7 +32,10 @@ pub(super) async fn handle(
             return ListGroupsResponse::default().with_error_code(error_codes::for_group(e).code());
         }
     };
-    let groups = groups.into_iter().map(|g| {
+    let may_list_all = context.may_quietly(Describe, Resource::CLUSTER);
+    let may_list = |id: &str| may_list_all || context.may_quietly(Describe, Resource::group(id));
+    let groups = groups.into_iter().filter(|g| may_list(&g.group_id));
+    let groups = groups.map(|g| {
         let mut out = ListedGroup::default()
             .with_group_id(text(g.group_id).into())
             .with_protocol_type(text(g.protocol_type));

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strandline_hosting::{OffsetLookup, Partition};
-use strandline_types::{IsolationLevel, ListOffsetsTimestamp};
+use strandline_types::AclOperation::{ClusterAction, Describe};
+use strandline_types::{IsolationLevel, ListOffsetsTimestamp, Resource};
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsRequest};
 use strandline_wire::messages::list_offsets_response::{
@@ -34,9 +35,14 @@ pub(super) async fn handle(
             }
         }
     }
+    // A follower needs this API to start a new log, and may have no permission on the topic.
+    let is_broker = context.may_quietly(ClusterAction, Resource::CLUSTER);
     let topics = request.topics.iter().map(|topic| {
+        let is_allowed = is_broker || context.may(Describe, Resource::topic(&topic.name));
         let partitions = topic.partitions.iter().map(|p| {
-            let found = if duplicates.contains(&(topic.name.as_str(), p.partition_index)) {
+            let found = if !is_allowed {
+                Err(ErrorCode::TopicAuthorizationFailed)
+            } else if duplicates.contains(&(topic.name.as_str(), p.partition_index)) {
                 Err(ErrorCode::InvalidRequest) // O-1
             } else if request.replica_id.0 != -1 && request.replica_id.0 != DEBUG_REPLICA {
                 Err(ErrorCode::NotLeaderOrFollower)

@@ -2,6 +2,8 @@
 
 use regex::Regex;
 use strandline_transaction_coordinator::{TransactionFilter, TransactionState};
+use strandline_types::AclOperation::Describe;
+use strandline_types::Resource;
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::list_transactions_response::{
     ListTransactionsResponse, TransactionState as Listed,
@@ -38,6 +40,9 @@ pub(super) async fn handle(
             let listed = transactions
                 .into_iter()
                 .filter(|t| matches(&t.transactional_id))
+                .filter(|t| {
+                    context.may_quietly(Describe, Resource::transactional_id(&t.transactional_id))
+                })
                 .map(|t| {
                     Listed::default()
                         .with_transactional_id(TransactionalId(text(t.transactional_id)))

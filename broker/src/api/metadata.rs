@@ -1,7 +1,9 @@
-//! Metadata (3). Rules: A-20 … A-28.
+//! Metadata (3). Rules: A-20 ….
 
+use serde_json::json;
 use strandline_metadata::{Image, TopicImage};
-use strandline_types::{TopicId, TopicName, is_internal_topic};
+use strandline_types::AclOperation::{Create, Describe};
+use strandline_types::{Resource, TopicId, TopicName, is_internal_topic};
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::metadata_response::{
     MetadataResponse, MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
@@ -11,6 +13,7 @@ use strandline_wire::messages::{MetadataRequest, TopicName as WireTopicName};
 use super::authorized_operations;
 use super::mutations;
 use super::once::once;
+use crate::api::audit;
 use crate::api::context::{RequestContext, some_text, text};
 use crate::auto_create::{self, AutoCreation};
 use crate::error_codes;
@@ -34,6 +37,7 @@ pub(super) async fn handle(context: &RequestContext, request: MetadataRequest) -
         _ => image
             .topics()
             .iter()
+            .filter(|t| context.may_quietly(Describe, Resource::topic(t.name())))
             .map(|t| describe(&image, t, context))
             .collect(),
     };
@@ -41,12 +45,20 @@ pub(super) async fn handle(context: &RequestContext, request: MetadataRequest) -
     response.topics = topics;
     if version >= 8 && request.include_topic_authorized_operations {
         // As in Kafka, an unknown topic also gets this field, unless it was requested by id.
-        for topic in response.topics.iter_mut().filter(|t| t.name.is_some()) {
-            topic.topic_authorized_operations = authorized_operations::of_topic(true);
+        let denied = ErrorCode::TopicAuthorizationFailed.code();
+        for topic in response
+            .topics
+            .iter_mut()
+            .filter(|t| t.error_code != denied)
+        {
+            if let Some(name) = &topic.name {
+                topic.topic_authorized_operations = authorized_operations::of_topic(context, name);
+            }
         }
     }
-    let of_cluster = (8..=10).contains(&version) && request.include_cluster_authorized_operations;
-    response.cluster_authorized_operations = authorized_operations::of_cluster(of_cluster);
+    if (8..=10).contains(&version) && request.include_cluster_authorized_operations {
+        response.cluster_authorized_operations = authorized_operations::of_cluster(context);
+    }
     response
 }
 
@@ -86,12 +98,21 @@ async fn named_topics(
     topics: &[strandline_wire::messages::metadata_request::MetadataRequestTopic],
     may_create: bool,
 ) -> Vec<MetadataResponseTopic> {
+    let may_create = may_create && context.broker.config.auto_create_topics_enable();
+    let may_describe = |name: &str| context.may(Describe, Resource::topic(name));
+    let is_creation_denied = |name: &str| {
+        may_create
+            && !context.may_quietly(Create, Resource::CLUSTER)
+            && !context.may(Create, Resource::topic(name))
+    };
+    let denied = |name, id| topic_error(name, id, ErrorCode::TopicAuthorizationFailed);
     let mut out = Vec::new();
     let mut missing = Vec::new();
     for topic in once(topics, |topic| (topic.topic_id, topic.name.as_ref())) {
         let id = TopicId(topic.topic_id);
         if !id.is_zero() {
             out.push(match image.topics().by_id(id) {
+                Some(t) if !may_describe(t.name()) => denied(None, id),
                 Some(t) => describe(image, t, context),
                 None => topic_error(None, id, ErrorCode::UnknownTopicId),
             });
@@ -99,7 +120,11 @@ async fn named_topics(
         }
         let name = topic.name.clone().unwrap_or_default();
         match image.topics().by_name(&name) {
+            _ if !may_describe(&name) => {
+                out.push(denied(Some(name), TopicId::ZERO).with_is_internal(false));
+            }
             Some(t) => out.push(describe(image, t, context)),
+            None if is_creation_denied(&name) => out.push(denied(Some(name), TopicId::ZERO)),
             None => match TopicName::new(&name) {
                 Ok(legal) => missing.push(legal),
                 Err(_) => {
@@ -114,7 +139,7 @@ async fn named_topics(
     }
     if !missing.is_empty() {
         let outcomes = if may_create {
-            auto_create::topics(&context.broker, &missing).await
+            create(context, &missing).await
         } else {
             vec![AutoCreation::NotCreated; missing.len()]
         };
@@ -125,6 +150,14 @@ async fn named_topics(
         }
     }
     out
+}
+
+async fn create(context: &RequestContext, names: &[TopicName]) -> Vec<AutoCreation> {
+    // Record the attempts first, because the client may disconnect before they end.
+    for name in names {
+        audit::record(context, json!({"topic": name.as_str()}), None);
+    }
+    auto_create::topics(&context.broker, names).await
 }
 
 fn wire_name(name: &str) -> WireTopicName {

@@ -16,7 +16,8 @@ pub(super) async fn handle(
     request: OffsetCommitRequest,
 ) -> OffsetCommitResponse {
     let version = context.version();
-    let committing = ExistingPartitions::new(context);
+    let committing =
+        ExistingPartitions::new(context, request.topics.iter().map(|t| t.name.as_str()));
     let topics = request.topics.iter().map(|t| {
         let partitions = t.partitions.iter().map(|p| {
             let epoch = (version >= 6).then_some(p.committed_leader_epoch);
@@ -51,6 +52,14 @@ pub(super) async fn handle(
     let code = |topic: &str, partition: i32| {
         committing.code(topic, partition, &outcome, error_codes::for_group)
     };
+    response(&request, code)
+}
+
+/// Builds the response from the error code of each topic and partition.
+pub(super) fn response(
+    request: &OffsetCommitRequest,
+    code: impl Fn(&str, i32) -> ErrorCode,
+) -> OffsetCommitResponse {
     let topics = request.topics.iter().map(|t| {
         let partitions = t.partitions.iter().map(|p| {
             OffsetCommitResponsePartition::default()

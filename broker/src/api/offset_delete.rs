@@ -18,7 +18,7 @@ pub(super) async fn handle(
     context: &RequestContext,
     request: OffsetDeleteRequest,
 ) -> OffsetDeleteResponse {
-    let existing = ExistingPartitions::new(context);
+    let existing = ExistingPartitions::new(context, request.topics.iter().map(|t| t.name.as_str()));
     let topics = request.topics.iter().map(|t| {
         let partitions = t.partitions.iter().map(|p| p.partition_index);
         let partitions = partitions.filter(|p| existing.exists(&t.name, *p));

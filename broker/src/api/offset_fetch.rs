@@ -2,7 +2,9 @@
 
 use std::collections::{HashMap, HashSet};
 
-use strandline_group_coordinator::{FetchedTopic, GroupError, OffsetFetchQuery};
+use strandline_group_coordinator::{FetchedOffset, FetchedTopic, OffsetFetchQuery};
+use strandline_types::AclOperation::Describe;
+use strandline_types::Resource;
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::OffsetFetchRequest;
 use strandline_wire::messages::offset_fetch_response::{
@@ -42,11 +44,35 @@ pub(super) async fn handle(
         topics: topics.clone(),
         require_stable: context.version() >= 7 && request.require_stable,
     };
-    match context.broker.groups.fetch_offsets(&query) {
+    match fetch(context, &query) {
         Ok(fetched) => OffsetFetchResponse::default()
             .with_topics(single_group_topics(context.version(), fetched)),
-        Err(e) => single_group_error(context.version(), error_codes::for_offset_fetch(e), topics),
+        Err(code) => single_group_error(context.version(), code, topics),
     }
+}
+
+/// A topic's offsets, and the error that applies to all of them.
+type Fetched = (FetchedTopic, Option<ErrorCode>);
+
+/// Returns the offsets. A topic that the client may not describe gets an error if the request names
+/// it, and is omitted otherwise.
+fn fetch(context: &RequestContext, query: &OffsetFetchQuery) -> Result<Vec<Fetched>, ErrorCode> {
+    context.require(Describe, Resource::group(&query.group_id))?;
+    let fetched = context.broker.groups.fetch_offsets(query);
+    let mut topics = fetched.map_err(error_codes::for_offset_fetch)?;
+    if query.topics.is_none() {
+        topics.retain(|topic| context.may_quietly(Describe, Resource::topic(&topic.name)));
+    }
+    let authorize = |mut topic: FetchedTopic| {
+        let denial = context
+            .require(Describe, Resource::topic(&topic.name))
+            .err();
+        for p in topic.partitions.iter_mut().filter(|_| denial.is_some()) {
+            (p.offset, p.leader_epoch, p.metadata) = (-1, -1, String::new());
+        }
+        (topic, denial)
+    };
+    Ok(topics.into_iter().map(authorize).collect())
 }
 
 /// The partitions that are already in the response, by group and topic.
@@ -68,14 +94,14 @@ fn unseen<'r>(
     topics.collect()
 }
 
-fn single_group_topics(version: i16, fetched: Vec<FetchedTopic>) -> Vec<OffsetFetchResponseTopic> {
-    let topic = |t: FetchedTopic| {
+fn single_group_topics(version: i16, fetched: Vec<Fetched>) -> Vec<OffsetFetchResponseTopic> {
+    let topic = |(t, denial): Fetched| {
         let partitions = t.partitions.into_iter().map(|p| {
             let out = OffsetFetchResponsePartition::default()
                 .with_partition_index(p.partition)
                 .with_committed_offset(p.offset)
-                .with_metadata(some_text(p.metadata))
-                .with_error_code(code(p.error));
+                .with_error_code(code(&p, denial))
+                .with_metadata(some_text(p.metadata));
             if version >= 5 {
                 out.with_committed_leader_epoch(p.leader_epoch)
             } else {
@@ -89,10 +115,9 @@ fn single_group_topics(version: i16, fetched: Vec<FetchedTopic>) -> Vec<OffsetFe
     fetched.into_iter().map(topic).collect()
 }
 
-fn code(error: Option<GroupError>) -> i16 {
-    error
-        .map_or(ErrorCode::None, error_codes::for_offset_fetch)
-        .code()
+fn code(offset: &FetchedOffset, denial: Option<ErrorCode>) -> i16 {
+    let error = denial.or(offset.error.map(error_codes::for_offset_fetch));
+    error.unwrap_or(ErrorCode::None).code()
 }
 
 /// Builds an error response. Before version 2 there is no top-level error, so every requested
@@ -135,18 +160,18 @@ fn group(
         require_stable,
     };
     let out = OffsetFetchResponseGroup::default().with_group_id(text(group_id).into());
-    let fetched = match context.broker.groups.fetch_offsets(&query) {
+    let fetched = match fetch(context, &query) {
         Ok(fetched) => fetched,
-        Err(e) => return out.with_error_code(error_codes::for_offset_fetch(e).code()),
+        Err(code) => return out.with_error_code(code.code()),
     };
-    let topics = fetched.into_iter().map(|t| {
+    let topics = fetched.into_iter().map(|(t, denial)| {
         let partitions = t.partitions.into_iter().map(|p| {
             OffsetFetchResponsePartitions::default()
                 .with_partition_index(p.partition)
                 .with_committed_offset(p.offset)
                 .with_committed_leader_epoch(p.leader_epoch)
+                .with_error_code(code(&p, denial))
                 .with_metadata(some_text(p.metadata))
-                .with_error_code(code(p.error))
         });
         OffsetFetchResponseTopics::default()
             .with_name(text(t.name).into())

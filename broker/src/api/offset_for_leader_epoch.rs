@@ -3,8 +3,13 @@
 use std::time::Duration;
 
 use strandline_hosting::PartitionError;
+use strandline_types::AclOperation::{ClusterAction, Describe};
+use strandline_types::Resource;
+use strandline_wire::ErrorCode;
 use strandline_wire::messages::OffsetForLeaderEpochRequest;
-use strandline_wire::messages::offset_for_leader_epoch_request::OffsetForLeaderPartition;
+use strandline_wire::messages::offset_for_leader_epoch_request::{
+    OffsetForLeaderPartition, OffsetForLeaderTopic,
+};
 use strandline_wire::messages::offset_for_leader_epoch_response::{
     EpochEndOffset, OffsetForLeaderEpochResponse, OffsetForLeaderTopicResult,
 };
@@ -19,13 +24,25 @@ pub(super) async fn handle(
     context: &RequestContext,
     request: OffsetForLeaderEpochRequest,
 ) -> OffsetForLeaderEpochResponse {
-    let is_confirmed = confirm_if_needed(context, &request).await;
-    let topics = request.topics.iter().map(|topic| {
+    let is_broker = context.may_quietly(ClusterAction, Resource::CLUSTER);
+    let is_allowed = |topic: &OffsetForLeaderTopic| {
+        is_broker || context.may(Describe, Resource::topic(&topic.topic))
+    };
+    let topics: Vec<_> = request
+        .topics
+        .iter()
+        .map(|it| (it, is_allowed(it)))
+        .collect();
+    let is_confirmed = confirm_if_needed(context, &topics).await;
+    let topics = topics.into_iter().map(|(topic, is_allowed)| {
         let partitions = topic.partitions.iter().map(|requested| {
             let result = EpochEndOffset::default()
                 .with_partition(requested.partition)
                 .with_leader_epoch(-1)
                 .with_end_offset(-1);
+            if !is_allowed {
+                return result.with_error_code(ErrorCode::TopicAuthorizationFailed.code());
+            }
             match end_offset(context, &topic.topic, requested, is_confirmed) {
                 Ok((epoch, end)) => result.with_leader_epoch(epoch).with_end_offset(end),
                 Err(error) => result.with_error_code(error_codes::for_partition(error).code()),
@@ -42,14 +59,15 @@ pub(super) async fn handle(
 /// Returns `true` if the broker did so successfully.
 async fn confirm_if_needed(
     context: &RequestContext,
-    request: &OffsetForLeaderEpochRequest,
+    topics: &[(&OffsetForLeaderTopic, bool)],
 ) -> bool {
     let broker = &context.broker;
-    let is_needed = request.topics.iter().any(|topic| {
-        topic.partitions.iter().any(|requested| {
-            let partition = broker.replicas.by_name(&topic.topic, requested.partition);
-            partition.is_ok_and(|partition| partition.may_be_deposed_by(requested.leader_epoch))
-        })
+    let is_needed = topics.iter().any(|(topic, is_allowed)| {
+        *is_allowed
+            && topic.partitions.iter().any(|requested| {
+                let partition = broker.replicas.by_name(&topic.topic, requested.partition);
+                partition.is_ok_and(|partition| partition.may_be_deposed_by(requested.leader_epoch))
+            })
     });
     let caught_up = broker.controller.has_newest_metadata();
     is_needed && broker.clock.timeout(CONFIRM_TIMEOUT, caught_up).await == Ok(true)

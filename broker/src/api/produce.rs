@@ -16,6 +16,7 @@ use strandline_net::Slot;
 use strandline_records::{
     Attributes, Batch, BatchHeader, Compression, RejectedBatch, validate_produce,
 };
+use strandline_types::AclOperation::Write;
 use strandline_types::{RequiredAcks, TopicId, is_internal_topic};
 use strandline_wire::messages::{ProduceRequest, TopicName as WireTopicName};
 use strandline_wire::{ErrorCode, WireError, decode_request};
@@ -41,7 +42,7 @@ pub(super) async fn start(
     let request: ProduceRequest = decode_request(&context.header, body)?;
     let (topics, timeout_ms) = (topics(&request), request.timeout_ms);
     let acks = RequiredAcks::from_wire(request.acks);
-    let jobs = match transaction::of_request(&request) {
+    let jobs = match transaction::of_request(&context, &request) {
         _ if acks.is_none() => reject_all(&request, ErrorCode::InvalidRequiredAcks),
         Err(code) => reject_all(&request, code),
         Ok(transaction) => {
@@ -101,10 +102,12 @@ async fn validate_all(context: &RequestContext, request: ProduceRequest) -> Vec<
     // partitions.
     let mut decompressed = Vec::new();
     for (topic, data) in request.topic_data.into_iter().enumerate() {
+        let access = context.require_for_records(Write, &data.name, data.topic_id); // P-3
         for p in data.partition_data {
             let records = p.records.unwrap_or_default();
             let sequences = Sequences::of(&records);
-            let found = find(context, &data.name, data.topic_id, p.index, &records);
+            let found =
+                access.and_then(|()| find(context, &data.name, data.topic_id, p.index, &records));
             let state = match found {
                 Ok(partition) if must_be_decompressed(&records) => {
                     decompressed.push(validate_on_pool(context, jobs.len(), partition, records));

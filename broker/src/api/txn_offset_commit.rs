@@ -26,10 +26,19 @@ pub(super) async fn handle(
     context: &RequestContext,
     request: TxnOffsetCommitRequest,
 ) -> TxnOffsetCommitResponse {
-    let committing = ExistingPartitions::new(context);
+    let committing =
+        ExistingPartitions::new(context, request.topics.iter().map(|t| t.name.as_str()));
     let outcome = commit(context, &request, &committing).await;
     let to_code = |error| for_version(context.version(), error);
     let code = |topic: &str, partition: i32| committing.code(topic, partition, &outcome, to_code);
+    response(&request, code)
+}
+
+/// Builds the response from the error code of each topic and partition.
+pub(super) fn response(
+    request: &TxnOffsetCommitRequest,
+    code: impl Fn(&str, i32) -> ErrorCode,
+) -> TxnOffsetCommitResponse {
     let topics = request.topics.iter().map(|t| {
         let partitions = t.partitions.iter().map(|p| {
             TxnOffsetCommitResponsePartition::default()

@@ -52,6 +52,11 @@ pub(super) async fn handle(
     WriteTxnMarkersResponse::default().with_markers(markers)
 }
 
+pub(super) fn failed(request: &WriteTxnMarkersRequest, code: ErrorCode) -> WriteTxnMarkersResponse {
+    let markers = request.markers.iter().map(|it| result(it, |_, _| code));
+    WriteTxnMarkersResponse::default().with_markers(markers.collect())
+}
+
 async fn write(
     context: &RequestContext,
     sender: &Result<Option<Sender>, UnknownSender>,
@@ -98,12 +103,21 @@ async fn write(
         .map(|(at, code)| (requested[at], code))
         .collect()
         .await;
+    let code = |topic: &str, index| codes.get(&(topic, index)).copied();
+    result(marker, |topic, index| {
+        code(topic, index).unwrap_or(ErrorCode::UnknownServerError)
+    })
+}
+
+fn result(
+    marker: &WritableTxnMarker,
+    code: impl Fn(&str, i32) -> ErrorCode,
+) -> WritableTxnMarkerResult {
     let topics = marker.topics.iter().map(|topic| {
         let partitions = topic.partition_indexes.iter().map(|index| {
-            let code = codes.get(&(topic.name.as_str(), *index)).copied();
             WritableTxnMarkerPartitionResult::default()
                 .with_partition_index(*index)
-                .with_error_code(code.unwrap_or(ErrorCode::UnknownServerError).code())
+                .with_error_code(code(&topic.name, *index).code())
         });
         WritableTxnMarkerTopicResult::default()
             .with_name(topic.name.clone())

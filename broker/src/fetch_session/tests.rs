@@ -21,6 +21,7 @@ fn fetch(partition: i32, offset: i64) -> PartitionFetch {
 
 fn request(session_id: i32, epoch: i32, partitions: Vec<PartitionFetch>) -> SessionRequest {
     SessionRequest {
+        principal: Principal::anonymous(),
         session_id,
         epoch,
         uses_topic_ids: false,

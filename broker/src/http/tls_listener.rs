@@ -16,7 +16,7 @@ use futures::{FutureExt as _, StreamExt as _};
 use strandline_env::Clock;
 use strandline_metadata::PeerStream;
 use strandline_net::tls;
-use strandline_security::TlsContext;
+use strandline_security::{AuditLog, TlsContext};
 use tokio::net::{TcpListener, TcpStream};
 
 /// A handshake is aborted after this many later connections.
@@ -55,8 +55,12 @@ impl TlsListener {
         let (context, clock, timeout) =
             (Arc::clone(&self.context), self.clock.clone(), self.timeout);
         let (handshake, handle) = abortable(async move {
-            let stream = clock.timeout(timeout, tls::accept(&context, socket)).await;
-            let stream: Box<dyn PeerStream> = Box::new(stream.ok()?.ok()?);
+            // The audit log does not cover HTTP, because every scrape would add a line.
+            let audit = AuditLog::default();
+            let accepted = clock
+                .timeout(timeout, tls::accept(&context, socket, &audit))
+                .await;
+            let stream: Box<dyn PeerStream> = Box::new(accepted.ok()?.ok()?.0);
             Some((stream, peer))
         });
         self.handshakes

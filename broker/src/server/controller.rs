@@ -6,7 +6,7 @@ use std::sync::Arc;
 use strandline_config::{BrokerConfig, LiveConfig};
 use strandline_env::{Clock, Shutdown, Tasks};
 use strandline_metadata::Metadata;
-use strandline_security::{SaslMetrics, TlsContexts};
+use strandline_security::TlsContexts;
 use strandline_telemetry::MetricsRegistry;
 use strandline_types::BrokerId;
 use tokio::net::TcpListener;
@@ -15,6 +15,7 @@ use crate::cluster_metrics::ClusterMetrics;
 use crate::http::{HttpState, Node};
 use crate::server::error::ServerError;
 use crate::server::metadata::open_metadata;
+use crate::server::security::{flush_audit, open_security};
 use crate::{configs, leader_balance};
 
 /// The resources needed to run a controller-only node.
@@ -42,9 +43,9 @@ impl ControllerNode {
         let data = self.config.metadata_log_dir.clone();
         let live = Arc::new(LiveConfig::new(self.config));
         let background = (&self.clock, &self.tasks, &self.shutdown);
-        let sasl = SaslMetrics::register(registry);
+        let security = open_security(&live.get(), self.tls, registry, background)?;
         let metadata = tokio::select! {
-            opened = open_metadata(&live, self.socket, (&self.tls, &sasl), background) => opened?,
+            opened = open_metadata(&live, self.socket, &security, background) => opened?,
             () = &mut stop => {
                 tracing::info!("stopped during startup");
                 return Ok(());
@@ -74,6 +75,7 @@ impl ControllerNode {
         metadata.hand_over().await;
         self.shutdown.cancel();
         metadata.shutdown().await;
+        flush_audit(&security.authorization.audit).await;
         tracing::info!("stopped");
         failure.map_or(Ok(()), Err)
     }

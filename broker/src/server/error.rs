@@ -25,6 +25,11 @@ pub(crate) enum ServerError {
     Tls { listener: String, source: TlsError },
     #[error("cannot use SASL on listener {listener}")]
     Sasl { listener: String, source: SaslError },
+    #[error("cannot open the audit log {path} (strandline.audit.log.file)")]
+    Audit {
+        path: String,
+        source: std::io::Error,
+    },
     #[error("cannot open the metadata")]
     Metadata(#[from] OpenError),
     #[error("cannot open the log directories")]

@@ -9,26 +9,26 @@ use strandline_log::DiskReserve;
 use strandline_metadata::{
     ClusterOptions, ClusterSecret, Metadata, MetadataOptions, PeerEncryption,
 };
-use strandline_security::{SaslMetrics, TlsContexts};
 use strandline_types::BrokerId;
 use tokio::net::TcpListener;
 
 use crate::configs::{self, Validator};
 use crate::features;
+use crate::server::controller_listener::ControllerListener;
 use crate::server::error::ServerError;
 use crate::server::logs::reject_orphaned_logs;
-use crate::server::sasl::{check_sasl, with_controller_login};
-use crate::server::tls::controller_encryption;
+use crate::server::sasl::check_sasl;
+use crate::server::security::NodeSecurity;
 
 /// Opens the metadata and applies its dynamic settings.
 pub(super) async fn open_metadata(
     live: &Arc<LiveConfig>,
     controller: Option<TcpListener>,
-    (tls, sasl): (&TlsContexts, &SaslMetrics),
+    security: &NodeSecurity,
     (clock, tasks, shutdown): (&Clock, &Tasks, &Shutdown),
 ) -> Result<Metadata, ServerError> {
     let config = live.get();
-    check_sasl(&config, sasl)?;
+    check_sasl(&config, &security.sasl_metrics)?;
     let node_id = BrokerId(config.settings.node_id);
     let is_in_cluster = config.is_in_cluster();
     let validator = Arc::new(Validator::new(Arc::clone(live)));
@@ -44,10 +44,14 @@ pub(super) async fn open_metadata(
         DiskReserve::make_room(dir);
     }
     let metadata = if is_in_cluster {
-        let encryption = controller_encryption(tls, &config)?;
-        let encryption = with_controller_login(encryption, &config, sasl, clock)?;
+        let listener = ControllerListener::open(&config, security, clock)?;
+        let encryption = listener.clone().map(|it| it as Arc<dyn PeerEncryption>);
         let cluster = cluster_options(&config, controller, encryption, tasks, shutdown);
-        Metadata::open_in_cluster(options, cluster).await?
+        let metadata = Metadata::open_in_cluster(options, cluster).await?;
+        if let Some(listener) = listener {
+            listener.use_acls(&metadata);
+        }
+        metadata
     } else {
         Metadata::open(options).await?
     };

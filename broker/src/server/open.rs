@@ -11,7 +11,7 @@ use strandline_hosting::{
 };
 use strandline_metadata::{BrokerRegistration, Listener as RegisteredListener, Metadata};
 use strandline_net::{BoundListener, Network, NetworkMetrics, OpenListeners, Security};
-use strandline_security::{SaslMetrics, TlsContexts};
+use strandline_security::TlsContexts;
 use strandline_telemetry::{MetricsRegistry, Throttle};
 use strandline_tiering::RemoteTier;
 use strandline_types::{BrokerId, TopicId};
@@ -38,6 +38,7 @@ use crate::server::error::ServerError;
 use crate::server::logs::open_logs;
 use crate::server::metadata::open_metadata;
 use crate::server::sasl::scram_users;
+use crate::server::security::{NodeSecurity, open_security};
 use crate::server::tier::open_tier;
 use crate::settings;
 
@@ -69,11 +70,12 @@ pub(crate) async fn open(
 ) -> Result<Arc<Broker>, ServerError> {
     // Register the metrics first, so that they exist during a slow startup.
     let metrics = BrokerMetrics::register(registry);
-    let (network_metrics, sasl) = listener_metrics(registry);
+    let network_metrics = NetworkMetrics::register(registry);
     let node_id = BrokerId(config.settings.node_id);
     let live = Arc::new(LiveConfig::new(config));
-    let (tls, background) = (sockets.tls, (&clock, &tasks, shutdown));
-    let metadata = open_metadata(&live, sockets.controller, (&tls, &sasl), background).await?;
+    let background = (&clock, &tasks, shutdown);
+    let security = open_security(&live.get(), sockets.tls, registry, background)?;
+    let metadata = open_metadata(&live, sockets.controller, &security, background).await?;
     let (config, cluster_id) = (live.get(), metadata.cluster_id().to_owned());
     let (io, cpu) = (pool("io", 4)?, pool("cpu", 2)?);
     let tier = open_tier(&config, &cluster_id, registry, &clock)?;
@@ -82,15 +84,9 @@ pub(crate) async fn open(
         open_logs(&live, &metadata, node_id, &io, &clock)
     )?;
     let run = begin_run(&metadata, &config, sockets.clients, &log_dirs, bucket).await?;
-    let replicas = ReplicaManager::new(
-        node_id,
-        Arc::clone(&live),
-        Arc::clone(&log_dirs),
-        tier,
-        broken,
-        run.doubtful_dirs.clone(),
-        clock.clone(),
-    );
+    let (settings, dirs) = (Arc::clone(&live), Arc::clone(&log_dirs));
+    let (doubtful, time) = (run.doubtful_dirs.clone(), clock.clone());
+    let replicas = ReplicaManager::new(node_id, settings, dirs, tier, broken, doubtful, time);
     let (controller, applied_sender) = controller(&metadata, node_id, &run, &clock);
     let host = Host {
         replicas: Arc::new(replicas),
@@ -101,9 +97,9 @@ pub(crate) async fn open(
         io,
         tasks,
     };
-    let network = network(&host, &metadata, network_metrics, &tls, sasl);
+    let network = network(&host, &metadata, network_metrics, &security);
     let ids = Arc::new(ProducerIds::new(node_id, &host));
-    let (groups, markers, transactions) = coordinators(&host, &metadata, &ids, &tls, shutdown);
+    let (groups, markers, transactions) = coordinators(&host, &metadata, &ids, &security, shutdown);
     let broker = Arc::new(Broker {
         started: host.clock.instant(),
         quotas: Quotas::new(registry, &host.clock),
@@ -115,6 +111,7 @@ pub(crate) async fn open(
         config: host.config,
         clock: host.clock,
         metadata,
+        authorization: security.authorization,
         controller: host.controller,
         log_dirs: host.log_dirs,
         tail,
@@ -254,22 +251,17 @@ fn fetch_sessions(config: &BrokerConfig) -> FetchSessions {
     FetchSessions::new(usize::try_from(slots).unwrap_or(0))
 }
 
-fn listener_metrics(registry: &MetricsRegistry) -> (NetworkMetrics, SaslMetrics) {
-    let network = NetworkMetrics::register(registry);
-    (network, SaslMetrics::register(registry))
-}
-
 fn network(
     host: &Host,
     metadata: &Metadata,
     metrics: NetworkMetrics,
-    tls: &Arc<TlsContexts>,
-    sasl_metrics: SaslMetrics,
+    security: &NodeSecurity,
 ) -> Arc<Network> {
     let security = Security {
-        tls: Arc::clone(tls),
+        tls: Arc::clone(&security.tls),
         scram: scram_users(metadata, &host.config.get()),
-        sasl_metrics,
+        sasl_metrics: security.sasl_metrics.clone(),
+        audit: security.authorization.audit.clone(),
     };
     Arc::new(Network::new(
         Arc::clone(&host.config),
@@ -291,7 +283,7 @@ fn coordinators(
     host: &Host,
     metadata: &Metadata,
     producer_ids: &Arc<ProducerIds>,
-    tls: &Arc<TlsContexts>,
+    NodeSecurity { tls, .. }: &NodeSecurity,
     shutdown: &Shutdown,
 ) -> Coordinators {
     let context = RuntimeContext {

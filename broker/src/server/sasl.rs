@@ -1,18 +1,14 @@
-//! Checks the SASL settings, provides the SCRAM credentials, and adds SASL to the controller listener.
+//! Checks the SASL settings and provides the SCRAM credentials.
 
 use std::fmt;
 use std::sync::Arc;
 
-use futures::FutureExt as _;
 use strandline_config::BrokerConfig;
-use strandline_env::{Clock, random};
-use strandline_metadata::{Metadata, PeerEncryption, PeerStream, Secured};
-use strandline_net::sasl;
+use strandline_metadata::Metadata;
 use strandline_security::{
     NodeLogin, SaslContext, SaslError, SaslMetrics, ScramUsers, decoy_credential,
 };
 use strandline_types::{ScramCredential, ScramMechanism};
-use tokio::net::TcpStream;
 
 use crate::server::error::ServerError;
 
@@ -42,26 +38,7 @@ pub(super) fn scram_users(metadata: &Metadata, config: &BrokerConfig) -> Arc<dyn
     })
 }
 
-/// Adds a login after `tls` if the controller listener uses SASL.
-pub(super) fn with_controller_login(
-    tls: Option<Arc<dyn PeerEncryption>>,
-    config: &BrokerConfig,
-    metrics: &SaslMetrics,
-    clock: &Clock,
-) -> Result<Option<Arc<dyn PeerEncryption>>, ServerError> {
-    let Some(name) = &config.controller_sasl_listener else {
-        return Ok(tls);
-    };
-    let context = SaslContext::for_nodes(config, name, random(), metrics.clone());
-    Ok(Some(Arc::new(ControllerSasl {
-        tls,
-        context: Arc::new(context.map_err(unusable(name))?),
-        login: NodeLogin::load(config, name).map_err(unusable(name))?,
-        clock: clock.clone(),
-    })))
-}
-
-fn unusable(listener: &str) -> impl FnOnce(SaslError) -> ServerError {
+pub(super) fn unusable(listener: &str) -> impl FnOnce(SaslError) -> ServerError {
     let listener = listener.to_owned();
     |source| ServerError::Sasl { listener, source }
 }
@@ -94,40 +71,5 @@ impl ScramUsers for StoredUsers {
 impl fmt::Debug for StoredUsers {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("StoredUsers").finish_non_exhaustive()
-    }
-}
-
-#[derive(Debug)]
-struct ControllerSasl {
-    tls: Option<Arc<dyn PeerEncryption>>,
-    context: Arc<SaslContext>,
-    login: NodeLogin,
-    clock: Clock,
-}
-
-impl PeerEncryption for ControllerSasl {
-    fn connect<'a>(&'a self, host: &'a str, socket: TcpStream) -> Secured<'a> {
-        async move {
-            let mut stream: Box<dyn PeerStream> = match &self.tls {
-                None => Box::new(socket),
-                Some(tls) => tls.connect(host, socket).await?,
-            };
-            sasl::log_in(&mut stream, &self.login).await?;
-            Ok(stream)
-        }
-        .boxed()
-    }
-
-    fn accept(&self, socket: TcpStream) -> Secured<'_> {
-        async move {
-            let peer = socket.peer_addr()?;
-            let mut stream: Box<dyn PeerStream> = match &self.tls {
-                None => Box::new(socket),
-                Some(tls) => tls.accept(socket).await?,
-            };
-            sasl::accept(&mut stream, &self.context, peer, &self.clock).await?;
-            Ok(stream)
-        }
-        .boxed()
     }
 }

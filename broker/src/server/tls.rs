@@ -1,16 +1,12 @@
-//! Loads the node's certificates, reloads them periodically, and adds TLS to the controller listener.
+//! Loads the node's certificates and reloads them periodically.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::FutureExt as _;
 use strandline_config::BrokerConfig;
 use strandline_env::{Clock, Shutdown, Tasks};
-use strandline_metadata::{PeerEncryption, PeerStream, Secured};
-use strandline_net::tls;
 use strandline_security::{TlsContext, TlsContexts};
 use strandline_telemetry::MetricsRegistry;
-use tokio::net::TcpStream;
 
 use crate::server::error::ServerError;
 
@@ -22,7 +18,7 @@ pub(super) fn open_tls(
 ) -> Result<Arc<TlsContexts>, ServerError> {
     let contexts = Arc::new(TlsContexts::new(registry, clock.clone()));
     for listener in config.tls_listeners() {
-        open(&contexts, config, listener)?;
+        open_context(&contexts, config, listener)?;
     }
     let interval = Duration::from_millis(config.strandline.ssl_reload_interval_ms);
     let (all, clock, shutdown) = (Arc::clone(&contexts), clock.clone(), shutdown.clone());
@@ -40,20 +36,7 @@ pub(super) fn open_tls(
     Ok(contexts)
 }
 
-/// Returns the encryption of the controller listener, or `None` if that listener is plain.
-pub(super) fn controller_encryption(
-    contexts: &TlsContexts,
-    config: &BrokerConfig,
-) -> Result<Option<Arc<dyn PeerEncryption>>, ServerError> {
-    let Some(listener) = &config.controller_tls_listener else {
-        return Ok(None);
-    };
-    Ok(Some(Arc::new(ControllerTls(open(
-        contexts, config, listener,
-    )?))))
-}
-
-pub(super) fn open(
+pub(super) fn open_context(
     contexts: &TlsContexts,
     config: &BrokerConfig,
     listener: &str,
@@ -64,21 +47,4 @@ pub(super) fn open(
             listener: listener.to_owned(),
             source,
         })
-}
-
-#[derive(Debug)]
-struct ControllerTls(Arc<TlsContext>);
-
-impl PeerEncryption for ControllerTls {
-    fn connect<'a>(&'a self, host: &'a str, socket: TcpStream) -> Secured<'a> {
-        async move { tls::connect(&self.0, host, socket).await.map(boxed) }.boxed()
-    }
-
-    fn accept(&self, socket: TcpStream) -> Secured<'_> {
-        async move { tls::accept(&self.0, socket).await.map(boxed) }.boxed()
-    }
-}
-
-fn boxed(stream: impl PeerStream + 'static) -> Box<dyn PeerStream> {
-    Box::new(stream)
 }

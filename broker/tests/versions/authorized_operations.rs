@@ -1,4 +1,4 @@
-//! Tests that responses list all operations as authorized, because there is no authorizer.
+//! Tests that responses list all operations as authorized, if there is no authorizer.
 
 use strandline_wire::messages as m;
 use uuid::Uuid;

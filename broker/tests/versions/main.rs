@@ -8,6 +8,7 @@
     reason = "a test fails by panicking"
 )]
 
+mod acls;
 mod authorized_operations;
 mod auto_creation;
 mod bad_frames;

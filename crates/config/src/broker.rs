@@ -247,7 +247,8 @@ impl BrokerConfig {
 
     /// Returns the SASL settings of a listener, including the overrides for one of its mechanisms.
     pub fn sasl(&self, listener: &str, mechanism: Option<&str>) -> SaslSettings {
-        SaslSettings::of_listener(&self.layers, listener, mechanism)
+        let is_controller = self.controller_sasl_listener.as_deref() == Some(listener);
+        SaslSettings::of_listener(&self.layers, listener, mechanism, is_controller)
     }
 
     /// Returns `true` if this node has a listener with this name that uses SASL.

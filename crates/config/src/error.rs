@@ -230,13 +230,4 @@ pub enum ConfigWarning {
     /// A standalone node has a listener from `controller.listener.names`.
     #[error("{0} is a controller listener, but controller.quorum.voters is empty: ignored")]
     ControllerListener(String),
-    /// An authorizer is configured but not supported. Ignoring an authorizer affects security, so
-    /// this warning is separate from `Unsupported`.
-    #[error(
-        "{origin}: authorizer.class.name is not supported yet: every client has full access to this broker"
-    )]
-    NoAuthorizer {
-        /// Where the value was set.
-        origin: Origin,
-    },
 }

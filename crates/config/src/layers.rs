@@ -351,11 +351,6 @@ impl Merged {
             },
             Some(_) => self.unsupported(name, given.origin),
             None => match kafka_status(name) {
-                KafkaStatus::Known if name == "authorizer.class.name" && !given.text.is_empty() => {
-                    self.warnings.push(ConfigWarning::NoAuthorizer {
-                        origin: given.origin,
-                    });
-                }
                 KafkaStatus::Known => self.unsupported(name, given.origin),
                 KafkaStatus::Removed => self.warnings.push(ConfigWarning::Removed {
                     name: name.to_owned(),

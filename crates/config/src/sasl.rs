@@ -12,7 +12,7 @@ settings! {
 
     "Mechanisms that a SASL listener offers: `PLAIN`, `SCRAM-SHA-256`, `SCRAM-SHA-512` and `OAUTHBEARER`. The default is Kafka's and is not supported, so a SASL listener needs this setting."
     enabled_mechanisms: Vec<String> = list("sasl.enabled.mechanisms", "GSSAPI");
-    "A JAAS entry. Its options `user_<name>` are the users of PLAIN. This node logs in to other nodes with the options `username` and `password`. Set it with the prefix `listener.name.<name>.<mechanism>.`."
+    "A JAAS entry. Its options `user_<name>` are the users of PLAIN. This node logs in to other nodes with the options `username` and `password`. Set it with the prefix `listener.name.<name>.<mechanism>.`. The controller listener ignores an entry without a prefix."
     jaas_config: Option<Secret> = optional("sasl.jaas.config", Password);
     "Mechanism with which this broker logs in to other brokers: `PLAIN`, `SCRAM-SHA-256` or `SCRAM-SHA-512`."
     mechanism_inter_broker_protocol: String = string("sasl.mechanism.inter.broker.protocol", "GSSAPI");
@@ -55,13 +55,20 @@ settings! {
 impl SaslSettings {
     /// Reads the settings of a listener. A mechanism's overrides take precedence over the
     /// listener's, and those over the general settings.
-    pub(crate) fn of_listener(layers: &Layers, listener: &str, mechanism: Option<&str>) -> Self {
+    pub(crate) fn of_listener(
+        layers: &Layers,
+        listener: &str,
+        mechanism: Option<&str>,
+        is_controller: bool,
+    ) -> Self {
         let lookup = |setting: &Setting| {
             let own = |prefix: &str| layers.listener_value(prefix, setting.name);
+            // The general entry may list clients, which must not be able to log in as nodes.
+            let inherits = !is_controller || setting.name != "sasl.jaas.config";
             mechanism
                 .and_then(|mechanism| own(&format!("{listener}.{mechanism}")))
                 .or_else(|| own(listener))
-                .or_else(|| layers.value(setting.name))
+                .or_else(|| layers.value(setting.name).filter(|_| inherits))
         };
         // The values were validated when the layers were merged.
         Self::read(&mut Reader::new(&lookup, &|_| None))

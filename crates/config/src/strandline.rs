@@ -29,6 +29,8 @@ settings! {
     cluster_id: Option<String> = optional("strandline.cluster.id", Text).check("STRING, 22 characters of URL-safe base64, not all zero", is_cluster_id);
     "Shared secret of the cluster. Nodes without the secret cannot join. If not set, only nodes with loopback or private addresses can join."
     cluster_secret: Option<Secret> = optional("strandline.cluster.secret", Password);
+    "File to which the node appends logins, denials and administrative changes as JSON lines. If not set, there is no audit log."
+    audit_log_file: Option<String> = optional("strandline.audit.log.file", Text).check("STRING, not empty", is_not_empty);
     "Time that a client has to complete the TLS handshake, in ms."
     ssl_handshake_timeout_ms: u64 = long("strandline.ssl.handshake.timeout.ms", "10000").at_least(1);
     "How often the node checks its key store and trust store files for changes, in ms."

@@ -51,6 +51,8 @@ impl Handshakes {
         let result = network.clock.timeout(limit, self.run(&socket)).await;
         let result = result.unwrap_or(Err(HandshakeError::Timeout));
         self.context.record_handshake(peer, &result);
+        let login = result.as_ref().map(|(_, principal)| principal);
+        network.audit.record_handshake(&self.context, peer, login);
         let (session, principal) = result.ok()?;
         let user = principal.to_string();
         tracing::debug!(%peer, principal = user, "completed a TLS handshake");

@@ -58,6 +58,7 @@ impl Logins {
             Arc::clone(&self.context),
             client.peer,
             network.clock.clone(),
+            network.audit.clone(),
         ));
         let limit = Duration::from_millis(self.context.settings().login_timeout_ms);
         let exchange = self.exchange(&mut login, transport, client, network, service);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use strandline_config::LiveConfig;
 use strandline_env::{Clock, Pool};
-use strandline_security::{SaslMetrics, ScramUsers, TlsContexts};
+use strandline_security::{AuditLog, SaslMetrics, ScramUsers, TlsContexts};
 use strandline_telemetry::Throttle;
 
 use crate::connection_count::ConnectionCount;
@@ -25,6 +25,8 @@ pub struct Security {
     pub scram: Arc<dyn ScramUsers>,
     /// The metrics of the listeners that use SASL.
     pub sasl_metrics: SaslMetrics,
+    /// Records the logins.
+    pub audit: AuditLog,
 }
 
 /// State shared by all connections.
@@ -37,6 +39,7 @@ pub struct Network {
     pub tls: Arc<TlsContexts>,
     pub(crate) scram: Arc<dyn ScramUsers>,
     pub(crate) sasl_metrics: SaslMetrics,
+    pub(crate) audit: AuditLog,
     /// Pool for reads that may block on the disk.
     pub(crate) io: Pool,
     pub(crate) connections: Arc<ConnectionCount>,
@@ -69,6 +72,7 @@ impl Network {
             tls: security.tls,
             scram: security.scram,
             sasl_metrics: security.sasl_metrics,
+            audit: security.audit,
             io,
             metrics,
             clock,

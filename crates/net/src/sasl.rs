@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use strandline_env::{Clock, random};
-use strandline_security::{NodeLogin, SaslContext};
+use strandline_security::{AuditLog, NodeLogin, SaslContext};
+use strandline_types::Principal;
 use strandline_wire::messages::{SaslAuthenticateRequest, SaslHandshakeRequest};
 use strandline_wire::{
     FrameLimit, Request, StrBytes, decode_response, encode_request, frame_length, parse_header,
@@ -53,7 +54,7 @@ pub async fn log_in(
     }
 }
 
-/// Runs the server side of another node's login.
+/// Runs the server side of another node's login, and returns that node's principal.
 ///
 /// # Errors
 /// Fails if the login is rejected or the connection ends.
@@ -62,9 +63,10 @@ pub async fn accept(
     context: &Arc<SaslContext>,
     peer: SocketAddr,
     clock: &Clock,
-) -> io::Result<()> {
-    let mut login = Login::new(Arc::clone(context), peer, clock.clone());
-    while login.session.principal().is_none() {
+    audit: &AuditLog,
+) -> io::Result<Principal> {
+    let mut login = Login::new(Arc::clone(context), peer, clock.clone(), audit.clone());
+    loop {
         let (header, body) = parse_header(read_frame(stream).await?).map_err(io::Error::other)?;
         let reply = login.request(&header, body);
         let is_last = reply.is_last;
@@ -75,8 +77,10 @@ pub async fn accept(
         if is_last {
             return Err(io::ErrorKind::PermissionDenied.into());
         }
+        if let Some(principal) = login.session.principal() {
+            return Ok(principal.clone());
+        }
     }
-    Ok(())
 }
 
 async fn call<R: Request>(

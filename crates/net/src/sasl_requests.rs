@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use strandline_env::{Clock, random};
-use strandline_security::{LoginError, Moment, SaslContext, SaslSession, Step};
+use strandline_security::{AuditLog, LoginError, Moment, SaslContext, SaslSession, Step};
 use strandline_wire::messages::{
     SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest, SaslHandshakeResponse,
 };
@@ -36,10 +36,16 @@ pub(crate) struct Login {
     renewal: Option<(Instant, bool)>,
     peer: SocketAddr,
     clock: Clock,
+    audit: AuditLog,
 }
 
 impl Login {
-    pub(crate) fn new(context: Arc<SaslContext>, peer: SocketAddr, clock: Clock) -> Self {
+    pub(crate) fn new(
+        context: Arc<SaslContext>,
+        peer: SocketAddr,
+        clock: Clock,
+        audit: AuditLog,
+    ) -> Self {
         Self {
             session: SaslSession::new(context),
             is_raw: false,
@@ -47,6 +53,7 @@ impl Login {
             renewal: None,
             peer,
             clock,
+            audit,
         }
     }
 
@@ -126,6 +133,8 @@ impl Login {
         let context = self.session.context();
         if !std::mem::replace(&mut self.has_failed, true) {
             context.record_failure(self.peer, error, self.clock.monotonic_ms());
+            self.audit
+                .record_login(&self.session, self.peer, Some(error));
         }
         let delay = Duration::from_millis(context.settings().failed_authentication_delay_ms);
         Reply {
@@ -187,6 +196,9 @@ impl Login {
     }
 
     fn reply(&mut self, step: &Result<Step, LoginError>, frame: Bytes) -> Reply {
+        if matches!(step, Ok(Step::Complete(..))) {
+            self.audit.record_login(&self.session, self.peer, None);
+        }
         match step {
             Ok(Step::Challenge(_) | Step::Complete(..)) => Reply {
                 frame,

@@ -6,7 +6,8 @@
 use std::io;
 
 use rustls::pki_types::ServerName;
-use strandline_security::{HandshakeError, TlsContext};
+use strandline_security::{AuditLog, HandshakeError, TlsContext};
+use strandline_types::Principal;
 use tokio::io::{AsyncRead, AsyncWrite, BufReader};
 use tokio::net::TcpStream;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
@@ -35,14 +36,19 @@ pub async fn connect(
     stream.map_err(into_io)
 }
 
-/// Runs the server side of a handshake with another node. Flush the stream after writing.
+/// Runs the server side of a handshake with another node, and returns the stream and that node's
+/// principal. Flush the stream after writing.
 ///
 /// # Errors
 /// Fails with [`io::ErrorKind::InvalidData`] if either side rejects the other.
 pub async fn accept(
     context: &TlsContext,
     socket: TcpStream,
-) -> io::Result<impl AsyncRead + AsyncWrite + Send + Unpin + use<>> {
+    audit: &AuditLog,
+) -> io::Result<(
+    impl AsyncRead + AsyncWrite + Send + Unpin + use<>,
+    Principal,
+)> {
     let peer = socket.peer_addr()?;
     let handshake = async {
         expect_handshake(&socket).await?;
@@ -50,12 +56,17 @@ pub async fn accept(
         let stream = TlsAcceptor::from(context.server_config())
             .accept(socket)
             .await?;
-        context.principal(stream.get_ref().1.peer_certificates())?;
-        Ok(stream)
+        let principal = context.principal(stream.get_ref().1.peer_certificates())?;
+        Ok((stream, principal))
     };
-    let stream = handshake.await;
-    context.record_handshake(peer, &stream);
-    stream.map_err(into_io)
+    let result = handshake.await;
+    context.record_handshake(peer, &result);
+    audit.record_handshake(
+        context,
+        peer,
+        result.as_ref().map(|(_, principal)| principal),
+    );
+    result.map_err(into_io)
 }
 
 /// Waits for the first byte, and checks that it starts a TLS handshake.

@@ -5,13 +5,16 @@
 //! principal. Errors, log lines and `Debug` output never contain a password or a key.
 //!
 //! A [`SaslContext`] holds the mechanisms of a listener, and a [`SaslSession`] is the state machine
-//! of one connection. [`NodeLogin`] is the client side, for connections between nodes.
+//! of one connection. [`NodeLogin`] is the client side, for connections between nodes. The [`AuditLog`]
+//! records logins, denials and administrative changes.
 
+mod audit;
 mod http_login;
 mod quota;
 mod sasl;
 mod tls;
 
+pub use audit::{Actor, AuditEvent, AuditLog};
 pub use http_login::HttpLogin;
 pub use quota::allowance::{Allowance, Rate};
 pub use quota::fair_shares::{FairShares, Reader};

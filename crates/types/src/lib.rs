@@ -2,6 +2,7 @@
 //!
 //! This crate only validates and displays values. It has no I/O or async code.
 
+mod acl;
 mod broker_list;
 mod id;
 mod isolation;
@@ -11,6 +12,10 @@ mod scram;
 mod topic;
 mod voter;
 
+pub use acl::{
+    Acl, AclEntry, AclOperation, Operations, PatternType, Permission, Resource, ResourcePattern,
+    ResourceType,
+};
 pub use broker_list::BrokerList;
 pub use id::{BrokerId, ParseTopicIdError, TopicId};
 pub use isolation::{IsolationLevel, RequiredAcks, TimestampType};

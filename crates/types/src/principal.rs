@@ -22,6 +22,11 @@ impl Principal {
     pub fn user(name: &str) -> Self {
         Self(format!("User:{name}").into())
     }
+
+    /// Returns the principal as text, including `User:`.
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
 }
 
 impl fmt::Display for Principal {

@@ -49,6 +49,9 @@ apis! {
     EndTxn = 26, EndTxnRequest, min 0, flexible 3;
     WriteTxnMarkers = 27, WriteTxnMarkersRequest, min 1, flexible 1;
     TxnOffsetCommit = 28, TxnOffsetCommitRequest, min 0, flexible 3;
+    DescribeAcls = 29, DescribeAclsRequest, min 1, flexible 2;
+    CreateAcls = 30, CreateAclsRequest, min 1, flexible 2;
+    DeleteAcls = 31, DeleteAclsRequest, min 1, flexible 2;
     DescribeConfigs = 32, DescribeConfigsRequest, min 1, flexible 4;
     AlterConfigs = 33, AlterConfigsRequest, min 0, flexible 2;
     DescribeLogDirs = 35, DescribeLogDirsRequest, min 1, flexible 2;

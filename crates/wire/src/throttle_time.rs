@@ -47,6 +47,9 @@ responses! {
         AddOffsetsToTxnResponse
         EndTxnResponse
         TxnOffsetCommitResponse
+        DescribeAclsResponse
+        CreateAclsResponse
+        DeleteAclsResponse
         DescribeConfigsResponse
         AlterConfigsResponse
         DescribeLogDirsResponse

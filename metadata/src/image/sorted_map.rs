@@ -128,6 +128,20 @@ impl<K: Ord + Clone, V: Clone> SortedMap<K, V> {
             .skip_while(move |(k, _)| (*k).borrow() < key)
     }
 
+    /// Returns the entry with the highest key that is less than or equal to `key`.
+    pub(crate) fn last_up_to<Q: Ord + ?Sized>(&self, key: &Q) -> Option<(&K, &V)>
+    where
+        K: Borrow<Q>,
+    {
+        let is_low = |(k, _): &(K, V)| k.borrow() <= key;
+        let chunks = self
+            .chunks
+            .partition_point(|chunk| chunk.first().is_some_and(is_low));
+        let chunk = self.chunks.get(chunks.checked_sub(1)?)?;
+        let (key, value) = chunk.get(chunk.partition_point(is_low).checked_sub(1)?)?;
+        Some((key, value))
+    }
+
     /// Calls `change` on every entry in key order. Copies all shared chunks.
     pub(crate) fn for_each_mut(&mut self, mut change: impl FnMut(&K, &mut V)) {
         for chunk in Arc::make_mut(&mut self.chunks) {
@@ -214,6 +228,7 @@ mod tests {
                 prop_assert_eq!(version.len(), expected.len());
                 prop_assert!(version.iter().eq(expected.iter()));
                 prop_assert!(version.iter_from(&300).eq(expected.range(300..)));
+                prop_assert_eq!(version.last_up_to(&300), expected.range(..=300).next_back());
                 // Applying the changes to the old version must produce the latest version.
                 let mut rebuilt = expected.clone();
                 for change in map.changes_since(version) {

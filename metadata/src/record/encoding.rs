@@ -5,6 +5,7 @@
 //! at 1000. Decoding fails on an unknown record type or version, because skipping the record would
 //! make this node's image differ from the rest of the cluster.
 
+mod acl;
 mod partition;
 mod quota;
 mod scram;
@@ -100,6 +101,18 @@ const BROKER_CHANGE: Kind = Kind {
     level: 0,
     name: "BrokerRegistrationChangeRecord",
 };
+const ACL: Kind = Kind {
+    id: 18,
+    newest: 0,
+    level: 1,
+    name: "AccessControlEntryRecord",
+};
+const REMOVE_ACL: Kind = Kind {
+    id: 19,
+    newest: 0,
+    level: 1,
+    name: "RemoveAccessControlEntryRecord",
+};
 const BROKER_LEADERSHIPS: Kind = Kind {
     id: 1000,
     newest: 0,
@@ -121,7 +134,7 @@ const BUCKET: Kind = Kind {
     name: "BucketRecord",
 };
 
-const KINDS: [Kind; 15] = [
+const KINDS: [Kind; 17] = [
     REGISTER_BROKER,
     UNREGISTER_BROKER,
     TOPIC,
@@ -134,6 +147,8 @@ const KINDS: [Kind; 15] = [
     CLIENT_QUOTA,
     PRODUCER_IDS,
     BROKER_CHANGE,
+    ACL,
+    REMOVE_ACL,
     BROKER_LEADERSHIPS,
     GENERATION,
     BUCKET,
@@ -153,6 +168,8 @@ pub(super) fn kind_of(record: &Record) -> Kind {
         Record::FeatureLevel(_) => FEATURE_LEVEL,
         Record::ClientQuota(_) => CLIENT_QUOTA,
         Record::ProducerIds(_) => PRODUCER_IDS,
+        Record::AccessControlEntry(_) => ACL,
+        Record::RemoveAccessControlEntry(_) => REMOVE_ACL,
         Record::Generation(_) => GENERATION,
         Record::Bucket(_) => BUCKET,
         Record::UserScramCredential(_) => USER_SCRAM_CREDENTIAL,
@@ -229,6 +246,9 @@ fn encode_fields(record: &Record, out: &mut Writer) {
             out.u8(tri_state(it.in_controlled_shutdown));
         }
         Record::BrokerLeaderships(it) => out.varint(it.broker_id.0.into()),
+        Record::AccessControlEntry(it) | Record::RemoveAccessControlEntry(it) => {
+            acl::encode(it, out)
+        }
         Record::Topic(it) => {
             out.str(it.name.as_str());
             out.uuid(it.topic_id.0);
@@ -279,6 +299,8 @@ fn decode_fields(kind: &Kind, version: u64, from: &mut Reader<'_>) -> Result<Rec
         id if id == BROKER_LEADERSHIPS.id => Record::BrokerLeaderships(BrokerLeadershipsRecord {
             broker_id: BrokerId(from.i32()?),
         }),
+        id if id == ACL.id => Record::AccessControlEntry(acl::decode(from)?),
+        id if id == REMOVE_ACL.id => Record::RemoveAccessControlEntry(acl::decode(from)?),
         id if id == TOPIC.id => Record::Topic(TopicRecord {
             name: TopicName::new(from.str()?).map_err(|_| DecodeError::TopicName)?,
             topic_id: TopicId(from.uuid()?),

@@ -2,7 +2,10 @@
 
 use proptest::prelude::*;
 use strandline_replication::Reassignment;
-use strandline_types::{BrokerId, BrokerList, TopicId, TopicName};
+use strandline_types::{
+    Acl, AclEntry, AclOperation, BrokerId, BrokerList, PatternType, Permission, ResourcePattern,
+    ResourceType, TopicId, TopicName,
+};
 use uuid::Uuid;
 
 use crate::controller::topics::{CreateTopics, NewTopic, create_topics};
@@ -123,6 +126,39 @@ pub(crate) fn with_topic(image: &Image, topic: NewTopic) -> Image {
     apply(image, &records)
 }
 
+/// Parses an ACL of a topic: `name User:a host +Read`. A prefix ends with `…`, and `-` denies.
+pub(crate) fn acl(text: &str) -> Acl {
+    let words: Vec<_> = text.split(' ').collect();
+    let prefix = words[0].strip_suffix('…');
+    let (sign, operation) = words[3].split_at(1);
+    let mut operations = (0..16).filter_map(AclOperation::from_id);
+    let pattern = ResourcePattern {
+        kind: ResourceType::Topic,
+        pattern_type: prefix.map_or(PatternType::Literal, |_| PatternType::Prefixed),
+        name: prefix.unwrap_or(words[0]).to_owned(),
+    };
+    let entry = AclEntry {
+        principal: words[1].to_owned(),
+        host: words[2].to_owned(),
+        operation: operations.find(|it| it.name() == operation).unwrap(),
+        permission: if sign == "+" {
+            Permission::Allow
+        } else {
+            Permission::Deny
+        },
+    };
+    Acl { pattern, entry }
+}
+
+/// Returns an image that has only these ACLs, in the syntax of [`acl`].
+pub(crate) fn with_acls(acls: &[&str]) -> Image {
+    let records: Vec<_> = acls
+        .iter()
+        .map(|it| Record::AccessControlEntry(acl(it)))
+        .collect();
+    apply(&Image::empty(CLUSTER), &records)
+}
+
 #[expect(clippy::too_many_lines, reason = "a flat list of cases")]
 pub(crate) fn any_record() -> impl Strategy<Value = Record> {
     let broker = || (0_i32..1000).prop_map(BrokerId);
@@ -139,6 +175,8 @@ pub(crate) fn any_record() -> impl Strategy<Value = Record> {
         name,
     });
     prop_oneof![
+        "[a-c]{0,3}…? User:[a-c] [*] [+-](All|Read)"
+            .prop_map(|it| Record::AccessControlEntry(acl(&it))),
         (any::<u128>(), text()).prop_map(|(id, url)| {
             let id = Uuid::from_u128(id);
             Record::Bucket(BucketRecord { id, url })

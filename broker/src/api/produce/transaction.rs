@@ -6,6 +6,8 @@ use std::collections::BTreeMap;
 use strandline_coordinator::Producer;
 use strandline_log::{AppendError, VerificationGuard};
 use strandline_records::BatchHeader;
+use strandline_types::AclOperation::Write;
+use strandline_types::Resource;
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::ProduceRequest;
 
@@ -28,7 +30,10 @@ pub(super) struct Transaction {
 
 /// Returns the request's transaction, if it has transactional batches. An error applies to the
 /// whole request.
-pub(super) fn of_request(request: &ProduceRequest) -> Result<Option<Transaction>, ErrorCode> {
+pub(super) fn of_request(
+    context: &RequestContext,
+    request: &ProduceRequest,
+) -> Result<Option<Transaction>, ErrorCode> {
     let partitions = request.topic_data.iter().flat_map(|t| &t.partition_data);
     let headers = partitions
         .filter_map(|p| p.records.as_ref())
@@ -40,6 +45,7 @@ pub(super) fn of_request(request: &ProduceRequest) -> Result<Option<Transaction>
     // P-2
     let id = request.transactional_id.as_ref();
     let id = id.ok_or(ErrorCode::TransactionalIdAuthorizationFailed)?;
+    context.require(Write, Resource::transactional_id(id))?;
     // P-8
     if transactional.any(|h| h.producer_id != first.producer_id) {
         return Err(ErrorCode::InvalidProducerIdMapping);

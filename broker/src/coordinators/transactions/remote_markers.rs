@@ -130,6 +130,8 @@ fn result(code: Option<ErrorCode>) -> Written {
         Some(ErrorCode::NotLeaderOrFollower | ErrorCode::UnknownTopicOrPartition) => {
             return Err(MarkerError::NotLeader);
         }
+        // The marker must still be written once an operator has restored the permission.
+        Some(ErrorCode::ClusterAuthorizationFailed) => return Err(MarkerError::NotLeader),
         _ => AppendError::Unknown,
     };
     Err(MarkerError::Append(error))

@@ -5,11 +5,9 @@
 
 /// Kafka 4.x settings that are not supported yet, sorted.
 pub(crate) const KNOWN_TO_KAFKA: &[&str] = &[
-    "allow.everyone.if.no.acl.found",
     "alter.config.policy.class.name",
     "alter.log.dirs.replication.quota.window.num",
     "alter.log.dirs.replication.quota.window.size.seconds",
-    "authorizer.class.name",
     "client.quota.callback.class",
     "controlled.shutdown.enable",
     "controller.performance.always.log.threshold.ms",
@@ -223,7 +221,6 @@ pub(crate) const KNOWN_TO_KAFKA: &[&str] = &[
     "ssl.provider",
     "ssl.secure.random.implementation",
     "ssl.trustmanager.algorithm",
-    "super.users",
     "telemetry.max.bytes",
     "transaction.state.log.load.buffer.size",
     "transaction.two.phase.commit.enable",

@@ -92,6 +92,14 @@ settings! {
     "Maximum number of cached fetch sessions. 0 disables fetch sessions."
     max_incremental_fetch_session_cache_slots: i32 = int("max.incremental.fetch.session.cache.slots", "1000").at_least(0);
 
+    // Authorization.
+    "Set it to Kafka's `org.apache.kafka.metadata.authorizer.StandardAuthorizer` on every node to enforce ACLs. With an empty value, every client has full access."
+    authorizer_class_name: String = string("authorizer.class.name", "").check("org.apache.kafka.metadata.authorizer.StandardAuthorizer, or empty", is_authorizer);
+    "Principals that may do everything, separated by semicolons: `User:admin;User:CN=node,O=Example`."
+    super_users: String = string("super.users", "");
+    "Whether all clients have full access to a resource that has no ACL."
+    allows_without_acl: bool = boolean("allow.everyone.if.no.acl.found", "false");
+
     // Replication.
     "Whether the controller moves leadership back to a partition's preferred (first) replica once that replica is in sync."
     auto_leader_rebalance_enable: bool = boolean("auto.leader.rebalance.enable", "true");
@@ -215,6 +223,14 @@ settings! {
     remote_fetch_max_wait_ms: i32 = int("remote.fetch.max.wait.ms", "500").at_least(1).dynamic();
     "Maximum time that a ListOffsets request waits for the cold tier, in ms."
     remote_list_offsets_request_timeout_ms: i64 = long("remote.list.offsets.request.timeout.ms", "30000").at_least(1).dynamic();
+}
+
+fn is_authorizer(text: &str) -> bool {
+    [
+        "",
+        "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    ]
+    .contains(&text)
 }
 
 impl BrokerSettings {

@@ -155,13 +155,20 @@ fn all_errors_are_reported_together() {
 }
 
 #[test]
+fn an_unknown_authorizer_is_an_error_because_it_would_leave_the_broker_open() {
+    let load = |name| crate::load(&format!("authorizer.class.name={name}"));
+    assert!(load("org.apache.kafka.metadata.authorizer.StandardAuthorizer").is_ok());
+    assert!(load("kafka.security.authorizer.AclAuthorizer").is_err());
+}
+
+#[test]
 fn unsupported_kafka_settings_cause_warnings() {
     let sources = Sources {
         file: Some((
             "f".into(),
             "num.network.threads=3\nzookeeper.connect=z:2181\ninter.broker.protocol.version=3.9\n\
              listener.name.internal.sasl.login.class=a.B\nrsm.config.x=y\nssl.provider=p\n\
-             log.remote.copy.lag.ms=5\nsuper.users=User:a\nauthorizer.class.name=a.B"
+             log.remote.copy.lag.ms=5\nalter.config.policy.class.name=a.B\nmetric.reporters=a.B"
                 .into(),
         )),
         environment: vec![
@@ -184,7 +191,6 @@ fn unsupported_kafka_settings_cause_warnings() {
         messages[1],
         "f:2: zookeeper.connect was removed from Kafka: ignored"
     );
-    assert!(messages[8].contains("every client has full access"));
     let variable_warnings = [
         "environment variable STRANDLINE_NUM_IO_THREADS: num.io.threads is a Kafka setting that \
          is not supported yet: ignored",

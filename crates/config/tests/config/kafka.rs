@@ -121,6 +121,8 @@ fn broker_settings_match_kafka() {
             }
             // Kafka defines these only as dynamic settings, so they are not in the `.tsv` file.
             None if setting.name.ends_with(".replication.throttled.rate") => {}
+            // Kafka's authorizer reads these itself.
+            None if ["super.users", "allow.everyone.if.no.acl.found"].contains(&setting.name) => {}
             None => assert!(
                 setting.is_strandline_only(),
                 "{} is not in Kafka",

@@ -63,3 +63,17 @@ fn the_controller_listener_of_a_secured_node_has_no_default_protocol() {
         assert!(load(&(file(protocol) + &map)).is_ok());
     }
 }
+
+#[test]
+fn the_controller_listener_ignores_the_general_jaas_entry() {
+    let file = "controller.quorum.voters=1@a:2\nlisteners=A://a:1,CONTROLLER://a:2\n\
+                listener.security.protocol.map=A:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT\n\
+                sasl.jaas.config=general\n";
+    let has_entry = |file: &str, name| {
+        let config = load(file).unwrap().config;
+        config.sasl(name, Some("PLAIN")).jaas_config.is_some()
+    };
+    assert!(has_entry(file, "A") && !has_entry(file, "CONTROLLER"));
+    let own = format!("{file}listener.name.controller.plain.sasl.jaas.config=own");
+    assert!(has_entry(&own, "CONTROLLER"));
+}

@@ -101,6 +101,7 @@ async fn connect(service: Echo) -> (impl AsyncRead + AsyncWrite + Unpin, Arc<Net
             tls,
             scram: Arc::new(NoUsers),
             sasl_metrics: SaslMetrics::register(&registry),
+            audit: strandline_security::AuditLog::default(),
         },
         io,
     ));

@@ -106,6 +106,10 @@ impl SaslContext {
         }
     }
 
+    pub(crate) fn listener(&self) -> &str {
+        &self.listener
+    }
+
     /// Returns the listener's settings.
     pub fn settings(&self) -> &SaslSettings {
         &self.settings

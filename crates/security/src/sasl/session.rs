@@ -79,6 +79,10 @@ impl SaslSession {
             .filter(|_| matches!(self.state, State::LoggedIn))
     }
 
+    pub(crate) fn mechanism(&self) -> Option<&'static str> {
+        self.chosen.map(|(mechanism, _)| mechanism.name())
+    }
+
     /// Returns `true` if the session has ended, and only a re-authentication may follow.
     pub fn has_expired(&self, monotonic_ms: i64) -> bool {
         self.expires_ms.is_some_and(|end| monotonic_ms > end)

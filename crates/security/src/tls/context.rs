@@ -84,6 +84,11 @@ impl TlsContext {
         Ok(this)
     }
 
+    /// Returns the name of the listener.
+    pub fn listener(&self) -> &str {
+        &self.listener
+    }
+
     /// Returns the configuration for a new incoming connection.
     pub fn server_config(&self) -> Arc<ServerConfig> {
         Arc::clone(&self.configs.load().server)

@@ -3,6 +3,7 @@
 //! Fields and versions match `kafka-protocol`. A field that becomes nullable in a later version is
 //! listed twice, once for each version range.
 
+mod acls;
 mod admin;
 mod groups;
 mod quorum;
@@ -43,6 +44,9 @@ pub(super) fn request(api: Api) -> &'static Struct {
         Api::DescribeGroups => &groups::DESCRIBE_GROUPS,
         Api::ListGroups => &groups::LIST_GROUPS,
         Api::DeleteGroups => &groups::DELETE_GROUPS,
+        Api::DescribeAcls => &acls::DESCRIBE,
+        Api::CreateAcls => &acls::CREATE,
+        Api::DeleteAcls => &acls::DELETE,
         Api::ApiVersions => &admin::API_VERSIONS,
         Api::Metadata => &admin::METADATA,
         Api::CreateTopics => &admin::CREATE_TOPICS,

@@ -93,6 +93,9 @@ requests! {
     DescribeProducers: DescribeProducersRequest, DescribeProducersResponse, describe_producers;
     DescribeTransactions: DescribeTransactionsRequest, DescribeTransactionsResponse, describe_transactions;
     ListTransactions: ListTransactionsRequest, ListTransactionsResponse, list_transactions;
+    DescribeAcls: DescribeAclsRequest, DescribeAclsResponse, describe_acls;
+    CreateAcls: CreateAclsRequest, CreateAclsResponse, create_acls;
+    DeleteAcls: DeleteAclsRequest, DeleteAclsResponse, delete_acls;
     DescribeConfigs: DescribeConfigsRequest, DescribeConfigsResponse, describe_configs;
     AlterConfigs: AlterConfigsRequest, AlterConfigsResponse, alter_configs;
     DescribeLogDirs: DescribeLogDirsRequest, DescribeLogDirsResponse, describe_log_dirs;

@@ -41,7 +41,10 @@ pub(crate) use quorum::{
     unregister_broker, update_features,
 };
 pub(crate) use quotas::{alter_quotas, describe_quotas};
-pub(crate) use security::{alter_scram, describe_scram, sasl_authenticate, sasl_handshake};
+pub(crate) use security::{
+    alter_scram, create_acls, delete_acls, describe_acls, describe_scram, sasl_authenticate,
+    sasl_handshake,
+};
 pub(crate) use transactions::{
     add_offsets_to_txn, add_partitions_to_txn, describe_producers, describe_transactions, end_txn,
     list_transactions, txn_offset_commit, write_txn_markers,

@@ -129,8 +129,9 @@ fn new_name(image: &Image, name: &str) -> Result<TopicName, RequestError> {
     }
     match image.topics().colliding(&name) {
         None => Ok(name),
-        Some(other) => Err(RequestError::InvalidTopicName(format!(
-            "topic '{name}' collides with the existing topic '{other}': '.' and '_' are the same in metric names"
+        // The text omits the other name, because the client may not be allowed to describe it.
+        Some(_) => Err(RequestError::InvalidTopicName(format!(
+            "topic '{name}' collides with an existing topic: '.' and '_' are the same in metric names"
         ))),
     }
 }

@@ -92,4 +92,13 @@ fn bytes_of_version_0_stay_as_they_are() {
         broker_id: BrokerId(1),
     });
     assert_eq!(encode_records(&[leaderships]), [0xe8, 0x07, 0, 1, 2]);
+    let acl = crate::tests::fixtures::acl("t… a * -Alter");
+    let fields = [0, 10, 2, 4, 1, b't', 1, b'a', 1, b'*', 7, 2];
+    let records = [
+        Record::AccessControlEntry(acl.clone()),
+        Record::RemoveAccessControlEntry(acl),
+    ];
+    let bytes = [&[18][..], &fields, &[19], &fields].concat();
+    assert_eq!(encode_records(&records), bytes);
+    assert_eq!(decode_records(&bytes).unwrap(), records);
 }

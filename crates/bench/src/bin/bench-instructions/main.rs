@@ -9,6 +9,7 @@
 //! [`counted::CALLS`] times through [`counted::count_only_this`].
 #![forbid(unsafe_code)]
 
+mod acls;
 mod batches;
 mod counted;
 mod fetching;
@@ -22,9 +23,10 @@ type Outcome<T> = Result<T, Box<dyn std::error::Error>>;
 /// A function that prepares an input and runs the counted code.
 type Case = fn() -> Outcome<()>;
 
-const CASES: [(&str, Case); 14] = [
+const CASES: [(&str, Case); 15] = [
     ("request-header", requests::header),
     ("produce-decode", requests::produce),
+    ("produce-authorize-10000-acls", acls::produce),
     ("fetch-decode-1-partition", requests::fetch_one),
     ("fetch-decode-100-partitions", requests::fetch_many),
     ("batch-header", batches::header),

@@ -1,0 +1,136 @@
+//! The questions that handlers ask the authorizer. Rules.
+//!
+//! `may` and `require` report a denial. `may_quietly` is for filtering a list, and for a permission
+//! that has an alternative.
+
+use strandline_metadata::{Authorizer, ConfigResourceType, Requester};
+use strandline_security::Actor;
+use strandline_types::{AclOperation, Operations, Resource, ResourceType, TopicId};
+use strandline_wire::ErrorCode;
+use uuid::Uuid;
+
+use crate::api::context::RequestContext;
+
+/// The error message of a denial. It does not say whether the resource exists.
+pub(super) const DENIED: &str = "the principal is not authorized for this operation";
+
+impl RequestContext {
+    /// Returns the operations that the client may perform on a resource.
+    pub(super) fn operations(&self, resource: Resource<'_>) -> Operations {
+        self.authorizer().map_or(Operations::ALL, |authorizer| {
+            let image = self.broker.metadata.image();
+            authorizer.operations(image.acls(), self.requester(), resource)
+        })
+    }
+
+    pub(super) fn may_quietly(&self, operation: AclOperation, resource: Resource<'_>) -> bool {
+        self.operations(resource).contains(operation)
+    }
+
+    pub(super) fn may(&self, operation: AclOperation, resource: Resource<'_>) -> bool {
+        self.require(operation, resource).is_ok()
+    }
+
+    /// Like `may`, but returns the error code for the type of the resource.
+    pub(super) fn require(
+        &self,
+        operation: AclOperation,
+        resource: Resource<'_>,
+    ) -> Result<(), ErrorCode> {
+        if self.may_quietly(operation, resource) {
+            return Ok(());
+        }
+        Err(self.deny(operation, resource))
+    }
+
+    /// Like `require`, for Produce and Fetch. It uses the connection's earlier decisions, and finds
+    /// the topic by `id` unless that is zero.
+    pub(super) fn require_for_records(
+        &self,
+        operation: AclOperation,
+        name: &str,
+        id: Uuid,
+    ) -> Result<(), ErrorCode> {
+        let Some(authorizer) = self.authorizer() else {
+            return Ok(());
+        };
+        let image = self.broker.metadata.image();
+        let topic = Resource::topic(if id.is_nil() {
+            name
+        } else {
+            let found = image.topics().by_id(TopicId(id));
+            found.ok_or(ErrorCode::UnknownTopicId)?.name().as_str()
+        });
+        let decide = || authorizer.operations(image.acls(), self.requester(), topic);
+        let allowed = self
+            .decisions
+            .lock()
+            .get_or_decide(image.acls(), topic.name, decide);
+        if allowed.contains(operation) {
+            return Ok(());
+        }
+        Err(self.deny(operation, topic))
+    }
+
+    /// Like `require`, for the settings of a resource with the type id of the config APIs (D-30).
+    pub(super) fn require_for_settings(
+        &self,
+        operation: AclOperation,
+        kind: i8,
+        name: &str,
+    ) -> Result<(), ErrorCode> {
+        let resource = match ConfigResourceType::from_id(kind) {
+            Some(ConfigResourceType::Topic) => Resource::topic(name),
+            Some(ConfigResourceType::Group) => Resource::group(name),
+            _ => Resource::CLUSTER,
+        };
+        self.require(operation, resource)
+    }
+
+    /// Returns `true` if there is a topic name that the client may write to.
+    pub(super) fn may_write_any_topic(&self) -> bool {
+        self.authorizer().is_none_or(|authorizer| {
+            let (image, client) = (self.broker.metadata.image(), self.requester());
+            authorizer.allows_any(
+                image.acls(),
+                client,
+                AclOperation::Write,
+                ResourceType::Topic,
+            )
+        })
+    }
+
+    /// Returns the client as the audit log shows it.
+    pub(super) fn actor(&self) -> Actor<'_> {
+        Actor {
+            principal: Some(&self.client.principal),
+            peer: self.client.peer,
+            listener: &self.client.listener,
+        }
+    }
+
+    pub(super) fn authorizer(&self) -> Option<&Authorizer> {
+        self.broker.authorization.authorizer.as_ref()
+    }
+
+    fn requester(&self) -> Requester<'_> {
+        Requester {
+            principal: &self.client.principal,
+            address: self.client.peer.ip(),
+        }
+    }
+
+    fn deny(&self, operation: AclOperation, resource: Resource<'_>) -> ErrorCode {
+        let authorization = &self.broker.authorization;
+        authorization.record_denial(self.actor(), self.header.api.name, operation, resource);
+        match resource.kind {
+            ResourceType::Topic => ErrorCode::TopicAuthorizationFailed,
+            ResourceType::Group => ErrorCode::GroupAuthorizationFailed,
+            ResourceType::TransactionalId => ErrorCode::TransactionalIdAuthorizationFailed,
+            // No supported API uses tokens or users as resources.
+            ResourceType::Cluster | ResourceType::DelegationToken | ResourceType::User => {
+                ErrorCode::ClusterAuthorizationFailed
+            }
+        }
+    }
+}

@@ -1,0 +1,64 @@
+//! The node's authorizer and audit log, and the reporting of denials.
+
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::family::Family;
+use serde_json::json;
+use strandline_config::BrokerSettings;
+use strandline_env::Clock;
+use strandline_metadata::Authorizer;
+use strandline_security::{Actor, AuditEvent, AuditLog};
+use strandline_telemetry::{MetricsRegistry, Throttle};
+use strandline_types::{AclOperation, Principal, Resource};
+
+/// What the client listeners and the controller listener share to control access.
+#[derive(Debug)]
+pub(crate) struct Authorization {
+    /// `None` if every client has full access.
+    pub(crate) authorizer: Option<Authorizer>,
+    pub(crate) audit: AuditLog,
+    denials: Family<[(&'static str, &'static str); 1], Counter>,
+    denial_log: Throttle,
+    clock: Clock,
+}
+
+impl Authorization {
+    pub(crate) fn new(
+        settings: &BrokerSettings,
+        audit: AuditLog,
+        registry: &MetricsRegistry,
+        clock: Clock,
+    ) -> Self {
+        let is_enabled = !settings.authorizer_class_name.is_empty();
+        let authorizer = || Authorizer::new(&settings.super_users, settings.allows_without_acl);
+        Self {
+            authorizer: is_enabled.then(authorizer),
+            audit,
+            denials: registry.register(
+                "strandline_authorization_denials_total",
+                "Operations that the authorizer denied",
+                Family::default(),
+            ),
+            denial_log: Throttle::new(10_000),
+            clock,
+        }
+    }
+
+    /// Counts, logs and audits a denied operation.
+    pub(crate) fn record_denial(
+        &self,
+        actor: Actor<'_>,
+        api: &'static str,
+        operation: AclOperation,
+        Resource { kind, name }: Resource<'_>,
+    ) {
+        self.denials.get_or_create(&[("api", api)]).inc();
+        let (operation, resource_type) = (operation.name(), kind.name());
+        self.audit.record(AuditEvent::Denial, actor, || {
+            json!({"api": api, "operation": operation, "resource_type": resource_type, "resource": name})
+        });
+        if let Some(suppressed) = self.denial_log.pass(self.clock.monotonic_ms()) {
+            let (principal, peer) = (actor.principal.map(Principal::as_str), actor.peer);
+            tracing::info!(principal, %peer, api, operation, resource_type, resource = name, suppressed, "the authorizer denied an operation");
+        }
+    }
+}

@@ -1,0 +1,61 @@
+//! Opens the security components that all listeners of a node share.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use strandline_config::BrokerConfig;
+use strandline_env::{Clock, Shutdown, Tasks};
+use strandline_security::{AuditLog, SaslMetrics, TlsContexts};
+use strandline_telemetry::MetricsRegistry;
+
+use crate::authorization::Authorization;
+use crate::server::error::ServerError;
+
+/// The time between two writes of the audit log.
+const AUDIT_FLUSH_INTERVAL: Duration = Duration::from_millis(200);
+
+/// The certificates, the login metrics, the authorizer and the audit log.
+#[derive(Debug)]
+pub(super) struct NodeSecurity {
+    pub(super) tls: Arc<TlsContexts>,
+    pub(super) sasl_metrics: SaslMetrics,
+    pub(super) authorization: Arc<Authorization>,
+}
+
+pub(super) fn open_security(
+    config: &BrokerConfig,
+    tls: Arc<TlsContexts>,
+    registry: &MetricsRegistry,
+    (clock, tasks, shutdown): (&Clock, &Tasks, &Shutdown),
+) -> Result<NodeSecurity, ServerError> {
+    let path = config.strandline.audit_log_file.as_deref();
+    let audit = AuditLog::open(path.map(Path::new), registry, clock.clone()).map_err(|source| {
+        let path = path.unwrap_or_default().to_owned();
+        ServerError::Audit { path, source }
+    })?;
+    if audit.is_enabled() {
+        let (audit, clock, shutdown) = (audit.clone(), clock.clone(), shutdown.clone());
+        tasks.spawn("write the audit log", async move {
+            let pause = || shutdown.run_until(clock.sleep(AUDIT_FLUSH_INTERVAL));
+            while pause().await.is_some() {
+                flush_audit(&audit).await;
+            }
+        });
+    }
+    let authorization = Authorization::new(&config.settings, audit, registry, clock.clone());
+    Ok(NodeSecurity {
+        tls,
+        sasl_metrics: SaslMetrics::register(registry),
+        authorization: Arc::new(authorization),
+    })
+}
+
+/// Writes the buffered audit lines. It avoids the I/O pool, which a slow file must not occupy.
+pub(super) async fn flush_audit(audit: &AuditLog) {
+    if audit.is_enabled() {
+        let audit = audit.clone();
+        // This fails only while the runtime shuts down.
+        drop(tokio::task::spawn_blocking(move || audit.flush()).await);
+    }
+}

@@ -1,0 +1,231 @@
+//! The audit log: one JSON line per login, denial and administrative change.
+//!
+//! Recording only appends to a buffer, and a background task calls [`AuditLog::flush`]. Each kind of
+//! event has its own part of the buffer, so a flood of denials cannot displace a change.
+//!
+//! **Crash safety**: a crash loses the lines since the last flush. The file is not synced.
+
+use std::fs::{File, OpenOptions};
+use std::io::{self, Write as _};
+use std::net::SocketAddr;
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use prometheus_client::metrics::counter::Counter;
+use serde_json::{Value, json};
+use strandline_env::Clock;
+use strandline_telemetry::{MetricsRegistry, Throttle};
+use strandline_types::Principal;
+
+use crate::sasl::error::LoginError;
+use crate::sasl::session::SaslSession;
+use crate::tls::context::TlsContext;
+use crate::tls::error::HandshakeError;
+
+/// The kind of an audit line.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum AuditEvent {
+    /// A client logged in, or presented a valid certificate.
+    Login,
+    /// A login or a certificate was rejected.
+    FailedLogin,
+    /// The authorizer denied an operation.
+    Denial,
+    /// An administrative change succeeded, or may have succeeded.
+    Change,
+    /// An administrative change was rejected.
+    FailedChange,
+}
+
+impl AuditEvent {
+    /// Returns the event's name, and how many bytes its lines may have between two flushes.
+    fn name_and_budget(self) -> (&'static str, usize) {
+        match self {
+            Self::Login => ("login", 1 << 20),
+            Self::FailedLogin => ("failed_login", 64 << 10),
+            Self::Denial => ("denial", 64 << 10),
+            Self::Change => ("change", 16 << 20),
+            Self::FailedChange => ("failed_change", 64 << 10),
+        }
+    }
+}
+
+/// The client that caused an event.
+#[derive(Debug, Clone, Copy)]
+pub struct Actor<'a> {
+    /// The client's identity, or `None` before a login.
+    pub principal: Option<&'a Principal>,
+    /// The client's address.
+    pub peer: SocketAddr,
+    /// The listener that accepted the connection.
+    pub listener: &'a str,
+}
+
+/// The node's audit log. Clones share it. The default value records nothing.
+#[derive(Debug, Clone, Default)]
+pub struct AuditLog(Option<Arc<Inner>>);
+
+#[derive(Debug)]
+struct Inner {
+    /// The lock keeps concurrent flushes in order.
+    path: Mutex<PathBuf>,
+    buffer: Mutex<Buffer>,
+    dropped: Counter,
+    failure_log: Throttle,
+    clock: Clock,
+}
+
+#[derive(Debug, Default)]
+struct Buffer {
+    text: String,
+    /// The bytes of each kind of event.
+    used: [usize; 5],
+    /// The lines that were dropped, and that the file does not report yet.
+    dropped: u64,
+}
+
+impl AuditLog {
+    /// Creates the file if necessary. Without a path, the log records nothing.
+    ///
+    /// # Errors
+    /// Fails if the file cannot be opened for appending.
+    pub fn open(path: Option<&Path>, registry: &MetricsRegistry, clock: Clock) -> io::Result<Self> {
+        let dropped = registry.register(
+            "strandline_audit_dropped_lines_total",
+            "Audit lines that were lost to a full buffer or a failed write",
+            Counter::default(),
+        );
+        let Some(path) = path else {
+            return Ok(Self(None));
+        };
+        open_file(path)?;
+        Ok(Self(Some(Arc::new(Inner {
+            path: Mutex::new(path.to_owned()),
+            buffer: Mutex::default(),
+            dropped,
+            failure_log: Throttle::new(60_000),
+            clock,
+        }))))
+    }
+
+    /// Returns `true` if the log has a file.
+    pub fn is_enabled(&self) -> bool {
+        self.0.is_some()
+    }
+
+    /// Buffers a line, or counts it as dropped. `details` returns an object without secrets.
+    pub fn record(&self, event: AuditEvent, actor: Actor<'_>, details: impl FnOnce() -> Value) {
+        let Some(inner) = &self.0 else { return };
+        let (name, budget) = event.name_and_budget();
+        // Format outside the lock, and not at all during a flood.
+        let has_room = inner.buffer.lock().used[event as usize] < budget;
+        let line = has_room.then(|| {
+            let mut line = json!({
+                "time_ms": inner.clock.now_ms(),
+                "event": name,
+                "principal": actor.principal.map(Principal::as_str),
+                "address": actor.peer.to_string(),
+                "listener": actor.listener,
+            });
+            if let (Value::Object(line), Value::Object(details)) = (&mut line, details()) {
+                line.extend(details);
+            }
+            format!("{line}\n")
+        });
+        let mut buffer = inner.buffer.lock();
+        let used = &mut buffer.used[event as usize];
+        *used = used.saturating_add(line.as_ref().map_or(0, String::len));
+        let fits = *used <= budget;
+        if let Some(line) = line.filter(|_| fits) {
+            buffer.text.push_str(&line);
+        } else {
+            buffer.dropped += 1;
+            inner.dropped.inc();
+        }
+    }
+
+    /// Records the end of a SASL exchange. A failure has no user name, because the client may have
+    /// sent a password in its place.
+    pub fn record_login(&self, session: &SaslSession, peer: SocketAddr, error: Option<LoginError>) {
+        let actor = Actor {
+            principal: session.principal(),
+            peer,
+            listener: session.context().listener(),
+        };
+        self.record_attempt(actor, session.mechanism(), error.map(LoginError::reason));
+    }
+
+    /// Records a TLS handshake that accepted or rejected a client's certificate.
+    pub fn record_handshake(
+        &self,
+        context: &TlsContext,
+        peer: SocketAddr,
+        result: Result<&Principal, &HandshakeError>,
+    ) {
+        let reason = match result.map_err(HandshakeError::reason) {
+            Ok(principal) if self.is_enabled() && *principal != Principal::anonymous() => None,
+            Err(reason @ Some("certificate" | "principal")) => reason,
+            _ => return,
+        };
+        let actor = Actor {
+            principal: result.ok(),
+            peer,
+            listener: context.listener(),
+        };
+        self.record_attempt(actor, Some("SSL"), reason);
+    }
+
+    fn record_attempt(&self, actor: Actor<'_>, mechanism: Option<&str>, reason: Option<&str>) {
+        match reason {
+            None => self.record(AuditEvent::Login, actor, || json!({"mechanism": mechanism})),
+            Some(reason) => {
+                let details = || json!({"mechanism": mechanism, "reason": reason});
+                self.record(AuditEvent::FailedLogin, actor, details);
+            }
+        }
+    }
+
+    /// Appends the buffered lines to the file. Blocks on the disk. It opens the file each time, so
+    /// an operator can rotate the file by renaming it.
+    pub fn flush(&self) {
+        let Some(inner) = &self.0 else { return };
+        let path = inner.path.lock();
+        let Buffer {
+            mut text, dropped, ..
+        } = std::mem::take(&mut *inner.buffer.lock());
+        let lines = text.lines().count() as u64;
+        if dropped > 0 {
+            let now_ms = inner.clock.now_ms();
+            let line = json!({"time_ms": now_ms, "event": "dropped", "lines": dropped});
+            text.push_str(&format!("{line}\n"));
+        }
+        if text.is_empty() {
+            return;
+        }
+        if let Err(error) = append(&path, &text) {
+            inner.buffer.lock().dropped += dropped + lines;
+            inner.dropped.inc_by(lines);
+            if let Some(suppressed) = inner.failure_log.pass(inner.clock.monotonic_ms()) {
+                tracing::error!(path = %path.display(), %error, suppressed, "cannot write the audit log: its lines are lost until the file is writable");
+            }
+        }
+    }
+}
+
+fn open_file(path: &Path) -> io::Result<File> {
+    let mut options = OpenOptions::new();
+    options.create(true).append(true).mode(0o600).open(path)
+}
+
+/// Appends whole lines. A partial line would corrupt the next one, so a failed write is undone.
+fn append(path: &Path, text: &str) -> io::Result<()> {
+    let mut file = open_file(path)?;
+    let length = file.metadata()?.len();
+    let written = file.write_all(text.as_bytes());
+    written.inspect_err(|_| drop(file.set_len(length)))
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,62 @@
+use super::*;
+
+fn open(path: &Path) -> (AuditLog, MetricsRegistry) {
+    let registry = MetricsRegistry::new();
+    let log = AuditLog::open(Some(path), &registry, Clock::system()).unwrap();
+    (log, registry)
+}
+
+fn record(log: &AuditLog, event: AuditEvent) {
+    let actor = Actor {
+        principal: Some(&Principal::user("a\n\"b")),
+        peer: SocketAddr::from(([127, 0, 0, 1], 1)),
+        listener: "A",
+    };
+    log.record(event, actor, || json!({"topic": "t"}));
+}
+
+fn flushed(log: &AuditLog, path: &Path) -> Vec<Value> {
+    log.flush();
+    let text = std::fs::read_to_string(path).unwrap();
+    let lines = text.lines().map(|line| serde_json::from_str(line).unwrap());
+    lines.collect()
+}
+
+#[test]
+fn a_flood_of_denials_is_counted_and_displaces_no_change() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("audit");
+    let (log, registry) = open(&path);
+    for _ in 0..2000 {
+        record(&log, AuditEvent::Denial);
+    }
+    record(&log, AuditEvent::Change);
+    let lines = flushed(&log, &path);
+    let [denials @ .., change, dropped] = &lines[..] else {
+        panic!("{lines:?}");
+    };
+    assert_eq!(change["event"], "change");
+    assert_eq!(change["principal"], "User:a\n\"b");
+    assert_eq!(change["topic"], "t");
+    let count = 2000 - denials.len();
+    assert_eq!(dropped["lines"], count);
+    let metric = format!("strandline_audit_dropped_lines_total {count}\n");
+    assert!(registry.encode().unwrap().contains(&metric));
+    record(&log, AuditEvent::Denial);
+    assert_eq!(flushed(&log, &path).len(), lines.len() + 1);
+}
+
+#[test]
+fn lines_of_a_failed_write_are_reported_in_the_next_file() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("audit");
+    let (log, _) = open(&path);
+    std::fs::remove_file(&path).unwrap();
+    std::fs::create_dir(&path).unwrap();
+    record(&log, AuditEvent::Login);
+    log.flush();
+    assert!(AuditLog::open(Some(&path), &MetricsRegistry::new(), Clock::system()).is_err());
+    std::fs::remove_dir(&path).unwrap();
+    let lines = flushed(&log, &path);
+    assert_eq!((lines.len(), &lines[0]["lines"]), (1, &json!(1)));
+}

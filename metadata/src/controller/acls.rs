@@ -1,0 +1,132 @@
+//! Controller logic for creating, finding and deleting ACLs. Rule: Q-46.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+use strandline_types::{
+    Acl, AclEntry, AclOperation, PatternType, Permission, Resource, ResourceType,
+};
+
+use crate::authorizer::hosts;
+use crate::controller::{Decision, MAX_RECORDS_PER_USER_OP};
+use crate::error::RequestError;
+use crate::image::{AclsImage, Image, WILDCARD, acl_of};
+use crate::record::Record;
+
+/// Maximum size of a resource name, a principal and a host, in bytes.
+const MAX_BYTES: usize = 4096;
+
+/// How a filter's name selects patterns.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum PatternFilter {
+    /// Patterns of any type with this name.
+    Any,
+    /// Patterns that apply to a resource with this name.
+    Match,
+    /// Patterns of one type with this name.
+    Only(PatternType),
+}
+
+/// Selects ACLs. A field that is `None` matches every ACL.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AclFilter {
+    /// The resource type.
+    pub kind: Option<ResourceType>,
+    /// The name of the pattern or the resource.
+    pub name: Option<String>,
+    /// How `name` is compared.
+    pub pattern: PatternFilter,
+    /// The exact principal. `User:*` selects only ACLs with that text.
+    pub principal: Option<String>,
+    /// The exact host.
+    pub host: Option<String>,
+    /// The exact operation.
+    pub operation: Option<AclOperation>,
+    /// The permission.
+    pub permission: Option<Permission>,
+}
+
+impl AclFilter {
+    /// Returns the selected ACLs, sorted.
+    pub fn select<'a>(&'a self, acls: &'a AclsImage) -> impl Iterator<Item = Acl> {
+        let patterns = acls.iter().filter(|it| self.matches_pattern(it.0, it.1));
+        patterns.flat_map(move |(resource, pattern_type, entries)| {
+            let entries = entries.iter().filter(|entry| self.matches_entry(entry));
+            entries.map(move |entry| acl_of(resource, pattern_type, entry))
+        })
+    }
+
+    fn matches_pattern(&self, stored: Resource<'_>, pattern_type: PatternType) -> bool {
+        let matches_name = |name: &str| match (self.pattern, pattern_type) {
+            (PatternFilter::Match, PatternType::Literal) => [name, WILDCARD].contains(&stored.name),
+            (PatternFilter::Match, PatternType::Prefixed) => name.starts_with(stored.name),
+            _ => name == stored.name,
+        };
+        self.kind.is_none_or(|kind| kind == stored.kind)
+            && !matches!(self.pattern, PatternFilter::Only(only) if only != pattern_type)
+            && self.name.as_deref().is_none_or(matches_name)
+    }
+
+    fn matches_entry(&self, entry: &AclEntry) -> bool {
+        let is =
+            |wanted: &Option<String>, value: &str| wanted.as_ref().is_none_or(|it| it == value);
+        is(&self.principal, &entry.principal)
+            && is(&self.host, &entry.host)
+            && self.operation.is_none_or(|it| it == entry.operation)
+            && self.permission.is_none_or(|it| it == entry.permission)
+    }
+}
+
+/// Stores the valid ACLs, and returns one result per ACL. An existing ACL is not an error.
+pub(crate) fn create(image: &Image, acls: &[Acl]) -> Decision<Vec<Result<(), RequestError>>> {
+    check_count(acls.len())?;
+    let results: Vec<_> = acls.iter().map(check).collect();
+    let valid = acls.iter().zip(&results).filter(|it| it.1.is_ok());
+    let new = valid.map(|it| it.0).filter(|it| !image.acls().contains(it));
+    let new: BTreeSet<_> = new.collect();
+    let records = new.into_iter().cloned().map(Record::AccessControlEntry);
+    Ok((records.collect(), results))
+}
+
+/// Deletes the selected ACLs, and returns them per filter.
+pub(crate) fn delete(image: &Image, filters: &[AclFilter]) -> Decision<Vec<Vec<Acl>>> {
+    check_count(filters.len())?;
+    let (mut selected, mut count) = (Vec::new(), 0);
+    for filter in filters {
+        let acls = filter.select(image.acls());
+        let acls: Vec<_> = acls.take(MAX_RECORDS_PER_USER_OP + 1).collect();
+        count += acls.len();
+        check_count(count)?;
+        selected.push(acls);
+    }
+    let deleted: BTreeSet<_> = selected.iter().flatten().cloned().collect();
+    let records = deleted.into_iter().map(Record::RemoveAccessControlEntry);
+    Ok((records.collect(), selected))
+}
+
+fn check_count(count: usize) -> Result<(), RequestError> {
+    if count <= MAX_RECORDS_PER_USER_OP {
+        return Ok(());
+    }
+    let text = format!("a request may change at most {MAX_RECORDS_PER_USER_OP} ACLs");
+    Err(RequestError::InvalidRequest(text))
+}
+
+fn check(Acl { pattern, entry }: &Acl) -> Result<(), RequestError> {
+    let texts = [&pattern.name, &entry.principal, &entry.host];
+    let problem = if texts.iter().any(|it| !(1..=MAX_BYTES).contains(&it.len())) {
+        format!("the resource name, the principal and the host must have 1 to {MAX_BYTES} bytes")
+    } else if pattern.kind == ResourceType::Cluster && pattern.name != Resource::CLUSTER.name {
+        format!("the cluster's resource name is {}", Resource::CLUSTER.name)
+    } else if !entry.principal.contains(':') {
+        "a principal must have the form User:name".to_owned()
+    } else if entry.host.contains('/') && hosts::range(&entry.host).is_none() {
+        "an address range must have the form 10.0.0.0/8 or 2001:db8::/32".to_owned()
+    } else {
+        return Ok(());
+    };
+    Err(RequestError::InvalidRequest(problem))
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,258 @@
+"""ACLs and the audit log: the permissions of every API, kafka-acls, real clients, and nodes that need ClusterAction."""
+
+import json
+import sys
+import tempfile
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from confluent_kafka import Consumer, KafkaError
+
+TESTS = Path(__file__).resolve().parent.parent
+sys.path[:0] = [str(TESTS / each) for each in ("lib", "clients", "clients/python")]
+
+import access  # noqa: E402
+import access_table  # noqa: E402
+import ledger  # noqa: E402
+import load  # noqa: E402
+import messages  # noqa: E402
+import wire  # noqa: E402
+from broker import free_ports  # noqa: E402
+from checks import Failed, Suite, equal, require, wait_until  # noqa: E402
+from clients import COMMANDS, Client  # noqa: E402
+from cluster import EXPECTED_AFTER_FAULTS, Cluster  # noqa: E402
+from kafka_tools import tool  # noqa: E402
+from strandline import Strandline  # noqa: E402
+
+DENIALS = "strandline_authorization_denials_total"
+
+
+def login(user):
+    return {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN", "sasl.username": user, "sasl.password": access.PASSWORD}
+
+
+def audited(path, **fields):
+    """Returns the complete lines of an audit log that have these fields."""
+    lines = [json.loads(line) for line in path.read_text().split("\n")[:-1]]
+    return [line for line in lines if fields.items() <= line.items()]
+
+
+def every_api(check, broker, address):
+    table = access_table.Table(broker.bootstrap, address)
+
+    def state():
+        """Describes everything that a request of the table can change."""
+        asks = [("Metadata", 12, {"Topics": None}), ("ListTransactions", 0, {}), ("DescribeAcls", 3, access.ANY_ACL),
+                ("DescribeUserScramCredentials", 0, {}), ("DescribeClientQuotas", 1, {}), ("OffsetFetch", 7, {"GroupId": "readers", "Topics": None}),
+                ("Fetch", 12, access_table.fetch("orders")),
+                ("DescribeConfigs", 4, {"Resources": [{"ResourceType": 2, "ResourceName": "orders"}]})]
+        with wire.Connection(broker.bootstrap, timeout=60) as admin:
+            return [messages.call(admin, *each) for each in asks]
+
+    def unexpected(results):
+        return "\n".join(f"{case.row.api} {version} with {case.title}: {response}" for case, version, response in results
+                         if not access_table.is_expected(case, response))
+
+    with check("the table has a row for every advertised API and version"):
+        equal(table.missing(), [], "add rows to access_table.py")
+    with check("every API is denied without its permission, and changes nothing"):
+        before = state()
+        require(not (wrong := unexpected(results := list(table.run(are_denied=True)))), wrong)
+        equal(state(), before, "the state of the broker")
+    with check("a client without ACLs learns no names, and gets the same errors for missing resources"):  # Q-47
+        for case, version, response in results:
+            if not case.has_acls:
+                for name in ("orders", "doomed", "spare", "ledger", "readers", "open"):
+                    require(repr(name) in repr(case.row.request) or name not in repr(response), f"{case.row.api} {version} shows {name}")
+                missing = table.call((), case.row.api, version, renamed(case.row.request, {"orders": "absent", "readers": "missing"}))
+                equal(renamed(missing, {"absent": "orders", "missing": "readers"}), response, f"{case.row.api} {version}")
+    with check("every API is allowed with only its permission"):
+        require(not (wrong := unexpected(table.run(are_denied=False))), wrong)
+
+
+def renamed(message, names):
+    if isinstance(message, dict):
+        return {field: renamed(value, names) for field, value in message.items()}
+    return [renamed(each, names) for each in message] if isinstance(message, list) else names.get(message, message)
+
+
+def changing_acls(check, broker, address):
+    with access.log_in(address, "bob") as bob:
+        def errors(api, version, request):
+            return messages.errors(messages.call(bob, api, version, request))
+
+        with check("a change of the ACLs applies to the next produce, and to an open fetch session"):
+            load.create(broker, "live")
+            equal(errors("Produce", 9, access_table.produce("live")), {29}, "before the grant")
+            access.grant(broker.bootstrap, "bob", "Write Topic li*", "Read Topic li*")
+            equal(errors("Produce", 9, access_table.produce("live")), set(), "after the grant")
+            opened = messages.call(bob, "Fetch", 12, {**access_table.fetch("live"), "SessionEpoch": 0})
+            require(opened["SessionId"] and opened["Responses"][0]["Partitions"][0]["Records"], f"no session or no records: {opened}")
+            with access.log_in(address, "alice") as alice:
+                # The second request would close the session if it were hers.
+                codes = [messages.call(alice, "Fetch", 12, {"SessionId": opened["SessionId"], "SessionEpoch": epoch})["ErrorCode"] for epoch in (1, -1)]
+                equal(codes, [70, 0], "the errors of another principal")
+            access.revoke(broker.bootstrap, "bob")
+            equal(errors("Produce", 9, access_table.produce("live")), {29}, "after the revocation")
+            equal(errors("Fetch", 12, {"SessionId": opened["SessionId"], "SessionEpoch": 1}), {29}, "in the session")
+        with check("an ACL applies only to its hosts"):  # Q-41
+            for host, expected in (("127.0.0.2", {29}), ("127.0.0.0/8", set())):
+                access.grant(broker.bootstrap, "bob", "Write Topic live", host=host)
+                equal(errors("Produce", 9, access_table.produce("live")), expected, host)
+        with check("a denied topic does not affect the other topics of a request"):  # P-3
+            request = access_table.produce("orders")
+            request["TopicData"] += access_table.produce("live")["TopicData"]
+            equal([messages.errors(each) for each in messages.call(bob, "Produce", 9, request)["Responses"]], [{29}, set()], "Produce")
+            access.grant(broker.bootstrap, "bob", "Alter Topic live", "Describe Group readers")
+            topics = [{"Name": name, "Count": 1, "Assignments": None} for name in ("orders", "live")]
+            results = messages.call(bob, "CreatePartitions", 3, {"Topics": topics, "TimeoutMs": 30_000})["Results"]
+            equal([each["ErrorCode"] for each in results], [29, 37], "CreatePartitions")
+        with check("responses list only the permitted operations"):  # A-28
+            described = messages.call(bob, "Metadata", 10, {"Topics": [{"Name": "live"}], "IncludeTopicAuthorizedOperations": True,
+                                                            "IncludeClusterAuthorizedOperations": True})
+            group = messages.call(bob, "DescribeGroups", 5, {"Groups": ["readers"], "IncludeAuthorizedOperations": True})["Groups"][0]
+            bits = [sum(1 << access.OPERATIONS[name] for name in each.split()) for each in ("Write Alter Describe", "", "Describe")]
+            equal([described["Topics"][0]["TopicAuthorizedOperations"], described["ClusterAuthorizedOperations"], group["AuthorizedOperations"]], bits, "bits")
+
+
+def real_clients(check, broker, address, folder):
+    def story(name):
+        load.create(broker, topic := f"app-{name}", retention_ms=-1)
+        client, rows = Client(name, address, 60, login("alice")), ledger.rows(0, 20)
+        client.produce(topic, "none", ledger.write(folder / topic, rows))
+        client.consume(topic, topic, folder / f"{topic}.read", len(rows))
+        ledger.compare(ledger.read(folder / f"{topic}.read"), rows, "consumed", ("key", "value"))
+        try:
+            client.produce("app-secret", "none", folder / topic)
+        except Failed as error:
+            return str(error)
+        return "no error"
+
+    acls = ("AclCommand", "--bootstrap-server", broker.bootstrap)
+    with check("kafka-acls adds ACLs for producers and consumers", needed=True):
+        tool(*acls, "--add", "--allow-principal", "User:alice", "--producer", "--consumer", "--topic", "app-", "--group", "app-", "--resource-pattern-type", "prefixed")
+        access.grant(broker.bootstrap, "alice", "-Write Topic app-secret")
+        load.create(broker, "app-secret")
+    with ThreadPoolExecutor(4) as pool:
+        for name, result in [(name, pool.submit(story, name)) for name in COMMANDS]:
+            with check(f"{name} uses its topic and group, and reports a denied produce"):
+                require("authoriz" in result.result().lower(), result.result())
+    with check("librdkafka reports a denied group"):
+        consumer = Consumer({"bootstrap.servers": address, "group.id": "foreign", "log_level": 0, **login("alice")})
+        consumer.subscribe(["app-secret"])
+        equal(wait_until(lambda: [each.error().code() for each in consumer.consume(1, 0.1)], "an error"), [KafkaError.GROUP_AUTHORIZATION_FAILED], "error")
+        consumer.close()
+    with check("ACLs survive a kill; kafka-acls lists and removes them"):
+        before = access.stored(broker.bootstrap)
+        broker.kill()
+        broker.start()
+        equal(access.stored(broker.bootstrap), before, "the ACLs")
+        listed = tool(*acls, "--list", "--topic", "app-secret", "--resource-pattern-type", "match", "--principal", "User:alice")
+        for text in ("name=app-, patternType=PREFIXED", "operation=WRITE, permissionType=DENY", "operation=READ, permissionType=ALLOW"):
+            require(text in listed, listed)
+        tool(*acls, "--remove", "--force", "--topic", "app-", "--resource-pattern-type", "prefixed")
+        equal([each["ResourceName"] for each in access.stored(broker.bootstrap, PrincipalFilter="User:alice")], ["app-secret", "app-"], "the rest")
+
+
+def audit_log(check, broker, address, path):
+    with check("the audit log has logins, denials and changes, survives a rotation, and shows no secret"):
+        path.rename(old := path.with_suffix(".old"))
+        with wire.Connection(address) as stranger:
+            messages.call(stranger, "SaslHandshake", 1, {"Mechanism": "PLAIN"})
+            messages.call(stranger, "SaslAuthenticate", 1, {"AuthBytes": f"\0{access.PASSWORD}\0bob"})
+        with access.log_in(address, "bob") as bob:
+            messages.call(bob, "DeleteGroups", 2, {"GroupsNames": ["foreign"]})
+        wire.set_topic_config(broker.bootstrap, "live", "retention.ms", 987654321)
+        denials = broker.metric(DENIALS, api="DeleteGroups")
+        equal((broker.terminate(), denials), (0, 1), "the exit code and the counted denials")
+        bob = {"principal": "User:bob", "listener": "USERS"}
+        for fields in ({"event": "failed_login", "principal": None, "reason": "credentials"}, {"event": "login", "mechanism": "PLAIN", **bob},
+                       {"event": "denial", "api": "DeleteGroups", "operation": "Delete", "resource_type": "Group", "resource": "foreign", **bob},
+                       {"event": "failed_change", "target": {"group": "foreign"}, "result": "GroupAuthorizationFailed", **bob},
+                       {"event": "change", "principal": "User:ANONYMOUS", "result": "success",
+                        "target": {"resource_type": "Topic", "resource": "live", "settings": ["retention.ms"]}}):
+            equal(len(audited(path, **fields)), 1, f"lines with {fields}")
+        changed = {line["api"] for line in audited(old, event="change")}
+        require(changed >= {"CreateTopics", "DeleteTopics", "Metadata", "CreateAcls", "DeleteAcls", "AlterUserScramCredentials", "AlterClientQuotas"}, f"changes: {changed}")
+        require(access.PASSWORD not in old.read_text() + path.read_text(), "the log contains a password")
+        equal(broker.complaints() + broker.logged(access.PASSWORD), [], "log lines")
+
+
+def single_broker(suite, folder):
+    """Clients of the plain listener are super users."""
+    admin, port, http_port = free_ports(3)
+    address = f"127.0.0.1:{port}"
+    broker = Strandline({
+        **access.authorizer("ANONYMOUS"), "listeners": f"PLAINTEXT://127.0.0.1:{admin},USERS://{address}",
+        "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,USERS:SASL_PLAINTEXT", "sasl.enabled.mechanisms": "PLAIN",
+        "sasl.jaas.config": access.jaas(["alice", "bob", *access_table.USERS]), "strandline.audit.log.file": folder / "audit.log"})
+    broker.port, broker.second_port = admin, http_port
+    with broker:
+        every_api(suite.check, broker, address)
+        changing_acls(suite.check, broker, address)
+        real_clients(suite.check, broker, address, folder)
+        audit_log(suite.check, broker, address, folder / "audit.log")
+
+
+def nodes_with_acls(suite):
+    """Node 1 is the voter and a super user. Node 2 is a broker that has only an ACL. tls.py and sasl.py test failovers with an authorizer."""
+    cluster = Cluster(2, roles={1: "broker,controller", 2: "broker"}, settings={
+        **access.authorizer("ANONYMOUS", "node1"), "inter.broker.listener.name": "INTERNAL", "controller.listener.names": "CONTROLLER",
+        "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,INTERNAL:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT",
+        "sasl.enabled.mechanisms": "PLAIN", "sasl.mechanism.inter.broker.protocol": "PLAIN", "sasl.mechanism.controller.protocol": "PLAIN"})
+    voter, other = cluster.brokers.values()
+    for node, broker in cluster.brokers.items():
+        broker.settings["listeners"] += ",INTERNAL://127.0.0.1:0"
+        for listener in ("internal", "controller"):
+            broker.settings[f"listener.name.{listener}.plain.sasl.jaas.config"] = access.jaas(["node1", "node2"], own=f"node{node}")
+    try:
+        cluster.start(1)
+        with suite.check("cluster: a node without ClusterAction cannot register", needed=True):
+            access.grant(voter.bootstrap, "node2", "Alter Cluster", "All Topic *")
+            other.spawn()
+            wait_until(lambda: voter.logged("lacks ClusterAction", "User:node2"), "a rejection")
+            equal(wire.create_topic(voter.bootstrap, "orders", replicas=2)[0], 38, "the error for two replicas")
+        with suite.check("cluster: with only ClusterAction, the node joins and replicates", needed=True):
+            access.revoke(voter.bootstrap, "node2")
+            access.grant(voter.bootstrap, "node2", "ClusterAction Cluster")
+            wait_until(other.ready, "node 2 to join", 60)
+            equal(wire.create_topic(voter.bootstrap, "orders", configs={"min.insync.replicas": "2"}, assignment=[1, 2])[0], 0, "CreateTopics")
+            load.send(voter, "orders", ledger.rows(0, 20))
+        with suite.check("cluster: the node loses its open connections with the permission"):
+            access.revoke(voter.bootstrap, "node2")
+            wait_until(lambda: voter.logged("connection from a node ended", "permission denied"), "the connection to end")
+            wait_until(lambda: voter.metric(DENIALS, api="Fetch"), "a denied fetch")
+            equal(voter.complaints(["lacks ClusterAction", "fenced a broker", *EXPECTED_AFTER_FAULTS]), [], "log lines")
+    finally:
+        cluster.close()
+
+
+def plain_controller_listener(suite):
+    """Once the ACLs are loaded, the default would admit every node."""
+    cluster = Cluster(settings={**access.authorizer("admin"), "allow.everyone.if.no.acl.found": "true"})
+    try:
+        with suite.check("cluster: a starting voter admits only super users", needed=True):
+            for node in cluster.brokers.values():
+                node.spawn()
+            wait_until(lambda: cluster.logged("the ACLs are not loaded yet", "User:ANONYMOUS"), "a rejection")
+        with suite.check("cluster: on a plain controller listener, the cluster secret replaces the permission"):
+            for node in cluster.brokers.values():
+                node.kill()
+                node.settings["strandline.cluster.secret"] = access.PASSWORD
+            cluster.start()
+    finally:
+        cluster.close()
+
+
+def main():
+    suite = Suite("acls")
+    with tempfile.TemporaryDirectory() as folder, suite.story():
+        single_broker(suite, Path(folder))
+    for story in (nodes_with_acls, plain_controller_listener):
+        with suite.story():
+            story(suite)
+    suite.finish()
+
+
+if __name__ == "__main__":
+    main()
