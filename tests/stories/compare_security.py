@@ -1,6 +1,6 @@
 """Sends the same security requests to Apache Kafka and to Strandline, and compares the responses field by field.
 
-Run it by hand after a change to ACLs or SASL. It fails if a difference is not in `KNOWN`, or if an entry of `KNOWN` no longer applies.
+Run it by hand after a change to ACLs, SASL or quotas. It fails if a difference is not in `KNOWN`, or if an entry of `KNOWN` no longer applies.
 """
 
 import re
@@ -16,6 +16,7 @@ import wire  # noqa: E402
 from broker import free_ports  # noqa: E402
 from checks import wait_until  # noqa: E402
 from kafka_peer import Kafka  # noqa: E402
+from quota_steps import quota_steps  # noqa: E402
 from strandline import Strandline  # noqa: E402
 
 # Ids, times and addresses, which differ between any two clusters.
@@ -33,6 +34,12 @@ KNOWN = {
     r"^login, no handshake": "we send ILLEGAL_SASL_STATE before we close the connection",
     r"^login, second handshake.*Mechanisms": "we list the mechanisms in every response",
     r"^login, request during the login": "Kafka sends an empty response before it closes the connection",
+    r"^quotas, a host name as an ip": "our controller makes no DNS lookups",
+    r"^quotas, an ip in its long form": "we store one spelling of an address",
+    r"^quotas, an entity type twice": "Kafka silently uses the last name",
+    r"^quotas, an entity twice": "Kafka reports one error but applies the first entry; we reject both",
+    r"^quotas, a key for cold reads": "Kafka has no such key",
+    r"^quotas, the first fetch of a large batch": "Kafka withholds a batch that exceeds the whole quota window; we throttle the next fetch",
     # The rest does not depend on security.
     r"^allowed (ApiVersions|DescribeLogDirs|DescribeQuorum) .*: (?!.AsInTable)": "other APIs, features, files and metadata logs",
     r"^allowed (Create|Describe)(Topics|Configs) .*\.Configs\.": "other settings; an empty instead of a null documentation",
@@ -140,7 +147,7 @@ def responses(kind, versions=None):
         def admin():
             return wire.Connection(broker.bootstrap, timeout=60)
 
-        return dict([*table_steps(table), *acl_steps(admin), *scram_steps(admin), *login_steps(address)]), table.versions
+        return dict([*table_steps(table), *acl_steps(admin), *scram_steps(admin), *login_steps(address), *quota_steps(broker)]), table.versions
 
 
 def fields(response):

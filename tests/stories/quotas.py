@@ -171,15 +171,23 @@ def single_broker(suite, folder):
 
 
 def replication(suite):
-    with Cluster() as cluster, suite.check("cluster: every broker has the quotas, and followers are exempt"):
-        load.create(cluster, "orders", retention_ms=-1)
+    name = "cluster: every broker has the quotas; followers and transaction coordinators are exempt"
+    with Cluster(settings={"transaction.state.log.num.partitions": "1"}) as cluster, suite.check(name):
+        load.create(cluster, "orders", 3, retention_ms=-1)
         cluster.await_in_sync()
-        for client_id in ("tests", "rdkafka", "quota-admin"):
+        for client_id in ("tests", "rdkafka"):
             set_quotas(cluster.bootstrap, [("user", "ANONYMOUS"), ("client-id", client_id)], request_percentage=1e9)
         set_quotas(cluster.bootstrap, [("user", None)], consumer_byte_rate=1, request_percentage=1e-9)
         for address in cluster.bootstrap.split(","):
-            wait_until(lambda: len(describe(address)[2]) == 4, "the quota on every broker")
-        load.send(cluster, "orders", [{**row, "value": "x" * 30_000} for row in ledger.rows(0, 5)], batch_num_messages=1, max_in_flight=1)
+            wait_until(lambda: len(describe(address)[2]) == 3, "the quota on every broker")
+        producer = load.producer(cluster.bootstrap, transactional_id="exempt", retry_backoff_ms=10)
+        producer.init_transactions(60)
+        for _ in range(2):
+            producer.begin_transaction()
+            for partition in range(3):
+                producer.produce("orders", bytes(30_000), partition=partition)
+            producer.commit_transaction(60)
+        # The first transaction's markers are written, or the second one could not have begun.
         equal(cluster.metric(THROTTLED) or 0, 0, "throttled requests")
 
         def is_throttled():

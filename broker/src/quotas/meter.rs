@@ -201,7 +201,8 @@ impl Meter {
 
     fn charge_time(&self) {
         let busy = std::mem::take(&mut self.state.lock().busy);
-        self.charge(RequestPercentage, busy.as_secs_f64() * 100.0);
+        // A pause of the whole process looks like thread time, so one request's cost is limited.
+        self.charge(RequestPercentage, busy.as_secs_f64().min(1.0) * 100.0);
     }
 
     fn charge(&self, key: QuotaKey, units: f64) {
@@ -210,7 +211,6 @@ impl Meter {
         }
         let mut wait_ms = self.accounts.charge(key, units);
         if key == RequestPercentage {
-            // A pause of the process looks like thread time, so this wait is limited.
             wait_ms = wait_ms.min(self.accounts.window_ms());
         }
         let mut state = self.state.lock();

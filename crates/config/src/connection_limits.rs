@@ -20,7 +20,8 @@ impl ConnectionLimits {
     fn new(max_open: i32, per_second: i32) -> Self {
         Self {
             max_open: usize::try_from(max_open).unwrap_or(0),
-            per_second: (per_second < i32::MAX).then_some(f64::from(per_second)),
+            // As in Kafka, no connection waits longer than a second, so 0 cannot lock operators out.
+            per_second: (per_second < i32::MAX).then_some(f64::from(per_second.max(1))),
         }
     }
 }

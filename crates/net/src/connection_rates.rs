@@ -18,9 +18,6 @@ pub(crate) struct ConnectionRates {
 impl ConnectionRates {
     /// Counts a connection if its source is within its rate. Otherwise returns a delay in ms.
     pub(crate) fn admit(&self, source: impl Hash, rate: Rate, now_ms: i64) -> Result<(), i64> {
-        if rate.per_second <= 0.0 {
-            return Err(MAX_DELAY_MS);
-        }
         let account = self.hasher.hash_one(source);
         let taken = self.ledger.lock().of(account).take_one(rate, now_ms);
         taken.map_err(|wait_ms| wait_ms.min(MAX_DELAY_MS))

@@ -8,7 +8,7 @@ use crate::{broker, load, map};
 fn listeners_and_addresses_have_their_own_limits() {
     let config = broker(
         "max.connections=9\nmax.connections.per.ip=3\nlistener.name.apps.max.connections=5\n\
-         listener.name.apps.max.connection.creation.rate=2\n\
+         listener.name.apps.max.connection.creation.rate=0\n\
          max.connections.per.ip.overrides=10.0.0.1:7, [::1]:0",
     );
     let limits = [
@@ -16,7 +16,7 @@ fn listeners_and_addresses_have_their_own_limits() {
         config.connection_limits_of("APPS"),
     ];
     let limits = limits.map(|it| (it.max_open, it.per_second));
-    assert_eq!(limits, [(9, None), (5, Some(2.0))]);
+    assert_eq!(limits, [(9, None), (5, Some(1.0))]);
     let of = |address: &str| config.max_connections_of(address.parse().unwrap());
     assert_eq!(["::ffff:10.0.0.1", "::1", "10.0.0.2"].map(of), [7, 0, 3]);
     assert!(load("max.connections.per.ip.overrides=10.0.0.1").is_err());

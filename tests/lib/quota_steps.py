@@ -1,35 +1,16 @@
-"""Sends the same quota requests to Apache Kafka and to Strandline, and compares the responses. Run it by hand.
-
-It compares every field except ids, the wording of messages, and the order of entries. Throttle times are compared roughly.
-"""
+"""The quota requests that compare_security.py sends to both brokers. Throttle times are rounded, because they depend on the clock."""
 
 import struct
-import sys
 import time
-from pathlib import Path
 
-sys.path[:0] = [str(Path(__file__).resolve().parent.parent / "lib")]
-
-import load  # noqa: E402
-import wire  # noqa: E402
-from checks import Suite, require, wait_until  # noqa: E402
-from kafka_peer import Kafka  # noqa: E402
-from quota_requests import alter, array, describe  # noqa: E402
-from strandline import Strandline  # noqa: E402
+import load
+import wire
+from checks import wait_until
+from quota_requests import alter, describe
 
 BYTES, CONNECTIONS = "producer_byte_rate", "connection_creation_rate"
 BATCH = wire.batch(wire.record(0, None, bytes(100_000)))
 A, C, ANY_USER, ANY_CLIENT = ("user", "a"), ("client-id", "c"), ("user", None), ("client-id", None)
-
-# The steps in which Strandline differs on purpose, with the reason.
-EXPECTED = {
-    "the first fetch of a large batch": "Kafka never returns a batch that exceeds the whole quota window; Strandline throttles the next fetch",
-    "a host name as an ip": "the controller makes no DNS lookups",
-    "an entity type twice": "Kafka silently uses the last name",
-    "an entity twice": "Kafka reports one error but applies the first entry; Strandline rejects both",
-    "a key for cold reads": "Kafka has no such key",
-    "an ip in its long form": "Strandline stores one spelling of an address",
-}
 
 
 def settle(address):
@@ -104,7 +85,7 @@ def throttles(broker):
         codes = {name: struct.unpack_from(">h", reader.data.split(wire.compact(name), 1)[1]) for name in counts}
         return round(throttle_ms / 50_000), codes
 
-    load.create(broker, "t")
+    load.create(broker, "throttled")
     me = ("user", "ANONYMOUS")
     for n in range(8):
         client = ("client-id", f"c{n}")
@@ -112,15 +93,15 @@ def throttles(broker):
         # The user's own allowance is used once, so the second user-wide entity is left out.
         if order[n] != [ANY_USER]:
             changed(address, [(entity, [(BYTES, 100_000 // (60 * (rank + 1)))]) for rank, entity in enumerate(order) if rank >= n])
-            reader = ask(client[1], 0, 9, wire.produce_body("t", 0, BATCH))
+            reader = ask(client[1], 0, 9, wire.produce_body("throttled", 0, BATCH))
             yield f"the throttle time of {order[n]}", (wire.produce_answer(reader)[0], round(struct.unpack(">i", reader.data[-5:-1])[0] / 10_000))
             clear(address)
     changed(address, [([("client-id", "reader")], [("consumer_byte_rate", 1000)]), ([("client-id", "busy")], [("request_percentage", 1e-6)]),
                       *(([("client-id", name)], [("controller_mutation_rate", 0.01)]) for name in ("mutations", "validation"))])
-    fetches = [ask("reader", 1, 12, wire.fetch_body("t")) for _ in range(2)]
+    fetches = [ask("reader", 1, 12, wire.fetch_body("throttled")) for _ in range(2)]
     for name, reader in zip(("the first fetch of a large batch", "the next fetch"), fetches):
         yield name, (round(reader.int32() / 10_000), reader.int16(), reader.int32(), reader.uvarint() - 1)
-    yield "request time", [ask("busy", 3, 3, array([])).int32() for _ in range(2)][1]
+    yield "request time", [ask("busy", 3, 3, bytes(4)).int32() for _ in range(2)][1]
     yield "an invalid topic costs nothing", create(6, {"in valid": 5})
     yield "the first topic is admitted", create(6, {"first": 2, "second": 1})
     yield "a new version is rejected", create(6, {"third": 1})
@@ -129,18 +110,8 @@ def throttles(broker):
     yield "validation of topics", [create(6, {"fifth": 2}, True, "validation") for _ in range(2)]
 
 
-def responses(broker):
-    with broker:
-        return dict([*alterations(broker.bootstrap), *filters(broker.bootstrap), *throttles(broker)])
-
-
-def main():
-    suite, theirs, ours = Suite("compare-quotas"), responses(Kafka()), responses(Strandline())
-    for step in theirs:
-        with suite.check(f"{step}: differs, because {EXPECTED[step]}" if step in EXPECTED else step):
-            require((theirs[step] != ours[step]) == (step in EXPECTED), f"Kafka:      {theirs[step]}\nStrandline: {ours[step]}")
-    suite.finish()
-
-
-if __name__ == "__main__":
-    main()
+def quota_steps(broker):
+    """Yields the name and the result of each step. Call it last, because some quotas stay in effect."""
+    clear(broker.bootstrap)
+    for name, result in (*alterations(broker.bootstrap), *filters(broker.bootstrap), *throttles(broker)):
+        yield f"quotas, {name}", {"Result": repr(result)}
