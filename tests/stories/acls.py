@@ -1,6 +1,8 @@
 """ACLs and the audit log: the permissions of every API, kafka-acls, real clients, and nodes that need ClusterAction."""
 
 import json
+import socket
+import struct
 import sys
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
@@ -20,7 +22,7 @@ import wire  # noqa: E402
 from broker import free_ports  # noqa: E402
 from checks import Failed, Suite, equal, require, wait_until  # noqa: E402
 from clients import COMMANDS, Client  # noqa: E402
-from cluster import EXPECTED_AFTER_FAULTS, Cluster  # noqa: E402
+from cluster import Cluster  # noqa: E402
 from kafka_tools import tool  # noqa: E402
 from strandline import Strandline  # noqa: E402
 
@@ -199,7 +201,8 @@ def nodes_with_acls(suite):
     cluster = Cluster(2, roles={1: "broker,controller", 2: "broker"}, settings={
         **access.authorizer("ANONYMOUS", "node1"), "inter.broker.listener.name": "INTERNAL", "controller.listener.names": "CONTROLLER",
         "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,INTERNAL:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT",
-        "sasl.enabled.mechanisms": "PLAIN", "sasl.mechanism.inter.broker.protocol": "PLAIN", "sasl.mechanism.controller.protocol": "PLAIN"})
+        "sasl.enabled.mechanisms": "PLAIN", "sasl.mechanism.inter.broker.protocol": "PLAIN", "sasl.mechanism.controller.protocol": "PLAIN",
+        "strandline.audit.log.file": "audit.log"})
     voter, other = cluster.brokers.values()
     for node, broker in cluster.brokers.items():
         broker.settings["listeners"] += ",INTERNAL://127.0.0.1:0"
@@ -222,7 +225,15 @@ def nodes_with_acls(suite):
             access.revoke(voter.bootstrap, "node2")
             wait_until(lambda: voter.logged("connection from a node ended", "permission denied"), "the connection to end")
             wait_until(lambda: voter.metric(DENIALS, api="Fetch"), "a denied fetch")
-            equal(voter.complaints(["lacks ClusterAction", "fenced a broker", *EXPECTED_AFTER_FAULTS]), [], "log lines")
+            equal(cluster.logged("panicked") + cluster.logged(access.PASSWORD), [], "log lines")
+        with suite.check("cluster: a change is audited even if its client disconnects before the result"):
+            # Node 2 cannot reach the controller. The response to the first request shows that it has read both.
+            with wire.Connection(other.bootstrap, timeout=60) as client:
+                frames = [client.header(18, 0), client.header(64, 0) + struct.pack(">ib", 77, 0)]
+                client.socket.sendall(b"".join(struct.pack(">i", len(each)) + each for each in frames))
+                client.receive()
+                client.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+            wait_until(lambda: audited(other.dir / "audit.log", api="UnregisterBroker", target={"node": 77}, result="unknown"), "the line", 60)
     finally:
         cluster.close()
 
