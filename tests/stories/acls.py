@@ -105,6 +105,10 @@ def changing_acls(check, broker, address):
             request = access_table.produce("orders")
             request["TopicData"] += access_table.produce("live")["TopicData"]
             equal([messages.errors(each) for each in messages.call(bob, "Produce", 9, request)["Responses"]], [{29}, set()], "Produce")
+            with wire.Connection(broker.bootstrap) as admin:
+                ids = {each["Name"]: each["TopicId"] for each in messages.call(admin, "Metadata", 12, {"Topics": None})["Topics"]}
+            request["TopicData"] = [access_table.produce("", each)["TopicData"][0] for each in (ids["live"], ids["orders"], b"an unknown topic", ids["live"])]
+            equal([messages.errors(each) for each in messages.call(bob, "Produce", 13, request)["Responses"]], [set(), {29}, {100}, set()], "Produce by id")
             access.grant(broker.bootstrap, "bob", "Alter Topic live", "Describe Group readers")
             topics = [{"Name": name, "Count": 1, "Assignments": None} for name in ("orders", "live")]
             results = messages.call(bob, "CreatePartitions", 3, {"Topics": topics, "TimeoutMs": 30_000})["Results"]

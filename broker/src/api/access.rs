@@ -55,21 +55,22 @@ impl RequestContext {
             return Ok(());
         };
         let image = self.broker.metadata.image();
-        let topic = Resource::topic(if id.is_nil() {
-            name
-        } else {
-            let found = image.topics().by_id(TopicId(id));
-            found.ok_or(ErrorCode::UnknownTopicId)?.name().as_str()
-        });
-        let decide = || authorizer.operations(image.acls(), self.requester(), topic);
+        let (acls, id) = (image.acls(), TopicId(id));
+        let topic = || match id.is_zero() {
+            true => Some(Resource::topic(name)),
+            false => Some(Resource::topic(image.topics().by_id(id)?.name())),
+        };
+        let decide = || Some(authorizer.operations(acls, self.requester(), topic()?));
         let allowed = self
             .decisions
             .lock()
-            .get_or_decide(image.acls(), topic.name, decide);
-        if allowed.contains(operation) {
+            .get_or_decide(acls, (id, name), decide);
+        if allowed.is_some_and(|allowed| allowed.contains(operation)) {
             return Ok(());
         }
-        Err(self.deny(operation, topic))
+        Err(topic().map_or(ErrorCode::UnknownTopicId, |topic| {
+            self.deny(operation, topic)
+        }))
     }
 
     /// Like `require`, for the settings of a resource with the type id of the config APIs (D-30).

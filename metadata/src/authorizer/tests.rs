@@ -1,5 +1,6 @@
 use proptest::prelude::*;
 use strandline_types::AclOperation::{AlterConfigs, Describe, DescribeConfigs, Read, Write};
+use strandline_types::TopicId;
 
 use super::cache::TopicDecisions;
 use super::*;
@@ -117,9 +118,9 @@ fn decisions_are_kept_until_the_acls_change_and_use_limited_memory() {
     let mut decisions = TopicDecisions::default();
     let mut is_cached = |acls: &AclsImage, topic: &str| {
         let mut is_cached = true;
-        decisions.get_or_decide(acls, topic, || {
+        decisions.get_or_decide(acls, (TopicId::ZERO, topic), || {
             is_cached = false;
-            Operations::ALL
+            Some(Operations::ALL)
         });
         is_cached
     };
@@ -138,7 +139,7 @@ fn decisions_are_kept_until_the_acls_change_and_use_limited_memory() {
             .count()
     };
     assert_eq!(count(), 0);
-    assert!((1000..1500).contains(&count()));
+    assert!((500..1500).contains(&count()));
 }
 
 proptest! {

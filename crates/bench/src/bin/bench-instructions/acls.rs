@@ -5,7 +5,7 @@ use std::net::Ipv4Addr;
 use strandline_metadata::{Authorizer, Image, Record, Requester, TopicDecisions};
 use strandline_types::{
     Acl, AclEntry, AclOperation, PatternType, Permission, Principal, Resource, ResourcePattern,
-    ResourceType,
+    ResourceType, TopicId,
 };
 
 use crate::Outcome;
@@ -39,9 +39,9 @@ pub(crate) fn produce() -> Outcome<()> {
     calls(
         |_| Ok(Resource::topic("orders.5555.eu-central")),
         |topic| {
-            let decide = || authorizer.operations(acls, requester, topic);
-            decisions.get_or_decide(acls, topic.name, decide)
+            let decide = || Some(authorizer.operations(acls, requester, topic));
+            decisions.get_or_decide(acls, (TopicId::ZERO, topic.name), decide)
         },
-        |allowed| allowed.contains(AclOperation::Write),
+        |allowed| allowed.is_some_and(|it| it.contains(AclOperation::Write)),
     )
 }
