@@ -1,20 +1,29 @@
 //! Dispatches each request to the handler of its API.
 
+mod access;
+mod acl_filter;
 mod add_offsets_to_txn;
 mod add_partitions_to_txn;
 pub(crate) mod admission;
+mod alter_client_quotas;
 mod alter_configs;
 mod alter_partition_reassignments;
 mod alter_user_scram_credentials;
 mod api_versions;
+mod audit;
 mod authorized_operations;
+mod changes;
 mod committing;
 mod context;
+mod create_acls;
 mod create_partitions;
 mod create_topics;
+mod delete_acls;
 mod delete_groups;
 mod delete_records;
 mod delete_topics;
+mod describe_acls;
+mod describe_client_quotas;
 mod describe_cluster;
 mod describe_configs;
 mod describe_groups;
@@ -28,6 +37,7 @@ mod elect_leaders;
 mod end_txn;
 mod fetch;
 mod find_coordinator;
+mod gates;
 mod heartbeat;
 mod init_producer_id;
 mod join_group;
@@ -38,6 +48,7 @@ mod list_offsets;
 mod list_partition_reassignments;
 mod list_transactions;
 mod metadata;
+mod mutations;
 mod offset_commit;
 mod offset_delete;
 mod offset_fetch;
@@ -52,23 +63,38 @@ mod unregister_broker;
 mod update_features;
 mod write_txn_markers;
 
+use std::net::IpAddr;
 use std::sync::Arc;
+use std::time::Instant;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
+use strandline_metadata::TopicDecisions;
 use strandline_net::{ClientConnection, Service, Slot};
 use strandline_wire::{Api, RequestHeader, WireError, decode_request};
 
+use crate::api::audit::Audited;
 use crate::api::context::{RequestContext, respond};
+use crate::api::gates::Gate;
 use crate::api::produce::retries::AwaitedRetries;
 use crate::broker::Broker;
+use crate::quotas::{Meter, QuotaSession};
+
+/// The state that the handlers keep for each connection.
+#[derive(Debug, Default)]
+pub(crate) struct Session {
+    retries: AwaitedRetries,
+    quotas: QuotaSession,
+    decisions: Arc<Mutex<TopicDecisions>>,
+}
 
 impl Service for Broker {
-    type Session = AwaitedRetries;
+    type Session = Session;
 
     async fn start(
         self: &Arc<Self>,
         client: &ClientConnection,
-        retries: &mut AwaitedRetries,
+        session: &mut Session,
         header: RequestHeader,
         body: Bytes,
     ) -> Result<Slot, WireError> {
@@ -77,9 +103,20 @@ impl Service for Broker {
         let context = RequestContext {
             broker: Arc::clone(self),
             client: client.clone(),
+            meter: session
+                .quotas
+                .meter(&self.quotas, &client.principal, &header),
             header,
+            decisions: Arc::clone(&session.decisions),
         };
-        Ok(match start(context, retries, body).await? {
+        let slot = match context.meter.clone() {
+            None => start(context, &mut session.retries, body).await?,
+            // The box keeps a second copy of the handlers' state out of every connection's task.
+            Some(meter) => {
+                Box::pin(start_metered(meter, context, &mut session.retries, body)).await?
+            }
+        };
+        Ok(match slot {
             Slot::Ready(outcome) => {
                 let took = self.clock.since(started);
                 self.metrics.requests.observe(api, took);
@@ -96,6 +133,48 @@ impl Service for Broker {
             }
         })
     }
+
+    fn muted_until(&self, session: &Session) -> Option<Instant> {
+        session.quotas.muted_until(&self.quotas)
+    }
+
+    fn connection_rate(&self, address: IpAddr) -> Option<f64> {
+        self.quotas.connection_rate(address)
+    }
+}
+
+/// Starts a request to which a quota applies.
+async fn start_metered(
+    meter: Arc<Meter>,
+    context: RequestContext,
+    retries: &mut AwaitedRetries,
+    body: Bytes,
+) -> Result<Slot, WireError> {
+    let (api, bytes) = (context.header.api.api, body.len());
+    let slot = meter.timed(start(context, retries, body)).await?;
+    if api == Api::Produce {
+        meter.produce(bytes, matches!(slot, Slot::Pending(_)));
+    }
+    Ok(match slot {
+        Slot::Pending(future) => Slot::pending(async move { meter.complete(future).await }),
+        ready => ready,
+    })
+}
+
+/// Decodes a request, and runs its handler if the request passes its [`Gate`].
+macro_rules! pending {
+    ($context:ident, $body:ident, $handler:path $(, $audited:ident)?) => {{
+        let request = decode_request(&$context.header, $body)?;
+        Slot::pending(async move {
+            $(let $audited = Audited::begin(&$context, &request);)?
+            let response = match Gate::denial(&request, &$context) {
+                None => $handler(&$context, request).await,
+                Some(denial) => denial,
+            };
+            $($audited.finish(&response);)?
+            respond(&$context, response)
+        })
+    }};
 }
 
 async fn start(
@@ -104,13 +183,7 @@ async fn start(
     body: Bytes,
 ) -> Result<Slot, WireError> {
     macro_rules! serve {
-        ($handler:path) => {{
-            let request = decode_request(&context.header, body)?;
-            Slot::pending(async move {
-                let response = $handler(&context, request).await;
-                respond(&context.header, &response)
-            })
-        }};
+        ($($arguments:tt)*) => { pending!(context, body, $($arguments)*) };
     }
     Ok(match context.header.api.api {
         Api::Produce => produce::start(context, retries, body).await?,
@@ -127,23 +200,28 @@ async fn start(
         Api::AddOffsetsToTxn => serve!(add_offsets_to_txn::handle),
         Api::EndTxn => serve!(end_txn::handle),
         Api::TxnOffsetCommit => serve!(txn_offset_commit::handle),
-        Api::WriteTxnMarkers => serve!(write_txn_markers::handle),
+        Api::WriteTxnMarkers => serve!(write_txn_markers::handle, audited),
         Api::DescribeProducers => serve!(describe_producers::handle),
         Api::DescribeTransactions => serve!(describe_transactions::handle),
         Api::ListTransactions => serve!(list_transactions::handle),
-        Api::CreateTopics => serve!(create_topics::handle),
-        Api::DeleteTopics => serve!(delete_topics::handle),
-        Api::CreatePartitions => serve!(create_partitions::handle),
-        Api::DeleteRecords => serve!(delete_records::handle),
+        Api::CreateTopics => serve!(create_topics::handle, audited),
+        Api::DeleteTopics => serve!(delete_topics::handle, audited),
+        Api::CreatePartitions => serve!(create_partitions::handle, audited),
+        Api::DeleteRecords => serve!(delete_records::handle, audited),
+        Api::DescribeAcls => serve!(describe_acls::handle),
+        Api::CreateAcls => serve!(create_acls::handle, audited),
+        Api::DeleteAcls => serve!(delete_acls::handle, audited),
         Api::DescribeConfigs => serve!(describe_configs::handle),
-        Api::AlterConfigs => serve!(alter_configs::handle_legacy),
-        Api::IncrementalAlterConfigs => serve!(alter_configs::handle_incremental),
+        Api::AlterConfigs => serve!(alter_configs::handle_legacy, audited),
+        Api::IncrementalAlterConfigs => serve!(alter_configs::handle_incremental, audited),
+        Api::DescribeClientQuotas => serve!(describe_client_quotas::handle),
+        Api::AlterClientQuotas => serve!(alter_client_quotas::handle, audited),
         Api::DescribeCluster => serve!(describe_cluster::handle),
         Api::DescribeQuorum => serve!(describe_quorum::handle),
-        Api::UnregisterBroker => serve!(unregister_broker::handle),
-        Api::RemoveRaftVoter => serve!(remove_raft_voter::handle),
-        Api::ElectLeaders => serve!(elect_leaders::handle),
-        Api::AlterPartitionReassignments => serve!(alter_partition_reassignments::handle),
+        Api::UnregisterBroker => serve!(unregister_broker::handle, audited),
+        Api::RemoveRaftVoter => serve!(remove_raft_voter::handle, audited),
+        Api::ElectLeaders => serve!(elect_leaders::handle, audited),
+        Api::AlterPartitionReassignments => serve!(alter_partition_reassignments::handle, audited),
         Api::ListPartitionReassignments => serve!(list_partition_reassignments::handle),
         Api::DescribeLogDirs => serve!(describe_log_dirs::handle),
         Api::DescribeTopicPartitions => serve!(describe_topic_partitions::handle),
@@ -154,14 +232,14 @@ async fn start(
         Api::LeaveGroup => serve!(leave_group::handle),
         Api::OffsetCommit => serve!(offset_commit::handle),
         Api::OffsetFetch => serve!(offset_fetch::handle),
-        Api::OffsetDelete => serve!(offset_delete::handle),
+        Api::OffsetDelete => serve!(offset_delete::handle, audited),
         Api::ListGroups => serve!(list_groups::handle),
         Api::DescribeGroups => serve!(describe_groups::handle),
-        Api::DeleteGroups => serve!(delete_groups::handle),
-        Api::UpdateFeatures => serve!(update_features::handle),
+        Api::DeleteGroups => serve!(delete_groups::handle, audited),
+        Api::UpdateFeatures => serve!(update_features::handle, audited),
         Api::SaslHandshake => serve!(sasl::handle_handshake),
         Api::SaslAuthenticate => serve!(sasl::handle_authenticate),
         Api::DescribeUserScramCredentials => serve!(describe_user_scram_credentials::handle),
-        Api::AlterUserScramCredentials => serve!(alter_user_scram_credentials::handle),
+        Api::AlterUserScramCredentials => serve!(alter_user_scram_credentials::handle, audited),
     })
 }

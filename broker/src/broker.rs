@@ -12,11 +12,13 @@ use strandline_net::{Network, OpenListeners};
 use strandline_telemetry::Throttle;
 use strandline_types::{BrokerId, TopicPartition};
 
+use crate::authorization::Authorization;
 use crate::coordinators::{GroupCoordinators, MarkerWriter, RetryPolicy, TransactionCoordinators};
 use crate::departures::Departures;
 use crate::fetch_session::FetchSessions;
 use crate::followed::Followed;
 use crate::metrics::BrokerMetrics;
+use crate::quotas::Quotas;
 use crate::settings;
 
 /// Timeout for topic creation that the broker itself starts. The client retries after a timeout.
@@ -36,6 +38,7 @@ pub(crate) struct Broker {
     pub(crate) clock: Clock,
     pub(crate) started: Instant,
     pub(crate) metadata: Metadata,
+    pub(crate) authorization: Arc<Authorization>,
     pub(crate) controller: Arc<Controller>,
     pub(crate) log_dirs: Arc<LogDirs>,
     pub(crate) tail: Arc<TailBudget>,
@@ -48,6 +51,7 @@ pub(crate) struct Broker {
     pub(crate) followed: Followed,
     pub(crate) departures: Departures,
     pub(crate) sessions: FetchSessions,
+    pub(crate) quotas: Arc<Quotas>,
     pub(crate) network: Arc<Network>,
     pub(crate) listeners: OpenListeners,
     pub(crate) metrics: Arc<BrokerMetrics>,

@@ -5,6 +5,7 @@
 )]
 
 mod api;
+mod authorization;
 mod auto_create;
 mod broker;
 pub mod cli;
@@ -28,6 +29,7 @@ mod leader_balance;
 mod metrics;
 mod peers;
 mod progress;
+mod quotas;
 mod server;
 mod settings;
 #[cfg(test)]

@@ -4,12 +4,14 @@
 //! These functions use no clock, randomness or I/O. The caller passes in random values. The crate
 //! documentation shows the path of a request.
 
+pub(crate) mod acls;
 pub(crate) mod cluster;
 pub(crate) mod configs;
 pub(crate) mod features;
 pub(crate) mod partitions;
 pub(crate) mod placement;
 pub(crate) mod producer_ids;
+pub(crate) mod quotas;
 pub(crate) mod reassignments;
 pub(crate) mod scram;
 pub(crate) mod throttles;

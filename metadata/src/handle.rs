@@ -7,17 +7,19 @@ use std::time::Duration;
 
 use strandline_env::{Clock, Shutdown, Tasks};
 use strandline_peer::{ClusterSecret, PeerEncryption};
-use strandline_types::{BrokerId, ProducerId, TopicId, VoterAddress};
+use strandline_types::{Acl, BrokerId, ProducerId, TopicId, VoterAddress};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use uuid::Uuid;
 
 use crate::controller::ConfigValidator;
+use crate::controller::acls::AclFilter;
 use crate::controller::cluster::BrokerRegistration;
 use crate::controller::configs::AlterConfigs;
 use crate::controller::features::FeatureUpdate;
 use crate::controller::partitions::{AlterPartition, Election, ElectionResult, ReplicaEnd};
 use crate::controller::producer_ids::ProducerIdBlock;
+use crate::controller::quotas::AlterQuotas;
 use crate::controller::reassignments::Reassign;
 use crate::controller::topics::{
     CreateTopics, CreatedTopic, DeletedTopic, NewPartitions, PerTopic, TopicRef,
@@ -31,9 +33,10 @@ use crate::quorum::{StartOptions, open_alone, open_cluster};
 use crate::raft::QuorumState;
 use crate::record::{Listener, UserScramCredentialRecord};
 use crate::requests::{
-    AllocateProducerIds, AlterPartitions, AlterScram, BeginStop, Bootstrap, CreatePartitions,
-    DeleteTopics, ElectLeaders, GiveUpReplicas, Heartbeat, RaiseLeaderEpochs, ReportLogEnds,
-    UnfenceBroker, UnregisterBroker, UpdateFeatures, UpdateListeners, UseBucket,
+    AllocateProducerIds, AlterPartitions, AlterScram, BeginStop, Bootstrap, CreateAcls,
+    CreatePartitions, DeleteAcls, DeleteTopics, ElectLeaders, GiveUpReplicas, Heartbeat,
+    RaiseLeaderEpochs, ReportLogEnds, UnfenceBroker, UnregisterBroker, UpdateFeatures,
+    UpdateListeners, UseBucket,
 };
 
 /// Options for opening a node's metadata.
@@ -372,6 +375,22 @@ impl Metadata {
         self.inner.member.submit(request).await
     }
 
+    /// Stores ACLs. Returns one result per ACL, in request order.
+    pub async fn create_acls(
+        &self,
+        acls: Vec<Acl>,
+    ) -> Result<Vec<Result<(), RequestError>>, RequestError> {
+        self.inner.member.submit(CreateAcls { acls }).await
+    }
+
+    /// Deletes ACLs. Returns the ACLs that each filter selected, in request order.
+    pub async fn delete_acls(
+        &self,
+        filters: Vec<AclFilter>,
+    ) -> Result<Vec<Vec<Acl>>, RequestError> {
+        self.inner.member.submit(DeleteAcls { filters }).await
+    }
+
     /// Allocates a block of producer ids to a registered broker (T-5). The block starts at or above
     /// `at_least`, the first id that the broker has not seen in use.
     pub async fn allocate_producer_ids(
@@ -408,6 +427,14 @@ impl Metadata {
         changes: Vec<UserScramCredentialRecord>,
     ) -> Result<Vec<Result<(), RequestError>>, RequestError> {
         self.inner.member.submit(AlterScram { changes }).await
+    }
+
+    /// Sets or removes client quotas. Returns one result per entry, in request order.
+    pub async fn alter_quotas(
+        &self,
+        request: AlterQuotas,
+    ) -> Result<Vec<Result<(), RequestError>>, RequestError> {
+        self.inner.member.submit(request).await
     }
 
     /// Finalizes feature levels atomically (D-61).

@@ -3,11 +3,13 @@
 //! Images are cheap to clone and compare. They supply the data for rules A-20…A-28. Invariants
 //! M-1…M-6 are in `invariants.rs`.
 
+mod acls;
 mod cluster;
 mod configs;
 mod features;
 mod partition;
 mod producer_ids;
+mod quotas;
 mod scram;
 mod sorted_map;
 mod topics;
@@ -16,11 +18,14 @@ use std::sync::Arc;
 
 use crate::record::{BucketRecord, GenerationRecord, Record};
 
+pub use acls::AclsImage;
+pub(crate) use acls::{AclGeneration, WILDCARD, acl_of};
 pub use cluster::{BrokerImage, ClusterImage};
 pub use configs::{ConfigMap, ConfigsImage};
 pub use features::FeaturesImage;
 pub use partition::PartitionImage;
 pub use producer_ids::ProducerIdsImage;
+pub use quotas::{AppliedQuota, QuotaValues, QuotasImage};
 pub use scram::ScramImage;
 pub(crate) use sorted_map::Change;
 pub use topics::{TopicImage, TopicsImage};
@@ -36,6 +41,8 @@ pub struct Image {
     pub(crate) cluster: ClusterImage,
     pub(crate) topics: TopicsImage,
     pub(crate) configs: ConfigsImage,
+    pub(crate) quotas: QuotasImage,
+    pub(crate) acls: AclsImage,
     pub(crate) producer_ids: ProducerIdsImage,
     pub(crate) features: FeaturesImage,
     pub(crate) scram: ScramImage,
@@ -53,6 +60,8 @@ impl Image {
             cluster: ClusterImage::default(),
             topics: TopicsImage::default(),
             configs: ConfigsImage::default(),
+            quotas: QuotasImage::default(),
+            acls: AclsImage::default(),
             producer_ids: ProducerIdsImage::default(),
             features: FeaturesImage::default(),
             scram: ScramImage::default(),
@@ -100,6 +109,16 @@ impl Image {
         &self.configs
     }
 
+    /// Returns the client quotas.
+    pub fn quotas(&self) -> &QuotasImage {
+        &self.quotas
+    }
+
+    /// Returns the ACLs.
+    pub fn acls(&self) -> &AclsImage {
+        &self.acls
+    }
+
     /// Returns the state of producer id allocation.
     pub fn producer_ids(&self) -> ProducerIdsImage {
         self.producer_ids
@@ -130,7 +149,9 @@ impl Image {
         self.cluster.records(&mut each);
         self.producer_ids.records(&mut each);
         self.topics.records(&mut each);
+        self.acls.records(&mut each);
         self.configs.records(&mut each);
+        self.quotas.records(&mut each);
         self.scram.records(&mut each);
     }
 }

@@ -4,6 +4,7 @@
     allow(clippy::disallowed_methods, reason = "tests may use the real time")
 )]
 
+mod authorizer;
 mod codec;
 mod controller;
 mod delta;
@@ -26,12 +27,16 @@ pub mod testing;
 #[cfg(test)]
 mod tests;
 
+pub use authorizer::cache::TopicDecisions;
+pub use authorizer::{Authorizer, Requester};
 pub use codec::DecodeError;
+pub use controller::acls::{AclFilter, PatternFilter};
 pub use controller::cluster::BrokerRegistration;
 pub use controller::configs::{AlterConfigs, ConfigAlteration, ConfigChange, ConfigOp, altered};
 pub use controller::features::FeatureUpdate;
 pub use controller::partitions::{AlterPartition, Election, ElectionResult, ReplicaEnd};
 pub use controller::producer_ids::{PRODUCER_ID_BLOCK_SIZE, ProducerIdBlock};
+pub use controller::quotas::{AlterQuotas, QuotaAlteration};
 pub use controller::reassignments::{NewReplicas, Reassign};
 pub use controller::topics::{
     CreateTopics, CreatedTopic, DeletedTopic, NewPartitions, NewTopic, TopicRef,
@@ -42,9 +47,10 @@ pub use error::{OpenError, ReplayError, RequestError};
 pub use format::format;
 pub use handle::{ClusterOptions, Metadata, MetadataOptions};
 pub use image::{
-    BrokerImage, ClusterImage, ConfigMap, ConfigsImage, FeaturesImage, Image, PartitionImage,
-    ProducerIdsImage, ScramImage, TopicImage, TopicsImage,
+    AclsImage, BrokerImage, ClusterImage, ConfigMap, ConfigsImage, FeaturesImage, Image,
+    PartitionImage, ProducerIdsImage, ScramImage, TopicImage, TopicsImage,
 };
+pub use image::{AppliedQuota, QuotaValues, QuotasImage};
 pub use invariants::check as check_invariants;
 pub use raft::{QuorumState, QuorumVoter, Recovered};
 pub use record::{
@@ -54,6 +60,7 @@ pub use record::{
     ProducerIdsRecord, Record, RegisterBrokerRecord, RemoveTopicRecord, SecurityProtocol,
     SupportedFeature, TopicRecord, UnregisterBrokerRecord, UserScramCredentialRecord,
 };
+pub use record::{ClientQuotaRecord, EntityType, QuotaEntity, QuotaKey, QuotaValue};
 pub use recover::recover;
 pub use strandline_peer::{ClusterSecret, PeerEncryption, PeerStream, Secured};
 pub use strandline_types::BrokerList;

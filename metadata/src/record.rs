@@ -5,16 +5,18 @@
 //! `record/encoding.rs` and `docs/formats/metadata-log.md`.
 
 mod encoding;
+mod quota;
 mod scram;
 
 use serde::{Deserialize, Serialize};
 use strandline_replication::Reassignment;
-use strandline_types::{BrokerId, LeaderEpoch, TopicId, TopicName};
+use strandline_types::{Acl, BrokerId, LeaderEpoch, TopicId, TopicName};
 use uuid::Uuid;
 
 use strandline_types::BrokerList;
 
 pub(crate) use encoding::{decode_records, encode_record, encode_records};
+pub use quota::{ClientQuotaRecord, EntityType, QuotaEntity, QuotaKey, QuotaValue};
 pub use scram::UserScramCredentialRecord;
 
 /// The feature that says which record types the controller may write. A node that is too old for
@@ -359,10 +361,16 @@ pub enum Record {
     FeatureLevel(FeatureLevelRecord),
     /// Allocates a block of producer ids.
     ProducerIds(ProducerIdsRecord),
+    /// Adds an ACL.
+    AccessControlEntry(Acl),
+    /// Removes an ACL.
+    RemoveAccessControlEntry(Acl),
     /// Sets the cluster's bucket.
     Bucket(BucketRecord),
     /// Starts a new quorum generation after a recovery.
     Generation(GenerationRecord),
+    /// Sets or removes a client quota.
+    ClientQuota(ClientQuotaRecord),
     /// Sets or removes a SCRAM credential.
     UserScramCredential(UserScramCredentialRecord),
 }

@@ -24,6 +24,7 @@ from cryptography.hazmat.primitives.asymmetric import padding, rsa
 TESTS = Path(__file__).resolve().parent.parent
 sys.path[:0] = [str(TESTS / each) for each in ("lib", "clients", "clients/python")]
 
+import access  # noqa: E402
 import ledger  # noqa: E402
 import load  # noqa: E402
 import wire  # noqa: E402
@@ -258,6 +259,10 @@ def single_broker(suite, folder):
             wait_until(lambda: not serves(login), "the session to expire")
             require(silent.closed() and broker.metric(FAILURES, reason="timeout"), "no timeout")
             equal(broker.metric("strandline_sasl_expired_connections_total"), 1, "expired connections")
+        with check("a re-authentication that is never completed times out"), Login(address["SHORT"], "PLAIN") as login:  # Q-20
+            login.step(f"\0alice\0{PASSWORD}")
+            equal(login.ask(17, 1, wire.string("PLAIN")).int16(), 0, "the second handshake")
+            require(login.closed() and broker.metric(FAILURES, reason="timeout") >= 2, "no timeout")
         with check("10,000 connections that never log in use little memory, and clients are served"):
             crowd(broker, address["SASL_PLAINTEXT"])
         with check("the log shows no secret; the log and the metrics are clean"):
@@ -269,6 +274,7 @@ def scram_cluster(suite):
     jaas = f'Scram required username="node" password="{PASSWORD}";'
     cluster = Cluster(settings={
         "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,INTERNAL:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT",
+        **access.authorizer("ANONYMOUS", "node"),
         "inter.broker.listener.name": "INTERNAL", "sasl.enabled.mechanisms": "SCRAM-SHA-512", "connections.max.reauth.ms": "2000",
         "sasl.mechanism.inter.broker.protocol": "SCRAM-SHA-512", "listener.name.internal.scram-sha-512.sasl.jaas.config": jaas,
         "sasl.mechanism.controller.protocol": "SCRAM-SHA-256", "listener.name.controller.scram-sha-256.sasl.jaas.config": jaas})
@@ -308,7 +314,7 @@ def encrypted_cluster(suite, folder):
         "ssl.keystore.location": replace(folder / "node.pem", AUTHORITY.issue("CN=node")),
         "ssl.truststore.location": replace(folder / "nodes.pem", AUTHORITY.pem),
         "sasl.enabled.mechanisms": "PLAIN", "sasl.mechanism.inter.broker.protocol": "PLAIN", "sasl.mechanism.controller.protocol": "PLAIN",
-        "sasl.jaas.config": f'Plain required username="node" password="{PASSWORD}" user_node="{PASSWORD}";'})
+        **dict.fromkeys(("sasl.jaas.config", "listener.name.controller.plain.sasl.jaas.config"), access.jaas(["node"], own="node"))})
     for broker in cluster.brokers.values():
         broker.settings["listeners"] += ",INTERNAL://127.0.0.1:0"
     with cluster, suite.check("cluster: replicates over SASL_SSL with PLAIN"):

@@ -11,7 +11,7 @@ use strandline_hosting::{
 };
 use strandline_metadata::{BrokerRegistration, Listener as RegisteredListener, Metadata};
 use strandline_net::{BoundListener, Network, NetworkMetrics, OpenListeners, Security};
-use strandline_security::{SaslMetrics, TlsContexts};
+use strandline_security::TlsContexts;
 use strandline_telemetry::{MetricsRegistry, Throttle};
 use strandline_tiering::RemoteTier;
 use strandline_types::{BrokerId, TopicId};
@@ -32,13 +32,14 @@ use crate::heartbeat;
 use crate::housekeeping;
 use crate::metrics::BrokerMetrics;
 use crate::peers::{Peers, RequestOrder};
+use crate::quotas::Quotas;
 use crate::server::bucket_check::{self, CheckedBucket, if_reachable};
 use crate::server::error::ServerError;
 use crate::server::logs::open_logs;
 use crate::server::metadata::open_metadata;
 use crate::server::sasl::scram_users;
+use crate::server::security::{NodeSecurity, open_security};
 use crate::server::tier::open_tier;
-use crate::server::tls::open_tls;
 use crate::settings;
 
 /// A write of transaction state times out if it is not committed within this time.
@@ -54,6 +55,8 @@ pub(crate) struct Sockets<'a> {
     pub(crate) clients: &'a [BoundListener],
     /// The controller listener, or `None` on a standalone node.
     pub(crate) controller: Option<TcpListener>,
+    /// The certificates of the listeners.
+    pub(crate) tls: Arc<TlsContexts>,
 }
 
 /// Opens a broker that hosts its partitions but does not accept connections yet.
@@ -67,12 +70,12 @@ pub(crate) async fn open(
 ) -> Result<Arc<Broker>, ServerError> {
     // Register the metrics first, so that they exist during a slow startup.
     let metrics = BrokerMetrics::register(registry);
-    let (network_metrics, sasl) = listener_metrics(registry);
+    let network_metrics = NetworkMetrics::register(registry);
     let node_id = BrokerId(config.settings.node_id);
     let live = Arc::new(LiveConfig::new(config));
     let background = (&clock, &tasks, shutdown);
-    let tls = open_tls(&live.get(), registry, background)?;
-    let metadata = open_metadata(&live, sockets.controller, (&tls, &sasl), background).await?;
+    let security = open_security(&live.get(), sockets.tls, registry, background)?;
+    let metadata = open_metadata(&live, sockets.controller, &security, background).await?;
     let (config, cluster_id) = (live.get(), metadata.cluster_id().to_owned());
     let (io, cpu) = (pool("io", 4)?, pool("cpu", 2)?);
     let tier = open_tier(&config, &cluster_id, registry, &clock)?;
@@ -81,15 +84,9 @@ pub(crate) async fn open(
         open_logs(&live, &metadata, node_id, &io, &clock)
     )?;
     let run = begin_run(&metadata, &config, sockets.clients, &log_dirs, bucket).await?;
-    let replicas = ReplicaManager::new(
-        node_id,
-        Arc::clone(&live),
-        Arc::clone(&log_dirs),
-        tier,
-        broken,
-        run.doubtful_dirs.clone(),
-        clock.clone(),
-    );
+    let (settings, dirs) = (Arc::clone(&live), Arc::clone(&log_dirs));
+    let (doubtful, time) = (run.doubtful_dirs.clone(), clock.clone());
+    let replicas = ReplicaManager::new(node_id, settings, dirs, tier, broken, doubtful, time);
     let (controller, applied_sender) = controller(&metadata, node_id, &run, &clock);
     let host = Host {
         replicas: Arc::new(replicas),
@@ -100,11 +97,12 @@ pub(crate) async fn open(
         io,
         tasks,
     };
-    let network = network(&host, &metadata, network_metrics, &tls, sasl);
+    let network = network(&host, &metadata, network_metrics, &security);
     let ids = Arc::new(ProducerIds::new(node_id, &host));
-    let (groups, markers, transactions) = coordinators(&host, &metadata, &ids, &tls, shutdown);
+    let (groups, markers, transactions) = coordinators(&host, &metadata, &ids, &security, shutdown);
     let broker = Arc::new(Broker {
         started: host.clock.instant(),
+        quotas: Quotas::new(registry, &host.clock),
         cleaner: CleanerThreads::new(host.clone(), Arc::clone(&metrics.cleaner)),
         node_id,
         broker_epoch: run.broker_epoch,
@@ -113,6 +111,7 @@ pub(crate) async fn open(
         config: host.config,
         clock: host.clock,
         metadata,
+        authorization: security.authorization,
         controller: host.controller,
         log_dirs: host.log_dirs,
         tail,
@@ -252,22 +251,17 @@ fn fetch_sessions(config: &BrokerConfig) -> FetchSessions {
     FetchSessions::new(usize::try_from(slots).unwrap_or(0))
 }
 
-fn listener_metrics(registry: &MetricsRegistry) -> (NetworkMetrics, SaslMetrics) {
-    let network = NetworkMetrics::register(registry);
-    (network, SaslMetrics::register(registry))
-}
-
 fn network(
     host: &Host,
     metadata: &Metadata,
     metrics: NetworkMetrics,
-    tls: &Arc<TlsContexts>,
-    sasl_metrics: SaslMetrics,
+    security: &NodeSecurity,
 ) -> Arc<Network> {
     let security = Security {
-        tls: Arc::clone(tls),
+        tls: Arc::clone(&security.tls),
         scram: scram_users(metadata, &host.config.get()),
-        sasl_metrics,
+        sasl_metrics: security.sasl_metrics.clone(),
+        audit: security.authorization.audit.clone(),
     };
     Arc::new(Network::new(
         Arc::clone(&host.config),
@@ -289,7 +283,7 @@ fn coordinators(
     host: &Host,
     metadata: &Metadata,
     producer_ids: &Arc<ProducerIds>,
-    tls: &Arc<TlsContexts>,
+    NodeSecurity { tls, .. }: &NodeSecurity,
     shutdown: &Shutdown,
 ) -> Coordinators {
     let context = RuntimeContext {

@@ -8,6 +8,7 @@
     reason = "a test fails by panicking"
 )]
 
+mod acls;
 mod authorized_operations;
 mod auto_creation;
 mod bad_frames;
@@ -20,6 +21,7 @@ mod kept_frames;
 mod many_groups;
 mod offset_delete;
 mod quorum;
+mod quotas;
 mod reassignments;
 mod request_memory;
 mod sasl;

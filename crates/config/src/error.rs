@@ -99,6 +99,16 @@ pub enum ConfigError {
     /// Settings contradict each other.
     #[error("{0}")]
     Conflict(Conflict),
+    /// A reference such as `${file:path:key}` has no value.
+    #[error("{origin}: {name}: {reason}")]
+    Unresolved {
+        /// Name of the setting.
+        name: String,
+        /// Where the value was set.
+        origin: Origin,
+        /// The reference, and why it has no value.
+        reason: String,
+    },
     /// A line of a file or a flag cannot be parsed as `KEY=VALUE`.
     #[error("{origin}: {reason}")]
     Malformed {
@@ -220,13 +230,4 @@ pub enum ConfigWarning {
     /// A standalone node has a listener from `controller.listener.names`.
     #[error("{0} is a controller listener, but controller.quorum.voters is empty: ignored")]
     ControllerListener(String),
-    /// An authorizer is configured but not supported. Ignoring an authorizer affects security, so
-    /// this warning is separate from `Unsupported`.
-    #[error(
-        "{origin}: authorizer.class.name is not supported yet: every client has full access to this broker"
-    )]
-    NoAuthorizer {
-        /// Where the value was set.
-        origin: Origin,
-    },
 }

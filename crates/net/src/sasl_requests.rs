@@ -2,17 +2,19 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use strandline_env::{Clock, random};
-use strandline_security::{LoginError, Moment, SaslContext, SaslSession, Step};
+use strandline_security::{AuditLog, LoginError, Moment, SaslContext, SaslSession, Step};
 use strandline_wire::messages::{
     SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest, SaslHandshakeResponse,
 };
 use strandline_wire::{
     Api, ErrorCode, RequestHeader, StrBytes, WireError, decode_request, encode_response,
 };
+
+use crate::client_timeouts::InFlight;
 
 /// The response to a frame of a login.
 #[derive(Default)]
@@ -30,27 +32,45 @@ pub(crate) struct Login {
     /// After SaslHandshake version 0, the messages have no Kafka header.
     pub(crate) is_raw: bool,
     has_failed: bool,
+    /// The end of the time for a re-authentication, and whether earlier responses delayed it.
+    renewal: Option<(Instant, bool)>,
     peer: SocketAddr,
     clock: Clock,
+    audit: AuditLog,
 }
 
 impl Login {
-    pub(crate) fn new(context: Arc<SaslContext>, peer: SocketAddr, clock: Clock) -> Self {
+    pub(crate) fn new(
+        context: Arc<SaslContext>,
+        peer: SocketAddr,
+        clock: Clock,
+        audit: AuditLog,
+    ) -> Self {
         Self {
             session: SaslSession::new(context),
             is_raw: false,
             has_failed: false,
+            renewal: None,
             peer,
             clock,
+            audit,
         }
     }
 
     /// Checks a request that follows the first login. Returns `None` if the service may handle it.
-    pub(crate) fn intercept(&mut self, header: &RequestHeader, body: &Bytes) -> Option<Reply> {
+    pub(crate) fn intercept(
+        &mut self,
+        header: &RequestHeader,
+        body: &Bytes,
+        in_flight: &InFlight,
+    ) -> Option<Reply> {
         let now_ms = self.clock.monotonic_ms();
         let renews = header.api.api == Api::SaslHandshake
             && header.version > 0
             && self.session.accepts_handshake(now_ms);
+        if renews {
+            self.renewal = Some((self.deadline(), in_flight.count() > 1));
+        }
         if renews || self.session.principal().is_none() {
             return Some(self.request(header, body.clone()));
         }
@@ -61,6 +81,27 @@ impl Login {
                 ..Reply::default()
             }
         })
+    }
+
+    /// Returns `true` during a re-authentication.
+    pub(crate) fn is_renewing(&self) -> bool {
+        self.session.principal().is_none()
+    }
+
+    /// Completes when a re-authentication has timed out. The time starts again while responses are
+    /// outstanding, because a long fetch may delay the response that the client waits for.
+    pub(crate) async fn time_out(&mut self, in_flight: &InFlight) {
+        while let Some((deadline, was_delayed)) = self.renewal {
+            self.clock.sleep_until(deadline).await;
+            let is_delayed = in_flight.count() > 0;
+            self.renewal = (was_delayed || is_delayed).then(|| (self.deadline(), is_delayed));
+        }
+        self.fail(LoginError::Timeout, Bytes::new());
+    }
+
+    fn deadline(&self) -> Instant {
+        let limit_ms = self.session.context().settings().login_timeout_ms;
+        self.clock.after(Duration::from_millis(limit_ms))
     }
 
     /// Handles a request during a login.
@@ -92,6 +133,8 @@ impl Login {
         let context = self.session.context();
         if !std::mem::replace(&mut self.has_failed, true) {
             context.record_failure(self.peer, error, self.clock.monotonic_ms());
+            self.audit
+                .record_login(&self.session, self.peer, Some(error));
         }
         let delay = Duration::from_millis(context.settings().failed_authentication_delay_ms);
         Reply {
@@ -153,6 +196,9 @@ impl Login {
     }
 
     fn reply(&mut self, step: &Result<Step, LoginError>, frame: Bytes) -> Reply {
+        if matches!(step, Ok(Step::Complete(..))) {
+            self.audit.record_login(&self.session, self.peer, None);
+        }
         match step {
             Ok(Step::Challenge(_) | Step::Complete(..)) => Reply {
                 frame,

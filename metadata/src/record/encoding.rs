@@ -5,7 +5,9 @@
 //! at 1000. Decoding fails on an unknown record type or version, because skipping the record would
 //! make this node's image differ from the rest of the cluster.
 
+mod acl;
 mod partition;
+mod quota;
 mod scram;
 
 use strandline_types::{BrokerId, TopicId, TopicName};
@@ -81,6 +83,12 @@ const FEATURE_LEVEL: Kind = Kind {
     level: 0,
     name: "FeatureLevelRecord",
 };
+const CLIENT_QUOTA: Kind = Kind {
+    id: 14,
+    newest: 0,
+    level: 1,
+    name: "ClientQuotaRecord",
+};
 const PRODUCER_IDS: Kind = Kind {
     id: 15,
     newest: 0,
@@ -92,6 +100,18 @@ const BROKER_CHANGE: Kind = Kind {
     newest: 0,
     level: 0,
     name: "BrokerRegistrationChangeRecord",
+};
+const ACL: Kind = Kind {
+    id: 18,
+    newest: 0,
+    level: 1,
+    name: "AccessControlEntryRecord",
+};
+const REMOVE_ACL: Kind = Kind {
+    id: 19,
+    newest: 0,
+    level: 1,
+    name: "RemoveAccessControlEntryRecord",
 };
 const BROKER_LEADERSHIPS: Kind = Kind {
     id: 1000,
@@ -114,7 +134,7 @@ const BUCKET: Kind = Kind {
     name: "BucketRecord",
 };
 
-const KINDS: [Kind; 14] = [
+const KINDS: [Kind; 17] = [
     REGISTER_BROKER,
     UNREGISTER_BROKER,
     TOPIC,
@@ -124,8 +144,11 @@ const KINDS: [Kind; 14] = [
     REMOVE_TOPIC,
     USER_SCRAM_CREDENTIAL,
     FEATURE_LEVEL,
+    CLIENT_QUOTA,
     PRODUCER_IDS,
     BROKER_CHANGE,
+    ACL,
+    REMOVE_ACL,
     BROKER_LEADERSHIPS,
     GENERATION,
     BUCKET,
@@ -143,7 +166,10 @@ pub(super) fn kind_of(record: &Record) -> Kind {
         Record::RemoveTopic(_) => REMOVE_TOPIC,
         Record::Config(_) => CONFIG,
         Record::FeatureLevel(_) => FEATURE_LEVEL,
+        Record::ClientQuota(_) => CLIENT_QUOTA,
         Record::ProducerIds(_) => PRODUCER_IDS,
+        Record::AccessControlEntry(_) => ACL,
+        Record::RemoveAccessControlEntry(_) => REMOVE_ACL,
         Record::Generation(_) => GENERATION,
         Record::Bucket(_) => BUCKET,
         Record::UserScramCredential(_) => USER_SCRAM_CREDENTIAL,
@@ -220,6 +246,9 @@ fn encode_fields(record: &Record, out: &mut Writer) {
             out.u8(tri_state(it.in_controlled_shutdown));
         }
         Record::BrokerLeaderships(it) => out.varint(it.broker_id.0.into()),
+        Record::AccessControlEntry(it) | Record::RemoveAccessControlEntry(it) => {
+            acl::encode(it, out)
+        }
         Record::Topic(it) => {
             out.str(it.name.as_str());
             out.uuid(it.topic_id.0);
@@ -233,6 +262,7 @@ fn encode_fields(record: &Record, out: &mut Writer) {
             out.str(&it.name);
             out.opt_str(it.value.as_deref());
         }
+        Record::ClientQuota(it) => quota::encode(it, out),
         Record::FeatureLevel(it) => {
             out.str(&it.name);
             out.varint(it.level.into());
@@ -269,6 +299,8 @@ fn decode_fields(kind: &Kind, version: u64, from: &mut Reader<'_>) -> Result<Rec
         id if id == BROKER_LEADERSHIPS.id => Record::BrokerLeaderships(BrokerLeadershipsRecord {
             broker_id: BrokerId(from.i32()?),
         }),
+        id if id == ACL.id => Record::AccessControlEntry(acl::decode(from)?),
+        id if id == REMOVE_ACL.id => Record::RemoveAccessControlEntry(acl::decode(from)?),
         id if id == TOPIC.id => Record::Topic(TopicRecord {
             name: TopicName::new(from.str()?).map_err(|_| DecodeError::TopicName)?,
             topic_id: TopicId(from.uuid()?),
@@ -288,6 +320,7 @@ fn decode_fields(kind: &Kind, version: u64, from: &mut Reader<'_>) -> Result<Rec
             name: from.str()?.to_owned(),
             value: from.opt_str()?.map(str::to_owned),
         }),
+        id if id == CLIENT_QUOTA.id => Record::ClientQuota(quota::decode(from)?),
         id if id == FEATURE_LEVEL.id => Record::FeatureLevel(FeatureLevelRecord {
             name: from.str()?.to_owned(),
             level: from.i16()?,

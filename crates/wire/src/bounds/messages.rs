@@ -3,9 +3,11 @@
 //! Fields and versions match `kafka-protocol`. A field that becomes nullable in a later version is
 //! listed twice, once for each version range.
 
+mod acls;
 mod admin;
 mod groups;
 mod quorum;
+mod quotas;
 mod reassignments;
 mod records;
 mod security;
@@ -42,6 +44,9 @@ pub(super) fn request(api: Api) -> &'static Struct {
         Api::DescribeGroups => &groups::DESCRIBE_GROUPS,
         Api::ListGroups => &groups::LIST_GROUPS,
         Api::DeleteGroups => &groups::DELETE_GROUPS,
+        Api::DescribeAcls => &acls::DESCRIBE,
+        Api::CreateAcls => &acls::CREATE,
+        Api::DeleteAcls => &acls::DELETE,
         Api::ApiVersions => &admin::API_VERSIONS,
         Api::Metadata => &admin::METADATA,
         Api::CreateTopics => &admin::CREATE_TOPICS,
@@ -51,6 +56,8 @@ pub(super) fn request(api: Api) -> &'static Struct {
         Api::AlterConfigs => &admin::ALTER_CONFIGS,
         Api::IncrementalAlterConfigs => &admin::INCREMENTAL_ALTER_CONFIGS,
         Api::DescribeLogDirs => &admin::DESCRIBE_LOG_DIRS,
+        Api::DescribeClientQuotas => &quotas::DESCRIBE,
+        Api::AlterClientQuotas => &quotas::ALTER,
         Api::DescribeCluster => &admin::DESCRIBE_CLUSTER,
         Api::DescribeQuorum => &quorum::DESCRIBE_QUORUM,
         Api::ElectLeaders => &quorum::ELECT_LEADERS,
