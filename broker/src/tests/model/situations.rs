@@ -75,12 +75,25 @@ pub(super) fn batch(pid: Pid, sequence: i32) -> Bytes {
 // P-74: a late marker of the previous transaction must not fail the next transaction.
 #[tokio::test]
 async fn marker_during_verification_does_not_fail_the_produce() {
+    let deadline = Deadline::begin();
+    while !produce_around_a_late_marker().await {
+        assert!(
+            !deadline.is_over(),
+            "the produce never waited for the coordinator"
+        );
+    }
+}
+
+/// Returns `false` if the coordinator's write finished so quickly that the produce did not wait.
+async fn produce_around_a_late_marker() -> bool {
     let world = world().await;
     let pid = world.init(1).await;
     let produced = world.produce_once(12, Some(1), PLAIN, batch(pid, 0));
     tokio::pin!(produced);
-    // The request is waiting for the coordinator.
-    assert!(poll!(&mut produced).is_pending());
+    let partition = world.partition(PLAIN);
+    if poll!(&mut produced).is_ready() || partition.log.log_end_offset() > 0 {
+        return false;
+    }
     let late = TransactionEnd {
         producer: Producer {
             id: pid.0,
@@ -91,10 +104,10 @@ async fn marker_during_verification_does_not_fail_the_produce() {
         raises_epoch: false,
     };
     let now_ms = world.now_ms();
-    let partition = world.partition(PLAIN);
     partition.append_marker(late, now_ms).unwrap();
     let (code, (offset, _)) = produced.await;
     assert_eq!((code, offset), (0, 1));
+    true
 }
 
 // A-5, D-60: the Java client accepts finalized features only if their epoch has increased.
