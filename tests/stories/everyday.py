@@ -197,13 +197,14 @@ class Story:
 
     def requests(self):
         """X2, KR4: tiering needs few requests per segment, and does not download small batches repeatedly"""
-        load.create(self.broker, "small-batches", segment_bytes=MIB, retention_ms=-1, local_retention_ms=1000, remote_storage_enable="true")
-        puts = self.broker.metric("strandline_store_requests_total", op="put") or 0
+        load.create(self.broker, "small-batches", segment_bytes=MIB, retention_ms=-1, remote_storage_enable="true")
         load.send(self.broker, "small-batches", ledger.rows(0, 8000), batch_size=1, batch_num_messages=1)
+        # Set it only now. Otherwise each retention check would roll a segment, and a slow producer would cause more uploads.
+        self.alter("small-batches", "local.retention.ms", "1000")
         self.broker.wait_cold("small-batches")
         tiered = self.broker.metric("strandline_tiered_bytes", topic="small-batches")
         count = tiered / MIB
-        puts = self.broker.metric("strandline_store_requests_total", op="put") - puts
+        puts = self.broker.metric("strandline_topic_store_requests_total", topic="small-batches", op="put")
         self.broker.restart()
         got = load.read_all(self.broker, "small-batches", fetch_max_bytes=4096, message_max_bytes=4096, max_partition_fetch_bytes=4096,
                             receive_message_max_bytes=100 * MIB)
