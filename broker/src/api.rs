@@ -166,10 +166,13 @@ macro_rules! pending {
     ($context:ident, $body:ident, $handler:path $(, $audited:ident)?) => {{
         let request = decode_request(&$context.header, $body)?;
         Slot::pending(async move {
-            $(let $audited = Audited::begin(&$context, &request);)?
+            $(let mut $audited = Audited::begin(&$context, &request);)?
             let response = match Gate::denial(&request, &$context) {
                 None => $handler(&$context, request).await,
-                Some(denial) => denial,
+                Some(denial) => {
+                    $($audited.deny();)?
+                    denial
+                }
             };
             $($audited.finish(&response);)?
             respond(&$context, response)

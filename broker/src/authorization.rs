@@ -6,7 +6,7 @@ use serde_json::json;
 use strandline_config::BrokerSettings;
 use strandline_env::Clock;
 use strandline_metadata::Authorizer;
-use strandline_security::{Actor, AuditEvent, AuditLog};
+use strandline_security::{Actor, AuditEvent, AuditLog, short_name};
 use strandline_telemetry::{MetricsRegistry, Throttle};
 use strandline_types::{AclOperation, Principal, Resource};
 
@@ -52,7 +52,7 @@ impl Authorization {
         Resource { kind, name }: Resource<'_>,
     ) {
         self.denials.get_or_create(&[("api", api)]).inc();
-        let (operation, resource_type) = (operation.name(), kind.name());
+        let (operation, resource_type, name) = (operation.name(), kind.name(), short_name(name));
         self.audit.record(AuditEvent::Denial, actor, || {
             json!({"api": api, "operation": operation, "resource_type": resource_type, "resource": name})
         });

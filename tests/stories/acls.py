@@ -168,6 +168,7 @@ def audit_log(check, broker, address, path):
             messages.call(stranger, "SaslAuthenticate", 1, {"AuthBytes": f"\0{access.PASSWORD}\0bob"})
         with access.log_in(address, "bob") as bob:
             messages.call(bob, "DeleteGroups", 2, {"GroupsNames": ["foreign"]})
+            messages.call(bob, "ElectLeaders", 0, {"TopicPartitions": None})
         wire.set_topic_config(broker.bootstrap, "live", "retention.ms", 987654321)
         denials = broker.metric(DENIALS, api="DeleteGroups")
         equal((broker.terminate(), denials), (0, 1), "the exit code and the counted denials")
@@ -175,6 +176,7 @@ def audit_log(check, broker, address, path):
         for fields in ({"event": "failed_login", "principal": None, "reason": "credentials"}, {"event": "login", "mechanism": "PLAIN", **bob},
                        {"event": "denial", "api": "DeleteGroups", "operation": "Delete", "resource_type": "Group", "resource": "foreign", **bob},
                        {"event": "failed_change", "target": {"group": "foreign"}, "result": "GroupAuthorizationFailed", **bob},
+                       {"event": "failed_change", "api": "ElectLeaders", "result": "denied", **bob},
                        {"event": "change", "principal": "User:ANONYMOUS", "result": "success",
                         "target": {"resource_type": "Topic", "resource": "live", "settings": ["retention.ms"]}}):
             equal(len(audited(path, **fields)), 1, f"lines with {fields}")

@@ -152,7 +152,12 @@ async fn alter(
         resources: resources.clone(),
         validate_only,
     };
-    let mut results = match context.broker.controller.alter_configs(command).await {
+    let altered = if resources.is_empty() {
+        Ok(Vec::new())
+    } else {
+        context.broker.controller.alter_configs(command).await
+    };
+    let mut results = match altered {
         Ok(results) => results.into_iter(),
         Err(e) => resources
             .iter()

@@ -34,6 +34,18 @@ impl<'a, R: Change> Audited<'a, R> {
         self.record(Some(response));
     }
 
+    /// Writes one line for a request that was denied as a whole. Its response may have no error
+    /// code, for example if it lists no partitions.
+    pub(super) fn deny(&mut self) {
+        self.request = None;
+        write(
+            self.context,
+            AuditEvent::FailedChange,
+            Value::Null,
+            "denied",
+        );
+    }
+
     fn record(&mut self, response: Option<&R::Response>) {
         if let Some(request) = self.request.take() {
             request.targets(response, |target, code| record(self.context, target, code));
@@ -57,6 +69,10 @@ pub(super) fn record(context: &RequestContext, target: Value, code: Option<i16>)
         }
         Some(code) => (AuditEvent::FailedChange, format!("{code:?}")),
     };
+    write(context, event, target, &result);
+}
+
+fn write(context: &RequestContext, event: AuditEvent, target: Value, result: &str) {
     let details = || json!({"api": context.header.api.name, "target": target, "result": result});
     let audit = &context.broker.authorization.audit;
     audit.record(event, context.actor(), details);

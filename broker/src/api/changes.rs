@@ -1,9 +1,12 @@
 //! What the audit log records about each administrative request.
+//!
+//! A name that is repeated for each partition is shortened first, so that the work stays small.
 
 use std::collections::HashMap;
 use std::hash::Hash;
 
 use serde_json::{Value, json};
+use strandline_security::short_name;
 use strandline_types::{Acl, TopicId};
 use strandline_wire::messages as m;
 
@@ -58,7 +61,7 @@ changes! {
         for (topic, t) in request.topics.iter().enumerate() {
             for (at, p) in t.partitions.iter().enumerate() {
                 let code = response.and_then(|r| Some(r.topics.get(topic)?.partitions.get(at)?.error_code));
-                line(json!({"topic": t.name.as_str(), "partition": p.partition_index, "offset": p.offset}), code);
+                line(json!({"topic": short_name(&t.name), "partition": p.partition_index, "offset": p.offset}), code);
             }
         }
     }
@@ -117,13 +120,13 @@ changes! {
     }
     OffsetDeleteRequest {
         let codes = codes(response.map(|r| &r.topics), |t| {
-            t.partitions.iter().map(|p| ((t.name.as_str(), p.partition_index), p.error_code))
+            t.partitions.iter().map(|p| ((short_name(&t.name), p.partition_index), p.error_code))
         });
         for t in &request.topics {
             for p in &t.partitions {
-                let (topic, index) = (t.name.as_str(), p.partition_index);
+                let (topic, index) = (short_name(&t.name), p.partition_index);
                 let code = codes.get(&(topic, index)).copied().or(response.map(|r| r.error_code));
-                line(json!({"group": request.group_id.as_str(), "topic": topic, "partition": index}), code);
+                line(json!({"group": short_name(&request.group_id), "topic": topic, "partition": index}), code);
             }
         }
     }
@@ -133,11 +136,11 @@ changes! {
         for (at, marker) in request.markers.iter().enumerate().filter(|_| is_from_tool) {
             let results = response.and_then(|r| Some(&r.markers.get(at)?.topics));
             let codes = codes(results, |t| {
-                t.partitions.iter().map(|p| ((t.name.as_str(), p.partition_index), p.error_code))
+                t.partitions.iter().map(|p| ((short_name(&t.name), p.partition_index), p.error_code))
             });
             for t in &marker.topics {
                 for index in &t.partition_indexes {
-                    let (topic, id) = (t.name.as_str(), marker.producer_id.0);
+                    let (topic, id) = (short_name(&t.name), marker.producer_id.0);
                     let target = json!({"topic": topic, "partition": index, "producer_id": id, "commit": marker.transaction_result});
                     line(target, codes.get(&(topic, *index)).copied());
                 }
@@ -149,7 +152,7 @@ changes! {
         let elections = response.iter().flat_map(|r| &r.replica_election_results);
         for t in elections.clone() {
             for p in &t.partition_result {
-                let target = json!({"topic": t.topic.as_str(), "partition": p.partition_id, "election_type": request.election_type});
+                let target = json!({"topic": short_name(&t.topic), "partition": p.partition_id, "election_type": request.election_type});
                 line(target, Some(p.error_code));
             }
         }
@@ -162,7 +165,7 @@ changes! {
             for (at, p) in t.partitions.iter().enumerate() {
                 let own = response.and_then(|r| Some(r.responses.get(topic)?.partitions.get(at)?.error_code));
                 let replicas: Option<Vec<i32>> = p.replicas.as_ref().map(|ids| ids.iter().map(|id| id.0).collect());
-                let target = json!({"topic": t.name.as_str(), "partition": p.partition_index, "replicas": replicas});
+                let target = json!({"topic": short_name(&t.name), "partition": p.partition_index, "replicas": replicas});
                 line(target, own.or(response.map(|r| r.error_code)));
             }
         }

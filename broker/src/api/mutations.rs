@@ -21,6 +21,11 @@ pub(super) async fn within_quota<T: Mutation, R, F: Future<Output = PerTopic<R>>
     changes: Vec<T>,
     submit: impl FnOnce(Vec<T>) -> F,
 ) -> PerTopic<R> {
+    // All changes were denied. A client that disconnects during a wait would leave unknown results
+    // in the audit log.
+    if changes.is_empty() {
+        return Ok(Vec::new());
+    }
     let Some(meter) = &context.meter else {
         return submit(changes).await;
     };

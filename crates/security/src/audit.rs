@@ -1,10 +1,11 @@
 //! The audit log: one JSON line per login, denial and administrative change.
 //!
-//! Recording only appends to a buffer, and a background task calls [`AuditLog::flush`]. Each kind of
-//! event has its own part of the buffer, so a flood of denials cannot displace a change.
+//! Recording only appends to a buffer, and a background task calls [`AuditLog::flush`]. Each principal
+//! has its own part of the buffer for each kind of event, so a flood displaces only similar lines.
 //!
 //! **Crash safety**: a crash loses the lines since the last flush. The file is not synced.
 
+use std::collections::HashMap;
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write as _};
 use std::net::SocketAddr;
@@ -24,8 +25,14 @@ use crate::sasl::session::SaslSession;
 use crate::tls::context::TlsContext;
 use crate::tls::error::HandshakeError;
 
+/// A line shows at most this many bytes of a name, and this many items of a list.
+const MAX_NAME_BYTES: usize = 256;
+const MAX_ITEMS: usize = 100;
+/// All principals together may use this many times the budget of one.
+const FULL_BUDGETS: usize = 4;
+
 /// The kind of an audit line.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum AuditEvent {
     /// A client logged in, or presented a valid certificate.
     Login,
@@ -40,7 +47,7 @@ pub enum AuditEvent {
 }
 
 impl AuditEvent {
-    /// Returns the event's name, and how many bytes its lines may have between two flushes.
+    /// Returns the event's name, and how many bytes a principal's lines may have between two flushes.
     fn name_and_budget(self) -> (&'static str, usize) {
         match self {
             Self::Login => ("login", 1 << 20),
@@ -82,8 +89,33 @@ struct Buffer {
     text: String,
     /// The bytes of each kind of event.
     used: [usize; 5],
+    used_by: HashMap<(AuditEvent, Option<Principal>), usize>,
     /// The lines that were dropped, and that the file does not report yet.
     dropped: u64,
+}
+
+impl Buffer {
+    /// Returns `true` if the principal may add a line. The last line may exceed the budget.
+    fn has_room(&self, key: &(AuditEvent, Option<Principal>), budget: usize) -> bool {
+        self.used[key.0 as usize] < FULL_BUDGETS * budget
+            && self.used_by.get(key).is_none_or(|used| *used < budget)
+    }
+}
+
+/// Returns the start of a name that a client has chosen, so that a long name cannot fill a log.
+pub fn short_name(name: &str) -> &str {
+    &name[..name.floor_char_boundary(MAX_NAME_BYTES)]
+}
+
+fn shortened(value: Value) -> Value {
+    match value {
+        Value::String(name) => short_name(&name).into(),
+        Value::Array(items) => items.into_iter().take(MAX_ITEMS).map(shortened).collect(),
+        Value::Object(fields) => (fields.into_iter().take(MAX_ITEMS))
+            .map(|(name, value)| (short_name(&name).to_owned(), shortened(value)))
+            .collect(),
+        other => other,
+    }
 }
 
 impl AuditLog {
@@ -120,7 +152,8 @@ impl AuditLog {
         let Some(inner) = &self.0 else { return };
         let (name, budget) = event.name_and_budget();
         // Format outside the lock, and not at all during a flood.
-        let has_room = inner.buffer.lock().used[event as usize] < budget;
+        let key = (event, actor.principal.cloned());
+        let has_room = inner.buffer.lock().has_room(&key, budget);
         let line = has_room.then(|| {
             let mut line = json!({
                 "time_ms": inner.clock.now_ms(),
@@ -129,16 +162,16 @@ impl AuditLog {
                 "address": actor.peer.to_string(),
                 "listener": actor.listener,
             });
-            if let (Value::Object(line), Value::Object(details)) = (&mut line, details()) {
+            if let (Value::Object(line), Value::Object(details)) = (&mut line, shortened(details()))
+            {
                 line.extend(details);
             }
             format!("{line}\n")
         });
         let mut buffer = inner.buffer.lock();
-        let used = &mut buffer.used[event as usize];
-        *used = used.saturating_add(line.as_ref().map_or(0, String::len));
-        let fits = *used <= budget;
-        if let Some(line) = line.filter(|_| fits) {
+        if let Some(line) = line {
+            buffer.used[event as usize] += line.len();
+            *buffer.used_by.entry(key).or_default() += line.len();
             buffer.text.push_str(&line);
         } else {
             buffer.dropped += 1;

@@ -14,7 +14,7 @@ mod quota;
 mod sasl;
 mod tls;
 
-pub use audit::{Actor, AuditEvent, AuditLog};
+pub use audit::{Actor, AuditEvent, AuditLog, short_name};
 pub use http_login::HttpLogin;
 pub use quota::allowance::{Allowance, Rate};
 pub use quota::fair_shares::{FairShares, Reader};

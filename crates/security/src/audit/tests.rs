@@ -7,12 +7,16 @@ fn open(path: &Path) -> (AuditLog, MetricsRegistry) {
 }
 
 fn record(log: &AuditLog, event: AuditEvent) {
+    record_as(log, event, "a\n\"b", json!({"topic": "t"}));
+}
+
+fn record_as(log: &AuditLog, event: AuditEvent, user: &str, details: Value) {
     let actor = Actor {
-        principal: Some(&Principal::user("a\n\"b")),
+        principal: Some(&Principal::user(user)),
         peer: SocketAddr::from(([127, 0, 0, 1], 1)),
         listener: "A",
     };
-    log.record(event, actor, || json!({"topic": "t"}));
+    log.record(event, actor, || details);
 }
 
 fn flushed(log: &AuditLog, path: &Path) -> Vec<Value> {
@@ -44,6 +48,29 @@ fn a_flood_of_denials_is_counted_and_displaces_no_change() {
     assert!(registry.encode().unwrap().contains(&metric));
     record(&log, AuditEvent::Denial);
     assert_eq!(flushed(&log, &path).len(), lines.len() + 1);
+}
+
+#[test]
+fn huge_names_and_floods_displace_no_line_of_another_principal() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("audit");
+    let (log, _) = open(&path);
+    for _ in 0..20 {
+        let names = vec!["€".repeat(200); 200];
+        record_as(
+            &log,
+            AuditEvent::FailedChange,
+            "bob",
+            json!({"target": {"settings": names}}),
+        );
+    }
+    record(&log, AuditEvent::FailedChange);
+    let lines = flushed(&log, &path);
+    assert_eq!(
+        lines[0]["target"]["settings"],
+        json!(vec!["€".repeat(85); 100])
+    );
+    assert_eq!((lines.len(), &lines[3]["topic"]), (5, &json!("t")));
 }
 
 #[test]
