@@ -3,6 +3,7 @@
 mod access;
 mod tls_listener;
 
+use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -12,10 +13,11 @@ use axum::extract::State;
 use axum::http::{StatusCode, header};
 use axum::response::IntoResponse;
 use axum::routing::get;
+use axum::serve::ListenerExt as _;
 use strandline_config::BrokerConfig;
 use strandline_env::{Clock, Shutdown};
 use strandline_metadata::Metadata;
-use strandline_security::TlsContext;
+use strandline_security::{AuditLog, TlsContext};
 use strandline_telemetry::MetricsRegistry;
 use tokio::net::TcpListener;
 
@@ -30,6 +32,7 @@ use crate::http::tls_listener::TlsListener;
 pub(crate) struct HttpState {
     metrics: MetricsRegistry,
     node: Arc<OnceLock<Node>>,
+    audit: Arc<OnceLock<AuditLog>>,
     is_ready: Arc<AtomicBool>,
 }
 
@@ -46,6 +49,7 @@ impl HttpState {
         Self {
             metrics,
             node: Arc::default(),
+            audit: Arc::default(),
             is_ready: Arc::default(),
         }
     }
@@ -53,6 +57,11 @@ impl HttpState {
     /// Exposes the node's metrics once it accepts connections.
     pub(crate) fn set_node(&self, node: Node) {
         let _ = self.node.set(node);
+    }
+
+    /// Records failed logins from now on.
+    pub(crate) fn set_audit(&self, audit: &AuditLog) {
+        let _ = self.audit.set(audit.clone());
     }
 
     /// Marks the node as ready to serve all requests.
@@ -74,13 +83,15 @@ pub(crate) async fn serve(
     state: HttpState,
     (clock, shutdown): (Clock, Shutdown),
 ) {
-    let access = Arc::new(Access::new(&config.strandline, &state.metrics));
+    let audit = Arc::clone(&state.audit);
+    let access = Arc::new(Access::new(&config.strandline, &state.metrics, audit));
     let app = Router::new()
         .route("/metrics", get(metrics))
         .route("/livez", get(|| async { "ok\n" }))
         .route("/readyz", get(readyz))
         .layer(axum::middleware::from_fn_with_state(access, access::check))
-        .with_state(state);
+        .with_state(state)
+        .into_make_service_with_connect_info::<SocketAddr>();
     let stop = async move { shutdown.cancelled().await };
     let served = match tls {
         None => {
@@ -91,7 +102,8 @@ pub(crate) async fn serve(
         Some(context) => {
             let timeout = Duration::from_millis(config.strandline.ssl_handshake_timeout_ms);
             let listener = TlsListener::new(listener, context, clock, timeout);
-            axum::serve(listener, app)
+            // Axum reports the client's address of a custom listener only through this wrapper.
+            axum::serve(listener.tap_io(|_| {}), app)
                 .with_graceful_shutdown(stop)
                 .await
         }

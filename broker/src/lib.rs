@@ -21,6 +21,7 @@ mod followed;
 mod followers;
 mod format;
 mod gauges;
+mod group_tracking;
 mod heartbeat;
 mod housekeeping;
 mod http;

@@ -5,7 +5,9 @@
 //! throttle time, and mutes the connection. Without any quota, a request costs one atomic load.
 
 mod accounts;
+mod members;
 mod meter;
+mod remote;
 mod session;
 
 pub(crate) use accounts::Quotas;

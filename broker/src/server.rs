@@ -31,7 +31,7 @@ use crate::broker::Broker;
 use crate::http::{self, HttpState, Node};
 use crate::server::controller::ControllerNode;
 use crate::server::error::ServerError;
-use crate::{followers, housekeeping};
+use crate::{followers, group_tracking, housekeeping};
 
 pub(crate) use open::{Sockets, open};
 pub(crate) use tier::bucket_options;
@@ -94,13 +94,8 @@ async fn serve(config: BrokerConfig) -> Result<(), ServerError> {
             return Ok(());
         }
     };
-    tier_scheduler::start(&broker.host(), &shutdown);
-    bucket_survey::start(&broker.host(), &broker.metadata, &shutdown);
-    disk_watermark::start(&broker.host(), &shutdown);
-    housekeeping::start(&broker, &shutdown);
-    followers::start(&broker, &shutdown);
-    isr::start(&broker.host(), &shutdown);
-    restore::start(&broker.host(), &shutdown);
+    http_state.set_audit(&broker.authorization.audit);
+    start_tasks(&broker, &shutdown);
     broker.cleaner.start().map_err(ServerError::Runtime)?;
     broker.listeners.follow_settings(&broker, sockets).await;
     announce(&broker, &http_address, clock.since(started));
@@ -127,6 +122,17 @@ async fn serve(config: BrokerConfig) -> Result<(), ServerError> {
     close(&broker).await;
     tracing::info!("stopped");
     failure.map_or(Ok(()), Err)
+}
+
+fn start_tasks(broker: &Arc<Broker>, shutdown: &Shutdown) {
+    tier_scheduler::start(&broker.host(), shutdown);
+    bucket_survey::start(&broker.host(), &broker.metadata, shutdown);
+    disk_watermark::start(&broker.host(), shutdown);
+    housekeeping::start(broker, shutdown);
+    followers::start(broker, shutdown);
+    group_tracking::start(broker, shutdown);
+    isr::start(&broker.host(), shutdown);
+    restore::start(&broker.host(), shutdown);
 }
 
 /// Moves leadership to other nodes before this node stops.

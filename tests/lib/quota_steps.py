@@ -47,7 +47,7 @@ def alterations(address):
         "a fraction of a connection": [([("ip", "10.0.0.1")], [(CONNECTIONS, 1.5)])],
         "an invalid ip": [([("ip", "not an address")], [(CONNECTIONS, 1)])], "a host name as an ip": [([("ip", "localhost")], [(CONNECTIONS, 9999)])],
         "an ip in its long form": [([("ip", "0:0:0:0:0:0:0:2")], [(CONNECTIONS, 1)])],
-        "an unknown key beside a valid one": [([A], [*one, ("other", 1)])], "a key for cold reads": [([A], [("remote_byte_rate", 1)])],
+        "an unknown key beside a valid one": [([A], [*one, ("other", 1)])],
         "removal of missing and unknown keys": [([A], [(BYTES, None), ("other", None)])], "a key twice": [([A], one * 2)],
         "an entity type twice": [([A, ("user", "b")], one)], "an entity twice": [([A], one)] * 2,
         "a valid entry beside an invalid one": [([A], one), ([C], [(BYTES, -1)])], "no entries": []}

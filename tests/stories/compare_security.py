@@ -38,7 +38,6 @@ KNOWN = {
     r"^quotas, an ip in its long form": "we store one spelling of an address",
     r"^quotas, an entity type twice": "Kafka silently uses the last name",
     r"^quotas, an entity twice": "Kafka reports one error but applies the first entry; we reject both",
-    r"^quotas, a key for cold reads": "Kafka has no such key",
     r"^quotas, the first fetch of a large batch": "Kafka withholds a batch that exceeds the whole quota window; we throttle the next fetch",
     # The rest does not depend on security.
     r"^allowed (ApiVersions|DescribeLogDirs|DescribeQuorum) .*: (?!.AsInTable)": "other APIs, features, files and metadata logs",

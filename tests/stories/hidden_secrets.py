@@ -3,6 +3,7 @@
 import base64
 import contextlib
 import http.client
+import json
 import re
 import socket
 import ssl
@@ -71,6 +72,12 @@ def http_listener(check, broker):
         equal({broker.get("/metrics", login)[0] for login in wrong}, {401}, "statuses of wrong logins")
         equal({broker.get("/metrics", login)[0] for login in (TOKEN, "bearer MARK-token", basic("admin:MARK-http"))}, {200}, "statuses of valid logins")
         equal(broker.metric("strandline_http_login_failures_total"), 3 + len(wrong), "counted failures")
+    with check("the audit log has the wrong logins, without their credentials"):
+        audit = Path(broker.settings["strandline.audit.log.file"])
+        wait_until(lambda: audit.read_text().count("\n") >= len(wrong), "the audit lines", 60)
+        lines = [json.loads(line) for line in audit.read_text().splitlines()]
+        equal([(it["event"], it["listener"], it["address"].split(":")[0]) for it in lines], [("failed_login", "HTTP", "127.0.0.1")] * len(wrong), "lines")
+        require_hidden(audit.read_text())
     with check("plain HTTP gets no response, and silent connections do not block a health check"), contextlib.ExitStack() as stack:
         with wire.Connection(broker.http, 30) as plain:
             plain.socket.sendall(b"GET /livez HTTP/1.1\r\n\r\n")
@@ -120,6 +127,8 @@ def refused(check, common, secrets, key_line):
         ({"sasl.jaas.config": 'Plain required user_alice="MARK-open MARK-rest'}, "sasl.jaas.config"),
         ({"sasl.oauthbearer.jwks.endpoint.url": "ftp://MARK:MARK@host"}, "sasl.oauthbearer.jwks.endpoint.url"),
         ({"strandline.store.s3.endpoint": "http://MARK-id:MARK-secret@127.0.0.1:1"}, "must not contain a user"),
+        # This fatal error follows the loading of all secrets.
+        ({"log.dirs": "/dev/null/logs", "metadata.log.dir": "/dev/null/metadata"}, "Not a directory"),
         ({"strandline.store.proxy.url": "http://MARK-user:MARK-proxy@[x"}, "cannot open the object store")]
     for settings, expected in cases:
         all_settings = {**common, **secrets, "listeners": "SASL_PLAINTEXT://127.0.0.1:0", **settings}
@@ -142,7 +151,8 @@ def main():
         common = {"strandline.log.level": "trace,object_store=trace,reqwest=trace,hyper=trace,hyper_util=trace,rustls=trace",
                   "strandline.http.ssl.enable": "true", "ssl.client.auth": "required", "strandline.ssl.handshake.timeout.ms": "600000",
                   "sasl.enabled.mechanisms": "PLAIN,OAUTHBEARER", "sasl.oauthbearer.expected.audience": "kafka", "sasl.oauthbearer.expected.issuer": "idp",
-                  "strandline.store.url": "s3://bucket", "strandline.store.s3.endpoint": f"http://{closed}", "strandline.cache.disk.bytes": "0"}
+                  "strandline.store.url": "s3://bucket", "strandline.store.s3.endpoint": f"http://{closed}", "strandline.cache.disk.bytes": "0",
+                  "strandline.audit.log.file": f"{folder}/audit.log"}
         refused(suite.check, common, secrets, key_line)
         running(suite.check, common, secrets, key_line)
     with suite.check("the metrics can be opened alone"), Strandline({"strandline.http.token": "a", "strandline.http.metrics.public": "true"}) as broker:

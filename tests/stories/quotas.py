@@ -8,14 +8,18 @@ import sys
 import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from pathlib import Path
 from types import SimpleNamespace
+
+from confluent_kafka import Consumer, TopicPartition
 
 TESTS = Path(__file__).resolve().parent.parent
 sys.path[:0] = [str(TESTS / each) for each in ("lib", "clients", "clients/python")]
 
 import ledger  # noqa: E402
 import load  # noqa: E402
+import messages  # noqa: E402
 import wire  # noqa: E402
 from adapter import librdkafka_security  # noqa: E402
 from broker import free_ports  # noqa: E402
@@ -30,6 +34,7 @@ from strandline import Strandline  # noqa: E402
 
 RATE = 20_000
 THROTTLED = "strandline_quota_throttled_requests_total"
+MEMBERS = "strandline_quota_group_members"
 BATCH = wire.batch(wire.record(0, None, bytes(30_000)))
 
 
@@ -96,6 +101,13 @@ def set_broker_config(broker, name, value):
     equal(wire.set_config(broker.bootstrap, wire.BROKER, "", name, value), 0, name)
 
 
+def fill_cold(broker):
+    load.create(broker, "cold", segment_bytes=1 << 20, retention_ms=-1, local_retention_ms=1)
+    with wire.Connection(wire.leader_of(broker.bootstrap, "cold"), 30) as connection:
+        for _ in range(40):
+            wire.produce(connection, "cold", 0, BATCH)
+
+
 def cold_reads(check, broker, logins):
     def fetch(client_id, *topics, user=None):
         """Returns whether each topic returned records."""
@@ -113,16 +125,18 @@ def cold_reads(check, broker, logins):
         equal(fetch("replay", "cold", "filled"), [False, True], "topics with records")
         wait_until(lambda: fetch("replay", "cold", user="alice") == [True], "a cold read of another user")
         set_broker_config(broker, "remote.log.manager.fetch.max.bytes.per.second", 2**63 - 1)
-    with check("remote_request_rate limits one client id"):
-        set_quotas(broker.bootstrap, [("client-id", "rare")], remote_request_rate=0.001)
-        fetch("rare", "cold")
-        equal(fetch("rare", "cold"), [False], "topics with records")
-        require(broker.metric(THROTTLED, quota="remote_request_rate"), "no throttled request")
-    with check("librdkafka replays no faster than its remote_byte_rate"):
-        set_quotas(broker.bootstrap, [("client-id", "paced")], remote_byte_rate=300_000)
+    with check("librdkafka replays no faster than the limit that kafka-configs gave its user"):
+        tool("ConfigCommand", "--bootstrap-server", broker.bootstrap, "--alter", "--broker-defaults", "--add-config",
+             "strandline.remote.fetch.user.bytes.per.second=[CN=a,OU=b:1,ANONYMOUS:300000]")
         # The first segment has 34 batches. The burst and the last fetch are free.
-        found = lasts(1.5, lambda: load.read_all(broker, "cold", client_id="paced", max_partition_fetch_bytes=200_000, fetch_wait_max_ms=100))
+        found = lasts(1.5, lambda: load.read_all(broker, "cold", max_partition_fetch_bytes=200_000, fetch_wait_max_ms=100))
         equal(len(found), 40, "records")
+    with check("the client ids of a user share its limit on cold requests"):
+        set_broker_config(broker, "strandline.remote.fetch.user.bytes.per.second", "")
+        set_broker_config(broker, "strandline.remote.fetch.user.requests.per.second", "*:0.001")
+        fetch("first", "cold")
+        equal(fetch("second", "cold"), [False], "topics with records")
+        require(broker.metric(THROTTLED, quota="remote_request_rate"), "no throttled request")
 
 
 def connections(check, broker, slow_listener):
@@ -151,10 +165,7 @@ def single_broker(suite, folder):
         "listener.name.slow.max.connection.creation.rate": "4", "max.connections.per.ip.overrides": "127.0.0.3:0"})
     broker.port, broker.second_port = port, http_port
     with broker:
-        load.create(broker, "cold", segment_bytes=1 << 20, retention_ms=-1, local_retention_ms=1)
-        with wire.Connection(broker.bootstrap, 30) as connection:
-            for _ in range(40):
-                wire.produce(connection, "cold", 0, BATCH)
+        fill_cold(broker)
         with check("kafka-configs sets and shows quotas", needed=True):
             configs = ("ConfigCommand", "--bootstrap-server", broker.bootstrap)
             set_quotas(broker.bootstrap, [("user", "ANONYMOUS")], producer_byte_rate=1e12, consumer_byte_rate=1e12)
@@ -170,40 +181,79 @@ def single_broker(suite, folder):
         check_log(suite, broker, ["connection refused: max.connections"])
 
 
-def replication(suite):
-    name = "cluster: every broker has the quotas; followers and transaction coordinators are exempt"
-    with Cluster(settings={"transaction.state.log.num.partitions": "1"}) as cluster, suite.check(name):
-        load.create(cluster, "orders", 3, retention_ms=-1)
-        cluster.await_in_sync()
-        for client_id in ("tests", "rdkafka"):
-            set_quotas(cluster.bootstrap, [("user", "ANONYMOUS"), ("client-id", client_id)], request_percentage=1e9)
-        set_quotas(cluster.bootstrap, [("user", None)], consumer_byte_rate=1, request_percentage=1e-9)
-        for address in cluster.bootstrap.split(","):
-            wait_until(lambda: len(describe(address)[2]) == 3, "the quota on every broker")
-        producer = load.producer(cluster.bootstrap, transactional_id="exempt", retry_backoff_ms=10)
-        producer.init_transactions(60)
-        for _ in range(2):
-            producer.begin_transaction()
-            for partition in range(3):
-                producer.produce("orders", bytes(30_000), partition=partition)
-            producer.commit_transaction(60)
-        # The first transaction's markers are written, or the second one could not have begun.
-        equal(cluster.metric(THROTTLED) or 0, 0, "throttled requests")
+def group_quota(cluster):
+    def call(api, request):
+        with wire.Connection(cluster.brokers[1].bootstrap, 30) as connection:
+            return messages.call(connection, api, 1, request)
 
-        def is_throttled():
-            with wire.Connection(wire.leader_of(cluster.bootstrap, "orders"), 30) as connection:
-                return connection.ask(1, 12, wire.fetch_body("orders")).int32() > 0
+    def has_records(client_id):
+        with wire.Connection(leader.bootstrap, 30) as connection:
+            return bool(wire.fetch_many(connection, [("cold", 0, 0)], client_id=client_id, max_wait=50)[1][0][3])
 
-        wait_until(is_throttled, "a throttled consumer")
-        equal(cluster.complaints(EXPECTED_AFTER_FAULTS), [], "log lines")
+    def polls_until(condition, what):
+        wait_until(lambda: (consumer.poll(0.05), condition())[1], what, 120, 0)
+
+    coordinator = wait_until(lambda: max(0, call("FindCoordinator", {"Key": "replay", "KeyType": 0})["NodeId"]), "a coordinator", 60)
+    leader_id = coordinator % 3 + 1
+    leader = cluster.brokers[leader_id]
+    fill_cold(SimpleNamespace(bootstrap=leader.bootstrap, assignment=[leader_id]))
+    with closing(Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": "replay", "client.id": "member", "enable.auto.commit": False,
+                           "max.partition.fetch.bytes": 50_000, "fetch.wait.max.ms": 50, "log_level": 0})) as consumer:
+        consumer.subscribe(["cold"])
+        polls_until(consumer.assignment, "an assignment")
+        leader.wait_cold("cold")
+        # Any client may read the group (3, allow) but not describe it (8, deny), so the brokers rely on ClusterAction.
+        acls = [{"ResourceType": 3, "ResourceName": "replay", "ResourcePatternType": 3, "Principal": "User:*", "Host": "*", "Operation": operation,
+                 "PermissionType": permission} for operation, permission in ((3, 3), (8, 2))]
+        equal([each["ErrorCode"] for each in call("CreateAcls", {"Creations": acls})["Results"]], [0, 0], "errors")
+        set_broker_config(leader, "strandline.remote.fetch.group.requests.per.second", "replay:0.001")
+        polls_until(lambda: cluster.metric(MEMBERS) == 3, "every broker to know the member")
+        consumer.assign([TopicPartition("cold", 0, 0)])
+        polls_until(lambda: leader.metric(THROTTLED, quota="remote_request_rate"), "a deferred read")
+        require(not has_records("member"), "the member got cold records")
+        wait_until(lambda: has_records("other"), "a cold read outside the group", 60)
+        set_broker_config(leader, "strandline.remote.fetch.group.requests.per.second", "")
+        wait_until(lambda: has_records("member"), "a cold read without the limit", 60)
+
+
+def replication(cluster):
+    load.create(cluster, "orders", 3, retention_ms=-1)
+    cluster.await_in_sync()
+    for client_id in ("tests", "rdkafka"):
+        set_quotas(cluster.bootstrap, [("user", "ANONYMOUS"), ("client-id", client_id)], request_percentage=1e9)
+    set_quotas(cluster.bootstrap, [("user", None)], consumer_byte_rate=1, request_percentage=1e-9)
+    for address in cluster.bootstrap.split(","):
+        wait_until(lambda: len(describe(address)[2]) == 3, "the quota on every broker")
+    producer = load.producer(cluster.bootstrap, transactional_id="exempt", retry_backoff_ms=10)
+    producer.init_transactions(60)
+    for _ in range(2):
+        producer.begin_transaction()
+        for partition in range(3):
+            producer.produce("orders", bytes(30_000), partition=partition)
+        producer.commit_transaction(60)
+    # The first transaction's markers are written, or the second one could not have begun.
+    equal([cluster.metric(THROTTLED, quota=key) for key in ("consumer_byte_rate", "request_percentage")], [0, 0], "throttled requests")
+
+    def is_throttled():
+        with wire.Connection(wire.leader_of(cluster.bootstrap, "orders"), 30) as connection:
+            return connection.ask(1, 12, wire.fetch_body("orders")).int32() > 0
+
+    wait_until(is_throttled, "a throttled consumer")
+    equal(cluster.complaints(EXPECTED_AFTER_FAULTS), [], "log lines")
 
 
 def main():
     suite = Suite("quotas")
     with tempfile.TemporaryDirectory() as folder, suite.story():
         single_broker(suite, Path(folder))
-    with suite.story():
-        replication(suite)
+    settings = {"transaction.state.log.num.partitions": "1", "offsets.topic.num.partitions": "1",
+                "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found": "true",
+                "strandline.cluster.secret": "a secret of the cluster"}
+    with suite.story(), Cluster(settings=settings) as cluster:
+        with suite.check("cluster: a leader limits the cold reads of a group that another broker coordinates"):
+            group_quota(cluster)
+        with suite.check("cluster: every broker has the quotas; followers and transaction coordinators are exempt"):
+            replication(cluster)
     suite.finish()
 
 

@@ -1,7 +1,7 @@
 //! DescribeGroups (15). Rules: G-80.
 
 use strandline_group_coordinator::{GroupDescription, GroupError};
-use strandline_types::AclOperation::Describe;
+use strandline_types::AclOperation::{ClusterAction, Describe};
 use strandline_types::Resource;
 use strandline_wire::messages::DescribeGroupsRequest;
 use strandline_wire::messages::describe_groups_response::{
@@ -23,6 +23,12 @@ pub(super) async fn handle(
     request: DescribeGroupsRequest,
 ) -> DescribeGroupsResponse {
     let version = context.version();
+    // A broker tracks the members of groups with a quota, and may have no permission on them.
+    let sender = if context.may_quietly(ClusterAction, Resource::CLUSTER) {
+        context.sender(&request.unknown_tagged_fields)
+    } else {
+        Ok(None)
+    };
     let mut groups = Vec::with_capacity(request.groups.len());
     for id in once(&request.groups, |id| id.as_str()) {
         // Yield to other tasks, because one request may list a million groups.
@@ -30,7 +36,12 @@ pub(super) async fn handle(
         let out = DescribedGroup::default()
             .with_group_id(id.clone())
             .with_authorized_operations(authorized_operations::NOT_REQUESTED);
-        if let Err(code) = context.require(Describe, Resource::group(id)) {
+        let access = match sender {
+            Ok(None) => context.require(Describe, Resource::group(id)),
+            Ok(Some(_)) => Ok(()),
+            Err(_) => Err(ErrorCode::NotCoordinator),
+        };
+        if let Err(code) = access {
             groups.push(out.with_error_code(code.code()));
             continue;
         }

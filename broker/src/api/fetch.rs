@@ -23,6 +23,7 @@ use crate::api::fetch::pass::Pass;
 use crate::error_codes;
 use crate::fetch_session::{FetchContext, PartitionFetch, PartitionKey, Reported, SessionRequest};
 use crate::peers::Sender;
+use crate::quotas::Meter;
 
 pub(super) async fn handle(context: &RequestContext, request: FetchRequest) -> Outcome {
     let broker = &context.broker;
@@ -74,9 +75,7 @@ pub(super) async fn handle(context: &RequestContext, request: FetchRequest) -> O
         }
     }
     if let Some(meter) = meter {
-        let is_remote = |w| matches!(pass::plan(w, &limits), Ok((_, ReadPlan::Remote)));
-        let is_remote = meter.limits_remote() && wanted.iter().any(is_remote);
-        limits.apply_quotas(meter, is_remote);
+        apply_quotas(context, meter, &wanted, &mut limits);
     }
     let pass = poll(context, &wanted, &limits, &reported).await;
     if let Some(meter) = meter {
@@ -90,6 +89,26 @@ pub(super) async fn handle(context: &RequestContext, request: FetchRequest) -> O
         broker.replicas.throttles().spend(Side::Leader, read.bytes);
     }
     reply::build(context, &fetch, &limits, pass)
+}
+
+/// Reduces a consumer's limits to its quotas, and to those of its group.
+fn apply_quotas(
+    context: &RequestContext,
+    meter: &Meter,
+    wanted: &[RequestedPartition],
+    limits: &mut Limits,
+) {
+    let mut cold = Vec::new();
+    if meter.limits_remote() {
+        let is_remote =
+            |w: &&RequestedPartition| matches!(pass::plan(w, limits), Ok((_, ReadPlan::Remote)));
+        let partitions = wanted.iter().filter(is_remote).flat_map(|w| &w.partition);
+        cold.extend(partitions.map(|partition| &partition.id));
+    }
+    if !cold.is_empty() {
+        meter.find_groups(context.client.peer.ip(), &cold);
+    }
+    limits.apply_quotas(meter, !cold.is_empty());
 }
 
 /// Returns the replica id that a follower sends. Since version 15 it is in a tagged field.

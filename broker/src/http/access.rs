@@ -1,14 +1,16 @@
 //! Requires a login for every HTTP path except the health checks and, optionally, the metrics.
 
-use std::sync::Arc;
+use std::net::SocketAddr;
+use std::sync::{Arc, OnceLock};
 
-use axum::extract::{Request, State};
+use axum::extract::{ConnectInfo, Request, State};
 use axum::http::{StatusCode, header};
 use axum::middleware::Next;
 use axum::response::{AppendHeaders, IntoResponse, Response};
 use prometheus_client::metrics::counter::Counter;
-use strandline_config::StrandlineSettings;
-use strandline_security::HttpLogin;
+use serde_json::json;
+use strandline_config::{HTTP_LISTENER, StrandlineSettings};
+use strandline_security::{Actor, AuditEvent, AuditLog, HttpLogin};
 use strandline_telemetry::MetricsRegistry;
 
 /// The rules for access to the HTTP listener.
@@ -17,10 +19,16 @@ pub(super) struct Access {
     login: Option<HttpLogin>,
     has_public_metrics: bool,
     failures: Counter,
+    /// Empty while the node starts.
+    audit: Arc<OnceLock<AuditLog>>,
 }
 
 impl Access {
-    pub(super) fn new(settings: &StrandlineSettings, registry: &MetricsRegistry) -> Self {
+    pub(super) fn new(
+        settings: &StrandlineSettings,
+        registry: &MetricsRegistry,
+        audit: Arc<OnceLock<AuditLog>>,
+    ) -> Self {
         Self {
             login: HttpLogin::of(settings),
             has_public_metrics: settings.http_metrics_public,
@@ -29,6 +37,20 @@ impl Access {
                 "HTTP requests that were rejected because their login was missing or wrong",
                 Counter::default(),
             ),
+            audit,
+        }
+    }
+
+    /// Records nothing from the request, because any part of it may be a secret.
+    fn audit_failure(&self, peer: SocketAddr) {
+        if let Some(audit) = self.audit.get() {
+            let actor = Actor {
+                principal: None,
+                peer,
+                listener: HTTP_LISTENER,
+            };
+            let details = || json!({"mechanism": "HTTP", "reason": "credentials"});
+            audit.record(AuditEvent::FailedLogin, actor, details);
         }
     }
 }
@@ -36,6 +58,7 @@ impl Access {
 /// Passes a request on if it may be served, and otherwise responds with status 401.
 pub(super) async fn check(
     State(access): State<Arc<Access>>,
+    ConnectInfo(peer): ConnectInfo<SocketAddr>,
     request: Request,
     next: Next,
 ) -> Response {
@@ -49,6 +72,10 @@ pub(super) async fn check(
     match &access.login {
         Some(login) if !is_public && !given.is_some_and(|given| login.accepts(given)) => {
             access.failures.inc();
+            // Many clients send their credentials only after a challenge.
+            if request.headers().contains_key(header::AUTHORIZATION) {
+                access.audit_failure(peer);
+            }
             let challenges = login.challenges().map(|it| (header::WWW_AUTHENTICATE, it));
             let text = "this path requires a login\n";
             (StatusCode::UNAUTHORIZED, AppendHeaders(challenges), text).into_response()

@@ -55,7 +55,7 @@ impl TlsListener {
         let (context, clock, timeout) =
             (Arc::clone(&self.context), self.clock.clone(), self.timeout);
         let (handshake, handle) = abortable(async move {
-            // The audit log does not cover HTTP, because every scrape would add a line.
+            // The audit log omits these handshakes, because every scrape would add a line.
             let audit = AuditLog::default();
             let accepted = clock
                 .timeout(timeout, tls::accept(&context, socket, &audit))

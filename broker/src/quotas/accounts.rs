@@ -8,14 +8,17 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use parking_lot::{Mutex, RwLock};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
 use strandline_config::BrokerConfig;
 use strandline_env::Clock;
 use strandline_metadata::{Image, QuotaKey, QuotasImage};
-use strandline_security::{Allowance, FairShares, Ledger, Rate, Reader};
+use strandline_security::{Allowance, Ledger, Rate};
 use strandline_telemetry::MetricsRegistry;
+use strandline_types::TopicPartition;
+use tokio::sync::Notify;
 
-/// The broker's budgets for the cold tier may be saved for this long, in ms.
-const REMOTE_BURST_MS: f64 = 1000.0;
+use crate::quotas::members::{Described, Members};
+use crate::quotas::remote::{Reader, RemoteLimits, RemoteUse, Unit};
 
 type ByQuota<M> = Family<[(&'static str, &'static str); 1], M>;
 
@@ -27,8 +30,11 @@ pub(crate) struct Quotas {
     rules: RwLock<Option<Arc<Rules>>>,
     hasher: RandomState,
     ledger: Mutex<Ledger>,
-    remote_bytes: Mutex<FairShares>,
-    remote_requests: Mutex<FairShares>,
+    remote: Mutex<RemoteUse>,
+    members: RwLock<Members>,
+    member_count: Gauge,
+    /// Notified while a group has a quota.
+    pub(crate) has_groups: Notify,
     throttled: ByQuota<Counter>,
     throttled_seconds: ByQuota<Counter<f64>>,
 }
@@ -37,6 +43,7 @@ pub(crate) struct Quotas {
 #[derive(Debug)]
 pub(super) struct Rules {
     quotas: QuotasImage,
+    remote: RemoteLimits,
     config: Arc<BrokerConfig>,
 }
 
@@ -45,8 +52,10 @@ pub(super) struct Rules {
 pub(super) struct Accounts {
     quotas: Arc<Quotas>,
     rules: Arc<Rules>,
+    user: String,
     client_id: String,
-    reader: Reader,
+    /// Whether a limit may apply to reads from the bucket.
+    pub(super) limits_remote: bool,
     /// The account and the rate of each quota, indexed by its key.
     own: [Option<(u64, Rate)>; QuotaKey::ALL.len()],
 }
@@ -59,8 +68,14 @@ impl Quotas {
             rules: RwLock::default(),
             hasher: RandomState::new(),
             ledger: Mutex::default(),
-            remote_bytes: Mutex::default(),
-            remote_requests: Mutex::default(),
+            remote: Mutex::default(),
+            members: RwLock::default(),
+            member_count: registry.register(
+                "strandline_quota_group_members",
+                "Known members of the groups that have a quota",
+                Gauge::default(),
+            ),
+            has_groups: Notify::new(),
             throttled: registry.register(
                 "strandline_quota_throttled_requests_total",
                 "Requests that a quota throttled",
@@ -77,10 +92,45 @@ impl Quotas {
     /// Applies the quotas of an image and the current settings.
     pub(crate) fn follow(&self, image: &Image, config: Arc<BrokerConfig>) {
         let quotas = image.quotas().clone();
-        let rules = Rules { quotas, config };
-        let has_rules = !rules.quotas.is_empty() || rules.has_remote_budget();
+        let remote = RemoteLimits::new(&config);
+        let has_groups = !remote.groups().is_empty();
+        let has_rules = !quotas.is_empty() || !remote.is_empty();
+        let rules = Rules {
+            quotas,
+            remote,
+            config,
+        };
         *self.rules.write() = has_rules.then(|| Arc::new(rules));
         self.has_rules.store(has_rules, Ordering::Release);
+        if has_groups {
+            self.has_groups.notify_one();
+        }
+    }
+
+    /// Returns the groups that have a quota, and forgets the members of all others.
+    pub(crate) fn begin_tracking_round(&self) -> Vec<String> {
+        let rules = self.rules();
+        let groups = rules.as_ref().map(|rules| rules.remote.groups());
+        let groups = groups.unwrap_or_default();
+        self.change_members(|members| members.retain(&groups));
+        groups.into_iter().map(str::to_owned).collect()
+    }
+
+    /// Applies a coordinator's description of a group.
+    pub(crate) fn update_group<'a>(
+        &self,
+        group: &str,
+        state: &str,
+        described: impl Iterator<Item = Described<'a>>,
+    ) {
+        self.change_members(|members| members.update(group, state, described));
+    }
+
+    fn change_members(&self, change: impl FnOnce(&mut Members)) {
+        let mut members = self.members.write();
+        change(&mut members);
+        self.member_count
+            .set(i64::try_from(members.count()).unwrap_or(i64::MAX));
     }
 
     /// Returns the `connection_creation_rate` of an address.
@@ -93,8 +143,8 @@ impl Quotas {
         has_rules.then(|| self.rules.read().clone())?
     }
 
-    pub(super) fn count_throttle(&self, key: QuotaKey, ms: i64) {
-        let labels = [("quota", key.name())];
+    pub(super) fn count_throttle(&self, quota: &'static str, ms: i64) {
+        let labels = [("quota", quota)];
         self.throttled.get_or_create(&labels).inc();
         self.throttled_seconds
             .get_or_create(&labels)
@@ -103,30 +153,6 @@ impl Quotas {
 }
 
 impl Rules {
-    /// Returns the rate that all clients share, if the key has one.
-    fn shared_rate(&self, key: QuotaKey) -> Option<Rate> {
-        let config = &self.config;
-        let limit = match key {
-            QuotaKey::RemoteByteRate => {
-                config
-                    .settings
-                    .remote_log_manager_fetch_max_bytes_per_second
-            }
-            QuotaKey::RemoteRequestRate => config.strandline.remote_fetch_max_requests_per_second,
-            _ => return None,
-        };
-        (limit < i64::MAX).then_some(Rate {
-            per_second: limit as f64,
-            burst_ms: REMOTE_BURST_MS,
-        })
-    }
-
-    fn has_remote_budget(&self) -> bool {
-        QuotaKey::ALL
-            .iter()
-            .any(|key| self.shared_rate(*key).is_some())
-    }
-
     fn burst_ms(&self, key: QuotaKey) -> f64 {
         let settings = &self.config.settings;
         match key {
@@ -159,9 +185,10 @@ impl Accounts {
         });
         Self {
             quotas: Arc::clone(quotas),
+            limits_remote: rules.remote.may_limit(user),
             rules,
+            user: user.to_owned(),
             client_id: client_id.to_owned(),
-            reader: (hasher.hash_one(user), hasher.hash_one(client_id)),
             own,
         }
     }
@@ -176,7 +203,7 @@ impl Accounts {
     }
 
     pub(super) fn limits(&self, key: QuotaKey) -> bool {
-        self.own[key as usize].is_some() || self.rules.shared_rate(key).is_some()
+        self.own[key as usize].is_some()
     }
 
     /// Returns the length of a quota window, in ms.
@@ -186,10 +213,8 @@ impl Accounts {
 
     /// Returns the units that a client may save, or `usize::MAX` without a limit.
     pub(super) fn burst(&self, key: QuotaKey) -> usize {
-        let own = self.own[key as usize].map(|(_, rate)| rate);
-        let rates = own.into_iter().chain(self.rules.shared_rate(key));
-        let bursts = rates.map(|rate| (rate.per_second * rate.burst_ms / 1000.0) as usize);
-        bursts.min().unwrap_or(usize::MAX)
+        let burst = |(_, rate): (u64, Rate)| (rate.per_second * rate.burst_ms / 1000.0) as usize;
+        self.own[key as usize].map_or(usize::MAX, burst)
     }
 
     /// Returns a copy of the client's own allowance, with its rate.
@@ -199,20 +224,39 @@ impl Accounts {
 
     /// Adds `units` to the client's use. Returns the time until it is within its limits again, in ms.
     pub(super) fn charge(&self, key: QuotaKey, units: f64) -> i64 {
-        if !self.limits(key) {
-            return 0;
+        self.own[key as usize].map_or(0, |(account, rate)| {
+            let now_ms = self.quotas.clock.monotonic_ms();
+            self.quotas
+                .ledger
+                .lock()
+                .of(account)
+                .charge(units, rate, now_ms)
+        })
+    }
+
+    /// Returns the limited groups for which this client reads one of the partitions.
+    pub(super) fn groups(&self, address: IpAddr, partitions: &[&TopicPartition]) -> Vec<String> {
+        let members = self.quotas.members.read();
+        members.groups_of(&self.client_id, address, partitions)
+    }
+
+    /// Like [`Accounts::burst`], for the bytes from the bucket.
+    pub(super) fn remote_burst(&self, groups: &[String]) -> usize {
+        self.rules.remote.burst_bytes(self.reader(groups))
+    }
+
+    /// Like [`Accounts::charge`], for reads from the bucket.
+    pub(super) fn charge_remote(&self, groups: &[String], unit: Unit, amount: f64) -> i64 {
+        let (reader, now_ms) = (self.reader(groups), self.quotas.clock.monotonic_ms());
+        let mut used = self.quotas.remote.lock();
+        used.charge(&self.rules.remote, reader, (unit, amount), now_ms)
+    }
+
+    fn reader<'a>(&'a self, groups: &'a [String]) -> Reader<'a> {
+        Reader {
+            user: &self.user,
+            client_id: &self.client_id,
+            groups,
         }
-        let (quotas, now_ms) = (&self.quotas, self.quotas.clock.monotonic_ms());
-        let own_ms = self.own[key as usize].map_or(0, |(account, rate)| {
-            quotas.ledger.lock().of(account).charge(units, rate, now_ms)
-        });
-        let shares = match key {
-            QuotaKey::RemoteByteRate => &quotas.remote_bytes,
-            _ => &quotas.remote_requests,
-        };
-        let shared = self.rules.shared_rate(key);
-        own_ms.max(shared.map_or(0, |rate| {
-            shares.lock().charge(self.reader, units, rate, now_ms)
-        }))
     }
 }

@@ -1,21 +1,21 @@
 //! Charges one request to its client's quotas, and chooses its throttle time (W-9).
 
 use std::future::poll_fn;
+use std::net::IpAddr;
 use std::pin::pin;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use strandline_env::Clock;
 use strandline_metadata::QuotaKey::{
-    self, ConsumerByteRate, ControllerMutationRate, ProducerByteRate, RemoteByteRate,
-    RemoteRequestRate, RequestPercentage,
+    self, ConsumerByteRate, ControllerMutationRate, ProducerByteRate, RequestPercentage,
 };
 use strandline_net::Outcome;
+use strandline_types::TopicPartition;
 
 use crate::quotas::accounts::Accounts;
-
-const REMOTE: [QuotaKey; 2] = [RemoteByteRate, RemoteRequestRate];
+use crate::quotas::remote::Unit;
 
 /// The throttle times of one connection, which its requests share.
 #[derive(Debug, Default)]
@@ -51,6 +51,8 @@ pub(crate) struct Meter {
     accounts: Arc<Accounts>,
     pauses: Arc<Pauses>,
     state: Mutex<State>,
+    /// The limited groups of a fetch that reads from the bucket.
+    groups: OnceLock<Vec<String>>,
 }
 
 #[derive(Debug, Default)]
@@ -70,6 +72,7 @@ impl Meter {
             accounts,
             pauses,
             state,
+            groups: OnceLock::new(),
         }
     }
 
@@ -141,7 +144,7 @@ impl Meter {
     /// Returns the most bytes that one fetch may return (F-3). The limit for the cold tier keeps one
     /// huge read from delaying a user's other readers.
     pub(crate) fn max_fetch_bytes(&self, is_remote: bool) -> usize {
-        let remote = is_remote.then(|| self.accounts.burst(RemoteByteRate));
+        let remote = is_remote.then(|| self.accounts.remote_burst(self.groups()));
         self.accounts
             .burst(ConsumerByteRate)
             .min(remote.unwrap_or(usize::MAX))
@@ -154,21 +157,35 @@ impl Meter {
 
     /// Returns `true` if the client's reads from the bucket are limited.
     pub(crate) fn limits_remote(&self) -> bool {
-        REMOTE.iter().any(|key| self.accounts.limits(*key))
+        self.accounts.limits_remote
+    }
+
+    /// Finds the groups of a fetch from the client's address and the fetch's cold partitions.
+    pub(crate) fn find_groups(&self, address: IpAddr, partitions: &[&TopicPartition]) {
+        self.groups
+            .get_or_init(|| self.accounts.groups(address, partitions));
     }
 
     /// Returns how long the client must not read from the bucket (F-63).
     pub(crate) fn remote_wait(&self) -> Option<Duration> {
-        let waits = REMOTE.map(|key| (self.accounts.charge(key, 0.0), key));
-        let (wait_ms, key) = waits.into_iter().max().filter(|(ms, _)| *ms > 0)?;
-        self.accounts.quotas().count_throttle(key, wait_ms);
+        let wait = |unit| (self.accounts.charge_remote(self.groups(), unit, 0.0), unit);
+        let (wait_ms, unit) = Unit::ALL
+            .map(wait)
+            .into_iter()
+            .max()
+            .filter(|(ms, _)| *ms > 0)?;
+        self.accounts.quotas().count_throttle(unit.label(), wait_ms);
         Some(Duration::from_millis(wait_ms.unsigned_abs()))
     }
 
     /// Charges one read of a partition from the bucket.
     pub(crate) fn read_remote(&self, bytes: usize) {
-        self.accounts.charge(RemoteByteRate, bytes as f64);
-        self.accounts.charge(RemoteRequestRate, 1.0);
+        if self.limits_remote() {
+            self.accounts
+                .charge_remote(self.groups(), Unit::Bytes, bytes as f64);
+            self.accounts
+                .charge_remote(self.groups(), Unit::Requests, 1.0);
+        }
     }
 
     /// Returns which of these mutations are admitted, in order (D-10). A mutation is admitted
@@ -193,6 +210,10 @@ impl Meter {
         if throttles {
             self.charge(ControllerMutationRate, 0.0);
         }
+    }
+
+    fn groups(&self) -> &[String] {
+        self.groups.get().map_or(&[], Vec::as_slice)
     }
 
     fn clock(&self) -> &Clock {
@@ -224,7 +245,7 @@ impl Meter {
         let Some((wait_ms, key)) = state.worst else {
             return *state.throttle_ms.insert(0);
         };
-        self.accounts.quotas().count_throttle(key, wait_ms);
+        self.accounts.quotas().count_throttle(key.name(), wait_ms);
         let end = Some(
             self.clock()
                 .after(Duration::from_millis(wait_ms.unsigned_abs())),

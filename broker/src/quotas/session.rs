@@ -38,7 +38,8 @@ impl QuotaSession {
             .take_if(|known| !known.are_for(&rules, client_id));
         let look_up = || Arc::new(Accounts::new(quotas, rules, principal.name(), client_id));
         let accounts = self.accounts.get_or_insert_with(look_up);
-        let is_limited = QuotaKey::ALL.iter().any(|key| accounts.limits(*key));
+        let is_limited =
+            accounts.limits_remote || QuotaKey::ALL.iter().any(|key| accounts.limits(*key));
         is_limited.then(|| Arc::new(Meter::new(Arc::clone(accounts), Arc::clone(pauses))))
     }
 

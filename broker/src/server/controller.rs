@@ -44,6 +44,7 @@ impl ControllerNode {
         let live = Arc::new(LiveConfig::new(self.config));
         let background = (&self.clock, &self.tasks, &self.shutdown);
         let security = open_security(&live.get(), self.tls, registry, background)?;
+        self.http.0.set_audit(&security.authorization.audit);
         let metadata = tokio::select! {
             opened = open_metadata(&live, self.socket, &security, background) => opened?,
             () = &mut stop => {

@@ -47,3 +47,4 @@ pub use request::{
     SyncRequest, TxnOffsetCommitRequest,
 };
 pub use shard::GroupShard;
+pub use subscription::assigned_partitions;

@@ -1,29 +1,52 @@
-//! Parses the subscribed topics from `consumer` protocol metadata. The coordinator needs the topics
-//! only to decide whether an offset may be deleted.
+//! Parses the subscriptions and assignments of the `consumer` protocol. The coordinator needs the
+//! subscribed topics to decide whether an offset may be deleted. Quotas need the assignments.
 //!
 //! Rules: G-33, G-59, G-60.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The protocol type of consumers.
 pub(crate) const CONSUMER_PROTOCOL_TYPE: &str = "consumer";
 
+/// Returns the assigned partitions by topic, or `None` if `assignment` is not that of a consumer.
+pub fn assigned_partitions(mut assignment: &[u8]) -> Option<BTreeMap<String, BTreeSet<i32>>> {
+    let rest = &mut assignment;
+    let topics = topic_count(rest)?;
+    let topic = |_| {
+        let name = string(rest)?;
+        let indexes = (0..count(rest)?).map(|_| take(rest).map(i32::from_be_bytes));
+        Some((name, indexes.collect::<Option<_>>()?))
+    };
+    (0..topics).map(topic).collect()
+}
+
 /// Returns the subscribed topics, or `None` if `metadata` is not a consumer subscription.
-pub(crate) fn subscribed_topics(metadata: &[u8]) -> Option<BTreeSet<String>> {
-    let (version, rest) = metadata.split_first_chunk::<2>()?;
-    if i16::from_be_bytes(*version) < 0 {
-        return None;
-    }
-    let (count, mut rest) = rest.split_first_chunk::<4>()?;
-    let mut topics = BTreeSet::new();
-    for _ in 0..u32::try_from(i32::from_be_bytes(*count)).ok()? {
-        let (len, after) = rest.split_first_chunk::<2>()?;
-        let len = usize::try_from(i16::from_be_bytes(*len)).ok()?;
-        let (name, after) = after.split_at_checked(len)?;
-        topics.insert(std::str::from_utf8(name).ok()?.to_owned());
-        rest = after;
-    }
-    Some(topics)
+pub(crate) fn subscribed_topics(mut metadata: &[u8]) -> Option<BTreeSet<String>> {
+    let rest = &mut metadata;
+    (0..topic_count(rest)?).map(|_| string(rest)).collect()
+}
+
+/// Reads the version and the number of topics, with which both messages start.
+fn topic_count(rest: &mut &[u8]) -> Option<u32> {
+    u16::try_from(i16::from_be_bytes(take(rest)?)).ok()?;
+    count(rest)
+}
+
+fn count(rest: &mut &[u8]) -> Option<u32> {
+    u32::try_from(i32::from_be_bytes(take(rest)?)).ok()
+}
+
+fn string(rest: &mut &[u8]) -> Option<String> {
+    let len = usize::try_from(i16::from_be_bytes(take(rest)?)).ok()?;
+    let (text, after) = rest.split_at_checked(len)?;
+    *rest = after;
+    std::str::from_utf8(text).ok().map(str::to_owned)
+}
+
+fn take<const N: usize>(rest: &mut &[u8]) -> Option<[u8; N]> {
+    let (bytes, after) = rest.split_first_chunk()?;
+    *rest = after;
+    Some(*bytes)
 }
 
 #[cfg(test)]
@@ -37,6 +60,13 @@ mod tests {
             b"\x00\x01\x00\x00\x00\x02\x00\x01b\x00\x01a\xff\xff\xff\xff\x00\x00\x00\x00";
         let topics = subscribed_topics(metadata).unwrap();
         assert_eq!(topics.into_iter().collect::<Vec<_>>(), ["a", "b"]);
+    }
+
+    #[test]
+    fn an_assignment_is_read_unless_it_is_truncated() {
+        let bytes = b"\0\x01\0\0\0\x01\0\x01t\0\0\0\x02\0\0\0\x05\0\0\0\x03";
+        assert_eq!(assigned_partitions(bytes).unwrap()["t"], [3, 5].into());
+        assert!((0..bytes.len()).all(|len| assigned_partitions(&bytes[..len]).is_none()));
     }
 
     // G-33: clients may send arbitrary bytes as metadata.

@@ -123,13 +123,9 @@ fn check_value(key: QuotaKey, value: f64) -> Result<(), &'static str> {
         return Err("a quota must be a finite number above 0");
     }
     let max = match key {
-        QuotaKey::ProducerByteRate | QuotaKey::ConsumerByteRate | QuotaKey::RemoteByteRate => {
-            i64::MAX as f64
-        }
+        QuotaKey::ProducerByteRate | QuotaKey::ConsumerByteRate => i64::MAX as f64,
         QuotaKey::ConnectionCreationRate => f64::from(i32::MAX),
-        QuotaKey::RequestPercentage
-        | QuotaKey::ControllerMutationRate
-        | QuotaKey::RemoteRequestRate => return Ok(()),
+        QuotaKey::RequestPercentage | QuotaKey::ControllerMutationRate => return Ok(()),
     };
     if value > max || (value - value.round()).abs() > TOLERANCE {
         return Err(

@@ -65,23 +65,17 @@ pub enum QuotaKey {
     RequestPercentage,
     /// Partitions that are created or deleted.
     ControllerMutationRate,
-    /// Bytes of records from the bucket. Kafka does not have this key.
-    RemoteByteRate,
-    /// Reads of a partition from the bucket. Kafka does not have this key.
-    RemoteRequestRate,
     /// New connections from an address.
     ConnectionCreationRate,
 }
 
 impl QuotaKey {
     /// All keys, in the order of their declaration.
-    pub const ALL: [Self; 7] = [
+    pub const ALL: [Self; 5] = [
         Self::ProducerByteRate,
         Self::ConsumerByteRate,
         Self::RequestPercentage,
         Self::ControllerMutationRate,
-        Self::RemoteByteRate,
-        Self::RemoteRequestRate,
         Self::ConnectionCreationRate,
     ];
 
@@ -92,8 +86,6 @@ impl QuotaKey {
             Self::ConsumerByteRate => "consumer_byte_rate",
             Self::RequestPercentage => "request_percentage",
             Self::ControllerMutationRate => "controller_mutation_rate",
-            Self::RemoteByteRate => "remote_byte_rate",
-            Self::RemoteRequestRate => "remote_request_rate",
             Self::ConnectionCreationRate => "connection_creation_rate",
         }
     }

@@ -79,6 +79,7 @@ pub(super) fn response(api: Api) -> Option<&'static Struct> {
     match api {
         Api::Fetch => Some(&records::FETCHED),
         Api::ListOffsets => Some(&records::LISTED_OFFSETS),
+        Api::DescribeGroups => Some(&groups::DESCRIBED_GROUPS),
         Api::AddPartitionsToTxn => Some(&transactions::ADDED_PARTITIONS),
         Api::WriteTxnMarkers => Some(&transactions::WRITTEN_MARKERS),
         Api::SaslHandshake => Some(&security::SASL_HANDSHAKE_RESPONSE),

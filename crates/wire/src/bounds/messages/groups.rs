@@ -3,7 +3,9 @@
 use kafka_protocol::messages::delete_groups_request::DeleteGroupsRequest;
 use kafka_protocol::messages::delete_groups_response::DeletableGroupResult;
 use kafka_protocol::messages::describe_groups_request::DescribeGroupsRequest;
-use kafka_protocol::messages::describe_groups_response::DescribedGroup;
+use kafka_protocol::messages::describe_groups_response::{
+    DescribeGroupsResponse, DescribedGroup, DescribedGroupMember,
+};
 use kafka_protocol::messages::find_coordinator_request::FindCoordinatorRequest;
 use kafka_protocol::messages::find_coordinator_response::Coordinator;
 use kafka_protocol::messages::heartbeat_request::HeartbeatRequest;
@@ -25,8 +27,8 @@ use kafka_protocol::messages::offset_fetch_response::{
 use kafka_protocol::messages::sync_group_request::{SyncGroupRequest, SyncGroupRequestAssignment};
 
 use crate::bounds::schema::{
-    BOOL, BYTES, INT8, INT32, INT32_ARRAY, INT64, NULLABLE_STRING, STRING, STRING_ARRAY, Struct,
-    array, field, nullable_array,
+    BOOL, BYTES, INT8, INT16, INT32, INT32_ARRAY, INT64, NULLABLE_STRING, STRING, STRING_ARRAY,
+    Struct, array, field, nullable_array,
 };
 
 pub(super) static OFFSET_COMMIT: Struct = Struct::of::<OffsetCommitRequest>(&[
@@ -164,3 +166,28 @@ pub(super) static DELETE_GROUPS: Struct =
     Struct::of::<DeleteGroupsRequest>(&[
         field("groups_names", STRING_ARRAY).with_response::<DeletableGroupResult>()
     ]);
+
+pub(super) static DESCRIBED_GROUPS: Struct = Struct::of::<DescribeGroupsResponse>(&[
+    field("throttle_time_ms", INT32).since(1),
+    field("groups", array(&DESCRIBED_GROUP)),
+]);
+
+static DESCRIBED_GROUP: Struct = Struct::of::<DescribedGroup>(&[
+    field("error_code", INT16),
+    field("error_message", NULLABLE_STRING).since(6),
+    field("group_id", STRING),
+    field("group_state", STRING),
+    field("protocol_type", STRING),
+    field("protocol_data", STRING),
+    field("members", array(&DESCRIBED_MEMBER)),
+    field("authorized_operations", INT32).since(3),
+]);
+
+static DESCRIBED_MEMBER: Struct = Struct::of::<DescribedGroupMember>(&[
+    field("member_id", STRING),
+    field("group_instance_id", NULLABLE_STRING).since(4),
+    field("client_id", STRING),
+    field("client_host", STRING),
+    field("member_metadata", BYTES),
+    field("member_assignment", BYTES),
+]);
