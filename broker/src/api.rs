@@ -135,7 +135,7 @@ impl Service for Broker {
     }
 
     fn muted_until(&self, session: &Session) -> Option<Instant> {
-        session.quotas.muted_until(&self.quotas)
+        session.quotas.muted_until()
     }
 
     fn connection_rate(&self, address: IpAddr) -> Option<f64> {

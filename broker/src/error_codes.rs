@@ -16,6 +16,14 @@ use crate::auto_create::AutoCreation;
 use crate::coordinators::MarkerError;
 use crate::fetch_session::SessionError;
 
+/// The error code and the message for one item of a request.
+pub(crate) type Failure = (ErrorCode, String);
+
+/// Returns the code and the message for a failed metadata request.
+pub(crate) fn failure(error: &RequestError) -> Failure {
+    (for_metadata(error), error.to_string())
+}
+
 /// Returns the code for a batch that failed validation.
 pub(crate) fn for_rejected(kind: RejectKind) -> ErrorCode {
     match kind {

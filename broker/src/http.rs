@@ -1,7 +1,7 @@
 //! The HTTP endpoints for metrics and health checks. No other module uses axum.
 
 mod access;
-mod tls_listener;
+mod listener;
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -25,7 +25,7 @@ use crate::broker::Broker;
 use crate::cluster_metrics::ClusterMetrics;
 use crate::gauges;
 use crate::http::access::Access;
-use crate::http::tls_listener::TlsListener;
+use crate::http::listener::{Handshakes, HttpListener};
 
 /// State of the HTTP server, which starts before the node is ready.
 #[derive(Debug, Clone)]
@@ -93,21 +93,16 @@ pub(crate) async fn serve(
         .with_state(state)
         .into_make_service_with_connect_info::<SocketAddr>();
     let stop = async move { shutdown.cancelled().await };
-    let served = match tls {
-        None => {
-            axum::serve(listener, app)
-                .with_graceful_shutdown(stop)
-                .await
-        }
-        Some(context) => {
-            let timeout = Duration::from_millis(config.strandline.ssl_handshake_timeout_ms);
-            let listener = TlsListener::new(listener, context, clock, timeout);
-            // Axum reports the client's address of a custom listener only through this wrapper.
-            axum::serve(listener.tap_io(|_| {}), app)
-                .with_graceful_shutdown(stop)
-                .await
-        }
-    };
+    let tls = tls.map(|context| Handshakes {
+        context,
+        clock,
+        timeout: Duration::from_millis(config.strandline.ssl_handshake_timeout_ms),
+    });
+    // Axum reports the client's address of a custom listener only through this wrapper.
+    let listener = HttpListener::new(listener, tls).tap_io(|_| {});
+    let served = axum::serve(listener, app)
+        .with_graceful_shutdown(stop)
+        .await;
     if let Err(e) = served {
         tracing::error!(error = %e, "the HTTP server failed: metrics and health checks are unavailable until a restart");
     }

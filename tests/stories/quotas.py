@@ -3,12 +3,15 @@
 Load can only slow clients down, so the checks require minimum durations and throttle times.
 """
 
+import resource
+import socket
 import struct
 import sys
 import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
+from contextlib import ExitStack, suppress
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -66,7 +69,8 @@ def real_clients(check, broker, logins, folder):
 
     def consumes():
         settings = {**librdkafka_security(credentials("PLAIN", "bob")), "fetch.wait.max.ms": 10}
-        found = lasts(seconds, lambda: load.read_all(broker, "filled", bootstrap_servers=logins, **settings))
+        # A consumer that has waited may fetch slightly early.
+        found = lasts(seconds - 0.1, lambda: load.read_all(broker, "filled", bootstrap_servers=logins, **settings))
         ledger.compare(found, rows, "consumed", ("key", "value"))
 
     def java():
@@ -95,6 +99,51 @@ def muting(broker):
             equal((wire.produce_answer(reader)[0], round(struct.unpack(">i", reader.data[-5:-1])[0] / 10_000) * 10), (0, throttle_s), "error and throttle time")
         silent.send(0, 9, wire.produce_body("filled", 0, BATCH, acks=0), "slow")
         require(is_muted(slow, "slow") and is_muted(silent, "slow") and serves(other), "the wrong connections are muted")
+
+
+def closed_while_muted(broker):
+    """The address may have one connection. Each one is muted for ten minutes, and the second leaves a request unread."""
+    set_quotas(broker.bootstrap, [("user", "ANONYMOUS"), ("client-id", "gone")], producer_byte_rate=1)
+
+    def produces(unread):
+        with wire.Connection(broker.bootstrap, 30, source="127.0.0.4") as connection:
+            if not serves(connection):
+                return False
+            reader = connection.ask(0, 9, wire.produce_body("filled", 0, BATCH), "gone")
+            if unread:
+                connection.send(3, 1, struct.pack(">i", 0), "gone")
+            return struct.unpack(">i", reader.data[-5:-1])[0] > 0
+
+    for unread in (False, True, False):
+        wait_until(lambda: produces(unread), "a throttled produce on a new connection")
+
+
+def waiting_fetches(broker):
+    """All fetches start without a debt, and the first response causes a debt of ten minutes."""
+    load.create(broker, "awaited", retention_ms=-1)
+    set_quotas(broker.bootstrap, [("user", "ANONYMOUS"), ("client-id", "many")], consumer_byte_rate=1)
+    with ExitStack() as stack, ThreadPoolExecutor(5) as pool:
+        producer, *consumers = (stack.enter_context(wire.Connection(broker.bootstrap, 60)) for _ in range(6))
+        responses = [pool.submit(each.ask, 1, 12, wire.fetch_body("awaited", max_wait=30_000), "many") for each in consumers]
+        for _ in range(20):
+            serves(producer)
+        wire.produce(producer, "awaited", 0, BATCH)
+        equal(sum(len(each.result().data) > len(BATCH) for each in responses), 1, "responses with records")
+
+
+def slow_http_clients(broker):
+    limits = resource.prlimit(broker.process.pid, resource.RLIMIT_NOFILE)
+    resource.prlimit(broker.process.pid, resource.RLIMIT_NOFILE, (512, limits[1]))
+    with ExitStack() as stack:
+        stack.callback(resource.prlimit, broker.process.pid, resource.RLIMIT_NOFILE, limits)
+        clients = []
+        for _ in range(40):
+            clients.append(stack.enter_context(socket.create_connection(("127.0.0.1", broker.second_port), 30)))
+            clients[-1].sendall(b"GET /livez HTTP/1.1\r\n")
+        with suppress(ConnectionResetError):
+            equal(clients[0].recv(12), b"", "the response to the oldest client")
+        clients[-1].sendall(b"\r\n")
+        equal(clients[-1].recv(12), b"HTTP/1.1 200", "the response to the newest client")
 
 
 def set_broker_config(broker, name, value):
@@ -162,7 +211,7 @@ def single_broker(suite, folder):
         "listeners": f"PLAINTEXT://127.0.0.1:{port},LOGINS://{logins},SLOW://{slow}",
         "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,LOGINS:SASL_PLAINTEXT,SLOW:PLAINTEXT",
         "sasl.enabled.mechanisms": "PLAIN", "sasl.jaas.config": f"Plain required {users};", "quota.window.num": "2",
-        "listener.name.slow.max.connection.creation.rate": "4", "max.connections.per.ip.overrides": "127.0.0.3:0"})
+        "listener.name.slow.max.connection.creation.rate": "4", "max.connections.per.ip.overrides": "127.0.0.3:0,127.0.0.4:1"})
     broker.port, broker.second_port = port, http_port
     with broker:
         fill_cold(broker)
@@ -176,6 +225,12 @@ def single_broker(suite, folder):
         real_clients(check, broker, logins, folder)
         with check("a throttled producer gets its response at once, and is then muted"):  # W-9, P-85
             muting(broker)
+        with check("a muted connection that the client closes frees its slot"):
+            closed_while_muted(broker)
+        with check("fetches that wait for records share one quota"):
+            waiting_fetches(broker)
+        with check("half-sent HTTP requests cannot use up the file descriptors"):
+            slow_http_clients(broker)
         cold_reads(check, broker, logins)
         connections(check, broker, slow)
         check_log(suite, broker, ["connection refused: max.connections"])

@@ -19,9 +19,8 @@ use strandline_wire::messages::{AlterConfigsRequest, IncrementalAlterConfigsRequ
 use crate::api::access::DENIED;
 use crate::api::context::{RequestContext, text};
 use crate::configs::Validator;
-use crate::error_codes;
+use crate::error_codes::{Failure, failure};
 
-type Failure = (ErrorCode, String);
 type Change = Result<(ConfigResource, ConfigAlteration), Failure>;
 
 pub(super) async fn handle_legacy(
@@ -121,7 +120,7 @@ fn validate_locally(context: &RequestContext, change: Change) -> Change {
     }
     let image = context.broker.metadata.image();
     let validator = Validator::new(Arc::clone(&context.broker.config));
-    let stored = altered(&image, &resource, &alteration, &validator).map_err(failure)?;
+    let stored = altered(&image, &resource, &alteration, &validator).map_err(|e| failure(&e))?;
     match &mut alteration {
         ConfigAlteration::Replace(entries) => {
             entries.retain(|(name, _)| stored.contains_key(name));
@@ -176,13 +175,9 @@ async fn alter(
                 results
                     .next()
                     .unwrap_or(Err(RequestError::NotController))
-                    .map_err(failure),
+                    .map_err(|e| failure(&e)),
             ),
             Err(e) => to_outcome(Err(e)),
         })
         .collect()
-}
-
-fn failure(error: RequestError) -> Failure {
-    (error_codes::for_metadata(&error), error.to_string())
 }

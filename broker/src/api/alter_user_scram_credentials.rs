@@ -13,9 +13,7 @@ use strandline_wire::messages::{
 };
 
 use crate::api::context::{RequestContext, some_text, text};
-use crate::error_codes;
-
-type Failure = (ErrorCode, String);
+use crate::error_codes::{Failure, failure};
 
 pub(super) async fn handle(
     context: &RequestContext,
@@ -107,8 +105,4 @@ fn change(
         mechanism,
         credential,
     })
-}
-
-fn failure(error: &RequestError) -> Failure {
-    (error_codes::for_metadata(error), error.to_string())
 }

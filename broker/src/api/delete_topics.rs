@@ -15,19 +15,13 @@ use strandline_wire::messages::delete_topics_response::{
 use crate::api::access::DENIED;
 use crate::api::context::{RequestContext, some_text, text};
 use crate::api::mutations::within_quota;
-use crate::error_codes;
+use crate::error_codes::{Failure, failure};
 
 /// One topic of the request. `target` is an error if the entry is invalid or denied.
 struct RequestedTopic {
     name: Option<String>,
     id: TopicId,
     target: Result<TopicRef, Failure>,
-}
-
-type Failure = (ErrorCode, String);
-
-fn failure(error: &RequestError) -> Failure {
-    (error_codes::for_metadata(error), error.to_string())
 }
 
 pub(super) async fn handle(

@@ -78,17 +78,30 @@ pub(super) async fn handle(context: &RequestContext, request: FetchRequest) -> O
         apply_quotas(context, meter, &wanted, &mut limits);
     }
     let pass = poll(context, &wanted, &limits, &reported).await;
-    if let Some(meter) = meter {
-        meter.fetched(pass.bytes);
+    let throttle_time_ms = meter.map_or(0, |meter| meter.finish_fetch(pass.bytes));
+    if throttle_time_ms > 0 {
+        // F-46: a client does not use the session of a throttled full fetch.
+        let is_full = request.session_epoch <= 0;
+        let session_id = if is_full { 0 } else { fetch.session_id() };
+        return without_partitions(context, ErrorCode::None, session_id, throttle_time_ms);
     }
+    charge_replication(context, &wanted, &pass);
+    reply::build(context, &fetch, &limits, pass)
+}
+
+/// Counts the bytes of throttled partitions towards the replication rate limit.
+fn charge_replication(context: &RequestContext, wanted: &[RequestedPartition], pass: &Pass) {
     for (_, read) in wanted
         .iter()
         .zip(&pass.reads)
         .filter(|(w, _)| w.is_throttled)
     {
-        broker.replicas.throttles().spend(Side::Leader, read.bytes);
+        context
+            .broker
+            .replicas
+            .throttles()
+            .spend(Side::Leader, read.bytes);
     }
-    reply::build(context, &fetch, &limits, pass)
 }
 
 /// Reduces a consumer's limits to its quotas, and to those of its group.

@@ -206,15 +206,24 @@ impl Accounts {
         self.own[key as usize].is_some()
     }
 
+    /// Like [`Accounts::limits`], but uses the newest quotas.
+    pub(super) fn still_limits(&self, key: QuotaKey) -> bool {
+        self.quotas.rules().is_some_and(|rules| {
+            rules
+                .quotas
+                .of_client(&self.user, &self.client_id)
+                .contains_key(&key)
+        })
+    }
+
     /// Returns the length of a quota window, in ms.
     pub(super) fn window_ms(&self) -> i64 {
         i64::from(self.rules.config.settings.quota_window_size_seconds) * 1000
     }
 
-    /// Returns the units that a client may save, or `usize::MAX` without a limit.
-    pub(super) fn burst(&self, key: QuotaKey) -> usize {
-        let burst = |(_, rate): (u64, Rate)| (rate.per_second * rate.burst_ms / 1000.0) as usize;
-        self.own[key as usize].map_or(usize::MAX, burst)
+    /// Returns the client's own limit.
+    pub(super) fn rate(&self, key: QuotaKey) -> Option<Rate> {
+        self.own[key as usize].map(|(_, rate)| rate)
     }
 
     /// Returns a copy of the client's own allowance, with its rate.
@@ -224,13 +233,21 @@ impl Accounts {
 
     /// Adds `units` to the client's use. Returns the time until it is within its limits again, in ms.
     pub(super) fn charge(&self, key: QuotaKey, units: f64) -> i64 {
+        self.update(key, |allowance, rate, now_ms| {
+            allowance.charge(units, rate, now_ms)
+        })
+    }
+
+    /// Calls `change` with the client's allowance, its rate and the time. Returns the resulting wait
+    /// in ms, or 0 without a limit.
+    pub(super) fn update(
+        &self,
+        key: QuotaKey,
+        change: impl FnOnce(&mut Allowance, Rate, i64) -> i64,
+    ) -> i64 {
         self.own[key as usize].map_or(0, |(account, rate)| {
             let now_ms = self.quotas.clock.monotonic_ms();
-            self.quotas
-                .ledger
-                .lock()
-                .of(account)
-                .charge(units, rate, now_ms)
+            change(self.quotas.ledger.lock().of(account), rate, now_ms)
         })
     }
 
@@ -240,7 +257,7 @@ impl Accounts {
         members.groups_of(&self.client_id, address, partitions)
     }
 
-    /// Like [`Accounts::burst`], for the bytes from the bucket.
+    /// Returns the bytes from the bucket that a client may save, or `usize::MAX` without a limit.
     pub(super) fn remote_burst(&self, groups: &[String]) -> usize {
         self.rules.remote.burst_bytes(self.reader(groups))
     }

@@ -12,6 +12,7 @@ use strandline_metadata::QuotaKey::{
     self, ConsumerByteRate, ControllerMutationRate, ProducerByteRate, RequestPercentage,
 };
 use strandline_net::Outcome;
+use strandline_security::{Allowance, FetchTurn, Rate};
 use strandline_types::TopicPartition;
 
 use crate::quotas::accounts::Accounts;
@@ -23,13 +24,14 @@ pub(super) struct Pauses(Mutex<PauseState>);
 
 #[derive(Debug, Default)]
 struct PauseState {
-    /// The connection reads no request before this time.
-    reading: Option<Instant>,
+    /// The connection reads no request before this time, unless this quota is removed.
+    reading: Option<(Instant, QuotaKey)>,
     /// Requests that were already read do not start before this time.
     queued: Option<Instant>,
-    /// The previous fetch was throttled, so the next one is served. Otherwise a faster consumer
-    /// with the same quota could always be first.
-    has_fetch_turn: bool,
+    /// The previous fetch was throttled, so the next one is not throttled for its request time.
+    /// Otherwise a faster client with the same quota could always be first.
+    was_fetch_throttled: bool,
+    fetch_turn: FetchTurn,
     is_broker: bool,
 }
 
@@ -38,10 +40,19 @@ impl Pauses {
         self.0.lock().is_broker
     }
 
-    pub(super) fn muted_until(&self, clock: &Clock) -> Option<Instant> {
+    pub(super) fn muted_until(&self, accounts: &Accounts) -> Option<Instant> {
         let mut state = self.0.lock();
-        state.reading.take_if(|end| *end <= clock.instant());
-        state.reading
+        state
+            .reading
+            .take_if(|(end, _)| *end <= accounts.quotas().clock.instant());
+        if state
+            .reading
+            .take_if(|(_, key)| !accounts.still_limits(*key))
+            .is_some()
+        {
+            state.queued = None;
+        }
+        state.reading.map(|(end, _)| end)
     }
 }
 
@@ -132,27 +143,30 @@ impl Meter {
 
     /// Returns the throttle time of a fetch. If it is above 0, the fetch must return no data.
     pub(crate) fn begin_fetch(&self) -> i32 {
-        if std::mem::take(&mut self.pauses.0.lock().has_fetch_turn) {
-            return 0;
+        if !self.pauses.0.lock().was_fetch_throttled {
+            self.charge_time();
         }
-        self.charge(ConsumerByteRate, 0.0);
-        let throttle_ms = self.throttle_time_ms();
-        self.pauses.0.lock().has_fetch_turn = throttle_ms > 0;
-        throttle_ms
+        self.throttle_fetch(FetchTurn::throttle_ms)
     }
 
     /// Returns the most bytes that one fetch may return (F-3). The limit for the cold tier keeps one
     /// huge read from delaying a user's other readers.
     pub(crate) fn max_fetch_bytes(&self, is_remote: bool) -> usize {
         let remote = is_remote.then(|| self.accounts.remote_burst(self.groups()));
-        self.accounts
-            .burst(ConsumerByteRate)
-            .min(remote.unwrap_or(usize::MAX))
+        let turn = self.pauses.0.lock().fetch_turn;
+        let own = self
+            .accounts
+            .rate(ConsumerByteRate)
+            .map(|rate| turn.max_bytes(rate));
+        own.into_iter().chain(remote).min().unwrap_or(usize::MAX)
     }
 
-    /// Charges the records of a fetch response. An excess throttles the next fetch.
-    pub(crate) fn fetched(&self, bytes: usize) {
-        self.accounts.charge(ConsumerByteRate, bytes as f64);
+    /// Charges the records of a fetch response. Returns a throttle time above 0 instead if other
+    /// fetches have used up the quota in the meantime. The fetch must then return no data.
+    pub(crate) fn finish_fetch(&self, bytes: usize) -> i32 {
+        self.throttle_fetch(|turn, allowance, rate, now_ms| {
+            turn.finish(bytes, allowance, rate, now_ms)
+        })
     }
 
     /// Returns `true` if the client's reads from the bucket are limited.
@@ -220,6 +234,26 @@ impl Meter {
         &self.accounts.quotas().clock
     }
 
+    fn throttle_fetch(
+        &self,
+        decide: impl FnOnce(&mut FetchTurn, &mut Allowance, Rate, i64) -> i64,
+    ) -> i32 {
+        if self.pauses.is_broker() {
+            return 0;
+        }
+        let wait_ms = {
+            let turn = &mut self.pauses.0.lock().fetch_turn;
+            self.accounts
+                .update(ConsumerByteRate, |allowance, rate, now_ms| {
+                    decide(turn, allowance, rate, now_ms)
+                })
+        };
+        self.note_wait(ConsumerByteRate, wait_ms);
+        let throttle_ms = self.mute(true);
+        self.pauses.0.lock().was_fetch_throttled = throttle_ms > 0;
+        throttle_ms
+    }
+
     fn charge_time(&self) {
         let busy = std::mem::take(&mut self.state.lock().busy);
         // A pause of the whole process looks like thread time, so one request's cost is limited.
@@ -234,6 +268,10 @@ impl Meter {
         if key == RequestPercentage {
             wait_ms = wait_ms.min(self.accounts.window_ms());
         }
+        self.note_wait(key, wait_ms);
+    }
+
+    fn note_wait(&self, key: QuotaKey, wait_ms: i64) {
         let mut state = self.state.lock();
         state.worst = state.worst.max((wait_ms > 0).then_some((wait_ms, key)));
     }
@@ -251,7 +289,7 @@ impl Meter {
                 .after(Duration::from_millis(wait_ms.unsigned_abs())),
         );
         let mut pauses = self.pauses.0.lock();
-        pauses.reading = pauses.reading.max(end);
+        pauses.reading = pauses.reading.max(end.zip(Some(key)));
         if delays_queued {
             pauses.queued = end;
         }

@@ -43,8 +43,8 @@ impl QuotaSession {
         is_limited.then(|| Arc::new(Meter::new(Arc::clone(accounts), Arc::clone(pauses))))
     }
 
-    /// Returns the end of the connection's throttle time, unless it has passed.
-    pub(crate) fn muted_until(&self, quotas: &Quotas) -> Option<Instant> {
-        self.pauses.as_ref()?.muted_until(&quotas.clock)
+    /// Returns the end of the connection's throttle time, unless it has passed or its quota is removed.
+    pub(crate) fn muted_until(&self) -> Option<Instant> {
+        self.pauses.as_ref()?.muted_until(self.accounts.as_ref()?)
     }
 }

@@ -91,7 +91,7 @@ fn a_throttled_fetch_has_no_data_and_keeps_its_session() {
     };
     for (request, session_id) in [(next(1), first.session_id), (full.clone(), 0)] {
         let response: m::FetchResponse = broker.call(12, &request);
-        assert!(response.throttle_time_ms > 500_000 && response.responses.is_empty());
+        assert!(response.throttle_time_ms == 10_000 && response.responses.is_empty());
         assert_eq!((response.error_code, response.session_id), (0, session_id));
     }
     for version in versions("Fetch") {
@@ -164,4 +164,25 @@ fn request_time_throttles_for_one_window_even_if_requests_are_pipelined() {
         assert_eq!(response.throttle_time_ms, 1000);
     }
     assert!(began.elapsed() >= Duration::from_secs(1));
+}
+
+// W-9
+#[test]
+fn removing_a_quota_ends_the_mute() {
+    let broker = Broker::start(&[]);
+    assert_eq!(alter(&broker, 1, &[USER], "producer_byte_rate", 1.0), 0);
+    let topic =
+        m::produce_request::TopicProduceData::default().with_name(topic_name(&"t".repeat(200)));
+    let request = m::ProduceRequest::default()
+        .with_acks(1)
+        .with_topic_data(vec![topic]);
+    let mut connection = broker.connect();
+    let mut throttle_ms = || {
+        connection
+            .call::<_, m::ProduceResponse>(9, &request)
+            .throttle_time_ms
+    };
+    assert!(throttle_ms() > 100_000);
+    assert_eq!(alter(&broker, 1, &[USER], "producer_byte_rate", 0.0), 0);
+    assert_eq!(throttle_ms(), 0);
 }

@@ -16,10 +16,12 @@ use bytes::{Buf, Bytes, BytesMut};
 use futures::future::poll_fn;
 use strandline_env::Clock;
 use strandline_wire::{Api, FrameLimit, WireError, frame_length, parse_header, served};
+use tokio::io::Interest;
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
 
 use crate::client_timeouts::{ClientTimeouts, InFlight, YieldCounter};
 use crate::login::LoggedIn;
+use crate::muting;
 use crate::network::Network;
 use crate::request_memory::{FREE_BYTES, Progress, Share};
 use crate::response::Outcome;
@@ -92,7 +94,10 @@ pub(crate) async fn serve<S: Service>(
     };
     let read = read.run(buffer.unwrap_or_default(), &timeouts);
     let write = write_responses(&transport, responses, network, &in_flight, &timeouts);
-    let end = run_both(read, write, idle, &network.clock).await;
+    let reset = async {
+        let _ = Box::pin(transport.socket.ready(Interest::ERROR)).await;
+    };
+    let end = run_both(read, write, reset, idle, &network.clock).await;
     match end {
         CloseReason::ClosedByClient | CloseReason::Idle | CloseReason::SessionEnded => {
             tracing::debug!(peer = %client.peer, ?end, "closed")
@@ -136,15 +141,17 @@ const DRAIN: Duration = Duration::from_secs(30);
 ///
 /// After the client closes its side, the broker keeps sending for at most `idle` or [`DRAIN`],
 /// whichever is longer. A limit is needed because the client may be gone, and its fetch could wait
-/// for weeks (W-10).
+/// for weeks (W-10). It stops at once when `reset` shows that the client is gone.
 async fn run_both(
     read: impl Future<Output = CloseReason>,
     write: impl Future<Output = Result<(), CloseReason>>,
+    reset: impl Future<Output = ()>,
     idle: Option<Duration>,
     clock: &Clock,
 ) -> CloseReason {
     let mut read = std::pin::pin!(read);
     let mut write = std::pin::pin!(write);
+    let mut reset = std::pin::pin!(reset);
     let mut read_end = None;
     let mut drained: Option<Pin<Box<dyn Future<Output = ()> + Send>>> = None;
     poll_fn(|cx| {
@@ -162,9 +169,10 @@ async fn run_both(
             drained = limit.map(|limit| Box::pin(clock.sleep(limit)) as _);
             read_end = Some(end);
         }
-        if let Some(sleep) = &mut drained
-            && sleep.as_mut().poll(cx).is_ready()
-        {
+        let is_drained = drained
+            .as_mut()
+            .is_some_and(|sleep| sleep.as_mut().poll(cx).is_ready());
+        if is_drained || read_end.is_some() && reset.as_mut().poll(cx).is_ready() {
             return Poll::Ready(read_end.take().unwrap_or(CloseReason::ClosedByClient));
         }
         match write.as_mut().poll(cx) {
@@ -207,7 +215,12 @@ impl<S: Service> RequestReader<'_, S> {
                 .muted_until(&session)
                 .filter(|_| share.is_none())
             {
-                self.network.clock.sleep_until(end).await;
+                // The box keeps this rare state out of every connection's task.
+                let wait = muting::wait(&self.transport.socket, end, &self.network.clock);
+                match Box::pin(wait).await {
+                    Ok(()) => continue,
+                    Err(e) => return CloseReason::Io(e),
+                }
             }
             match frame_length(&buffer, limit) {
                 Ok(Some(length)) if buffer.len() >= 4 + length => {
@@ -435,6 +448,8 @@ async fn next_ready(responses: &mut mpsc::Receiver<QueuedResponse>) -> NextSlot 
 
 #[cfg(test)]
 mod tests {
+    use std::future::pending;
+
     use super::*;
 
     fn bad_frame() -> CloseReason {
@@ -461,18 +476,32 @@ mod tests {
             clock.sleep(DRAIN / 2).await;
             Ok(())
         };
-        let end = run_both(async { bad_frame() }, late, None, &clock).await;
+        let end = run_both(async { bad_frame() }, late, pending(), None, &clock).await;
         assert!(matches!(end, CloseReason::Wire(_)));
         assert_eq!(clock.since(began), DRAIN / 2);
 
-        let never = std::future::pending::<Result<(), CloseReason>>();
-        let end = run_both(async { bad_frame() }, never, None, &clock);
+        let never = pending::<Result<(), CloseReason>>();
+        let end = run_both(async { bad_frame() }, never, pending(), None, &clock);
         let end = clock.timeout(minute, end).await;
         assert!(matches!(end, Ok(CloseReason::Wire(_))));
         // A client that has only closed its sending side may still be waiting for responses.
-        let never = std::future::pending::<Result<(), CloseReason>>;
-        let closed = run_both(async { CloseReason::ClosedByClient }, never(), None, &clock);
+        let never = pending::<Result<(), CloseReason>>;
+        let closed = run_both(
+            async { CloseReason::ClosedByClient },
+            never(),
+            pending(),
+            None,
+            &clock,
+        );
         assert!(clock.timeout(minute, closed).await.is_err());
+    }
+
+    // W-9
+    #[tokio::test(start_paused = true)]
+    async fn a_reset_drops_the_requests_of_a_closed_connection() {
+        let (clock, read) = (Clock::system(), async { CloseReason::ClosedByClient });
+        let end = run_both(read, pending(), async {}, None, &clock);
+        assert!(clock.timeout(DRAIN, end).await.is_ok());
     }
 
     // W-10
@@ -480,10 +509,11 @@ mod tests {
     async fn half_closed_connection_ends_after_the_idle_timeout() {
         let (idle, clock) = (Duration::from_secs(600), Clock::system());
         let began = clock.instant();
-        let never = std::future::pending::<Result<(), CloseReason>>();
+        let never = pending::<Result<(), CloseReason>>();
         let end = run_both(
             async { CloseReason::ClosedByClient },
             never,
+            pending(),
             Some(idle),
             &clock,
         );

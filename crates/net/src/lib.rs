@@ -21,6 +21,7 @@ mod key_sets;
 mod listener;
 mod login;
 mod metrics;
+mod muting;
 mod network;
 mod open_listeners;
 mod request_memory;

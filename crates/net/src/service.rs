@@ -41,6 +41,7 @@ pub trait Service: Send + Sync + 'static {
     ) -> impl Future<Output = Result<Slot, WireError>> + Send;
 
     /// Returns the end of a throttle time. The connection reads no request before it (W-9).
+    /// A muted connection asks again every second.
     fn muted_until(&self, _session: &Self::Session) -> Option<Instant> {
         None
     }

@@ -18,6 +18,7 @@ pub use audit::{Actor, AuditEvent, AuditLog, short_name};
 pub use http_login::HttpLogin;
 pub use quota::allowance::{Allowance, Rate};
 pub use quota::fair_shares::{FairShares, Reader};
+pub use quota::fetch_turn::FetchTurn;
 pub use quota::ledger::Ledger;
 pub use sasl::client::{ClientExchange, NodeLogin};
 pub use sasl::context::SaslContext;

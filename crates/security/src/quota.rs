@@ -2,4 +2,5 @@
 
 pub(crate) mod allowance;
 pub(crate) mod fair_shares;
+pub(crate) mod fetch_turn;
 pub(crate) mod ledger;

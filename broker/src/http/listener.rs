@@ -1,0 +1,148 @@
+//! Accepts a bounded number of HTTP connections, with or without TLS.
+//!
+//! **Hostile input**: at the limit, a new connection replaces the oldest one. Silent or slow clients
+//! therefore cannot use up the file descriptors or block a health check.
+
+use std::collections::VecDeque;
+use std::io;
+use std::net::SocketAddr;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+
+use axum::serve::Listener;
+use futures::FutureExt as _;
+use futures::channel::oneshot;
+use futures::future::{BoxFuture, TryMaybeDone, try_maybe_done};
+use rustix::process::{Resource, getrlimit};
+use strandline_env::Clock;
+use strandline_metadata::PeerStream;
+use strandline_net::tls;
+use strandline_security::{AuditLog, TlsContext};
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::net::{TcpListener, TcpStream};
+
+type Stream = Box<dyn PeerStream>;
+
+/// The HTTP listener. Dropping it aborts its connections.
+pub(super) struct HttpListener {
+    socket: TcpListener,
+    tls: Option<Handshakes>,
+    /// The oldest connection is first.
+    open: VecDeque<Handle>,
+}
+
+/// The settings for TLS handshakes.
+#[derive(Clone)]
+pub(super) struct Handshakes {
+    pub(super) context: Arc<TlsContext>,
+    pub(super) clock: Clock,
+    pub(super) timeout: Duration,
+}
+
+/// An accepted connection. Its first read or write runs the TLS handshake.
+pub(super) struct Connection {
+    stream: TryMaybeDone<BoxFuture<'static, io::Result<Stream>>>,
+    aborted: oneshot::Receiver<()>,
+    /// This field is last, so that it is dropped after the socket.
+    _closed: oneshot::Sender<()>,
+}
+
+/// The listener's side of a [`Connection`]. Each side signals by dropping its sender.
+struct Handle {
+    abort: oneshot::Sender<()>,
+    closed: oneshot::Receiver<()>,
+}
+
+impl HttpListener {
+    pub(super) fn new(socket: TcpListener, tls: Option<Handshakes>) -> Self {
+        let open = VecDeque::new();
+        Self { socket, tls, open }
+    }
+}
+
+impl Listener for HttpListener {
+    type Io = Connection;
+    type Addr = SocketAddr;
+
+    async fn accept(&mut self) -> (Connection, SocketAddr) {
+        let (socket, peer) = Listener::accept(&mut self.socket).await;
+        self.open.retain(|handle| !handle.abort.is_canceled());
+        while self.open.len() >= max_connections()
+            && let Some(oldest) = self.open.pop_front()
+        {
+            drop(oldest.abort);
+            let _ = oldest.closed.await;
+        }
+        let ((abort, aborted), (sender, closed)) = (oneshot::channel(), oneshot::channel());
+        self.open.push_back(Handle { abort, closed });
+        let connection = Connection {
+            stream: try_maybe_done(open(socket, self.tls.clone()).boxed()),
+            aborted,
+            _closed: sender,
+        };
+        (connection, peer)
+    }
+
+    fn local_addr(&self) -> io::Result<SocketAddr> {
+        self.socket.local_addr()
+    }
+}
+
+/// Kafka connections and log files leave an eighth of the file descriptors. HTTP may use half of that.
+fn max_connections() -> usize {
+    let descriptors = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
+    (descriptors / 16).clamp(4, 256) as usize
+}
+
+async fn open(socket: TcpStream, tls: Option<Handshakes>) -> io::Result<Stream> {
+    let Some(tls) = tls else {
+        return Ok(Box::new(socket));
+    };
+    // The audit log omits these handshakes, because every scrape would add a line.
+    let audit = AuditLog::default();
+    let handshake = tls::accept(&tls.context, socket, &audit);
+    let accepted = tls.clock.timeout(tls.timeout, handshake).await;
+    Ok(Box::new(accepted.map_err(|_| io::ErrorKind::TimedOut)??.0))
+}
+
+impl Connection {
+    fn poll_stream(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<Pin<&mut Stream>>> {
+        // `Gone` means that the handshake failed.
+        if self.aborted.poll_unpin(cx).is_ready() || matches!(self.stream, TryMaybeDone::Gone) {
+            return Poll::Ready(Err(io::ErrorKind::ConnectionAborted.into()));
+        }
+        ready!(self.stream.poll_unpin(cx))?;
+        let stream = Pin::new(&mut self.stream).output_mut().map(Pin::new);
+        Poll::Ready(stream.ok_or_else(|| io::ErrorKind::NotConnected.into()))
+    }
+}
+
+impl AsyncRead for Connection {
+    fn poll_read(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        ready!(self.get_mut().poll_stream(cx))?.poll_read(cx, buffer)
+    }
+}
+
+impl AsyncWrite for Connection {
+    fn poll_write(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        ready!(self.get_mut().poll_stream(cx))?.poll_write(cx, bytes)
+    }
+
+    fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        ready!(self.get_mut().poll_stream(cx))?.poll_flush(cx)
+    }
+
+    fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        ready!(self.get_mut().poll_stream(cx))?.poll_shutdown(cx)
+    }
+}

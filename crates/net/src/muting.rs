@@ -1,0 +1,27 @@
+//! Waits for the end of a connection's throttle time (W-9).
+
+use std::io;
+use std::time::{Duration, Instant};
+
+use strandline_env::Clock;
+use tokio::io::Interest;
+use tokio::net::TcpStream;
+
+/// How often a muted connection checks whether its quota still exists.
+const RECHECK: Duration = Duration::from_secs(1);
+
+/// Waits until `end`, or until the caller must check its quota again.
+///
+/// # Errors
+/// Fails as soon as the client closes its side, even if unread requests precede the close.
+pub(crate) async fn wait(socket: &TcpStream, end: Instant, clock: &Clock) -> io::Result<()> {
+    // The socket is not registered for priority data, so only a close satisfies this interest.
+    let closed = socket.ready(Interest::PRIORITY);
+    match clock
+        .timeout_at(end.min(clock.after(RECHECK)), closed)
+        .await
+    {
+        Ok(_) => Err(io::Error::other("the client closed a muted connection")),
+        Err(_) => Ok(()),
+    }
+}
