@@ -180,6 +180,7 @@ def audit_log(check, broker, address, path):
                        {"event": "change", "principal": "User:ANONYMOUS", "result": "success",
                         "target": {"resource_type": "Topic", "resource": "live", "settings": ["retention.ms"]}}):
             equal(len(audited(path, **fields)), 1, f"lines with {fields}")
+        equal(audited(path, event="change", **bob), [], "changes by a denied client")
         changed = {line["api"] for line in audited(old, event="change")}
         require(changed >= {"CreateTopics", "DeleteTopics", "Metadata", "CreateAcls", "DeleteAcls", "AlterUserScramCredentials", "AlterClientQuotas"}, f"changes: {changed}")
         require(access.PASSWORD not in old.read_text() + path.read_text(), "the log contains a password")
