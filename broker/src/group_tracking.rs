@@ -86,10 +86,12 @@ async fn ask(broker: &Broker, peers: &Peers, coordinator: BrokerId, groups: Vec<
             return;
         }
     };
-    for group in groups
-        .iter()
-        .filter(|it| it.error_code == ErrorCode::None.code())
-    {
+    for group in &groups {
+        if group.error_code != ErrorCode::None.code() {
+            let (code, group) = (group.error_code, group.group_id.as_str());
+            tracing::debug!(%coordinator, group, code, "cannot describe a group: its quota applies to the last known members");
+            continue;
+        }
         let members = group.members.iter();
         let members = members.map(|m| (&*m.client_id, &*m.client_host, &*m.member_assignment));
         broker

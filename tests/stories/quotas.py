@@ -118,6 +118,25 @@ def closed_while_muted(broker):
         wait_until(lambda: produces(unread), "a throttled produce on a new connection")
 
 
+def closed_after_sending(broker):
+    """Each request is followed by a mute of a tenth of a second."""
+    load.create(broker, "unacknowledged", retention_ms=-1)
+    set_quotas(broker.bootstrap, [("user", "ANONYMOUS"), ("client-id", "hasty")], producer_byte_rate=300_000)
+    with wire.Connection(broker.bootstrap, 30) as connection:
+        for _ in range(13):
+            connection.send(0, 9, wire.produce_body("unacknowledged", 0, BATCH, acks=0), "hasty")
+    wait_until(lambda: wire.list_offset(broker.bootstrap, "unacknowledged", 0, wire.LATEST) == 13, "all records", 30)
+
+
+def raised_while_muted(broker):
+    entity = [("user", "ANONYMOUS"), ("client-id", "raised")]
+    set_quotas(broker.bootstrap, entity, producer_byte_rate=1)
+    with wire.Connection(broker.bootstrap, 30) as connection:
+        connection.ask(0, 9, wire.produce_body("filled", 0, BATCH), "raised")
+        set_quotas(broker.bootstrap, entity, producer_byte_rate=1e9)
+        connection.ask(3, 1, struct.pack(">i", 0), "raised")
+
+
 def waiting_fetches(broker):
     """All fetches start without a debt, and the first response causes a debt of ten minutes."""
     load.create(broker, "awaited", retention_ms=-1)
@@ -227,6 +246,10 @@ def single_broker(suite, folder):
             muting(broker)
         with check("a muted connection that the client closes frees its slot"):
             closed_while_muted(broker)
+        with check("a briefly muted producer with acks=0 loses nothing when it closes"):
+            closed_after_sending(broker)
+        with check("a higher quota ends a mute"):
+            raised_while_muted(broker)
         with check("fetches that wait for records share one quota"):
             waiting_fetches(broker)
         with check("half-sent HTTP requests cannot use up the file descriptors"):

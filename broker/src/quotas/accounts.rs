@@ -206,14 +206,14 @@ impl Accounts {
         self.own[key as usize].is_some()
     }
 
-    /// Like [`Accounts::limits`], but uses the newest quotas.
+    /// Returns `false` if the client's quota was raised or removed since these accounts were made.
     pub(super) fn still_limits(&self, key: QuotaKey) -> bool {
-        self.quotas.rules().is_some_and(|rules| {
-            rules
-                .quotas
-                .of_client(&self.user, &self.client_id)
-                .contains_key(&key)
-        })
+        let limit = |rules: &Rules| {
+            let quotas = rules.quotas.of_client(&self.user, &self.client_id);
+            quotas.get(&key).map(|quota| quota.value)
+        };
+        let newest = self.quotas.rules().and_then(|rules| limit(&rules));
+        newest.is_some() && newest <= limit(&self.rules)
     }
 
     /// Returns the length of a quota window, in ms.

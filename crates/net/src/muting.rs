@@ -9,18 +9,23 @@ use tokio::net::TcpStream;
 
 /// How often a muted connection checks whether its quota still exists.
 const RECHECK: Duration = Duration::from_secs(1);
+/// A shorter mute outlasts a close, because a producer with `acks=0` may close as soon as it has
+/// sent its last requests.
+const SHORT: Duration = Duration::from_secs(5);
 
 /// Waits until `end`, or until the caller must check its quota again.
 ///
 /// # Errors
-/// Fails as soon as the client closes its side, even if unread requests precede the close.
+/// Fails if the client closes its side during a long mute, even if unread requests precede the close.
 pub(crate) async fn wait(socket: &TcpStream, end: Instant, clock: &Clock) -> io::Result<()> {
+    let until = end.min(clock.after(RECHECK));
+    if end <= clock.after(SHORT) {
+        clock.sleep_until(until).await;
+        return Ok(());
+    }
     // The socket is not registered for priority data, so only a close satisfies this interest.
     let closed = socket.ready(Interest::PRIORITY);
-    match clock
-        .timeout_at(end.min(clock.after(RECHECK)), closed)
-        .await
-    {
+    match clock.timeout_at(until, closed).await {
         Ok(_) => Err(io::Error::other("the client closed a muted connection")),
         Err(_) => Ok(()),
     }
