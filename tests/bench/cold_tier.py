@@ -18,7 +18,7 @@ sys.path[:0] = [str(Path(__file__).resolve().parents[1] / "lib"), str(Path(__fil
 
 import steady_load  # noqa: E402
 from checks import require  # noqa: E402
-from harness import clients, subjects  # noqa: E402
+from harness import clients, machine, runner, subjects  # noqa: E402
 from harness.link import Link  # noqa: E402
 from harness.scenarios.cold import SETTINGS, requests  # noqa: E402
 from measured_stores import STORES  # noqa: E402
@@ -106,6 +106,12 @@ def librdkafka(broker, rate, seconds):
     return json.loads(subprocess.check_output(command, timeout=120))["p99"]
 
 
+def prime():
+    """Otherwise the slow first use of a page could decide the p99."""
+    if machine.gives_memory_back():
+        runner.prime(1500)
+
+
 def beside(process, processor, measure):
     """Measures while `process` runs on `processor`, and then kills it."""
     try:
@@ -132,9 +138,12 @@ def isolation(server, link, broker, records, scale, rounds):
             broker.restart()
             os.sched_setaffinity(0, {theirs})
             clients.wait_partitions_ready(broker, "hot", 6)
+            prime()
             alone = measure()
             # The control loads the store and the clients' processor as a replay does, but bypasses the broker.
+            prime()
             control = beside(plain_loop(server, link), theirs, measure)
+            prime()
             reader = consumer(broker, records)
             reader.wait_ready()
             began = time.monotonic()

@@ -4,7 +4,6 @@
 import argparse
 import ssl
 import statistics
-import subprocess
 import sys
 import tempfile
 from pathlib import Path
@@ -12,10 +11,10 @@ from pathlib import Path
 sys.path[:0] = [str(Path(__file__).resolve().parents[1] / "lib"), str(Path(__file__).resolve().parent)]
 
 import wire  # noqa: E402
-from broker import TOOLS, free_ports  # noqa: E402
+from broker import free_ports  # noqa: E402
 from certificates import Authority, replace  # noqa: E402
 from checks import equal  # noqa: E402
-from harness import accounting, clients, machine, subjects  # noqa: E402
+from harness import accounting, clients, machine, runner, subjects  # noqa: E402
 
 PARTITIONS = 6
 
@@ -33,7 +32,7 @@ class Listener:
 
     def cpu_of(self, work):
         if machine.gives_memory_back():
-            subprocess.run([TOOLS / "bin/bench-prime", "1000"], check=True, stdout=subprocess.DEVNULL)
+            runner.prime(1000)
         with accounting.measured(self.pid) as span:
             work()
         return span.cpu_s
