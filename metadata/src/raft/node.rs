@@ -76,6 +76,8 @@ pub(crate) struct RaftNode {
     published: Published,
     receiver: Receiver,
     snapshotted_bytes: std::sync::atomic::AtomicU64,
+    /// Each running membership change holds a read lock. Nobody waits for the write lock.
+    pub(super) member_changes: tokio::sync::RwLock<()>,
 }
 
 impl RaftNode {
@@ -113,6 +115,7 @@ impl RaftNode {
                 store,
                 published,
                 snapshotted_bytes: std::sync::atomic::AtomicU64::new(0),
+                member_changes: tokio::sync::RwLock::default(),
             })
         })
     }

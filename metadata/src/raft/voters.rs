@@ -156,6 +156,7 @@ impl RaftNode {
         change: ChangeMembers<u64, BasicNode>,
         retain: bool,
     ) -> ChangeResult {
+        let _running = self.member_changes.read().await;
         match self.raft.change_membership(change, retain).await {
             Ok(_) => Ok(()),
             Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_))) => {
@@ -184,7 +185,9 @@ impl RaftNode {
                         index + MAX_LEARNER_LAG >= metrics.last_log_index.unwrap_or_default()
                     })
                 });
-                if let Some(voters) = next_voters(membership, &ready.collect()) {
+                // A running change takes its own second step, and would fail if this task took it.
+                let is_changing = self.member_changes.try_write().is_err();
+                if !is_changing && let Some(voters) = next_voters(membership, &ready.collect()) {
                     tracing::info!(?voters, "changing the voters of the metadata quorum");
                     let change = ChangeMembers::ReplaceAllVoters(voters);
                     if let Err(error) = self.change_members(change, false).await {
