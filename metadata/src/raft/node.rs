@@ -76,7 +76,7 @@ pub(crate) struct RaftNode {
     published: Published,
     receiver: Receiver,
     snapshotted_bytes: std::sync::atomic::AtomicU64,
-    /// Each running membership change holds a read lock. Nobody waits for the write lock.
+    /// Each running membership change holds a read lock. No task waits for the write lock.
     pub(super) member_changes: tokio::sync::RwLock<()>,
 }
 
