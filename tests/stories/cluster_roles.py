@@ -294,8 +294,9 @@ def main():
                 cluster.kill(node)
             there = cluster.brokers[4].bootstrap
             tool("ClusterTool", "unregister", "--bootstrap-server", there, "--id", "5")
+            # The id may start with a dash, which the tool would read as an option without the equals sign.
             tool("MetadataQuorumCommand", "--bootstrap-server", there, "remove-controller", "--controller-id", str(gone),
-                 "--controller-directory-id", directory)
+                 f"--controller-directory-id={directory}")
             wait_until(lambda: set(replication(there)) == {*CONTROLLERS} - {gone}, "the voter to be removed", 30)
             create(AdminClient({"bootstrap.servers": there, "log_level": 0}), "fourth")
         # Expected because of the duplicate node id and the rejected brokers.
