@@ -10,7 +10,7 @@ mod sweep;
 mod uploading;
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use strandline_bucket::Bucket;
@@ -54,6 +54,8 @@ pub struct RemotePartition {
     uploads: RwLock<()>,
     /// An uploaded object that is not committed yet. A retry reuses it instead of uploading again.
     written: Mutex<Option<Written>>,
+    /// Whether the last attempt to write a segment object failed.
+    has_failed_write: AtomicBool,
     /// This partition's contribution to the topic's gauge of tiered bytes.
     counted_bytes: AtomicI64,
     uploaded_bytes: AtomicU64,
@@ -91,6 +93,7 @@ impl RemotePartition {
             uploads: RwLock::default(),
             written: Mutex::default(),
             counted_bytes,
+            has_failed_write: AtomicBool::new(false),
             uploaded_bytes: AtomicU64::new(0),
         };
         partition.metrics().opened(&partition.id.topic);

@@ -1,7 +1,6 @@
 //! Lets the uploader read ranges of the local log.
 
 use std::io;
-use std::os::unix::fs::FileExt;
 
 use bytes::Bytes;
 use strandline_log::{EpochEntry, LogRange};
@@ -56,10 +55,6 @@ impl SegmentSource for LogRange {
     }
 
     fn read_at(&self, position: u64, len: usize) -> io::Result<Bytes> {
-        let mut bytes = vec![0; len];
-        self.slice
-            .file
-            .read_exact_at(&mut bytes, self.slice.position + position)?;
-        Ok(bytes.into())
+        self.read_without_caching(position, len)
     }
 }

@@ -16,6 +16,7 @@ use crate::producer_snapshot;
 use crate::replay::{self, Extent};
 use crate::scan::{BatchWalk, WalkError};
 use crate::segment::SegmentFile;
+use crate::sys;
 use crate::transaction_index::AbortedTransaction;
 
 const OUT_OF_ORDER: &str = "the offsets are out of order";
@@ -148,6 +149,14 @@ impl Log {
 }
 
 impl LogRange {
+    /// Reads `len` bytes at `position` within the range. Bytes that come from the disk do not stay in
+    /// the page cache, so the upload of a backlog does not displace the records that clients read.
+    pub fn read_without_caching(&self, position: u64, len: usize) -> io::Result<Bytes> {
+        let mut bytes = vec![0; len];
+        sys::read_without_caching(&self.slice.file, &mut bytes, self.slice.position + position)?;
+        Ok(bytes.into())
+    }
+
     /// Looks for the first damaged batch. Reads the whole range.
     pub fn find_damage(&self) -> Result<Option<Damage>, LogError> {
         let start = self.slice.position;

@@ -5,11 +5,12 @@
 pub(crate) mod tests;
 
 use std::fs::{self, File, OpenOptions};
-use std::io::{self, IoSlice};
+use std::io::{self, IoSlice, IoSliceMut};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
 use rustix::fs::{FallocateFlags, FlockOperation};
+use rustix::io::{ReadWriteFlags, preadv2};
 
 use crate::error::LogError;
 #[cfg(test)]
@@ -221,6 +222,24 @@ pub(crate) fn read_up_to(file: &File, buffer: &mut [u8], position: u64) -> io::R
         }
     }
     Ok(done)
+}
+
+/// Fills `buffer`, and asks the kernel to drop the pages that it had to load for this read.
+pub(crate) fn read_without_caching(
+    file: &File,
+    buffer: &mut [u8],
+    position: u64,
+) -> io::Result<()> {
+    const RWF_DONTCACHE: ReadWriteFlags = ReadWriteFlags::from_bits_retain(0x80);
+    // Linux before 6.14 and some file systems reject the flag. The plain read reports real errors.
+    let done = preadv2(
+        file,
+        &mut [IoSliceMut::new(buffer)],
+        position,
+        RWF_DONTCACHE,
+    )
+    .unwrap_or(0);
+    file.read_exact_at(&mut buffer[done..], position + done as u64)
 }
 
 /// Replaces a file atomically through a temporary file. With `sync`, the replacement is also atomic

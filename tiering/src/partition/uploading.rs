@@ -84,7 +84,11 @@ impl RemotePartition {
         if self.chain.manifest().deleted {
             return Err(TieringError::Deleted);
         }
-        let (entry, summary) = self.uploader().write(source, epoch, now_ms).await?;
+        self.check_store_after_failure().await?;
+        let written = self.uploader().write(source, epoch, now_ms).await;
+        self.has_failed_write
+            .store(written.is_err(), Ordering::Relaxed);
+        let (entry, summary) = written?;
         *self.written.lock() = Some(Written {
             entry,
             summary: Arc::new(summary),
@@ -94,6 +98,19 @@ impl RemotePartition {
         let took_ms = i64::try_from(clock.since(began).as_millis()).unwrap_or(i64::MAX);
         let committed = self.commit_written(epoch, now_ms.saturating_add(took_ms));
         committed.await?.ok_or(TieringError::Cancelled)
+    }
+
+    /// Fails if the last write failed and the store still does not respond. Otherwise each retry
+    /// during an outage would read and checksum the whole range, which delays producers.
+    async fn check_store_after_failure(&self) -> Result<(), TieringError> {
+        if !self.has_failed_write.load(Ordering::Relaxed) {
+            return Ok(());
+        }
+        let key = self.keys.manifest(self.chain.manifest().number);
+        match self.bucket().head(&key).await {
+            Err(error) if !error.is_not_found() => Err(error.into()),
+            _ => Ok(()),
+        }
     }
 
     pub(super) fn uploader(&self) -> Uploader<'_> {

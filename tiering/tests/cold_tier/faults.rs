@@ -403,3 +403,23 @@ async fn reads_survive_a_short_outage() {
     store.heal();
     assert_reads(&partition, &log, 45, 1000, true).await;
 }
+
+#[tokio::test]
+async fn retries_during_an_outage_do_not_read_the_segment() {
+    let (store, bucket) = faulty();
+    let log = Log::regular(1, 2);
+    let partition = lead(&tier(small(&bucket)), id(0), 0).await;
+    for on in [On::Put, On::Get] {
+        store.plan(on, "", std::iter::repeat_n(Some(Fault::Before), 1000));
+    }
+    let first = partition.upload(Arc::new(log.source(0)), log.next, 0).await;
+    assert!(first.unwrap_err().is_retriable());
+    // Reading this source would fail with another error.
+    let mut garbage = log.source(0);
+    garbage.bytes = vec![0xff; 100].into();
+    let retry = partition.upload(Arc::new(garbage), log.next, 0).await;
+    assert!(matches!(retry, Err(TieringError::Bucket(_))), "{retry:?}");
+    store.heal();
+    log.upload(&partition).await;
+    assert_reads(&partition, &log, 0, 1000, true).await;
+}
