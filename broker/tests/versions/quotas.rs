@@ -91,7 +91,8 @@ fn a_throttled_fetch_has_no_data_and_keeps_its_session() {
     };
     for (request, session_id) in [(next(1), first.session_id), (full.clone(), 0)] {
         let response: m::FetchResponse = broker.call(12, &request);
-        assert!(response.throttle_time_ms == 10_000 && response.responses.is_empty());
+        // The time covers the whole debt, as in Kafka.
+        assert!(response.throttle_time_ms > 60_000 && response.responses.is_empty());
         assert_eq!((response.error_code, response.session_id), (0, session_id));
     }
     for version in versions("Fetch") {

@@ -16,7 +16,7 @@ pub struct FetchTurn {
 }
 
 impl FetchTurn {
-    /// Returns the throttle time of a fetch in ms, or 0 if it may read. The time is at most one burst.
+    /// Returns the throttle time of a fetch in ms, or 0 if it may read.
     pub fn throttle_ms(&mut self, allowance: &mut Allowance, rate: Rate, now_ms: i64) -> i64 {
         let waited_ms = (now_ms - self.waiting_since_ms.unwrap_or(now_ms)).max(0) as f64;
         let tolerance_ms = rate.burst_ms / 2.0 * waited_ms / (waited_ms + HALF_TOLERANCE_MS);
@@ -25,7 +25,7 @@ impl FetchTurn {
             return 0;
         }
         self.waiting_since_ms.get_or_insert(now_ms);
-        excess_ms.min(rate.burst_ms as i64)
+        excess_ms
     }
 
     /// Returns the most bytes of a fetch (F-3). A consumer that had to wait gets one second of the
@@ -87,7 +87,7 @@ mod tests {
                 read[n] += bytes;
                 total += bytes;
             }
-            assert!(throttle_ms <= 10_000);
+            assert!(throttle_ms <= 5000 + batch_bytes.max(10_000) as i64);
             // The client starts with a saved burst, and may owe another one or a large batch.
             assert!(total <= now_ms as usize + 10_000 + 10_000.max(5000 + batch_bytes));
             let delay_ms = if n == 0 { 50 } else { 1 };
