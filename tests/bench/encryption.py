@@ -2,6 +2,7 @@
 """Measures the broker's CPU with and without TLS, beside Kafka: per GB in and out, and per handshake."""
 
 import argparse
+import contextlib
 import ssl
 import statistics
 import sys
@@ -55,8 +56,10 @@ class Listener:
         return count / self.cpu_of(connect)
 
 
-def measure(kind, folder, size, connections, rounds):
-    """Returns the medians of (in, out, connections) without and with TLS. The first round warms the JVM up and does not count."""
+@contextlib.contextmanager
+def started(kind, folder):
+    """Yields a broker, and its listeners without and with TLS."""
+    folder.mkdir()
     authority, (plain, second, tls) = Authority("bench"), free_ports(3)
     listeners = f"PLAINTEXT://127.0.0.1:{plain},SSL://127.0.0.1:{tls}"
     settings = {"listeners": listeners, "advertised.listeners": listeners, "ssl.keystore.type": "PEM",
@@ -68,25 +71,38 @@ def measure(kind, folder, size, connections, rounds):
     broker.port, broker.second_port = plain, second
     try:
         broker.start()
-        both = Listener(broker, broker.bootstrap), Listener(broker, f"127.0.0.1:{tls}", replace(folder / "ca.pem", authority.pem))
-        found = [[(*each.cpu_per_gb(broker, size), each.connections_per_cpu_second(connections)) for each in both] for _ in range(1 + rounds)]
+        yield broker, (Listener(broker, broker.bootstrap), Listener(broker, f"127.0.0.1:{tls}", replace(folder / "ca.pem", authority.pem)))
     finally:
         subjects.discard(broker)
-    medians = [[statistics.median(values) for values in zip(*rows)] for rows in zip(*found[1:])]
-    for name, (inward, outward, rate) in zip(("plain", "TLS"), medians):
+
+
+def report(kind, rounds):
+    """Prints the medians of (in, out, connections) without and with TLS."""
+    for name, rows in zip(("plain", "TLS"), zip(*rounds)):
+        inward, outward, rate = map(statistics.median, zip(*rows))
         print(f"{kind:<10} {name:<5} in {inward:.2f} CPU s/GB, out {outward:.2f} CPU s/GB, {rate:.0f} connections per CPU second", flush=True)
-    return medians
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    for name, default in {"mib": 512, "connections": 500, "rounds": 3}.items():
+    for name, default in {"mib": 512, "connections": 500, "rounds": 5}.items():
         parser.add_argument(f"--{name}", type=int, default=default)
     chosen = parser.parse_args()
-    with tempfile.TemporaryDirectory(prefix="strandline-tls-") as folder:
-        ours, kafka = (measure(kind, Path(folder), chosen.mib << 20, chosen.connections, chosen.rounds)[1] for kind in ("strandline", "kafka"))
-    for name, own, other in zip(("in", "out"), ours, kafka):
-        print(f"{'met   ' if own <= 0.5 * other else 'MISSED'} CPU per GB {name} with TLS: {own / other:.2f} of Kafka's (goal 0.5)")
+    found = {"strandline": [], "kafka": []}
+    with tempfile.TemporaryDirectory(prefix="strandline-tls-") as folder, contextlib.ExitStack() as stack:
+        brokers = {kind: stack.enter_context(started(kind, Path(folder, kind))) for kind in found}
+        # The brokers alternate, so that a change of the machine's speed affects both.
+        for _ in range(1 + chosen.rounds):
+            for kind, (broker, listeners) in brokers.items():
+                found[kind].append([(*each.cpu_per_gb(broker, chosen.mib << 20), each.connections_per_cpu_second(chosen.connections)) for each in listeners])
+    for kind, rounds in found.items():
+        # The first round warms the JVM up.
+        del rounds[0]
+        report(kind, rounds)
+    for at, name in enumerate(("in", "out")):
+        ratios = sorted(own[1][at] / other[1][at] for own, other in zip(*found.values()))
+        ratio = statistics.median(ratios)
+        print(f"{'met   ' if ratio <= 0.5 else 'MISSED'} CPU per GB {name} with TLS: {ratio:.2f} of Kafka's (goal 0.5; rounds {ratios[0]:.2f} to {ratios[-1]:.2f})")
 
 
 if __name__ == "__main__":
