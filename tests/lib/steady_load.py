@@ -16,13 +16,13 @@ from flight_topic import RECORD_BYTES, flights
 
 
 class SteadyLoad(threading.Thread):
-    """Collects the scheduled time and the latency of each record, by the phase in which it was sent."""
+    """Collects the latencies by the phase in which each record was sent."""
 
     def __init__(self, bootstrap, topic, partitions, bytes_per_s, **settings):
         super().__init__(daemon=True)
         self.producer = load.producer(bootstrap, socket_nagle_disable=True, **settings)
         self.topic, self.partitions, self.pause_s = topic, partitions, RECORD_BYTES / bytes_per_s
-        self.phase, self.samples, self.failures = "warm-up", defaultdict(list), []
+        self.phase, self.latencies, self.failures = "warm-up", defaultdict(list), []
         self.value = flights()[:RECORD_BYTES]
 
     def run(self):
@@ -35,7 +35,7 @@ class SteadyLoad(threading.Thread):
             count += 1
 
     def note(self, phase, due, error, _):
-        self.samples[phase].append((due, time.monotonic() - due))
+        self.latencies[phase].append(time.monotonic() - due)
         if error:
             self.failures.append(error)
 
@@ -48,7 +48,7 @@ class SteadyLoad(threading.Thread):
         self.phase = None
         self.join()
         equal((self.producer.flush(60), self.failures), (0, []), "unacknowledged and failed records")
-        return {phase: summary(latency for _, latency in samples) for phase, samples in self.samples.items()}
+        return {phase: summary(latencies) for phase, latencies in self.latencies.items()}
 
 
 def summary(latencies):
