@@ -80,7 +80,7 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 23] = [
         ],
     ),
     // Measures the crates that it imports; nothing imports it.
-    ("bench", &["types", "records", "wire", "log", "metadata"]),
+    ("bench", &["types", "env", "records", "wire", "log", "metadata"]),
     // Feeds random bytes to the parsers of untrusted input.
     (
         "fuzz",
