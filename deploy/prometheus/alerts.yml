@@ -1,0 +1,138 @@
+# Alerts for nodes that Prometheus scrapes with job="strandline". The label `namespace` separates clusters, if it is present.
+# After a change, run: promtool test rules alerts_test.yml
+groups:
+  - name: strandline-availability
+    rules:
+      - alert: StrandlineOfflinePartitions
+        expr: max by (job, namespace) (strandline_offline_partitions{job="strandline"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} partitions have no leader"
+          runbook_url: docs/operations/alerts.md#strandlineofflinepartitions
+      - alert: StrandlineUnderMinIsr
+        expr: sum by (job, namespace) (strandline_under_min_isr_partitions{job="strandline"}) > 0
+        for: 10s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} partitions reject producers with acks=all"
+          runbook_url: docs/operations/alerts.md#strandlineunderminisr
+      - alert: StrandlineActiveControllers
+        expr: sum by (job, namespace) (strandline_active_controller{job="strandline"}) != 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The cluster has {{ $value }} active controllers instead of one"
+          runbook_url: docs/operations/alerts.md#strandlineactivecontrollers
+      - alert: StrandlineBrokerMissing
+        expr: max by (job, namespace) (strandline_fenced_brokers{job="strandline"}) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} registered brokers have stopped or do not respond"
+          runbook_url: docs/operations/alerts.md#strandlinebrokermissing
+      - alert: StrandlineNodeDown
+        expr: up{job="strandline"} == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Prometheus cannot scrape {{ $labels.instance }}"
+          runbook_url: docs/operations/alerts.md#strandlinenodedown
+      - alert: StrandlineNoNodes
+        expr: absent(up{job="strandline"} == 1)
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Prometheus can scrape no Strandline node"
+          runbook_url: docs/operations/alerts.md#strandlinenonodes
+      - alert: StrandlineNodeNotReady
+        expr: strandline_ready{job="strandline"} == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has not become ready"
+          runbook_url: docs/operations/alerts.md#strandlinenodenotready
+      - alert: StrandlineUnderReplicatedPartitions
+        expr: sum by (job, namespace) (strandline_under_replicated_partitions{job="strandline"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} partitions have replicas that are out of sync"
+          runbook_url: docs/operations/alerts.md#strandlineunderreplicatedpartitions
+  - name: strandline-disks
+    rules:
+      - alert: StrandlineDiskSpaceLow
+        expr: min by (job, namespace, instance) (strandline_disk_free_bytes{job="strandline"} / strandline_disk_size_bytes{job="strandline"}) < 0.15
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A disk of {{ $labels.instance }} has {{ $value | humanizePercentage }} free space"
+          runbook_url: docs/operations/alerts.md#strandlinediskspacelow
+      - alert: StrandlineDiskFull
+        expr: strandline_full_log_directories{job="strandline"} > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "A disk of {{ $labels.instance }} is full and rejects records"
+          runbook_url: docs/operations/alerts.md#strandlinediskfull
+      - alert: StrandlineDiskFailed
+        expr: strandline_offline_log_directories{job="strandline"} > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "A log directory of {{ $labels.instance }} has failed"
+          runbook_url: docs/operations/alerts.md#strandlinediskfailed
+  - name: strandline-bucket
+    rules:
+      - alert: StrandlineBucketErrors
+        expr: sum by (job, namespace, outcome) (rate(strandline_store_requests_total{job="strandline",outcome!~"ok|conflict|not_found"}[5m])) > 0.1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Requests to the object store fail with the outcome {{ $labels.outcome }}"
+          runbook_url: docs/operations/alerts.md#strandlinebucketerrors
+      - alert: StrandlineUploadsOverdue
+        expr: sum by (job, namespace) (strandline_tier_overdue_partitions{job="strandline"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The uploads of {{ $value }} partitions are overdue"
+          runbook_url: docs/operations/alerts.md#strandlineuploadsoverdue
+      - alert: StrandlineRecordsRefused
+        expr: sum by (job, namespace) (strandline_refusing_partitions{job="strandline"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} replicas refuse records, because uploads fail and their disk is almost full"
+          runbook_url: docs/operations/alerts.md#strandlinerecordsrefused
+  - name: strandline-clients
+    rules:
+      - alert: StrandlineProduceLatency
+        expr: histogram_quantile(0.95, sum by (job, namespace, instance, le) (rate(strandline_request_duration_seconds_bucket{job="strandline",api="Produce"}[5m]))) > 0.1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "More than 5 % of the produce requests to {{ $labels.instance }} take over 100 ms"
+          runbook_url: docs/operations/alerts.md#strandlineproducelatency
+      - alert: StrandlineConsumerLag
+        # Groups that have had no member for a day count as abandoned.
+        expr: >-
+          max by (job, namespace, group, topic) (strandline_group_lag_seconds{job="strandline"}) > 600
+          and on (job, namespace, group) max_over_time(strandline_group_members{job="strandline"}[1d]) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Group {{ $labels.group }} lags by {{ $value | humanizeDuration }} in {{ $labels.topic }}"
+          runbook_url: docs/operations/alerts.md#strandlineconsumerlag
+      - alert: StrandlineHangingTransaction
+        expr: sum by (job, namespace) (strandline_partitions_with_late_transactions{job="strandline"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A hanging transaction blocks {{ $value }} partitions"
+          runbook_url: docs/operations/alerts.md#strandlinehangingtransaction
+      - alert: StrandlineCertificateExpiring
+        expr: strandline_tls_certificate_expiry_timestamp_seconds{job="strandline"} - time() < 30 * 24 * 3600
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate of listener {{ $labels.listener }} on {{ $labels.instance }} expires within 30 days"
+          runbook_url: docs/operations/alerts.md#strandlinecertificateexpiring

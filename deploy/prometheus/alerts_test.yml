@@ -1,0 +1,260 @@
+# Each test checks that an alert is silent at first and fires later. Series have one value per minute.
+rule_files: [alerts.yml]
+evaluation_interval: 10s
+tests:
+  - name: "OfflinePartitions: every node reports the same count"
+    interval: 1m
+    input_series:
+      - {series: 'strandline_offline_partitions{job="strandline",instance="a"}', values: 0 2x5}
+      - {series: 'strandline_offline_partitions{job="strandline",instance="b"}', values: 0 2x5}
+    alert_rule_test:
+      - {alertname: StrandlineOfflinePartitions, eval_time: 1m}
+      - alertname: StrandlineOfflinePartitions
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {job: strandline, severity: critical}
+            exp_annotations:
+              summary: 2 partitions have no leader
+              runbook_url: docs/operations/alerts.md#strandlineofflinepartitions
+  - name: "UnderMinIsr: each leader reports its own partitions"
+    interval: 1m
+    input_series:
+      - {series: 'strandline_under_min_isr_partitions{job="strandline",instance="a"}', values: 0 1x5}
+      - {series: 'strandline_under_min_isr_partitions{job="strandline",instance="b"}', values: 0 2x5}
+    alert_rule_test:
+      - {alertname: StrandlineUnderMinIsr, eval_time: 1m}
+      - alertname: StrandlineUnderMinIsr
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {job: strandline, severity: critical}
+            exp_annotations:
+              summary: 3 partitions reject producers with acks=all
+              runbook_url: docs/operations/alerts.md#strandlineunderminisr
+  - name: "ActiveControllers: a failover is no alert"
+    interval: 1m
+    input_series:
+      - {series: 'strandline_active_controller{job="strandline",instance="a"}', values: 1 0x9}
+      - {series: 'strandline_active_controller{job="strandline",instance="b"}', values: 0 0 1 1 0x5}
+    alert_rule_test:
+      - {alertname: StrandlineActiveControllers, eval_time: 3m}
+      - alertname: StrandlineActiveControllers
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {job: strandline, severity: critical}
+            exp_annotations:
+              summary: The cluster has 0 active controllers instead of one
+              runbook_url: docs/operations/alerts.md#strandlineactivecontrollers
+  - name: "BrokerMissing: a quick restart is no alert"
+    interval: 1m
+    input_series:
+      - {series: 'strandline_fenced_brokers{job="strandline",instance="a"}', values: 0 1 0 1x5}
+    alert_rule_test:
+      - {alertname: StrandlineBrokerMissing, eval_time: 2m}
+      - alertname: StrandlineBrokerMissing
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {job: strandline, severity: warning}
+            exp_annotations:
+              summary: 1 registered brokers have stopped or do not respond
+              runbook_url: docs/operations/alerts.md#strandlinebrokermissing
+  - name: "NodeDown: other jobs are ignored"
+    interval: 1m
+    input_series:
+      - {series: 'up{job="strandline",instance="a"}', values: 1 0x5}
+      - {series: 'up{job="other",instance="c"}', values: 0x6}
+    alert_rule_test:
+      - {alertname: StrandlineNodeDown, eval_time: 1m}
+      - alertname: StrandlineNodeDown
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {job: strandline, severity: warning, instance: a}
+            exp_annotations:
+              summary: Prometheus cannot scrape a
+              runbook_url: docs/operations/alerts.md#strandlinenodedown
+  - name: "NoNodes: all nodes fail or disappear"
+    interval: 1m
+    input_series:
+      - {series: 'up{job="strandline",instance="a"}', values: 0x9}
+      - {series: 'up{job="strandline",instance="b"}', values: 1 1 1 stale}
+    alert_rule_test:
+      - {alertname: StrandlineNoNodes, eval_time: 2m}
+      - alertname: StrandlineNoNodes
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations:
+              summary: Prometheus can scrape no Strandline node
+              runbook_url: docs/operations/alerts.md#strandlinenonodes
+  - name: "NodeNotReady: a node may catch up for a while"
+    interval: 1m
+    input_series:
+      - {series: 'strandline_ready{job="strandline",instance="a"}', values: 0x20}
+      - {series: 'strandline_ready{job="strandline",instance="b"}', values: 0x10 1x10}
+    alert_rule_test:
+      - {alertname: StrandlineNodeNotReady, eval_time: 14m}
+      - alertname: StrandlineNodeNotReady
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {job: strandline, severity: warning, instance: a}
+            exp_annotations:
+              summary: a has not become ready
+              runbook_url: docs/operations/alerts.md#strandlinenodenotready
+  - name: "UnderReplicatedPartitions: a roll is no alert"
+    interval: 1m
+    input_series:
+      - {series: 'strandline_under_replicated_partitions{job="strandline",instance="a"}', values: 4x3 0 4x9}
+    alert_rule_test:
+      - {alertname: StrandlineUnderReplicatedPartitions, eval_time: 8m}
+      - alertname: StrandlineUnderReplicatedPartitions
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {job: strandline, severity: warning}
+            exp_annotations:
+              summary: 4 partitions have replicas that are out of sync
+              runbook_url: docs/operations/alerts.md#strandlineunderreplicatedpartitions
+  - name: "DiskSpaceLow: the fullest disk counts"
+    interval: 1m
+    input_series:
+      - {series: 'strandline_disk_free_bytes{job="strandline",instance="a",directory="/x"}', values: 16 16 10x5}
+      - {series: 'strandline_disk_size_bytes{job="strandline",instance="a",directory="/x"}', values: 100x7}
+      - {series: 'strandline_disk_free_bytes{job="strandline",instance="a",directory="/y"}', values: 90x7}
+      - {series: 'strandline_disk_size_bytes{job="strandline",instance="a",directory="/y"}', values: 100x7}
+    alert_rule_test:
+      - {alertname: StrandlineDiskSpaceLow, eval_time: 1m}
+      - alertname: StrandlineDiskSpaceLow
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {job: strandline, severity: warning, instance: a}
+            exp_annotations:
+              summary: A disk of a has 10% free space
+              runbook_url: docs/operations/alerts.md#strandlinediskspacelow
+  - name: "DiskFull: a disk stays full"
+    interval: 1m
+    input_series:
+      - {series: 'strandline_full_log_directories{job="strandline",instance="a"}', values: 0 1x5}
+    alert_rule_test:
+      - {alertname: StrandlineDiskFull, eval_time: 1m}
+      - alertname: StrandlineDiskFull
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {job: strandline, severity: critical, instance: a}
+            exp_annotations:
+              summary: A disk of a is full and rejects records
+              runbook_url: docs/operations/alerts.md#strandlinediskfull
+  - name: "DiskFailed: fires at once"
+    interval: 1m
+    input_series:
+      - {series: 'strandline_offline_log_directories{job="strandline",instance="a"}', values: 0 1}
+    alert_rule_test:
+      - {alertname: StrandlineDiskFailed, eval_time: 0m}
+      - alertname: StrandlineDiskFailed
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {job: strandline, severity: critical, instance: a}
+            exp_annotations:
+              summary: A log directory of a has failed
+              runbook_url: docs/operations/alerts.md#strandlinediskfailed
+  - name: "BucketErrors: conflicts and rare timeouts are normal"
+    interval: 1m
+    input_series:
+      - {series: 'strandline_store_requests_total{job="strandline",instance="a",outcome="conflict"}', values: 0+600x20}
+      - {series: 'strandline_store_requests_total{job="strandline",instance="a",outcome="timeout"}', values: 0+1x20}
+      - {series: 'strandline_store_requests_total{job="strandline",instance="a",outcome="denied"}', values: 0x8 60+60x11}
+    alert_rule_test:
+      - {alertname: StrandlineBucketErrors, eval_time: 10m}
+      - alertname: StrandlineBucketErrors
+        eval_time: 18m
+        exp_alerts:
+          - exp_labels: {job: strandline, severity: warning, outcome: denied}
+            exp_annotations:
+              summary: Requests to the object store fail with the outcome denied
+              runbook_url: docs/operations/alerts.md#strandlinebucketerrors
+  - name: "UploadsOverdue: a short backlog is no alert"
+    interval: 1m
+    input_series:
+      - {series: 'strandline_tier_overdue_partitions{job="strandline",instance="a"}', values: 0 3x9}
+    alert_rule_test:
+      - {alertname: StrandlineUploadsOverdue, eval_time: 5m}
+      - alertname: StrandlineUploadsOverdue
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {job: strandline, severity: warning}
+            exp_annotations:
+              summary: The uploads of 3 partitions are overdue
+              runbook_url: docs/operations/alerts.md#strandlineuploadsoverdue
+  - name: "RecordsRefused: a disk stays above its watermark"
+    interval: 1m
+    input_series:
+      - {series: 'strandline_refusing_partitions{job="strandline",instance="a"}', values: 0 2x5}
+    alert_rule_test:
+      - {alertname: StrandlineRecordsRefused, eval_time: 1m}
+      - alertname: StrandlineRecordsRefused
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {job: strandline, severity: critical}
+            exp_annotations:
+              summary: 2 replicas refuse records, because uploads fail and their disk is almost full
+              runbook_url: docs/operations/alerts.md#strandlinerecordsrefused
+  - name: "ProduceLatency: waiting fetches do not count"
+    interval: 1m
+    input_series:
+      - {series: 'strandline_request_duration_seconds_bucket{job="strandline",instance="a",api="Produce",le="0.1"}', values: 0+90x9}
+      - {series: 'strandline_request_duration_seconds_bucket{job="strandline",instance="a",api="Produce",le="0.5"}', values: 0+100x9}
+      - {series: 'strandline_request_duration_seconds_bucket{job="strandline",instance="a",api="Produce",le="+Inf"}', values: 0+100x9}
+      - {series: 'strandline_request_duration_seconds_bucket{job="strandline",instance="b",api="Produce",le="0.1"}', values: 0+99x9}
+      - {series: 'strandline_request_duration_seconds_bucket{job="strandline",instance="b",api="Produce",le="0.5"}', values: 0+100x9}
+      - {series: 'strandline_request_duration_seconds_bucket{job="strandline",instance="b",api="Produce",le="+Inf"}', values: 0+100x9}
+      - {series: 'strandline_request_duration_seconds_bucket{job="strandline",instance="b",api="Fetch",le="0.1"}', values: 0x9}
+      - {series: 'strandline_request_duration_seconds_bucket{job="strandline",instance="b",api="Fetch",le="0.5"}', values: 0+100x9}
+      - {series: 'strandline_request_duration_seconds_bucket{job="strandline",instance="b",api="Fetch",le="+Inf"}', values: 0+100x9}
+    alert_rule_test:
+      - {alertname: StrandlineProduceLatency, eval_time: 4m}
+      - alertname: StrandlineProduceLatency
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {job: strandline, severity: warning, instance: a}
+            exp_annotations:
+              summary: More than 5 % of the produce requests to a take over 100 ms
+              runbook_url: docs/operations/alerts.md#strandlineproducelatency
+  - name: "ConsumerLag: a group that lost its members counts, but an abandoned one does not"
+    interval: 1m
+    input_series:
+      - {series: 'strandline_group_lag_seconds{job="strandline",instance="a",group="crashed",topic="t",partition="0"}', values: 0 900x9}
+      - {series: 'strandline_group_members{job="strandline",instance="a",group="crashed"}', values: 2 0x9}
+      - {series: 'strandline_group_lag_seconds{job="strandline",instance="a",group="abandoned",topic="t",partition="0"}', values: 9000x10}
+      - {series: 'strandline_group_members{job="strandline",instance="a",group="abandoned"}', values: 0x10}
+    alert_rule_test:
+      - {alertname: StrandlineConsumerLag, eval_time: 5m}
+      - alertname: StrandlineConsumerLag
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {job: strandline, severity: warning, group: crashed, topic: t}
+            exp_annotations:
+              summary: Group crashed lags by 15m 0s in t
+              runbook_url: docs/operations/alerts.md#strandlineconsumerlag
+  - name: "HangingTransaction: a transaction stays open"
+    interval: 1m
+    input_series:
+      - {series: 'strandline_partitions_with_late_transactions{job="strandline",instance="a"}', values: 0 2x9}
+    alert_rule_test:
+      - {alertname: StrandlineHangingTransaction, eval_time: 5m}
+      - alertname: StrandlineHangingTransaction
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {job: strandline, severity: warning}
+            exp_annotations:
+              summary: A hanging transaction blocks 2 partitions
+              runbook_url: docs/operations/alerts.md#strandlinehangingtransaction
+  - name: "CertificateExpiring: the certificate has 30 days and 90 seconds left"
+    interval: 1m
+    input_series:
+      - {series: 'strandline_tls_certificate_expiry_timestamp_seconds{job="strandline",instance="a",listener="SSL"}', values: 2592090x5}
+    alert_rule_test:
+      - {alertname: StrandlineCertificateExpiring, eval_time: 1m}
+      - alertname: StrandlineCertificateExpiring
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {job: strandline, severity: warning, instance: a, listener: SSL}
+            exp_annotations:
+              summary: The certificate of listener SSL on a expires within 30 days
+              runbook_url: docs/operations/alerts.md#strandlinecertificateexpiring
