@@ -87,6 +87,18 @@ install_clock() {
   gcc -O2 -Wall -Werror -shared -fPIC -o "$tools/bin/shifted-clock.so" "$tests/stories/histories/clock.c" -ldl
 }
 
+# Unpacks the package, because installing it would start a server.
+install_prometheus() {
+  rm -rf "$tools/prometheus"
+  mkdir -p "$tools/prometheus"
+  (
+    cd "$tools/prometheus"
+    apt-get download -qq prometheus 2>/dev/null || { apt-get update -qq && apt-get download -qq prometheus; }
+    dpkg-deb -x prometheus_*.deb .
+    rm prometheus_*.deb
+  )
+}
+
 if [ "${1:-}" = --python ]; then
   step python "$tests/requirements.txt"
   exit
@@ -108,6 +120,7 @@ if [ "${1:-}" = --tiered ]; then step kafka_tiered "$tests/kafka/pom.xml"; fi
 step java "$tests/kafka/pom.xml" "$tests"/clients/java/*.java
 step node "$tests/clients/node/package-lock.json"
 [ -d "$tests/clients/node/node_modules" ] || { rm "$tools/.stamp-node" && step node "$tests/clients/node/package-lock.json"; }
+step prometheus /etc/debian_version
 step bench "$tests"/bench/load/*
 step clock "$tests/stories/histories/clock.c"
 step go "$tests"/clients/go/*.go "$tests/clients/go/go.sum"

@@ -74,6 +74,8 @@ SUITES = [
     Suite("replica-repairs", "stories/replica_repairs.py", **OWN_CLUSTER),
     Suite("reassignment", "stories/reassignment.py", **OWN_CLUSTER),
     Suite("rack-reads", "stories/rack_reads.py", **OWN_CLUSTER),
+    Suite("health", "stories/health.py", limit=400, **OWN_CLUSTER),
+    Suite("monitoring", "stories/monitoring.py", limit=400, **OWN_CLUSTER),
     Suite("fault-histories", "stories/fault_histories.py", "--seed", "139", limit=900, quick=False, **OWN_CLUSTER),
     Suite("cluster-flights-seaweedfs", "stories/cluster_flights.py", "--mib", "480", "--kills", "5", limit=900, quick=False, **OWN_STORE),
     Suite("cluster-flights-faulty", "stories/cluster_flights.py", "--faulty", "--small", limit=900, quick=False, **OWN_STORE),

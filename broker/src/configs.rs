@@ -110,6 +110,20 @@ impl ConfigValidator for Validator {
     }
 }
 
+/// Returns a function that gives the `min.insync.replicas` of any topic in `image`.
+pub(crate) fn min_in_sync(config: &Arc<LiveConfig>, image: &Image) -> impl Fn(&str) -> usize {
+    let default = Validator::new(Arc::clone(config))
+        .replica_rules()
+        .min_in_sync;
+    move |topic| {
+        let overrides = image.configs().topic(topic);
+        let value = overrides.and_then(|overrides| overrides.get("min.insync.replicas"));
+        value
+            .and_then(|value| value.trim().parse().ok())
+            .unwrap_or(default)
+    }
+}
+
 /// Describes a topic's settings. If `keys` is `None`, returns all of them.
 pub(crate) fn describe_topic(
     broker: &Broker,

@@ -1,4 +1,4 @@
-//! Computes the gauges for sizes, lags and transactions. They are only computed when metrics are
+//! Computes the gauges for sizes and transactions. They are only computed when metrics are
 //! scraped, so an idle broker does no work for them.
 
 use std::collections::HashMap;
@@ -7,7 +7,7 @@ use std::sync::Arc;
 use strandline_hosting::Partition;
 
 use crate::broker::Broker;
-use crate::metrics::{PartitionLabel, StateLabel, TopicLabel};
+use crate::metrics::{StateLabel, TopicLabel};
 
 /// Extra time for writing markers before a transaction counts as late, as in `kafka-transactions.sh
 /// find-hanging`.
@@ -22,34 +22,10 @@ pub(crate) fn refresh(broker: &Broker) {
     let sizes = &broker.metrics.sizes;
     let now_ms = broker.clock.now_ms();
     let mut log_bytes: HashMap<String, u64> = HashMap::new();
-    sizes.tier_lag_bytes.clear();
-    sizes.tier_lag_seconds.clear();
     let partitions = broker.replicas.led();
     for partition in partitions.iter().chain(&broker.replicas.followed()) {
         let topic = partition.id.topic.to_string();
         *log_bytes.entry(topic).or_default() += partition.log.size_in_bytes();
-    }
-    let under_replicated = partitions.iter().filter(|p| p.is_under_replicated());
-    sizes
-        .under_replicated
-        .set(signed(under_replicated.count() as u64));
-    for partition in &partitions {
-        if !partition.config().remote_storage_enable {
-            continue;
-        }
-        let lag = partition.tier_lag(now_ms);
-        let label = PartitionLabel {
-            topic: partition.id.topic.to_string(),
-            partition: partition.id.partition,
-        };
-        sizes
-            .tier_lag_bytes
-            .get_or_create(&label)
-            .set(signed(lag.bytes));
-        sizes
-            .tier_lag_seconds
-            .get_or_create(&label)
-            .set(lag.age_ms / 1000);
     }
     sizes.log_bytes.clear();
     for (topic, bytes) in log_bytes {
@@ -68,7 +44,6 @@ pub(crate) fn refresh(broker: &Broker) {
     let strays = broker.log_dirs.strays();
     sizes.stray_folders.set(signed(strays.folders));
     sizes.stray_bytes.set(signed(strays.bytes));
-    sizes.partitions.set(signed(partitions.len() as u64));
     sizes
         .tail_bytes
         .set(signed(broker.tail.used_bytes() as u64));
@@ -76,7 +51,6 @@ pub(crate) fn refresh(broker: &Broker) {
     sizes
         .fetch_sessions
         .set(signed(broker.sessions.len() as u64));
-    broker.metrics.cluster.refresh(&broker.metadata);
     broker.network.refresh_metrics();
 }
 

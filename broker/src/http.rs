@@ -1,62 +1,58 @@
 //! The HTTP endpoints for metrics and health checks. No other module uses axum.
 
 mod access;
+mod health;
 mod listener;
 
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use axum::Router;
-use axum::extract::State;
+use axum::extract::{RawQuery, State};
 use axum::http::{StatusCode, header};
 use axum::response::IntoResponse;
 use axum::routing::get;
 use axum::serve::ListenerExt as _;
+use axum::{Extension, Router};
 use strandline_config::BrokerConfig;
 use strandline_env::{Clock, Shutdown};
-use strandline_metadata::Metadata;
 use strandline_security::{AuditLog, TlsContext};
 use strandline_telemetry::MetricsRegistry;
 use tokio::net::TcpListener;
 
-use crate::broker::Broker;
-use crate::cluster_metrics::ClusterMetrics;
-use crate::gauges;
-use crate::http::access::Access;
+use crate::health::{Health, Node};
+use crate::http::access::{Access, IsTrusted};
+use crate::http::health::StopChecks;
 use crate::http::listener::{Handshakes, HttpListener};
+use crate::scrape::{Scraper, Skip};
 
 /// State of the HTTP server, which starts before the node is ready.
 #[derive(Debug, Clone)]
 pub(crate) struct HttpState {
     metrics: MetricsRegistry,
-    node: Arc<OnceLock<Node>>,
+    pub(crate) health: Health,
+    node: Arc<OnceLock<Arc<Node>>>,
     audit: Arc<OnceLock<AuditLog>>,
-    is_ready: Arc<AtomicBool>,
-}
-
-/// The kind of node that this process runs.
-#[derive(Debug)]
-pub(crate) enum Node {
-    Broker(Arc<Broker>),
-    /// A voter without the broker role.
-    Controller(Metadata, ClusterMetrics),
+    scraper: Arc<Scraper>,
+    stop_checks: Arc<StopChecks>,
 }
 
 impl HttpState {
-    pub(crate) fn new(metrics: MetricsRegistry) -> Self {
+    pub(crate) fn new(metrics: MetricsRegistry, config: &BrokerConfig, clock: &Clock) -> Self {
+        let health = Health::default();
         Self {
+            scraper: Arc::new(Scraper::new(&metrics, &health, config, clock)),
+            stop_checks: Arc::new(StopChecks::new(&health, clock)),
             metrics,
+            health,
             node: Arc::default(),
             audit: Arc::default(),
-            is_ready: Arc::default(),
         }
     }
 
     /// Exposes the node's metrics once it accepts connections.
-    pub(crate) fn set_node(&self, node: Node) {
-        let _ = self.node.set(node);
+    pub(crate) fn set_node(&self, node: &Arc<Node>) {
+        let _ = self.node.set(Arc::clone(node));
     }
 
     /// Records failed logins from now on.
@@ -64,14 +60,8 @@ impl HttpState {
         let _ = self.audit.set(audit.clone());
     }
 
-    /// Marks the node as ready to serve all requests.
-    pub(crate) fn set_ready(&self) {
-        self.is_ready.store(true, Ordering::Release);
-    }
-
-    /// Marks the node as not ready because it is stopping.
-    pub(crate) fn set_stopping(&self) {
-        self.is_ready.store(false, Ordering::Release);
+    fn node(&self) -> Option<&Node> {
+        self.node.get().map(|node| &**node)
     }
 }
 
@@ -89,6 +79,7 @@ pub(crate) async fn serve(
         .route("/metrics", get(metrics))
         .route("/livez", get(|| async { "ok\n" }))
         .route("/readyz", get(readyz))
+        .route("/may-stop", get(may_stop))
         .layer(axum::middleware::from_fn_with_state(access, access::check))
         .with_state(state)
         .into_make_service_with_connect_info::<SocketAddr>();
@@ -108,13 +99,24 @@ pub(crate) async fn serve(
     }
 }
 
-async fn metrics(State(state): State<HttpState>) -> impl IntoResponse {
-    match state.node.get() {
-        Some(Node::Broker(broker)) => gauges::refresh(broker),
-        Some(Node::Controller(metadata, metrics)) => metrics.refresh(metadata),
-        None => {}
+/// Returns the values of a parameter. None of our parameters needs percent-encoding.
+fn parameter<'q>(query: &'q RawQuery, name: &'q str) -> impl Iterator<Item = &'q str> {
+    let pairs = query.0.iter().flat_map(|query| query.split('&'));
+    pairs.filter_map(move |pair| pair.strip_prefix(name)?.strip_prefix('='))
+}
+
+async fn metrics(State(state): State<HttpState>, query: RawQuery) -> impl IntoResponse {
+    let mut skip = Skip::default();
+    for part in parameter(&query, "skip") {
+        match part {
+            "kafka" => skip.kafka = true,
+            "groups" => skip.groups = true,
+            _ => {
+                return (StatusCode::BAD_REQUEST, "skip must be kafka or groups\n").into_response();
+            }
+        }
     }
-    match state.metrics.encode() {
+    match state.scraper.scrape(state.node.get().cloned(), skip).await {
         Ok(text) => {
             let kind = strandline_telemetry::METRICS_CONTENT_TYPE;
             ([(header::CONTENT_TYPE, kind)], text).into_response()
@@ -126,14 +128,19 @@ async fn metrics(State(state): State<HttpState>) -> impl IntoResponse {
     }
 }
 
-async fn readyz(State(state): State<HttpState>) -> impl IntoResponse {
-    let node = state.node.get();
-    match node.filter(|_| state.is_ready.load(Ordering::Acquire)) {
-        Some(Node::Broker(broker)) if broker.log_dirs.is_offline() => (
-            StatusCode::SERVICE_UNAVAILABLE,
-            "every log directory is offline\n",
-        ),
-        Some(_) => (StatusCode::OK, "ready\n"),
-        None => (StatusCode::SERVICE_UNAVAILABLE, "not ready\n"),
-    }
+async fn readyz(
+    State(state): State<HttpState>,
+    Extension(IsTrusted(is_trusted)): Extension<IsTrusted>,
+) -> impl IntoResponse {
+    health::readyz(&state.health, state.node(), is_trusted)
+}
+
+async fn may_stop(
+    State(state): State<HttpState>,
+    Extension(IsTrusted(is_trusted)): Extension<IsTrusted>,
+    query: RawQuery,
+) -> impl IntoResponse {
+    let wait = parameter(&query, "wait").next();
+    let checks = &state.stop_checks;
+    checks.respond(|| state.node(), wait, is_trusted).await
 }

@@ -28,7 +28,8 @@ use strandline_tiering::LastRun;
 use tokio::net::TcpListener;
 
 use crate::broker::Broker;
-use crate::http::{self, HttpState, Node};
+use crate::health::{Health, Node, Phase};
+use crate::http::{self, HttpState};
 use crate::server::controller::ControllerNode;
 use crate::server::error::ServerError;
 use crate::{followers, group_tracking, housekeeping};
@@ -63,7 +64,8 @@ async fn serve(config: BrokerConfig) -> Result<(), ServerError> {
     // Bind the sockets first, because an address in use is the most common startup failure.
     let sockets = bind(&config).await?;
     let controller_socket = bind_controller(&config).await?;
-    let http_state = HttpState::new(registry.clone());
+    let http_state = HttpState::new(registry.clone(), &config, &clock);
+    let health = http_state.health.clone();
     let background = (&clock, &tasks, &shutdown);
     let tls = tls::open_tls(&config, &registry, background)?;
     let http_address = serve_http(&config, &http_state, &tls, background).await?;
@@ -88,7 +90,7 @@ async fn serve(config: BrokerConfig) -> Result<(), ServerError> {
     // Allow a stop signal here, because startup may wait a long time for the quorum. Interrupting
     // startup is equivalent to a crash.
     let broker = tokio::select! {
-        broker = open(config, sockets_of, &registry, clock.clone(), tasks, &shutdown) => broker?,
+        broker = open(config, sockets_of, &registry, &health, clock.clone(), tasks, &shutdown) => broker?,
         () = &mut stop => {
             tracing::info!("stopped during startup");
             return Ok(());
@@ -99,22 +101,16 @@ async fn serve(config: BrokerConfig) -> Result<(), ServerError> {
     broker.cleaner.start().map_err(ServerError::Runtime)?;
     broker.listeners.follow_settings(&broker, sockets).await;
     announce(&broker, &http_address, clock.since(started));
-    http_state.set_node(Node::Broker(Arc::clone(&broker)));
-    let ready = async {
-        // Group and transaction requests are rejected until the coordinators are loaded.
-        broker.groups.wait_for_load().await;
-        broker.transactions.wait_for_load().await;
-        http_state.set_ready();
-        std::future::pending().await
-    };
+    let node = Node::new(&broker.config.get(), &broker.metadata, Some(&broker));
+    http_state.set_node(&node);
     let failure = tokio::select! {
         () = &mut stop => None,
-        never = ready => never,
+        never = become_ready(&broker, &node, &health) => never,
         why = failed(&broker) => Some(why),
         why = bucket_check::check_later(&broker) => Some(why),
     };
     tracing::info!("stopping");
-    http_state.set_stopping();
+    health.set(Phase::Stopping);
     if !matches!(failure, Some(ServerError::Replaced(_))) {
         hand_over(&broker).await;
     }
@@ -122,6 +118,16 @@ async fn serve(config: BrokerConfig) -> Result<(), ServerError> {
     close(&broker).await;
     tracing::info!("stopped");
     failure.map_or(Ok(()), Err)
+}
+
+/// Marks the broker as ready once it has caught up. Never returns.
+async fn become_ready<T>(broker: &Broker, node: &Node, health: &Health) -> T {
+    // Group and transaction requests are rejected until the coordinators are loaded.
+    health.set(Phase::Starting("loading groups and transactions"));
+    broker.groups.wait_for_load().await;
+    broker.transactions.wait_for_load().await;
+    health.catch_up(node, &broker.clock).await;
+    std::future::pending().await
 }
 
 fn start_tasks(broker: &Arc<Broker>, shutdown: &Shutdown) {

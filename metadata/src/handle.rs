@@ -455,6 +455,11 @@ impl Metadata {
         self.inner.member.is_controller()
     }
 
+    /// Returns the number of unclean elections that this node has decided since its start.
+    pub fn unclean_elections(&self) -> u64 {
+        self.inner.member.unclean_elections()
+    }
+
     /// Returns the voters, the leader and each voter's log position. Queries the leader, which has
     /// the most accurate view.
     pub async fn describe_quorum(&self) -> QuorumState {

@@ -1,6 +1,7 @@
 //! Dispatches metadata operations by this node's role in the quorum: voter or observer.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use strandline_types::BrokerId;
 use tokio::sync::watch;
@@ -62,6 +63,13 @@ impl Member {
         match self {
             Self::Voter(quorum) => matches!(quorum.node.leadership(), Leadership::Here(_)),
             Self::Observer(_) => false,
+        }
+    }
+
+    pub(crate) fn unclean_elections(&self) -> u64 {
+        match self {
+            Self::Voter(quorum) => quorum.unclean_elections.load(Ordering::Relaxed),
+            Self::Observer(_) => 0,
         }
     }
 

@@ -22,6 +22,7 @@ mod upkeep;
 
 use std::any::Any;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use strandline_env::Clock;
@@ -35,6 +36,7 @@ use crate::peers::Peers;
 use crate::quorum::brokers::Sessions;
 use crate::quorum::messages::{Answer, Call, decode_json, encode, encode_response};
 use crate::raft::{Leadership, QuorumState, RaftNode};
+use crate::record::Record;
 use crate::requests::{CatchUp, Request, RequestHandler};
 
 pub(crate) use calls::fetch_status;
@@ -66,6 +68,7 @@ pub(crate) struct Quorum {
     deciding: Arc<Mutex<()>>,
     request_timeout: Duration,
     sessions: Sessions,
+    pub(crate) unclean_elections: AtomicU64,
 }
 
 impl Quorum {
@@ -82,6 +85,7 @@ impl Quorum {
             deciding: Arc::default(),
             request_timeout,
             sessions: Sessions::default(),
+            unclean_elections: AtomicU64::default(),
         })
     }
 
@@ -212,7 +216,13 @@ impl Quorum {
             let image = quorum.node.image();
             let result = match request.decide(&image, &*quorum.validator) {
                 Ok((records, reply)) if !records.is_empty() => {
+                    let is_unclean =
+                        |r: &&Record| matches!(r, Record::PartitionChange(c) if c.is_unclean);
+                    let unclean = records.iter().filter(is_unclean).count() as u64;
                     quorum.node.commit(leader, records).await?;
+                    quorum
+                        .unclean_elections
+                        .fetch_add(unclean, Ordering::Relaxed);
                     Ok(reply)
                 }
                 decided => {

@@ -59,7 +59,9 @@ class Strandline(Broker):
         return f"127.0.0.1:{self.second_port}"
 
     def ready(self):
-        return self.get("/readyz")[0] == 200
+        """Returns whether the node serves clients. It may still be catching up, because many tests keep its replicas from doing so."""
+        status, text = self.get("/readyz")
+        return status == 200 or text.startswith("catching up")
 
     def refuses(self, timeout=20):
         """Starts a broker that is expected to exit with an error. Returns (exit code, output)."""
@@ -78,7 +80,7 @@ class Strandline(Broker):
     def get(self, path):
         """Returns (status, text) of a page of the HTTP listener."""
         try:
-            with urllib.request.urlopen(f"http://{self.http}{path}", timeout=60 if path == "/metrics" else 5) as answer:
+            with urllib.request.urlopen(f"http://{self.http}{path}", timeout=60 if path.startswith(("/metrics", "/may-stop")) else 5) as answer:
                 return answer.status, answer.read().decode()
         except urllib.error.HTTPError as error:
             return error.code, error.read().decode(errors="replace")
@@ -89,9 +91,9 @@ class Strandline(Broker):
     def bucket_dir(self):
         return self.dir / "data" / "bucket"
 
-    def metrics(self):
-        """Returns all samples as [(name, labels, value)]."""
-        status, text = self.get("/metrics")
+    def metrics(self, query="skip=kafka&skip=groups"):
+        """Returns samples as [(name, labels, value)]. By default, the scrape is short and sends no requests to other brokers."""
+        status, text = self.get(f"/metrics?{query}")
         if status != 200:
             raise Failed(f"/metrics returned {status}")
         return parse_metrics(text)

@@ -20,6 +20,7 @@ pub(super) fn handle(context: &RequestContext, body: Bytes) -> Result<Outcome, W
         let response = ApiVersionsResponse::default()
             .with_error_code(ErrorCode::UnsupportedVersion.code())
             .with_api_keys(keys());
+        context.count_error(response.error_code);
         let bytes = encode_response_with_header(header.api, 0, header.correlation_id, &response)?;
         return Ok(Outcome::frame(bytes));
     }

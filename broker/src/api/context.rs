@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use strandline_metadata::{BrokerImage, TopicDecisions};
 use strandline_net::{ClientConnection, Outcome};
 use strandline_telemetry::Throttle;
-use strandline_wire::{RequestHeader, StrBytes, ThrottleTime, encode_response};
+use strandline_wire::{RequestHeader, ResponseErrors, StrBytes, ThrottleTime, encode_response};
 
 use crate::broker::Broker;
 use crate::peers::{SENDER_TAG, Sender};
@@ -89,6 +89,12 @@ impl RequestContext {
         UnknownSender
     }
 
+    /// Counts an error code of the response, unless it is 0.
+    pub(super) fn count_error(&self, code: i16) {
+        let requests = &self.broker.metrics.requests;
+        requests.count_error(self.header.api, code);
+    }
+
     pub(super) fn client_id(&self) -> &str {
         self.header.client_id.as_deref().unwrap_or("")
     }
@@ -99,7 +105,11 @@ impl RequestContext {
 pub(super) struct UnknownSender;
 
 /// Encodes a response in the version of its request, with its throttle time (W-9).
-pub(super) fn respond(context: &RequestContext, mut response: impl ThrottleTime) -> Outcome {
+pub(super) fn respond(
+    context: &RequestContext,
+    mut response: impl ThrottleTime + ResponseErrors,
+) -> Outcome {
+    response.visit_errors(&mut |code| context.count_error(code));
     if let Some(meter) = &context.meter {
         response.set_throttle_time(meter.throttle_time_ms());
     }

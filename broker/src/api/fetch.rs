@@ -303,6 +303,7 @@ fn without_partitions(
     session_id: i32,
     throttle_time_ms: i32,
 ) -> Outcome {
+    context.count_error(code.code());
     let head = FetchResponseHead {
         throttle_time_ms,
         session_id,

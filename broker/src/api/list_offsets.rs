@@ -15,6 +15,7 @@ use strandline_wire::messages::list_offsets_response::{
 
 use crate::api::context::RequestContext;
 use crate::error_codes;
+use crate::first_unread::{self, FIRST_UNREAD_TAG};
 
 /// The replica id of a debugging client, which is treated as a consumer (O-3). Followers send
 /// ListOffsets with replica id -1, as consumers do.
@@ -60,7 +61,40 @@ pub(super) async fn handle(
                 .with_partitions(partitions.await)
         }
     });
-    ListOffsetsResponse::default().with_topics(futures::future::join_all(topics).await)
+    let mut topics = futures::future::join_all(topics).await;
+    if matches!(context.sender(&request.unknown_tagged_fields), Ok(Some(_))) {
+        add_first_unread(context, &request, &mut topics).await;
+    }
+    ListOffsetsResponse::default().with_topics(topics)
+}
+
+/// Adds the timestamps at the offsets that a group coordinator has listed.
+async fn add_first_unread(
+    context: &RequestContext,
+    request: &ListOffsetsRequest,
+    topics: &mut [ListOffsetsTopicResponse],
+) {
+    let (mut wanted, mut responses) = (Vec::new(), Vec::new());
+    for (topic, out) in request.topics.iter().zip(topics) {
+        for (p, out) in topic.partitions.iter().zip(&mut out.partitions) {
+            if let Some(field) = p.unknown_tagged_fields.get(&FIRST_UNREAD_TAG)
+                && out.error_code == ErrorCode::None.code()
+            {
+                let replicas = &context.broker.replicas;
+                let partition = replicas.by_name(&topic.name, p.partition_index).ok();
+                wanted.push((partition, first_unread::decode_offsets(field)));
+                responses.push(out);
+            }
+        }
+    }
+    if wanted.is_empty() {
+        return;
+    }
+    let results = first_unread::look_up(&context.broker, wanted).await;
+    for (out, results) in responses.into_iter().zip(results) {
+        let field = first_unread::encode_results(&results);
+        out.unknown_tagged_fields.insert(FIRST_UNREAD_TAG, field);
+    }
 }
 
 /// Returns the timeout for a lookup (O-7).

@@ -229,25 +229,30 @@ async fn append(
         Ok(found) => found,
         Err(result) => return result,
     };
+    let failed = |result| {
+        let topics = &context.broker.metrics.topics;
+        topics.produce_failed(&partition.id.topic);
+        result
+    };
     if let Attempt::Follows(code) = attempt {
-        return PartitionResult::error(code);
+        return failed(PartitionResult::error(code));
     }
     if acks == RequiredAcks::All && !partition.has_enough_in_sync() {
-        return PartitionResult::error(ErrorCode::NotEnoughReplicas);
+        return failed(PartitionResult::error(ErrorCode::NotEnoughReplicas));
     }
     let batch = match checked {
         Ok(batch) => batch,
-        Err(rejected) => return PartitionResult::rejected(&rejected),
+        Err(rejected) => return failed(PartitionResult::rejected(&rejected)),
     };
     if partition.is_refusing() {
         let reason =
             "uploads to the object store fail and the broker's disk is above its watermark";
-        return PartitionResult {
+        return failed(PartitionResult {
             message: Some(reason.to_owned()),
             ..PartitionResult::error(ErrorCode::KafkaStorageError)
-        };
+        });
     }
-    let size = batch.size_in_bytes();
+    let (size, records) = (batch.size_in_bytes(), batch.header().record_count);
     partition.wait_for_room().await;
     let appended = if batch.header().attributes.is_transactional() {
         partition.append_transactional(batch, job.guard, now_ms)
@@ -260,7 +265,7 @@ async fn append(
                 .broker
                 .metrics
                 .topics
-                .produced(&partition.id.topic, size);
+                .produced(&partition.id.topic, size, records);
             let appended = Some((partition, appended));
             PartitionResult {
                 appended,
@@ -269,11 +274,11 @@ async fn append(
         }
         // Every client retries after this code and keeps its sequence numbers.
         Err(e) if attempt == Attempt::First && partition.may_have_overtaken(&e) => {
-            PartitionResult::error(ErrorCode::NotEnoughReplicas)
+            failed(PartitionResult::error(ErrorCode::NotEnoughReplicas))
         }
-        Err(e) => PartitionResult {
+        Err(e) => failed(PartitionResult {
             message: Some(e.to_string()),
             ..PartitionResult::error(transaction::code(context.version(), &e))
-        },
+        }),
     }
 }

@@ -8,8 +8,8 @@ use arc_swap::ArcSwap;
 use strandline_coordinator::{AppendError, TransactionEnd, partition_for_key};
 use strandline_env::random_uuid;
 use strandline_group_coordinator::{
-    FetchedTopic, GroupConfig, GroupDescription, GroupError, GroupShard, ListGroupsFilter,
-    ListedGroup, Loader, OffsetFetchQuery, Reply, Request,
+    FetchedTopic, GroupConfig, GroupDescription, GroupError, GroupShard, GroupSummary,
+    ListGroupsFilter, ListedGroup, Loader, OffsetFetchQuery, Reply, Request,
 };
 use strandline_hosting::Partition;
 use strandline_log::VerificationGuard;
@@ -215,6 +215,14 @@ impl GroupCoordinators {
     pub(crate) fn describe(&self, group_id: &str) -> Result<GroupDescription, GroupError> {
         self.shard(group_id)?
             .read(|machine| machine.describe_group(group_id))
+    }
+
+    /// Summarizes the groups that this broker coordinates, except those that it is still loading.
+    pub(crate) fn summaries(&self) -> Vec<GroupSummary> {
+        let shards = self.shards.all().into_iter();
+        shards
+            .flat_map(|shard| shard.read(GroupShard::summaries))
+            .collect()
     }
 
     /// Runs expired timers, for tests that advance the clock manually.

@@ -13,6 +13,10 @@ use strandline_config::{HTTP_LISTENER, StrandlineSettings};
 use strandline_security::{Actor, AuditEvent, AuditLog, HttpLogin};
 use strandline_telemetry::MetricsRegistry;
 
+/// Whether the client has logged in, or the listener needs no login.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct IsTrusted(pub(super) bool);
+
 /// The rules for access to the HTTP listener.
 #[derive(Debug)]
 pub(super) struct Access {
@@ -59,18 +63,21 @@ impl Access {
 pub(super) async fn check(
     State(access): State<Arc<Access>>,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
-    request: Request,
+    mut request: Request,
     next: Next,
 ) -> Response {
     let is_public = match request.uri().path() {
-        "/livez" | "/readyz" => true,
+        "/livez" | "/readyz" | "/may-stop" => true,
         "/metrics" => access.has_public_metrics,
         _ => false,
     };
     let given = request.headers().get(header::AUTHORIZATION);
     let given = given.and_then(|value| value.to_str().ok());
-    match &access.login {
-        Some(login) if !is_public && !given.is_some_and(|given| login.accepts(given)) => {
+    let login = access.login.as_ref();
+    let is_trusted = login.is_none_or(|login| given.is_some_and(|given| login.accepts(given)));
+    request.extensions_mut().insert(IsTrusted(is_trusted));
+    match login {
+        Some(login) if !is_public && !is_trusted => {
             access.failures.inc();
             // Many clients send their credentials only after a challenge.
             if request.headers().contains_key(header::AUTHORIZATION) {

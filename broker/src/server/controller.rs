@@ -11,8 +11,8 @@ use strandline_telemetry::MetricsRegistry;
 use strandline_types::BrokerId;
 use tokio::net::TcpListener;
 
-use crate::cluster_metrics::ClusterMetrics;
-use crate::http::{HttpState, Node};
+use crate::health::{Node, Phase};
+use crate::http::HttpState;
 use crate::server::error::ServerError;
 use crate::server::metadata::open_metadata;
 use crate::server::security::{flush_audit, open_security};
@@ -38,7 +38,6 @@ impl ControllerNode {
         stop: impl Future<Output = ()>,
     ) -> Result<(), ServerError> {
         let mut stop = std::pin::pin!(stop);
-        let metrics = ClusterMetrics::register(registry);
         let address = self.config.controller_listener.clone();
         let data = self.config.metadata_log_dir.clone();
         let live = Arc::new(LiveConfig::new(self.config));
@@ -64,15 +63,20 @@ impl ControllerNode {
         );
         // Standard output may be closed: the controller works without it.
         let _ = std::io::stdout().write_all(text.as_bytes());
-        http.set_node(Node::Controller(metadata.clone(), metrics));
-        http.set_ready();
+        let node = Node::new(&live.get(), &metadata, None);
+        http.set_node(&node);
+        let become_ready = async {
+            http.health.catch_up(&node, &self.clock).await;
+            std::future::pending().await
+        };
         let failure = tokio::select! {
             () = &mut stop => None,
+            never = become_ready => never,
             why = metadata.stopped() => Some(ServerError::MetadataLost(why)),
             panic = self.tasks.panicked() => Some(ServerError::Panicked(panic)),
         };
         tracing::info!("stopping");
-        http.set_stopping();
+        http.health.set(Phase::Stopping);
         metadata.hand_over().await;
         self.shutdown.cancel();
         metadata.shutdown().await;

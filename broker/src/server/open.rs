@@ -28,6 +28,7 @@ use crate::departures::Departures;
 use crate::features;
 use crate::fetch_session::FetchSessions;
 use crate::followed::Followed;
+use crate::health::{Health, Phase};
 use crate::heartbeat;
 use crate::housekeeping;
 use crate::metrics::BrokerMetrics;
@@ -64,6 +65,7 @@ pub(crate) async fn open(
     config: BrokerConfig,
     sockets: Sockets<'_>,
     registry: &MetricsRegistry,
+    health: &Health,
     clock: Clock,
     tasks: Tasks,
     shutdown: &Shutdown,
@@ -79,10 +81,14 @@ pub(crate) async fn open(
     let (config, cluster_id) = (live.get(), metadata.cluster_id().to_owned());
     let (io, cpu) = (pool("io", 4)?, pool("cpu", 2)?);
     let tier = open_tier(&config, &cluster_id, registry, &clock)?;
+    health.set(Phase::Starting(
+        "checking the bucket and recovering the logs",
+    ));
     let (bucket, (log_dirs, tail, broken)) = tokio::try_join!(
         check_bucket(&metadata, tier.as_deref(), &config.store_url),
         open_logs(&live, &metadata, node_id, &io, &clock)
     )?;
+    health.set(Phase::Starting("registering and opening the partitions"));
     let run = begin_run(&metadata, &config, sockets.clients, &log_dirs, bucket).await?;
     let (settings, dirs) = (Arc::clone(&live), Arc::clone(&log_dirs));
     let (doubtful, time) = (run.doubtful_dirs.clone(), clock.clone());

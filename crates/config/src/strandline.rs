@@ -17,7 +17,7 @@ settings! {
     http_listener: String = string("strandline.http.listener", "127.0.0.1:9644").check("`host:port`, or empty for no HTTP", crate::listeners::is_host_port_or_empty);
     "Whether the HTTP listener uses TLS. It has the `ssl.*` settings of a listener with the name `HTTP`."
     http_ssl_enable: bool = boolean("strandline.http.ssl.enable", "false");
-    "Bearer token for the HTTP listener. If a token or a password is set, only `/livez` and `/readyz` need no login."
+    "Bearer token for the HTTP listener. If a token or a password is set, only `/livez`, `/readyz` and `/may-stop` need no login."
     http_token: Option<Secret> = optional("strandline.http.token", Password).check("PASSWORD, printable ASCII without spaces", is_token);
     "User name of the basic login for the HTTP listener."
     http_username: String = string("strandline.http.username", "admin").check("STRING, not empty", is_not_empty);

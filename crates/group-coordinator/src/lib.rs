@@ -33,8 +33,8 @@ pub use id_source::IdSource;
 pub use invariants::BrokenInvariant;
 pub use load::Loader;
 pub use query::{
-    FetchedOffset, FetchedTopic, GroupDescription, GroupState, ListGroupsFilter, ListedGroup,
-    MemberDescription, OffsetFetchQuery,
+    FetchedOffset, FetchedTopic, GroupDescription, GroupState, GroupSummary, ListGroupsFilter,
+    ListedGroup, MemberDescription, OffsetFetchQuery,
 };
 pub use records::{CommittedOffset, GroupMetadata, MemberMetadata, RecordKey};
 pub use reply::{

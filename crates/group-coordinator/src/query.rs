@@ -2,6 +2,8 @@
 //!
 //! Rules: G-55, G-80, G-81.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use strandline_types::{LeaderEpoch, NO_PARTITION_LEADER_EPOCH, Offset, UNKNOWN_OFFSET};
 
@@ -148,4 +150,17 @@ pub struct ListedGroup {
     pub state: GroupState,
     /// The group type, always `classic` (v5+).
     pub group_type: &'static str,
+}
+
+/// The facts about a group that its metrics need.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct GroupSummary {
+    /// Group id.
+    pub id: Arc<str>,
+    /// The group state.
+    pub state: GroupState,
+    /// The number of members.
+    pub members: usize,
+    /// Topic, partition and committed offset, sorted. Omits negative offsets, which mean "none".
+    pub offsets: Vec<(Arc<str>, i32, Offset)>,
 }

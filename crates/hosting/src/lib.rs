@@ -40,6 +40,7 @@ pub use log_cleaner::CleanerThreads;
 pub use log_dirs::{LogDirs, LogDirsError};
 pub use log_settings::log_config;
 pub use partition::aborted::Aborted;
+pub use partition::first_unread::FirstUnread;
 pub use partition::following::{Followed, FollowerPosition, LeaderOffsets};
 pub use partition::read::{ReadPlan, ReadRequest, Visible};
 pub use partition::remote_state::RemoteState;

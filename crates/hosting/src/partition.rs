@@ -7,6 +7,7 @@ pub(crate) mod aborted;
 mod commit;
 mod damage;
 mod error;
+pub(crate) mod first_unread;
 mod followed_leader;
 pub(crate) mod following;
 mod leading;

@@ -3,6 +3,7 @@
 mod append;
 mod cleaning;
 mod file_names;
+mod first_unread;
 mod folder_use;
 mod follow;
 mod lifecycle;

@@ -42,6 +42,11 @@ impl ConnectionCount {
         }
     }
 
+    /// Returns the number of open connections of each listener that has any.
+    pub(crate) fn by_listener(&self) -> HashMap<Arc<str>, usize> {
+        self.open.lock().by_listener.clone()
+    }
+
     /// Counts a connection, unless one of the limits is reached.
     pub(super) fn admit(
         self: &Arc<Self>,

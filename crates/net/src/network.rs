@@ -92,6 +92,11 @@ impl Network {
         self.metrics.request_memory.set(signed(memory));
     }
 
+    /// Returns the number of open connections of each listener that has any.
+    pub fn connections_by_listener(&self) -> Vec<(Arc<str>, usize)> {
+        self.connections.by_listener().into_iter().collect()
+    }
+
     /// Records that a connection was refused because too many are open.
     pub(super) fn note_refused(&self, peer: SocketAddr) {
         self.metrics.refused_connections.inc();

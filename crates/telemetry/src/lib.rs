@@ -1,12 +1,17 @@
 //! Metrics and logging.
 //!
 //! Each crate defines its own metrics and adds them to a shared [`MetricsRegistry`]. `/metrics`
-//! serves the output of [`MetricsRegistry::encode`]. Logging uses `tracing` events.
+//! serves them on a [`Page`], with the metrics that a scrape computes. Logging uses `tracing`
+//! events.
 
+mod latencies;
+mod page;
 mod registry;
 mod throttle;
 mod tracing;
 
+pub use self::latencies::{Latencies, LatencyCounts};
+pub use self::page::{Labels, Page};
 pub use self::registry::{LATENCY_BUCKETS, METRICS_CONTENT_TYPE, MetricsRegistry};
 pub use self::throttle::Throttle;
 pub use self::tracing::{InitError, LineFormat, init_tracing};

@@ -6,9 +6,11 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::EncodeMetric;
-use prometheus_client::encoding::text::encode;
+use prometheus_client::encoding::text::encode_registry;
 use prometheus_client::metrics::MetricType;
 use prometheus_client::registry::{Metric, Registry};
+
+use crate::page::Page;
 
 /// HTTP content type of the output of [`MetricsRegistry::encode`].
 pub const METRICS_CONTENT_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
@@ -66,9 +68,14 @@ impl MetricsRegistry {
 
     /// Encodes all metrics as OpenMetrics text.
     pub fn encode(&self) -> Result<String, fmt::Error> {
+        self.page().map(Page::finish)
+    }
+
+    /// Starts a page with all registered metrics.
+    pub fn page(&self) -> Result<Page, fmt::Error> {
         let mut text = String::with_capacity(16 << 10);
-        encode(&mut text, &self.0.lock())?;
-        Ok(text)
+        encode_registry(&mut text, &self.0.lock())?;
+        Ok(Page::new(text))
     }
 }
 

@@ -13,6 +13,7 @@ mod fetch_response;
 mod frame;
 mod header;
 mod response;
+mod response_errors;
 mod throttle_time;
 
 pub use api::{Api, ServedApi, served, served_apis};
@@ -29,4 +30,5 @@ pub use header::{RequestHeader, parse_header};
 pub use kafka_protocol::messages;
 pub use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Request, StrBytes};
 pub use response::{decode_request, encode_response, encode_response_with_header};
+pub use response_errors::ResponseErrors;
 pub use throttle_time::ThrottleTime;

@@ -117,6 +117,33 @@ impl ManifestView {
             && inline.is_none_or(|entry| self.keys.segment(&entry.name()) == key)
     }
 
+    /// Estimates the timestamp of the record at `offset` without a request to the bucket. Assumes
+    /// that the records of a segment, or of a sealed list, arrived at a steady rate.
+    pub fn estimate_timestamp(&self, offset: Offset) -> Option<i64> {
+        let sealed = &self.manifest.sealed;
+        let at = sealed.partition_point(|list| list.last_offset < offset);
+        let (base, last, oldest, newest) = match sealed.get(at) {
+            Some(s) => (
+                s.base_offset,
+                s.last_offset,
+                s.min_timestamp,
+                s.max_timestamp,
+            ),
+            None => {
+                let s = first_ending_at(&self.manifest.inline, offset)?;
+                (
+                    s.base_offset,
+                    s.last_offset,
+                    s.min_timestamp,
+                    s.max_timestamp,
+                )
+            }
+        };
+        let share = (offset - base).max(0) as f64 / (last - base).max(1) as f64;
+        let later_ms = (newest.saturating_sub(oldest) as f64 * share) as i64;
+        (oldest >= 0).then(|| oldest.saturating_add(later_ms))
+    }
+
     /// Returns the first segment whose last offset is at or above `offset`, if any.
     pub async fn segment_for_offset(
         &self,

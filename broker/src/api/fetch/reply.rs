@@ -46,8 +46,12 @@ pub(super) fn build(
                 .replication
                 .bytes_out
                 .inc_by(read.bytes as u64);
-        } else if let Some(topic) = read.topic.as_ref().filter(|_| read.bytes > 0) {
-            context.broker.metrics.topics.consumed(topic, read.bytes);
+        } else if let Some(topic) = &read.topic {
+            if read.bytes > 0 {
+                context.broker.metrics.topics.consumed(topic, read.bytes);
+            } else if read.code != ErrorCode::None {
+                context.broker.metrics.topics.fetch_failed(topic);
+            }
         }
         // Each topic gets one entry, even if its partitions are interleaved with other topics
         //
@@ -66,6 +70,7 @@ pub(super) fn build(
             let place = (key.1, key.0, requested.key.partition);
             partition.current_leader = hints.leader(context, read.code, place);
         }
+        context.count_error(partition.error_code);
         head.topics[at].partitions.push(partition);
         by_topic[at].push(read.parts);
         memory.extend(read.memory);

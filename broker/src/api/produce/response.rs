@@ -4,7 +4,6 @@
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
-use strandline_env::Clock;
 use strandline_net::{Outcome, Slot};
 use strandline_types::RequiredAcks;
 use strandline_wire::ErrorCode;
@@ -18,6 +17,7 @@ use uuid::Uuid;
 use crate::api::context::{RequestContext, respond, some_text, text};
 use crate::api::leader_hints::LeaderHints;
 use crate::api::produce::job::PartitionResult;
+use crate::broker::Broker;
 use crate::error_codes;
 
 /// The topics of a request, in request order.
@@ -34,6 +34,9 @@ pub(super) fn finish(
     results: Results,
 ) -> Slot {
     if acks == RequiredAcks::None {
+        for (_, _, result) in &results {
+            context.count_error(result.code.code());
+        }
         // With acks=0, the client learns of a failure only by losing the connection.
         let failed = results.iter().any(|(_, _, r)| r.code != ErrorCode::None);
         return Slot::Ready(if failed {
@@ -50,7 +53,7 @@ pub(super) fn finish(
     // The timeout starts now, not when the earlier responses have been sent (P-80).
     let deadline = context.broker.clock.after(timeout);
     Slot::pending(async move {
-        let results = acknowledge(results, acks, deadline, &context.broker.clock).await;
+        let results = acknowledge(results, acks, deadline, &context.broker).await;
         respond(&context, response(&context, topics, results))
     })
 }
@@ -60,14 +63,17 @@ async fn acknowledge(
     mut results: Results,
     acks: RequiredAcks,
     deadline: Instant,
-    clock: &Clock,
+    broker: &Broker,
 ) -> Results {
     for (_, _, result) in &mut results {
         let Some((partition, appended)) = &result.appended else {
             continue;
         };
-        let left = deadline.saturating_duration_since(clock.instant());
+        let left = deadline.saturating_duration_since(broker.clock.instant());
         if let Err(e) = partition.acknowledged(appended, acks, left).await {
+            if !partition.log.is_deleted() {
+                broker.metrics.topics.produce_failed(&partition.id.topic);
+            }
             *result = PartitionResult::error(error_codes::for_commit(e));
         }
     }

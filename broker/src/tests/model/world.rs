@@ -89,6 +89,7 @@ impl World {
             config,
             sockets,
             &registry,
+            &crate::health::Health::default(),
             clock,
             Tasks::new(),
             &self.shutdown,

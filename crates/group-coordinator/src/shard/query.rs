@@ -2,11 +2,13 @@
 //!
 //! Rules: G-55…G-58, G-80…G-82.
 
+use std::sync::Arc;
+
 use super::{GroupShard, Phase};
 use crate::error::GroupError;
 use crate::offsets::GroupOffsets;
 use crate::query::{
-    FetchedTopic, GroupDescription, ListGroupsFilter, ListedGroup, OffsetFetchQuery,
+    FetchedTopic, GroupDescription, GroupSummary, ListGroupsFilter, ListedGroup, OffsetFetchQuery,
 };
 
 const CLASSIC_GROUP_TYPE: &str = "classic";
@@ -72,6 +74,27 @@ impl GroupShard {
         Ok(groups
             .filter(|group| matches_filter(&filter.states, group.state.as_str()))
             .collect())
+    }
+
+    /// Summarizes all groups. Returns none while the shard is loading or is not the coordinator.
+    pub fn summaries(&self) -> Vec<GroupSummary> {
+        if self.check_active().is_err() {
+            return Vec::new();
+        }
+        let groups = self.groups.iter().map(|(id, group)| {
+            let offsets = group
+                .offsets
+                .committed()
+                .filter(|(_, _, at)| at.offset >= 0);
+            let offsets = offsets.map(|(topic, index, at)| (Arc::clone(topic), index, at.offset));
+            GroupSummary {
+                id: Arc::clone(id),
+                state: group.state(),
+                members: group.classic().members.len(),
+                offsets: offsets.collect(),
+            }
+        });
+        groups.collect()
     }
 
     fn check_active(&self) -> Result<(), GroupError> {

@@ -18,8 +18,14 @@ impl Partition {
     /// Returns `true` if the ISR is large enough for acks=all. The required size is
     /// `min.insync.replicas`, capped at the replication factor (P-10).
     pub fn has_enough_in_sync(&self) -> bool {
+        self.compare_isr_to_minimum().is_ge()
+    }
+
+    /// Compares the size of the ISR with the size that acks=all requires.
+    pub fn compare_isr_to_minimum(&self) -> std::cmp::Ordering {
         let replicas = self.replicas.load();
-        replicas.in_sync.len() >= self.min_in_sync().min(replicas.factor)
+        let minimum = self.min_in_sync().min(replicas.factor);
+        replicas.in_sync.len().cmp(&minimum)
     }
 
     /// Returns `min.insync.replicas`.

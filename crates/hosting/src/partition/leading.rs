@@ -87,6 +87,12 @@ impl Partition {
         replicas.in_sync.len() < replicas.factor
     }
 
+    /// Returns `true` if a reassignment is adding replicas.
+    pub fn is_gaining_replicas(&self) -> bool {
+        let replicas = self.replicas.load();
+        replicas.assigned > replicas.factor
+    }
+
     /// Commits the records that all in-sync replicas have written. Returns `true` if the high
     /// watermark advanced.
     ///

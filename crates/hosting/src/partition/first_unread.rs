@@ -1,0 +1,43 @@
+//! Finds the age of a consumer's position in both tiers, without any request to the bucket.
+
+use strandline_types::Offset;
+
+use crate::partition::Partition;
+
+/// The first record that a consumer has not read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum FirstUnread {
+    /// Its timestamp in ms.
+    At(i64),
+    /// The consumer has read all committed records.
+    Nothing,
+    /// The record has no timestamp, or cannot be looked up now.
+    Unknown,
+}
+
+impl Partition {
+    /// Looks up the first record at or after `offset`. May block on the disk.
+    ///
+    /// The timestamp of a record that is only in the bucket is an estimate from the manifest.
+    pub fn first_unread(&self, offset: Offset) -> FirstUnread {
+        let offsets = self.log.offsets();
+        let offset = offset.max(offsets.log_start);
+        if offset >= offsets.high_watermark {
+            return FirstUnread::Nothing;
+        }
+        let timestamp = if offset < offsets.local_log_start {
+            let remote = self.remote.get();
+            remote.and_then(|remote| remote.view().estimate_timestamp(offset))
+        } else {
+            match self
+                .log
+                .first_unread_timestamp(offset, offsets.high_watermark)
+            {
+                Ok(None) => return FirstUnread::Nothing,
+                found => found.ok().flatten(),
+            }
+        };
+        let timestamp = timestamp.filter(|ms| *ms >= 0);
+        timestamp.map_or(FirstUnread::Unknown, FirstUnread::At)
+    }
+}

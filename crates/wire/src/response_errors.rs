@@ -1,0 +1,87 @@
+//! Lists the error codes in a response of any API, so that the broker can count them.
+
+use kafka_protocol::messages as m;
+
+/// A response that can contain error codes.
+pub trait ResponseErrors {
+    /// Calls `visit` with each error code of the response and of its items, including 0.
+    fn visit_errors(&self, visit: &mut impl FnMut(i16));
+}
+
+/// Follows a path of fields. All fields but the last are arrays.
+macro_rules! visit {
+    ($visit:ident, $item:ident, $code:ident) => { $visit($item.$code) };
+    ($visit:ident, $item:ident, $array:ident $($rest:ident)+) => {
+        for item in &$item.$array {
+            visit!($visit, item, $($rest)+);
+        }
+    };
+}
+
+macro_rules! responses {
+    ($($response:ident: $($($field:ident).+),+;)*) => {
+        $(impl ResponseErrors for m::$response {
+            fn visit_errors(&self, visit: &mut impl FnMut(i16)) {
+                let response = self;
+                $(visit!(visit, response, $($field)+);)+
+            }
+        })*
+    };
+}
+
+responses! {
+    ProduceResponse: responses.partition_responses.error_code;
+    ListOffsetsResponse: topics.partitions.error_code;
+    MetadataResponse: error_code, topics.error_code, topics.partitions.error_code;
+    OffsetCommitResponse: topics.partitions.error_code;
+    OffsetFetchResponse: error_code, groups.error_code, topics.partitions.error_code,
+        groups.topics.partitions.error_code;
+    FindCoordinatorResponse: error_code, coordinators.error_code;
+    JoinGroupResponse: error_code;
+    HeartbeatResponse: error_code;
+    LeaveGroupResponse: error_code, members.error_code;
+    SyncGroupResponse: error_code;
+    DescribeGroupsResponse: groups.error_code;
+    ListGroupsResponse: error_code;
+    ApiVersionsResponse: error_code;
+    CreateTopicsResponse: topics.error_code;
+    DeleteTopicsResponse: responses.error_code;
+    DeleteRecordsResponse: topics.partitions.error_code;
+    InitProducerIdResponse: error_code;
+    OffsetForLeaderEpochResponse: topics.partitions.error_code;
+    AddPartitionsToTxnResponse: error_code,
+        results_by_topic_v3_and_below.results_by_partition.partition_error_code,
+        results_by_transaction.topic_results.results_by_partition.partition_error_code;
+    AddOffsetsToTxnResponse: error_code;
+    EndTxnResponse: error_code;
+    TxnOffsetCommitResponse: topics.partitions.error_code;
+    DescribeAclsResponse: error_code;
+    CreateAclsResponse: results.error_code;
+    DeleteAclsResponse: filter_results.error_code, filter_results.matching_acls.error_code;
+    DescribeConfigsResponse: results.error_code;
+    AlterConfigsResponse: responses.error_code;
+    DescribeLogDirsResponse: error_code, results.error_code;
+    CreatePartitionsResponse: results.error_code;
+    DeleteGroupsResponse: results.error_code;
+    ElectLeadersResponse: error_code, replica_election_results.partition_result.error_code;
+    IncrementalAlterConfigsResponse: responses.error_code;
+    AlterPartitionReassignmentsResponse: error_code, responses.partitions.error_code;
+    ListPartitionReassignmentsResponse: error_code;
+    OffsetDeleteResponse: error_code, topics.partitions.error_code;
+    DescribeClientQuotasResponse: error_code;
+    AlterClientQuotasResponse: entries.error_code;
+    DescribeUserScramCredentialsResponse: error_code, results.error_code;
+    AlterUserScramCredentialsResponse: results.error_code;
+    UpdateFeaturesResponse: error_code, results.error_code;
+    DescribeClusterResponse: error_code;
+    DescribeProducersResponse: topics.partitions.error_code;
+    UnregisterBrokerResponse: error_code;
+    DescribeTransactionsResponse: transaction_states.error_code;
+    ListTransactionsResponse: error_code;
+    DescribeTopicPartitionsResponse: topics.error_code, topics.partitions.error_code;
+    RemoveRaftVoterResponse: error_code;
+    SaslHandshakeResponse: error_code;
+    SaslAuthenticateResponse: error_code;
+    WriteTxnMarkersResponse: markers.topics.partitions.error_code;
+    DescribeQuorumResponse: error_code, topics.partitions.error_code;
+}
