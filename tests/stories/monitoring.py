@@ -19,7 +19,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 import brokers  # noqa: E402
 import load  # noqa: E402
 import wire  # noqa: E402
-from broker import ROOT, free_ports  # noqa: E402
+from broker import ROOT  # noqa: E402
 from certificates import Authority, replace  # noqa: E402
 from checks import Suite, equal, require, wait_until  # noqa: E402
 from cluster import EXPECTED_AFTER_FAULTS, Cluster  # noqa: E402
@@ -243,7 +243,7 @@ def measure(partitions):
 def add_tls_listener(node, folder):
     """The certificate expires soon enough for the alert."""
     store = replace(Path(folder, "node.pem"), Authority("monitoring").issue("CN=node", days=10))
-    node.settings["listeners"] += f",SSL://127.0.0.1:{free_ports(1)[0]}"
+    node.settings["listeners"] += ",SSL://127.0.0.1:0"
     node.settings |= {"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL",
                       "ssl.keystore.type": "PEM", "ssl.keystore.location": str(store)}
 
