@@ -9,6 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use strandline_hosting::{FirstUnread, Partition};
 use strandline_types::Offset;
+use tokio::sync::Semaphore;
 
 use crate::broker::Broker;
 
@@ -18,16 +19,24 @@ pub(crate) const FIRST_UNREAD_TAG: i32 = 21_340;
 /// How long one request may read the disk. The coordinator asks for the rest at its next scrape.
 const TIME_LIMIT: Duration = Duration::from_millis(500);
 
+/// Lookups use only one thread of the I/O pool, even if a disk hangs.
+static TURN: Semaphore = Semaphore::const_new(1);
+
 const UNKNOWN: i64 = -1;
 const NOTHING: i64 = -2;
 
-/// Looks up some offsets in each partition. Returns the results in the same order.
+/// Looks up some offsets in each partition. Returns the results in the same order, or none if
+/// another lookup takes too long.
 pub(crate) async fn look_up(
     broker: &Broker,
     wanted: Vec<(Option<Arc<Partition>>, Vec<Offset>)>,
 ) -> Vec<Vec<FirstUnread>> {
+    let Ok(Ok(turn)) = broker.clock.timeout(2 * TIME_LIMIT, TURN.acquire()).await else {
+        return Vec::new();
+    };
     let (clock, deadline) = (broker.clock.clone(), broker.clock.after(TIME_LIMIT));
     let job = move || {
+        let _turn = turn;
         let one = |partition: &Option<Arc<Partition>>, offset: &Offset| match partition {
             Some(partition) if clock.instant() < deadline => partition.first_unread(*offset),
             _ => FirstUnread::Unknown,

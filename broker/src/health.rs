@@ -14,15 +14,15 @@ use parking_lot::Mutex;
 use strandline_config::BrokerConfig;
 use strandline_env::Clock;
 use strandline_hosting::PartitionError;
-use strandline_metadata::Metadata;
+use strandline_metadata::{Metadata, TopicImage};
 use strandline_types::BrokerId;
 
 use crate::broker::Broker;
 use crate::configs;
 pub(crate) use crate::health::findings::Findings;
-use crate::health::readiness::LocalLog;
+pub(crate) use crate::health::readiness::LocalLog;
 
-/// The pause between two checks of a node that is catching up.
+/// The pause between two checks of a node that is catching up, or that waits for its stop.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// How long a stop check waits for the controller.
 const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(3);
@@ -35,7 +35,8 @@ pub(crate) enum Phase {
     /// The node serves clients, but the cluster cannot rely on it yet.
     CatchingUp(Findings),
     Ready,
-    Stopping,
+    /// The node has received a stop signal. It may wait until these reasons are gone.
+    Stopping(Findings),
 }
 
 /// The current phase. Clones share it.
@@ -87,6 +88,50 @@ impl Health {
             clock.sleep(CHECK_INTERVAL).await;
         }
     }
+
+    /// Waits up to `max_wait` until the cluster can do without the node, or until `skip` completes.
+    /// Warns if the stop will harm clients.
+    pub(crate) async fn await_safe_stop(
+        &self,
+        node: &Node,
+        max_wait: Duration,
+        skip: impl Future<Output = ()>,
+        clock: &Clock,
+    ) {
+        let mut reasons = node.short_partitions();
+        self.set(Phase::Stopping(reasons.clone()));
+        if !max_wait.is_zero() {
+            let wait = async {
+                for round in 0_u64.. {
+                    reasons = node.reasons_to_stay(clock).await;
+                    if reasons.is_empty() {
+                        break;
+                    }
+                    self.set(Phase::Stopping(reasons.clone()));
+                    if round == 0 {
+                        let reasons = reasons.lines(true);
+                        tracing::info!(
+                            reasons,
+                            ?max_wait,
+                            "delaying the stop: send the signal again to stop now"
+                        );
+                    }
+                    clock.sleep(CHECK_INTERVAL).await;
+                }
+            };
+            tokio::select! {
+                _ = clock.timeout(max_wait, wait) => {}
+                () = skip => {}
+            }
+        }
+        if !reasons.is_empty() {
+            let reasons = reasons.lines(true);
+            tracing::warn!(
+                reasons,
+                "stopping although the cluster needs this node: clients may have to wait until it returns"
+            );
+        }
+    }
 }
 
 impl Node {
@@ -107,22 +152,20 @@ impl Node {
 
     /// Returns the reasons against stopping this node now.
     pub(crate) async fn reasons_to_stay(&self, clock: &Clock) -> Findings {
-        let mut reasons = Findings::default();
+        let mut has_controller = true;
         if let Some(broker) = &self.broker {
             // The controller rejects requests from a fenced broker, which has nothing to hand over.
             let is_alive = self.metadata.image().cluster().is_alive(self.id);
             let is_current = broker.controller.has_newest_metadata();
-            if is_alive
-                && !matches!(
+            has_controller = !is_alive
+                || matches!(
                     clock.timeout(CONTROLLER_TIMEOUT, is_current).await,
                     Ok(true)
-                )
-            {
-                reasons.add("the controller does not respond, so no other broker could take over");
-            }
-            let image = self.metadata.image();
-            let min_in_sync = configs::min_in_sync(&broker.config, &image);
-            stop_check::check_replicas(&image, self.id, min_in_sync, &mut reasons);
+                );
+        }
+        let mut reasons = self.short_partitions();
+        if !has_controller {
+            reasons.add("the controller does not respond, so no other broker could take over");
         }
         if self.is_voter {
             let quorum = self.metadata.describe_quorum().await;
@@ -130,21 +173,36 @@ impl Node {
         }
         reasons
     }
+
+    /// Returns the partitions that need this node, according to its current metadata.
+    fn short_partitions(&self) -> Findings {
+        let mut reasons = Findings::default();
+        if let Some(broker) = &self.broker {
+            let image = self.metadata.image();
+            let min_in_sync = configs::min_in_sync(&broker.config, &image);
+            stop_check::check_replicas(&image, self.id, min_in_sync, &mut reasons);
+        }
+        reasons
+    }
+}
+
+/// Returns the state of a replica that the metadata assigns to this broker.
+pub(crate) fn local_log(broker: &Broker, topic: &TopicImage, index: i32) -> LocalLog {
+    let replicas = &broker.replicas;
+    let found = match replicas.follower(topic.name(), topic.id(), index) {
+        Some(followed) => Ok(followed),
+        None => replicas.by_id(topic.id(), index),
+    };
+    match found.and_then(|partition| partition.check_online()) {
+        Ok(()) => LocalLog::Open,
+        Err(PartitionError::Storage) => LocalLog::Failed,
+        Err(_) if replicas.is_unopened(topic.name(), index) => LocalLog::Failed,
+        Err(_) => LocalLog::NotOpen,
+    }
 }
 
 fn missing(broker: &Broker) -> Findings {
-    let local_log = |topic: &str, topic_id, index| {
-        let replicas = &broker.replicas;
-        let found = match replicas.follower(topic, topic_id, index) {
-            Some(followed) => Ok(followed),
-            None => replicas.by_id(topic_id, index),
-        };
-        match found.and_then(|partition| partition.check_online()) {
-            Ok(()) => LocalLog::Open,
-            Err(PartitionError::Storage) => LocalLog::Failed,
-            Err(_) => LocalLog::NotOpen,
-        }
-    };
     let me = (broker.node_id, broker.broker_epoch);
-    readiness::missing(&broker.metadata.image(), me, local_log)
+    let log = |topic: &TopicImage, index| local_log(broker, topic, index);
+    readiness::missing(&broker.metadata.image(), me, log)
 }

@@ -14,16 +14,32 @@ use std::fmt;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use strandline_config::BrokerConfig;
 use strandline_env::Clock;
 use strandline_telemetry::{MetricsRegistry, Page};
 use tokio::runtime::{Handle, RuntimeMetrics};
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore};
 
 use crate::gauges;
 use crate::health::{Health, Node, Phase};
 use crate::scrape::lag::{Group, LagReader};
 use crate::scrape::requests::Window;
+
+/// Limits the memory of responses that their clients do not read.
+const MAX_PAGES: usize = 4;
+
+/// A page that keeps its permit until it has been sent.
+struct Response {
+    text: String,
+    _permit: OwnedSemaphorePermit,
+}
+
+impl AsRef<[u8]> for Response {
+    fn as_ref(&self) -> &[u8] {
+        self.text.as_bytes()
+    }
+}
 
 /// The parts of the page that a scrape leaves out.
 #[derive(Debug, Clone, Copy, Default)]
@@ -43,6 +59,7 @@ pub(crate) struct Scraper {
     started_ms: i64,
     clock: Clock,
     runtime: RuntimeMetrics,
+    pages: Arc<Semaphore>,
     lag: Mutex<Option<LagReader>>,
     /// The lock also lets only one scrape use the processor at a time.
     window: Arc<Mutex<Window>>,
@@ -68,6 +85,7 @@ impl Scraper {
             started_ms: clock.now_ms(),
             clock: clock.clone(),
             runtime: Handle::current().metrics(),
+            pages: Arc::new(Semaphore::new(MAX_PAGES)),
             lag: Mutex::default(),
             window: Arc::new(Mutex::new(Window::new(clock.instant()))),
         }
@@ -78,7 +96,9 @@ impl Scraper {
         self: Arc<Self>,
         node: Option<Arc<Node>>,
         skip: Skip,
-    ) -> Result<String, fmt::Error> {
+    ) -> Result<Bytes, fmt::Error> {
+        let permit = Arc::clone(&self.pages).acquire_owned().await;
+        let _permit = permit.map_err(|_| fmt::Error)?;
         let mut groups = None;
         if let Some(broker) = node.as_ref().and_then(|node| node.broker.as_ref())
             && !skip.groups
@@ -92,7 +112,8 @@ impl Scraper {
         let text = tokio::task::spawn_blocking(move || {
             self.page(node.as_deref(), groups, skip, &mut window)
         });
-        text.await.map_err(|_| fmt::Error)?.map(Page::finish)
+        let text = text.await.map_err(|_| fmt::Error)??.finish();
+        Ok(Bytes::from_owner(Response { text, _permit }))
     }
 
     fn page(

@@ -9,6 +9,7 @@ mod metadata;
 mod open;
 mod sasl;
 mod security;
+mod stop;
 mod tier;
 mod tls;
 
@@ -32,9 +33,11 @@ use crate::health::{Health, Node, Phase};
 use crate::http::{self, HttpState};
 use crate::server::controller::ControllerNode;
 use crate::server::error::ServerError;
+use crate::server::stop::begin_stop;
 use crate::{followers, group_tracking, housekeeping};
 
 pub(crate) use open::{Sockets, open};
+pub(crate) use stop::stop_signal;
 pub(crate) use tier::bucket_options;
 
 /// How long shutdown waits for unfinished tasks.
@@ -110,7 +113,14 @@ async fn serve(config: BrokerConfig) -> Result<(), ServerError> {
         why = bucket_check::check_later(&broker) => Some(why),
     };
     tracing::info!("stopping");
-    health.set(Phase::Stopping);
+    begin_stop(
+        &health,
+        &node,
+        &broker.config.get(),
+        failure.is_none(),
+        &clock,
+    )
+    .await;
     if !matches!(failure, Some(ServerError::Replaced(_))) {
         hand_over(&broker).await;
     }
@@ -175,30 +185,6 @@ async fn replaced(broker: &Broker) {
     };
     if images.wait_for(is_other).await.is_err() {
         std::future::pending::<()>().await;
-    }
-}
-
-/// Returns a future that completes on SIGTERM or SIGINT. The handlers are installed immediately, so
-/// no signal is missed.
-pub(crate) fn stop_signal() -> impl Future<Output = ()> {
-    use tokio::signal::unix::{SignalKind, signal};
-    let terminate = signal(SignalKind::terminate());
-    let interrupt = signal(SignalKind::interrupt());
-    async move {
-        match (terminate, interrupt) {
-            (Ok(mut terminate), Ok(mut interrupt)) => {
-                tokio::select! {
-                    _ = terminate.recv() => {}
-                    _ = interrupt.recv() => {}
-                }
-            }
-            _ => {
-                tracing::warn!(
-                    "cannot install the signal handlers: this process cannot shut down cleanly"
-                );
-                std::future::pending::<()>().await;
-            }
-        }
     }
 }
 

@@ -10,6 +10,13 @@ groups:
         annotations:
           summary: "{{ $value }} partitions have no leader"
           runbook_url: docs/operations/alerts.md#strandlineofflinepartitions
+      - alert: StrandlineUnservedPartitions
+        expr: strandline_unserved_partitions{job="strandline"} > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot serve {{ $value }} partitions that it leads"
+          runbook_url: docs/operations/alerts.md#strandlineunservedpartitions
       - alert: StrandlineUnderMinIsr
         expr: sum by (job, namespace) (strandline_under_min_isr_partitions{job="strandline"}) > 0
         for: 10s

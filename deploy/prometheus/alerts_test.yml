@@ -16,6 +16,19 @@ tests:
             exp_annotations:
               summary: 2 partitions have no leader
               runbook_url: docs/operations/alerts.md#strandlineofflinepartitions
+  - name: "UnservedPartitions: opening a new partition is no alert"
+    interval: 1m
+    input_series:
+      - {series: 'strandline_unserved_partitions{job="strandline",instance="a"}', values: 9 0 2x5}
+    alert_rule_test:
+      - {alertname: StrandlineUnservedPartitions, eval_time: 2m}
+      - alertname: StrandlineUnservedPartitions
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {job: strandline, severity: critical, instance: a}
+            exp_annotations:
+              summary: a cannot serve 2 partitions that it leads
+              runbook_url: docs/operations/alerts.md#strandlineunservedpartitions
   - name: "UnderMinIsr: each leader reports its own partitions"
     interval: 1m
     input_series:

@@ -15,6 +15,8 @@ from checks import Failed
 EXPECTED_LINES = [
     # Kafka and Strandline get the same settings, and Strandline warns about unsupported ones.
     r"not supported yet|(api key -?\d+|version -?\d+ of \w+) is not supported|is ignored|has no effect",
+    # Many tests stop a second broker, or all of them.
+    r"stopping although the cluster needs this node",
     # A busy machine can be slow to read a chunk. The client retries.
     r"the bucket is slow or unreachable: a fetch returned no records",
 ]

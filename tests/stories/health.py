@@ -72,6 +72,22 @@ def short_isr(cluster):
     equal(in_sync(cluster, "slow"), [1, 2, 3], "the ISR")
 
 
+def delayed_stop(cluster):
+    """Node 1 has strandline.stop.max.wait.ms."""
+    first = cluster.brokers[1]
+    for end_wait in (lambda: cluster.start(3), lambda: first.process.send_signal(signal.SIGTERM)):
+        equal(cluster.brokers[3].terminate(), 0, "exit code")
+        first.process.send_signal(signal.SIGTERM)
+        wait_until(lambda: first.get("/readyz")[1].startswith("stopping\nthe metadata quorum would lose its majority"), "node 1 to wait")
+        produce(cluster, "slow", 1, large)
+        equal(first.logged("stopping although"), [], "warnings")
+        end_wait()
+        equal(first.process.wait(60), 0, "exit code")
+        cluster.start(*(number for number, node in cluster.brokers.items() if not node.running))
+        await_ready(cluster)
+    equal(len(first.logged("stopping although", "waiting for node 3")), 1, "warnings after the second signal")
+
+
 def roll(cluster):
     create(cluster, kill_loop.TOPIC, [1, 2, 3], [2, 3, 1], [3, 1, 2])
     writer = kill_loop.Writer(cluster)
@@ -131,17 +147,19 @@ def dedicated_controllers(cluster):
 def main():
     suite = Suite("health")
     cluster = Cluster(3, SETTINGS)
+    cluster.brokers[1].settings["strandline.stop.max.wait.ms"] = "300000"
     cluster.brokers[2].settings |= {"strandline.http.token": "token", "strandline.http.metrics.public": "true"}
     with suite.story(), contextlib.closing(cluster):
         for what, check in (("a node says that it waits for the quorum", without_quorum),
                             ("a restarted broker is not ready while a replica is out of sync", lagging_replica),
                             ("a stop is refused while an ISR is short, and allowed once it has recovered", short_isr),
+                            ("SIGTERM waits for a short ISR if configured, and a second signal ends the wait", delayed_stop),
                             ("a roll that follows the health checks fails no produce and loses no record", roll),
                             ("readiness does not wait for a reassignment", reassignment),
                             ("after a cold start, brokers become ready although a partition has no leader", cold_start)):
             with suite.check(what, needed=True):
                 check(cluster)
-        brokers.check_log(suite, cluster, EXPECTED_AFTER_FAULTS)
+        brokers.check_log(suite, cluster, (*EXPECTED_AFTER_FAULTS, "could not move leadership"))
         with suite.check("a broker without a controller stays ready, and refuses to stop"):
             stays_ready(cluster)
     with suite.story(), Cluster(3, roles=dict.fromkeys((1, 2, 3), "controller")) as cluster:

@@ -26,6 +26,7 @@ from cluster import EXPECTED_AFTER_FAULTS, Cluster  # noqa: E402
 from confluent_kafka import Consumer, TopicPartition  # noqa: E402
 from prometheus import ALERTS, Prometheus, promtool  # noqa: E402
 from reassignment import create  # noqa: E402
+from replica_repairs import configure  # noqa: E402
 
 # Leaders stay where a test has put them, even if it freezes a broker.
 SETTINGS = {"offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1", "broker.session.timeout.ms": "60000",
@@ -140,6 +141,13 @@ def transactions(cluster):
     expect(cluster, "strandline_group_lag_seconds", [0], group="exact")
     transaction(2, producer.commit_transaction)
     wait_until(lambda: first_unread(cluster, group="exact") == [2], "the lag of the new record")
+    commit(cluster, "exact", "atomic", [6])
+    configure(cluster, "atomic", local_retention_ms="1")
+    wait_until(lambda: wire.list_offset(cluster.bootstrap, "atomic", 0, wire.EARLIEST_LOCAL) == 6, "the last marker to be only in the bucket", 60)
+    commit(cluster, "late", "atomic", [5])
+    expect(cluster, "strandline_group_lag_records", [1], group="late")
+    equal(samples(cluster.live(), "strandline_group_lag_seconds", group="late"), [], "lag in time before a tiered marker")
+    commit(cluster, "late", "atomic", [6])
 
 
 def cold_lag(cluster):
@@ -160,6 +168,7 @@ def frozen_leader(cluster):
     frozen.process.send_signal(signal.SIGSTOP)
     try:
         wait_until(lambda: len(samples([asking], "strandline_group_lag_records", group="slow")) == 2, "the lag of the other partitions")
+        equal(samples([asking], "kafka_consumergroup_lag_sum", consumergroup="slow"), [], "partial sums")
     finally:
         frozen.process.send_signal(signal.SIGCONT)
     expect(cluster, "strandline_group_unknown_lags", [0, 0, 0])
@@ -225,6 +234,15 @@ def broker_is_lost(cluster):
     expect(cluster, "kafka_consumergroup_lag", [1, 4, 7], consumergroup="slow")
 
 
+def log_is_broken(cluster):
+    """A file has the name of the partition's directory."""
+    node = cluster.live()[0]
+    (node.log_dir() / "broken-0").touch()
+    create(cluster, "broken", [int(node.settings["node.id"])])
+    expect(cluster, "strandline_unserved_partitions", [0, 1])
+    expect(cluster, "kafka_server_replicamanager_offlinereplicacount", [0, 1])
+
+
 def measure(partitions):
     with Cluster(3, SETTINGS) as cluster:
         producer = load.producer(cluster.bootstrap, linger_ms=100)
@@ -284,6 +302,8 @@ def main():
             with suite.check("the counts show a stopped broker, and the next coordinator reports the lag"):
                 broker_is_lost(cluster)
             brokers.check_log(suite, cluster, EXPECTED_AFTER_FAULTS)
+            with suite.check("a leader that cannot create its log counts the partition as unserved"):
+                log_is_broken(cluster)
     suite.finish()
 
 

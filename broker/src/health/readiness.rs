@@ -3,15 +3,15 @@
 //! A node waits only for things that it can obtain from running nodes. It never waits for another
 //! node to start or to become ready, so nodes that start together cannot block each other.
 
-use strandline_metadata::{ClusterImage, Image, PartitionImage, QuorumState};
-use strandline_types::{BrokerId, TopicId};
+use strandline_metadata::{ClusterImage, Image, PartitionImage, QuorumState, TopicImage};
+use strandline_types::BrokerId;
 
 use crate::health::findings::Findings;
 use crate::health::stop_check::{is_from_leader, is_responsive};
 
 /// The state of a replica's log on this broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum LocalLog {
+pub(crate) enum LocalLog {
     Open,
     /// The broker is still creating the log, or comparing it with the bucket.
     NotOpen,
@@ -22,7 +22,7 @@ pub(super) enum LocalLog {
 pub(super) fn missing(
     image: &Image,
     (me, epoch): (BrokerId, i64),
-    local_log: impl Fn(&str, TopicId, i32) -> LocalLog,
+    local_log: impl Fn(&TopicImage, i32) -> LocalLog,
 ) -> Findings {
     let mut missing = Findings::default();
     let registered = image.cluster().broker(me);
@@ -31,7 +31,7 @@ pub(super) fn missing(
     }
     for topic in image.topics().iter() {
         for (partition, index) in topic.partitions().iter().zip(0..) {
-            let log = || local_log(topic.name(), topic.id(), index);
+            let log = || local_log(topic, index);
             if let Some(reason) = lack(image.cluster(), partition, me, log) {
                 missing.add_partition(reason, topic.name(), index);
             }
@@ -52,8 +52,12 @@ fn lack(
     if is_new || !partition.replicas.contains(&me) {
         return None;
     }
-    // Without a leader there is nothing to copy. The broker must still serve its other partitions.
-    let leader = partition.leader.filter(|id| cluster.is_alive(*id))?;
+    let Some(leader) = partition.leader.filter(|id| cluster.is_alive(*id)) else {
+        // While a replica is down, the election may never come. The broker must still serve its
+        // other partitions.
+        let are_all_up = partition.replicas.iter().all(|id| cluster.is_alive(*id));
+        return are_all_up.then(|| "waiting for the election of a leader".to_owned());
+    };
     match log() {
         // Only an operator can bring back a partition's single replica.
         LocalLog::Failed if partition.replicas.len() == 1 => None,

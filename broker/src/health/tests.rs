@@ -61,7 +61,7 @@ fn image(fenced: &[i32], partition: PartitionRecord) -> Image {
 }
 
 fn missing(fenced: &[i32], partition: PartitionRecord, log: LocalLog) -> String {
-    readiness::missing(&image(fenced, partition), (ME, EPOCH), |_, _, _| log).lines(true)
+    readiness::missing(&image(fenced, partition), (ME, EPOCH), |_, _| log).lines(true)
 }
 
 fn reasons(fenced: &[i32], partition: PartitionRecord, min_in_sync: usize) -> String {
@@ -105,8 +105,14 @@ fn a_replica_must_rejoin_the_isr() {
 #[test]
 fn readiness_never_waits_for_another_broker() {
     assert_eq!(missing(&[2], partition(&[1, 2], &[2]), LocalLog::Open), "");
-    assert_eq!(missing(&[], partition(&[1, 2], &[]), LocalLog::Open), "");
+    assert_eq!(missing(&[2], partition(&[1, 2], &[]), LocalLog::Open), "");
     assert_eq!(missing(&[2], partition(&[1, 2], &[1]), LocalLog::Open), "");
+}
+
+#[test]
+fn readiness_waits_for_an_election_among_running_replicas() {
+    let out = missing(&[], partition(&[1, 2], &[]), LocalLog::Open);
+    assert!(out.starts_with("waiting for the election"), "{out}");
 }
 
 #[test]

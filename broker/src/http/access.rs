@@ -76,13 +76,17 @@ pub(super) async fn check(
     let login = access.login.as_ref();
     let is_trusted = login.is_none_or(|login| given.is_some_and(|given| login.accepts(given)));
     request.extensions_mut().insert(IsTrusted(is_trusted));
+    let has_credentials = request.headers().contains_key(header::AUTHORIZATION);
+    // A health check also reveals whether a login is right.
+    if !is_trusted && (has_credentials || !is_public) {
+        access.failures.inc();
+        // Many clients send their credentials only after a challenge.
+        if has_credentials {
+            access.audit_failure(peer);
+        }
+    }
     match login {
         Some(login) if !is_public && !is_trusted => {
-            access.failures.inc();
-            // Many clients send their credentials only after a challenge.
-            if request.headers().contains_key(header::AUTHORIZATION) {
-                access.audit_failure(peer);
-            }
             let challenges = login.challenges().map(|it| (header::WWW_AUTHENTICATE, it));
             let text = "this path requires a login\n";
             (StatusCode::UNAUTHORIZED, AppendHeaders(challenges), text).into_response()

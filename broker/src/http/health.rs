@@ -1,6 +1,6 @@
 //! The health checks `/readyz` and `/may-stop`; see `docs/operations/health.md`.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use axum::http::StatusCode;
 use strandline_env::Clock;
@@ -8,7 +8,7 @@ use tokio::sync::Mutex;
 
 use crate::health::{Findings, Health, Node, Phase};
 
-/// The pause between two checks while a request waits.
+/// The pause between two checks.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 const MAX_WAIT_SECONDS: u64 = 3600;
 
@@ -19,7 +19,7 @@ pub(super) fn readyz(health: &Health, node: Option<&Node>, with_names: bool) -> 
     let broker = node.and_then(|node| node.broker.as_ref());
     let text = match health.phase() {
         Phase::Starting(step) => format!("starting\n{step}\n"),
-        Phase::Stopping => "stopping\n".to_owned(),
+        Phase::Stopping(reasons) => format!("stopping\n{}", reasons.lines(with_names)),
         _ if broker.is_some_and(|broker| broker.log_dirs.is_offline()) => {
             "every log directory is offline\n".to_owned()
         }
@@ -34,8 +34,9 @@ pub(super) fn readyz(health: &Health, node: Option<&Node>, with_names: bool) -> 
 pub(super) struct StopChecks {
     health: Health,
     clock: Clock,
-    /// The path needs no login, so run one check at a time to protect the controller.
-    running: Mutex<()>,
+    /// The newest result and its time. Requests share it, because the path needs no login and each
+    /// check queries the controller.
+    newest: Mutex<Option<(Instant, Findings)>>,
 }
 
 impl StopChecks {
@@ -43,7 +44,7 @@ impl StopChecks {
         Self {
             health: health.clone(),
             clock: clock.clone(),
-            running: Mutex::default(),
+            newest: Mutex::default(),
         }
     }
 
@@ -73,13 +74,22 @@ impl StopChecks {
     }
 
     async fn check(&self, node: Option<&Node>) -> Findings {
-        let _running = self.running.lock().await;
-        let mut reasons = Findings::default();
-        match (self.health.phase(), node) {
-            (Phase::Stopping, _) => {}
-            (_, Some(node)) => return node.reasons_to_stay(&self.clock).await,
-            (_, None) => reasons.add("the node is starting, and cannot check the cluster yet"),
+        if let Phase::Stopping(reasons) = self.health.phase() {
+            return reasons;
         }
+        let Some(node) = node else {
+            let mut reasons = Findings::default();
+            reasons.add("the node is starting, and cannot check the cluster yet");
+            return reasons;
+        };
+        let mut newest = self.newest.lock().await;
+        if let Some((at, reasons)) = &*newest
+            && self.clock.since(*at) < CHECK_INTERVAL
+        {
+            return reasons.clone();
+        }
+        let reasons = node.reasons_to_stay(&self.clock).await;
+        *newest = Some((self.clock.instant(), reasons.clone()));
         reasons
     }
 }

@@ -43,6 +43,11 @@ pub(super) fn write(page: &mut Page, groups: &[Group], now_ms: i64) {
     ];
     write_offsets(page, names, &labelled(groups, "consumergroup"));
     write_sums(page, groups);
+    page.gauge(
+        &["strandline_group_omitted_offsets"],
+        "Committed offsets that have no series, because the page would be too large",
+        groups.iter().map(|group| group.omitted).sum::<usize>(),
+    );
 }
 
 fn labelled<'g>(groups: &'g [Group], label: &str) -> Vec<(Labels, &'g Position)> {
@@ -69,11 +74,14 @@ fn write_sums(page: &mut Page, groups: &[Group]) {
     for group in groups {
         for topic in group.positions.chunk_by(|a, b| a.topic == b.topic) {
             let labels = Labels::of("consumergroup", &group.id).and("topic", &topic[0].topic);
-            let lag = topic.iter().filter_map(Position::lag);
-            sums.push((labels, lag.fold(0, i64::saturating_add)));
+            // A partial sum would look like progress.
+            let sum = topic
+                .iter()
+                .try_fold(0, |sum, at| at.lag()?.checked_add(sum));
+            sums.extend(sum.map(|sum| (labels, sum)));
         }
     }
-    let help = "Sum of the known lags of a topic's partitions";
+    let help = "Sum of the lags of a topic's partitions";
     page.gauges(&["kafka_consumergroup_lag_sum"], help, sums);
 }
 

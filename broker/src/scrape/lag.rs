@@ -7,6 +7,7 @@
 //! **Retries**: if a leader does not respond, the scrape omits the lag. The next scrape asks again.
 
 mod leader;
+mod limits;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -33,6 +34,8 @@ pub(super) struct Group {
     pub(super) members: usize,
     /// Sorted by topic.
     pub(super) positions: Vec<Position>,
+    /// The number of committed offsets that did not fit into the page.
+    pub(super) omitted: usize,
 }
 
 /// The progress of a group in one partition.
@@ -107,22 +110,24 @@ impl LagReader {
 
     pub(super) async fn read(&mut self, broker: &Broker) -> Vec<Group> {
         // Read the offsets before the high watermarks, so that no offset is ahead.
-        let (groups, image) = (broker.groups.summaries(), broker.metadata.image());
+        let (mut groups, image) = (broker.groups.summaries(), broker.metadata.image());
+        let omitted = limits::apply(&mut groups, limits::MAX_BYTES);
         let calls = questions(&image, &groups).into_iter().map(|(id, wanted)| {
             let peers = &self.peers;
             self.ask(Leader { broker, peers, id }, wanted)
         });
         self.reports = join_all(calls).await.into_iter().flatten().collect();
-        let group = |group: GroupSummary| {
+        let group = |(group, omitted): (GroupSummary, usize)| {
             let offsets = group.offsets.into_iter();
             Group {
                 id: group.id,
                 state: group.state,
                 members: group.members,
+                omitted,
                 positions: offsets.filter_map(|at| self.position(&image, at)).collect(),
             }
         };
-        groups.into_iter().map(group).collect()
+        groups.into_iter().zip(omitted).map(group).collect()
     }
 
     fn position(

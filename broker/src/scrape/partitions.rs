@@ -7,6 +7,7 @@ use strandline_hosting::Partition;
 use strandline_telemetry::{Labels, Page};
 
 use crate::broker::Broker;
+use crate::health::{LocalLog, local_log};
 
 /// Time for an upload that starts when `strandline.tier.max.delay.ms` ends.
 const UPLOAD_SLACK_MS: i64 = 60_000;
@@ -17,6 +18,7 @@ pub(super) fn write(page: &mut Page, broker: &Broker) {
     let (led, followed) = (broker.replicas.led(), broker.replicas.followed());
     let (led, followed) = (labelled(led), labelled(followed));
     write_counts(page, &led, followed.len());
+    write_failures(page, broker);
     write_offsets(page, &led);
     write_tier_lag(page, &led, broker.clock.now_ms());
     let hosted = led.iter().chain(&followed);
@@ -89,6 +91,34 @@ fn write_counts(page: &mut Page, led: &[Labelled], followed: usize) {
         "reassigningpartitions",
         "Partitions that this broker leads and that a reassignment adds replicas to",
         count(Partition::is_gaining_replicas),
+    );
+}
+
+/// Counts the assigned replicas that have no working log. The other metrics omit them.
+fn write_failures(page: &mut Page, broker: &Broker) {
+    let (mut unserved, mut offline) = (0, 0);
+    for topic in broker.metadata.image().topics().iter() {
+        for (partition, index) in topic.partitions().iter().zip(0..) {
+            if partition.replicas.contains(&broker.node_id) {
+                let log = local_log(broker, topic, index);
+                let is_leader = partition.leader == Some(broker.node_id);
+                unserved += usize::from(is_leader && log != LocalLog::Open);
+                offline += usize::from(log == LocalLog::Failed);
+            }
+        }
+    }
+    page.gauge(
+        &["strandline_unserved_partitions"],
+        "Partitions that this broker should lead, but whose log is offline or not open yet",
+        unserved,
+    );
+    page.gauge(
+        &[
+            "strandline_offline_replicas",
+            "kafka_server_replicamanager_offlinereplicacount",
+        ],
+        "Replicas on this broker whose log has failed or cannot be opened",
+        offline,
     );
 }
 

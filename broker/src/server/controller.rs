@@ -11,11 +11,12 @@ use strandline_telemetry::MetricsRegistry;
 use strandline_types::BrokerId;
 use tokio::net::TcpListener;
 
-use crate::health::{Node, Phase};
+use crate::health::Node;
 use crate::http::HttpState;
 use crate::server::error::ServerError;
 use crate::server::metadata::open_metadata;
 use crate::server::security::{flush_audit, open_security};
+use crate::server::stop::begin_stop;
 use crate::{configs, leader_balance};
 
 /// The resources needed to run a controller-only node.
@@ -76,7 +77,14 @@ impl ControllerNode {
             panic = self.tasks.panicked() => Some(ServerError::Panicked(panic)),
         };
         tracing::info!("stopping");
-        http.health.set(Phase::Stopping);
+        begin_stop(
+            &http.health,
+            &node,
+            &live.get(),
+            failure.is_none(),
+            &self.clock,
+        )
+        .await;
         metadata.hand_over().await;
         self.shutdown.cancel();
         metadata.shutdown().await;

@@ -26,7 +26,10 @@ impl Partition {
             return FirstUnread::Nothing;
         }
         let timestamp = if offset < offsets.local_log_start {
-            let remote = self.remote.get();
+            // The manifest does not say whether the last offset is a record or a marker. Consumers
+            // of transactions often stay just before the last marker.
+            let is_last = offset + 1 == offsets.high_watermark;
+            let remote = self.remote.get().filter(|_| !is_last);
             remote.and_then(|remote| remote.view().estimate_timestamp(offset))
         } else {
             match self

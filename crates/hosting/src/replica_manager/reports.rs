@@ -34,6 +34,13 @@ impl ReplicaManager {
         ends
     }
 
+    /// Returns `true` if this broker follows the partition, but cannot open or create its log.
+    pub fn is_unopened(&self, topic: &str, index: i32) -> bool {
+        let topics = self.index.load();
+        let topic = topics.by_name.get(topic);
+        topic.is_some_and(|topic| topic.unopened.contains(&index))
+    }
+
     /// Returns the number of local partitions whose electable replicas are all offline, and the
     /// brokers of those replicas.
     pub(crate) fn leaderless_partitions(&self) -> (usize, BTreeSet<BrokerId>) {
