@@ -1,6 +1,7 @@
 //! The broker's counters and registered gauges. `scrape/` computes the other metrics. All are
 //! documented in `docs/reference/metrics.md`.
 
+mod cold_clients;
 mod requests;
 mod topics;
 
@@ -13,6 +14,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use strandline_hosting::CleanerMetrics;
 use strandline_telemetry::MetricsRegistry;
 
+use crate::metrics::cold_clients::ColdClients;
 use crate::metrics::requests::RequestMetrics;
 use crate::metrics::topics::TopicMetrics;
 
@@ -27,6 +29,7 @@ pub(crate) struct BrokerMetrics {
     pub(crate) requests: RequestMetrics,
     pub(crate) topics: TopicMetrics,
     pub(crate) cold: ColdMetrics,
+    pub(crate) cold_clients: ColdClients,
     pub(crate) replication: ReplicationMetrics,
     pub(crate) sizes: SizeMetrics,
     pub(crate) cleaner: Arc<CleanerMetrics>,
@@ -39,6 +42,7 @@ impl BrokerMetrics {
             requests: RequestMetrics::register(registry),
             topics: TopicMetrics::default(),
             cold: ColdMetrics::register(registry),
+            cold_clients: ColdClients::default(),
             replication: ReplicationMetrics::register(registry),
             sizes: SizeMetrics::register(registry),
             cleaner: Arc::new(CleanerMetrics::register(registry)),

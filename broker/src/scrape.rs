@@ -142,6 +142,7 @@ impl Scraper {
         if let Some(broker) = broker {
             requests::write(&mut page, broker, &self.runtime, window);
             broker.metrics.topics.write(&mut page);
+            broker.metrics.cold_clients.write(&mut page);
             partitions::write(&mut page, broker);
         }
         if let Some(groups) = groups {

@@ -293,7 +293,7 @@ def main():
             # Rates and ratios need traffic between two scrapes.
             send(load.producer(cluster.bootstrap), "cold", [0], range(25, 35), size=100_000)
             load.read_all(cluster, "cold")
-            with suite.check("every query of the dashboards returns data"):
+            with suite.check("U3: every query of the dashboards returns data"):
                 dashboards(prometheus)
             with suite.check("every alert selects existing series, and has a unit test and a runbook"):
                 alerts(prometheus)

@@ -193,6 +193,10 @@ def cold_reads(check, broker, logins):
         equal(fetch("replay", "cold", "filled"), [False, True], "topics with records")
         wait_until(lambda: fetch("replay", "cold", user="alice") == [True], "a cold read of another user")
         set_broker_config(broker, "remote.log.manager.fetch.max.bytes.per.second", 2**63 - 1)
+    with check("X3: the metrics show which user and client read cold records"):
+        for user in ("ANONYMOUS", "alice"):
+            found = broker.metric("strandline_cold_client_bytes_total", user=user, client_id="replay")
+            require(found and found % len(BATCH) == 0, f"{user} read {found} bytes")
     with check("librdkafka replays no faster than the limit that kafka-configs gave its user"):
         tool("ConfigCommand", "--bootstrap-server", broker.bootstrap, "--alter", "--broker-defaults", "--add-config",
              "strandline.remote.fetch.user.bytes.per.second=[CN=a,OU=b:1,ANONYMOUS:300000]")

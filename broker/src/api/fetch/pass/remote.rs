@@ -136,10 +136,18 @@ async fn read_bucket(
         .await
         .transpose();
     context.broker.metrics.cold.observe(&result);
-    if let Some(meter) = &context.meter {
-        let parts = result.iter().flatten().flat_map(|read| &read.parts);
-        meter.read_remote(parts.map(bytes::Bytes::len).sum());
-    }
+    let parts = result.iter().flatten().flat_map(|read| &read.parts);
+    charge(context, parts.map(bytes::Bytes::len).sum());
     let result = result.map_err(|error| partition.unless_deleted(error));
     (at, result.map(|read| read.map(|read| (read, memory))))
+}
+
+/// Counts a read in the client's metrics and quotas.
+fn charge(context: &RequestContext, bytes: usize) {
+    let client_id = context.header.client_id.as_deref().unwrap_or_default();
+    let clients = &context.broker.metrics.cold_clients;
+    clients.record(context.client.principal.name(), client_id, bytes);
+    if let Some(meter) = &context.meter {
+        meter.read_remote(bytes);
+    }
 }

@@ -55,7 +55,9 @@ async fn main() -> Outcome<()> {
     let probed = TcpListener::bind("127.0.0.1:0")?;
     let mut epoch = 0;
     for id in (VICTIM.0..VICTIM.0 + brokers).rev() {
-        epoch = nodes[0].register(BrokerId(id), probed.local_addr()?).await?;
+        epoch = nodes[0]
+            .register(BrokerId(id), probed.local_addr()?)
+            .await?;
     }
     create(&nodes[0], partitions, per_topic).await?;
     write_snapshot(&nodes[0], &layout.dir(BrokerId(1)), epoch).await?;
@@ -118,7 +120,9 @@ async fn write_snapshot(node: &Node, dir: &Path, epoch: i64) -> Outcome<()> {
         if node.metadata.image().offset() >= due {
             break due;
         }
-        node.metadata.allocate_producer_ids(VICTIM, epoch, 0).await?;
+        node.metadata
+            .allocate_producer_ids(VICTIM, epoch, 0)
+            .await?;
     };
     let began = Instant::now();
     loop {
@@ -164,7 +168,10 @@ async fn kill_victim(layout: &Layout, nodes: &[Node]) -> Outcome<()> {
         let fenced = images.wait_for(|image| !image.cluster().is_alive(VICTIM));
         fenced.await?;
     }
-    report(&format!("replaced the {led} leaders of a killed broker"), began)?;
+    report(
+        &format!("replaced the {led} leaders of a killed broker"),
+        began,
+    )?;
     child.wait()?;
     let image = nodes[0].metadata.image();
     if count_led_by(&image, Some(VICTIM)) + count_led_by(&image, None) > 0 {
@@ -197,7 +204,9 @@ async fn run_victim(layout: &Layout) -> Outcome<()> {
 
 fn resident_bytes() -> Outcome<usize> {
     let status = std::fs::read_to_string("/proc/self/status")?;
-    let line = status.lines().find_map(|line| line.strip_prefix("RssAnon:"));
+    let line = status
+        .lines()
+        .find_map(|line| line.strip_prefix("RssAnon:"));
     let kib = line.and_then(|line| line.split_whitespace().next());
     Ok(number::<usize>("RssAnon", kib.unwrap_or_default())? << 10)
 }

@@ -82,7 +82,9 @@ impl Node {
         let image = self.metadata.image();
         let epoch = image.cluster().broker(id).ok_or("unknown broker")?.epoch;
         let metadata = &self.metadata;
-        metadata.update_listeners(id, epoch, listeners(address)).await?;
+        metadata
+            .update_listeners(id, epoch, listeners(address))
+            .await?;
         Ok(metadata.heartbeat(id, epoch).await?)
     }
 
