@@ -73,6 +73,8 @@ SUITES = [
     Suite("replicas", "stories/replicas.py", **OWN_CLUSTER),
     Suite("replica-repairs", "stories/replica_repairs.py", **OWN_CLUSTER),
     Suite("reassignment", "stories/reassignment.py", **OWN_CLUSTER),
+    Suite("balance", "stories/balance.py", limit=500, **OWN_CLUSTER),
+    Suite("operations", "stories/operations.py", limit=500, **OWN_CLUSTER),
     Suite("rack-reads", "stories/rack_reads.py", **OWN_CLUSTER),
     Suite("health", "stories/health.py", limit=400, **OWN_CLUSTER),
     Suite("monitoring", "stories/monitoring.py", limit=400, **OWN_CLUSTER),

@@ -13,6 +13,7 @@ use strandline_telemetry::Throttle;
 use strandline_types::{BrokerId, TopicPartition};
 
 use crate::authorization::Authorization;
+use crate::balancer::Balancer;
 use crate::coordinators::{GroupCoordinators, MarkerWriter, RetryPolicy, TransactionCoordinators};
 use crate::departures::Departures;
 use crate::fetch_session::FetchSessions;
@@ -48,6 +49,7 @@ pub(crate) struct Broker {
     pub(crate) transactions: Arc<TransactionCoordinators>,
     pub(crate) markers: Arc<MarkerWriter>,
     pub(crate) producer_ids: Arc<ProducerIds>,
+    pub(crate) balancer: Arc<Balancer>,
     pub(crate) followed: Followed,
     pub(crate) departures: Departures,
     pub(crate) sessions: FetchSessions,

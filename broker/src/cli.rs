@@ -11,6 +11,7 @@ use strandline_metadata::OpenError;
 use strandline_telemetry::LineFormat;
 use strandline_types::BrokerId;
 
+use crate::admin::{self, AdminError, BalanceOptions, DrainOptions, UndrainOptions};
 use crate::copy_bucket;
 use crate::format;
 use crate::inspect::{self, InspectFailure, Output, TierOptions, VerifyOptions};
@@ -58,6 +59,18 @@ enum Command {
     ///
     /// The command only reads the bucket, and needs no running broker.
     Tier(TierArgs),
+    /// Moves all replicas off a broker, and keeps new partitions away from it.
+    ///
+    /// The cluster does the work, and continues if this command is interrupted. The exit code is 0
+    /// once the broker holds no replicas.
+    Drain(DrainOptions),
+    /// Ends a drain, so that the broker receives partitions again.
+    Undrain(UndrainOptions),
+    /// Moves replicas and leaders until the brokers have similar shares.
+    ///
+    /// The cluster does the work, and continues if this command is interrupted. Use --plan to see the
+    /// moves first.
+    Balance(BalanceOptions),
     /// Stores the first SCRAM users of a new cluster. Run it before the node's first start.
     ///
     /// A node without such users needs no formatting.
@@ -153,6 +166,9 @@ pub fn run() -> ExitCode {
         Command::Tier(args) => inspect_bucket(args.settings, args.bucket, |config| {
             inspect::tier(config, &args.options)
         }),
+        Command::Drain(options) => finish_admin(admin::drain(&options)),
+        Command::Undrain(options) => finish_admin(admin::undrain(&options)),
+        Command::Balance(options) => finish_admin(admin::balance(&options)),
         Command::Format(args) => format_metadata(&args),
         Command::Metadata(MetadataCommand::Recover(args)) => recover_metadata(&args),
         Command::Settings => {
@@ -287,7 +303,19 @@ fn inspect_bucket(
         Ok(loaded) => loaded.config,
         Err(lines) => return usage_error(&lines),
     };
-    match command(&config) {
+    finish(command(&config))
+}
+
+fn finish_admin(result: Result<Output, AdminError>) -> ExitCode {
+    match result {
+        Err(AdminError::Settings(lines)) => usage_error(&lines),
+        result => finish(result),
+    }
+}
+
+/// Prints the result of a command and returns its exit code.
+fn finish(result: Result<Output, impl std::error::Error>) -> ExitCode {
+    match result {
         Ok(output) => {
             let printed = writeln!(std::io::stdout(), "{}", output.text);
             if printed.is_ok() && !output.has_problems {

@@ -101,6 +101,7 @@ mod tests {
             rack: None,
             fenced,
             in_controlled_shutdown: false,
+            is_draining: false,
             log_dirs: Vec::new(),
             features: Vec::new(),
         };

@@ -4,9 +4,11 @@
     allow(clippy::disallowed_methods, reason = "tests may use the real time")
 )]
 
+mod admin;
 mod api;
 mod authorization;
 mod auto_create;
+mod balancer;
 mod broker;
 pub mod cli;
 mod configs;

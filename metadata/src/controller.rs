@@ -5,8 +5,10 @@
 //! documentation shows the path of a request.
 
 pub(crate) mod acls;
+pub(crate) mod balancing;
 pub(crate) mod cluster;
 pub(crate) mod configs;
+pub(crate) mod drains;
 pub(crate) mod features;
 pub(crate) mod partitions;
 pub(crate) mod placement;

@@ -31,6 +31,8 @@ impl Delta {
             Record::RegisterBroker(record) => image.cluster.register(record),
             Record::UnregisterBroker(record) => image.cluster.unregister(record)?,
             Record::BrokerRegistrationChange(record) => image.cluster.change(record)?,
+            Record::BrokerDrain(record) => image.cluster.drain(record)?,
+            Record::Balance(record) => image.balance_request = record.request,
             Record::BrokerLeaderships(record) => image.topics.begin_leaderships(record),
             Record::Topic(record) => image.topics.create(record)?,
             Record::Partition(record) => image.topics.add_partition(record)?,

@@ -1,5 +1,7 @@
 //! The `Metadata` handle, through which the broker reads the image and sends controller requests.
 
+mod membership;
+
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -35,8 +37,7 @@ use crate::record::{Listener, UserScramCredentialRecord};
 use crate::requests::{
     AllocateProducerIds, AlterPartitions, AlterScram, BeginStop, Bootstrap, CreateAcls,
     CreatePartitions, DeleteAcls, DeleteTopics, ElectLeaders, GiveUpReplicas, Heartbeat,
-    RaiseLeaderEpochs, ReportLogEnds, UnfenceBroker, UnregisterBroker, UpdateFeatures,
-    UpdateListeners, UseBucket,
+    RaiseLeaderEpochs, ReportLogEnds, UnfenceBroker, UpdateFeatures, UpdateListeners, UseBucket,
 };
 
 /// Options for opening a node's metadata.
@@ -464,17 +465,6 @@ impl Metadata {
     /// the most accurate view.
     pub async fn describe_quorum(&self) -> QuorumState {
         self.inner.member.describe().await
-    }
-
-    /// Removes a voter from the quorum. Fails if no voter has this `node.id` and raft id, or if it
-    /// is the last voter.
-    pub async fn remove_voter(&self, id: BrokerId, raft_id: u64) -> Result<(), RequestError> {
-        self.inner.member.remove_voter(id, raft_id).await
-    }
-
-    /// Unregisters a broker that is permanently gone.
-    pub async fn unregister_broker(&self, id: BrokerId) -> Result<(), RequestError> {
-        self.inner.member.submit(UnregisterBroker { id }).await
     }
 
     /// Waits until the local raft node stops and returns the reason, such as a failed log write or

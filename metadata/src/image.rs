@@ -16,7 +16,9 @@ mod topics;
 
 use std::sync::Arc;
 
-use crate::record::{BucketRecord, GenerationRecord, Record};
+use strandline_types::BrokerId;
+
+use crate::record::{BalanceRecord, BucketRecord, GenerationRecord, Record};
 
 pub use acls::AclsImage;
 pub(crate) use acls::{AclGeneration, WILDCARD, acl_of};
@@ -30,6 +32,9 @@ pub use scram::ScramImage;
 pub(crate) use sorted_map::Change;
 pub use topics::{TopicImage, TopicsImage};
 
+/// The dynamic broker setting whose value `*` cordons the broker (KIP-1066).
+pub(crate) const CORDONED: &str = "cordoned.log.dirs";
+
 /// All cluster metadata at one offset. Cloning copies only a few pointers.
 #[derive(Debug, Clone)]
 pub struct Image {
@@ -37,6 +42,7 @@ pub struct Image {
     pub(crate) offset: i64,
     pub(crate) epoch: u64,
     pub(crate) generation: u64,
+    pub(crate) balance_request: Option<i64>,
     pub(crate) bucket: Option<Arc<BucketRecord>>,
     pub(crate) cluster: ClusterImage,
     pub(crate) topics: TopicsImage,
@@ -56,6 +62,7 @@ impl Image {
             offset: -1,
             epoch: 0,
             generation: 0,
+            balance_request: None,
             bucket: None,
             cluster: ClusterImage::default(),
             topics: TopicsImage::default(),
@@ -97,6 +104,17 @@ impl Image {
     /// Returns the registered brokers.
     pub fn cluster(&self) -> &ClusterImage {
         &self.cluster
+    }
+
+    /// Returns `true` if a broker must get no new replicas, because it is cordoned or draining.
+    pub fn is_cordoned(&self, id: BrokerId) -> bool {
+        let dirs = self.configs.broker(id).and_then(|own| own.get(CORDONED));
+        self.cluster.is_draining(id) || dirs.is_some_and(|dirs| dirs.contains('*'))
+    }
+
+    /// Returns the id of the operator's request that the balancer works on.
+    pub fn balance_request(&self) -> Option<i64> {
+        self.balance_request
     }
 
     /// Returns the topics and their partitions.
@@ -147,6 +165,9 @@ impl Image {
         }
         self.features.records(&mut each);
         self.cluster.records(&mut each);
+        if let request @ Some(_) = self.balance_request {
+            each(Record::Balance(BalanceRecord { request }));
+        }
         self.producer_ids.records(&mut each);
         self.topics.records(&mut each);
         self.acls.records(&mut each);

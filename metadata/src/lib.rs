@@ -31,6 +31,7 @@ pub use authorizer::cache::TopicDecisions;
 pub use authorizer::{Authorizer, Requester};
 pub use codec::DecodeError;
 pub use controller::acls::{AclFilter, PatternFilter};
+pub use controller::balancing::{BalancerStep, PlannedMove};
 pub use controller::cluster::BrokerRegistration;
 pub use controller::configs::{AlterConfigs, ConfigAlteration, ConfigChange, ConfigOp, altered};
 pub use controller::features::FeatureUpdate;
@@ -53,6 +54,7 @@ pub use image::{
 pub use image::{AppliedQuota, QuotaValues, QuotasImage};
 pub use invariants::check as check_invariants;
 pub use raft::{QuorumState, QuorumVoter, Recovered};
+pub use record::{BalanceRecord, BrokerDrainRecord};
 pub use record::{
     BrokerLeadershipsRecord, BrokerRegistrationChangeRecord, BucketRecord, ConfigRecord,
     ConfigResource, ConfigResourceType, FeatureLevelRecord, GenerationRecord,

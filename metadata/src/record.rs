@@ -336,6 +336,22 @@ pub struct BucketRecord {
     pub url: String,
 }
 
+/// Starts or ends the drain of a broker. The drain outlasts restarts of the broker.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct BrokerDrainRecord {
+    /// The broker.
+    pub broker_id: BrokerId,
+    /// Whether the broker's replicas must move to other brokers.
+    pub is_draining: bool,
+}
+
+/// Starts or ends a run of the balancer that an operator requested.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct BalanceRecord {
+    /// Identifies the request, which is open until the cluster is balanced. `None` ends it.
+    pub request: Option<i64>,
+}
+
 /// One record of the metadata log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Record {
@@ -373,6 +389,10 @@ pub enum Record {
     ClientQuota(ClientQuotaRecord),
     /// Sets or removes a SCRAM credential.
     UserScramCredential(UserScramCredentialRecord),
+    /// Starts or ends the drain of a broker.
+    BrokerDrain(BrokerDrainRecord),
+    /// Starts or ends a requested run of the balancer.
+    Balance(BalanceRecord),
 }
 
 impl Record {

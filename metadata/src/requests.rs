@@ -10,6 +10,7 @@ use strandline_types::{Acl, BrokerId, ProducerId, TopicId};
 use uuid::Uuid;
 
 use crate::controller::acls::{self, AclFilter};
+use crate::controller::balancing::{self, BalancerStep};
 use crate::controller::cluster::{self, BrokerRegistration};
 use crate::controller::configs::{self, AlterConfigs};
 use crate::controller::features::{self, FeatureUpdate};
@@ -20,7 +21,7 @@ use crate::controller::reassignments::{self, Reassign};
 use crate::controller::topics::{
     self, CreateTopics, CreatedTopic, DeletedTopic, NewPartitions, PerTopic, TopicRef,
 };
-use crate::controller::{ConfigValidator, Decision, scram, throttles};
+use crate::controller::{ConfigValidator, Decision, drains, scram, throttles};
 use crate::error::RequestError;
 use crate::image::Image;
 use crate::record::{
@@ -131,7 +132,14 @@ requests! {
             cluster::use_bucket(image, request.id, &bucket, &request.originals)
         };
     UnregisterBroker(UnregisterBroker) -> (), false,
-        |request, image, validator| cluster::unregister(image, request.id, validator);
+        |request, image, validator| drains::remove(image, request.id, validator);
+    SetDraining(SetDraining) -> (), true,
+        |request, image, _validator| drains::set(image, request.id, request.is_draining);
+    SetBalancing(SetBalancing) -> (), true,
+        |request, image, _validator| balancing::set(image, request.is_requested);
+    /// Starts the balancer's next moves. The reply says which of them were started.
+    BalancerStep(BalancerStep) -> Vec<bool>, true,
+        |request, image, _validator| balancing::step(image, request);
     CreateTopics(CreateTopics) -> PerTopic<CreatedTopic>, true,
         |request, image, validator| topics::create_topics(image, request, validator, TopicId::random);
     DeleteTopics(DeleteTopics) -> PerTopic<DeletedTopic>, false,
@@ -209,6 +217,17 @@ pub(crate) struct UseBucket {
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub(crate) struct UnregisterBroker {
     pub(crate) id: BrokerId,
+}
+
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub(crate) struct SetDraining {
+    pub(crate) id: BrokerId,
+    pub(crate) is_draining: bool,
+}
+
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub(crate) struct SetBalancing {
+    pub(crate) is_requested: bool,
 }
 
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]

@@ -15,7 +15,9 @@ import brokers  # noqa: E402
 import kill_loop  # noqa: E402
 import load  # noqa: E402
 import wire  # noqa: E402
+from admin_commands import AdminCommands  # noqa: E402
 from broker import free_ports, inherited  # noqa: E402
+from bucket_commands import says  # noqa: E402
 from checks import Suite, equal, require, wait_until  # noqa: E402
 from cluster import Cluster, Node  # noqa: E402
 from cluster_faults import Creator  # noqa: E402
@@ -287,12 +289,17 @@ def main():
             equal(cluster.brokers[node].terminate(), 0, "exit code")
             create(admin, "third")
             cluster.start(node)
-        with suite.check("Kafka's tools remove a permanently failed broker and voter"):
+        with suite.check("Kafka's tools remove a drained broker and a permanently failed voter"):
             gone = next(node for node in CONTROLLERS if node != leader(cluster))
             directory = replication(bootstrap)[gone]["DirectoryId"]
+            # One broker will remain, so the topic cannot keep its two replicas.
+            there = cluster.brokers[4].bootstrap
+            for topic, partition in wire.partitions(there):
+                if topic == "__consumer_offsets":
+                    equal(wire.reassign(there, topic, partition, [4], timeout=60), 0, "error code")
+            says(AdminCommands(cluster).run("drain", 5, bootstrap=bootstrap), 0, "broker 5 is drained")
             for node in (5, gone):
                 cluster.kill(node)
-            there = cluster.brokers[4].bootstrap
             tool("ClusterTool", "unregister", "--bootstrap-server", there, "--id", "5")
             # The id may start with a dash, which the tool would read as an option without the equals sign.
             tool("MetadataQuorumCommand", "--bootstrap-server", there, "remove-controller", "--controller-id", str(gone),

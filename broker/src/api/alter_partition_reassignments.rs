@@ -1,5 +1,7 @@
 //! AlterPartitionReassignments (45): starts or cancels moving replicas to other brokers. Rules:
 //!
+//!
+//! A tagged field carries a command for the balancer instead.
 
 use std::time::Duration;
 
@@ -14,6 +16,7 @@ use strandline_wire::messages::alter_partition_reassignments_response::{
 };
 
 use crate::api::context::{RequestContext, some_text};
+use crate::balancer::messages::{self, Command};
 use crate::error_codes;
 
 pub(super) async fn handle(
@@ -23,12 +26,17 @@ pub(super) async fn handle(
     let may_change_factor = request.allow_replication_factor_change;
     let response = AlterPartitionReassignmentsResponse::default()
         .with_allow_replication_factor_change(may_change_factor);
-    let reassign = Reassign {
-        partitions: request.topics.iter().flat_map(new_replicas).collect(),
-        may_change_factor,
-    };
     let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
-    let mut results = match context.broker.controller.reassign(reassign, timeout).await {
+    let (response, results) = match messages::read(&request.unknown_tagged_fields) {
+        None => (response, reassign(context, &request, timeout).await),
+        Some(command) => (
+            response.with_unknown_tagged_fields(messages::tagged(&())),
+            execute(context, command, timeout)
+                .await
+                .map(|()| Vec::new()),
+        ),
+    };
+    let mut results = match results {
         Ok(results) => results.into_iter(),
         Err(error) => {
             let code = error_codes::for_metadata(&error).code();
@@ -49,6 +57,47 @@ pub(super) async fn handle(
     response
         .with_error_message(None)
         .with_responses(topics.collect())
+}
+
+/// Returns one result per partition. Moves to a full disk do not reach the controller.
+async fn reassign(
+    context: &RequestContext,
+    request: &AlterPartitionReassignmentsRequest,
+    timeout: Duration,
+) -> Result<Vec<Result<(), RequestError>>, RequestError> {
+    let wanted: Vec<_> = request.topics.iter().flat_map(new_replicas).collect();
+    let checks = context.broker.balancer.check_space(&wanted, timeout).await;
+    let passed = wanted.into_iter().zip(&checks).filter(|it| it.1.is_ok());
+    let reassign = Reassign {
+        partitions: passed.map(|(partition, _)| partition).collect(),
+        may_change_factor: request.allow_replication_factor_change,
+    };
+    let results = context.broker.controller.reassign(reassign, timeout);
+    let mut results = results.await?.into_iter();
+    let mut next = || results.next().unwrap_or(Err(RequestError::Timeout));
+    Ok(checks
+        .into_iter()
+        .map(|it| it.and_then(|()| next()))
+        .collect())
+}
+
+async fn execute(
+    context: &RequestContext,
+    command: serde_json::Result<Command>,
+    timeout: Duration,
+) -> Result<(), RequestError> {
+    let unknown = |_| RequestError::InvalidRequest("this broker does not know the command".into());
+    let (command, metadata) = (command.map_err(unknown)?, &context.broker.metadata);
+    let done = async {
+        match command {
+            Command::Drain(id) => metadata.set_draining(id, true).await,
+            Command::Undrain(id) => metadata.set_draining(id, false).await,
+            Command::Balance => metadata.set_balancing(true).await,
+            Command::CancelBalance => metadata.set_balancing(false).await,
+        }
+    };
+    let done = context.broker.clock.timeout(timeout, done).await;
+    done.unwrap_or(Err(RequestError::Timeout))
 }
 
 pub(super) fn failed(

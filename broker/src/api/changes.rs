@@ -13,6 +13,7 @@ use strandline_wire::messages as m;
 use crate::api::acl_filter;
 use crate::api::audit::Change;
 use crate::api::create_acls;
+use crate::balancer::messages::{self, Command};
 use crate::peers::SENDER_TAG;
 
 /// Each row has a request type and the body of its [`Change::targets`].
@@ -161,6 +162,9 @@ changes! {
         }
     }
     AlterPartitionReassignmentsRequest {
+        if let Some(command) = messages::read::<Command>(&request.unknown_tagged_fields) {
+            return line(json!({"command": command.ok()}), response.map(|r| r.error_code));
+        }
         for (topic, t) in request.topics.iter().enumerate() {
             for (at, p) in t.partitions.iter().enumerate() {
                 let own = response.and_then(|r| Some(r.responses.get(topic)?.partitions.get(at)?.error_code));

@@ -12,11 +12,17 @@ use strandline_wire::messages::describe_log_dirs_response::{
 };
 
 use crate::api::context::{RequestContext, text};
+use crate::balancer::messages::{self, BALANCER_TAG};
 
 pub(super) async fn handle(
     context: &RequestContext,
     request: DescribeLogDirsRequest,
 ) -> DescribeLogDirsResponse {
+    if request.unknown_tagged_fields.contains_key(&BALANCER_TAG) {
+        let usage = context.broker.balancer.own_usage().await;
+        let fields = usage.as_ref().map(messages::tagged).unwrap_or_default();
+        return DescribeLogDirsResponse::default().with_unknown_tagged_fields(fields);
+    }
     let requested: Option<HashSet<(&str, i32)>> = request.topics.as_ref().map(|topics| {
         let of = topics.iter().map(|t| (t.topic.as_str(), &t.partitions));
         of.flat_map(|(topic, partitions)| partitions.iter().map(move |p| (topic, *p)))

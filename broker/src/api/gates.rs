@@ -24,6 +24,7 @@ use crate::api::join_group;
 use crate::api::offset_commit;
 use crate::api::txn_offset_commit;
 use crate::api::write_txn_markers;
+use crate::balancer::messages::BALANCER_TAG;
 
 const CLUSTER: Resource<'_> = Resource::CLUSTER;
 
@@ -129,7 +130,7 @@ gates! {
         => alter_client_quotas::failed(request, code, DENIED);
 
     // Versions before 3 have no error code, so their response is only empty.
-    DescribeLogDirsRequest: context.require(Describe, CLUSTER)
+    DescribeLogDirsRequest: describe_log_dirs(context, request)
         => failed!(DescribeLogDirsResponse, code);
     ElectLeadersRequest: context.require(Alter, CLUSTER)
         => elect_leaders::failed(request, context.version(), code);
@@ -173,6 +174,17 @@ fn add_partitions(
 fn add_offsets(context: &RequestContext, id: &str, group: &str) -> Result<(), ErrorCode> {
     context.require(Write, Resource::transactional_id(id))?;
     context.require(Read, Resource::group(group))
+}
+
+/// Only brokers ask for the disk usage that the balancer needs.
+fn describe_log_dirs(
+    context: &RequestContext,
+    request: &m::DescribeLogDirsRequest,
+) -> Result<(), ErrorCode> {
+    match request.unknown_tagged_fields.contains_key(&BALANCER_TAG) {
+        true => context.require(ClusterAction, CLUSTER),
+        false => context.require(Describe, CLUSTER),
+    }
 }
 
 /// As in Kafka, an administrator may abort a hanging transaction without ClusterAction.

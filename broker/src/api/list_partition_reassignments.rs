@@ -1,4 +1,6 @@
 //! ListPartitionReassignments (46): the reassignments in progress. Rules: R-18.
+//!
+//! A tagged field requests the balancer's plan instead.
 
 use std::collections::HashSet;
 use std::time::Duration;
@@ -12,6 +14,7 @@ use strandline_wire::messages::list_partition_reassignments_response::{
 use strandline_wire::messages::{self as m, ListPartitionReassignmentsRequest};
 
 use crate::api::context::{RequestContext, some_text, text};
+use crate::balancer::messages::{self, Query};
 
 pub(super) async fn handle(
     context: &RequestContext,
@@ -31,6 +34,23 @@ pub(super) async fn handle(
         return response
             .with_error_code(ErrorCode::RequestTimedOut.code())
             .with_error_message(some_text("the controller did not respond"));
+    }
+    if let Some(query) = messages::read::<Query>(&request.unknown_tagged_fields) {
+        let (code, why) = match query {
+            Err(_) => (
+                ErrorCode::InvalidRequest,
+                "this broker does not know the query",
+            ),
+            Ok(query) => match broker.balancer.report(query).await {
+                Some(report) => {
+                    return response.with_unknown_tagged_fields(messages::tagged(&report));
+                }
+                None => (ErrorCode::RequestTimedOut, "the broker is stopping"),
+            },
+        };
+        return response
+            .with_error_code(code.code())
+            .with_error_message(some_text(why));
     }
     let image = broker.metadata.image();
     let requested: Option<HashSet<_>> = request.topics.as_ref().map(|topics| {

@@ -19,6 +19,7 @@ use tokio::net::TcpListener;
 use tokio::sync::watch;
 use uuid::Uuid;
 
+use crate::balancer::Balancer;
 use crate::broker::Broker;
 use crate::coordinators::{
     GroupCoordinators, MarkerWriter, RemoteAdmission, RemoteMarkers, RuntimeContext,
@@ -81,9 +82,8 @@ pub(crate) async fn open(
     let (config, cluster_id) = (live.get(), metadata.cluster_id().to_owned());
     let (io, cpu) = (pool("io", 4)?, pool("cpu", 2)?);
     let tier = open_tier(&config, &cluster_id, registry, &clock)?;
-    health.set(Phase::Starting(
-        "checking the bucket and recovering the logs",
-    ));
+    let step = "checking the bucket and recovering the logs";
+    health.set(Phase::Starting(step));
     let (bucket, (log_dirs, tail, broken)) = tokio::try_join!(
         check_bucket(&metadata, tier.as_deref(), &config.store_url),
         open_logs(&live, &metadata, node_id, &io, &clock)
@@ -109,6 +109,7 @@ pub(crate) async fn open(
     let broker = Arc::new(Broker {
         started: host.clock.instant(),
         quotas: Quotas::new(registry, &host.clock),
+        balancer: Balancer::new(&host, &metadata, &security.tls),
         cleaner: CleanerThreads::new(host.clone(), Arc::clone(&metrics.cleaner)),
         node_id,
         broker_epoch: run.broker_epoch,

@@ -159,8 +159,9 @@ pub fn validate_topic_overrides(
 }
 
 /// Settings that cannot be set cluster-wide.
-const PER_BROKER_ONLY: [&str; 3] = [
+const PER_BROKER_ONLY: [&str; 4] = [
     "advertised.listeners",
+    "cordoned.log.dirs",
     "listener.security.protocol.map",
     "listeners",
 ];

@@ -343,6 +343,10 @@ impl Merged {
             return;
         }
         match broker_setting(name) {
+            // The controller sees only the settings in the metadata.
+            Some(_) if name == "cordoned.log.dirs" && !given.text.trim().is_empty() => {
+                self.unsupported(name, given.origin)
+            }
             Some(setting) if setting.supported => match parse(setting, &given) {
                 Ok(_) => {
                     self.layers.given.insert(setting.name, given);

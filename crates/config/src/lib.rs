@@ -12,6 +12,7 @@
 
 mod alter;
 mod broker;
+mod client;
 mod connection_limits;
 mod def;
 mod describe;
@@ -43,6 +44,7 @@ pub use alter::{
 };
 pub use broker::settings::BrokerSettings;
 pub use broker::{BrokerConfig, HTTP_LISTENER, Loaded, Machine};
+pub use client::ClientConfig;
 pub use connection_limits::ConnectionLimits;
 pub use def::{Allowed, ConfigType, DefaultValue, Scope, Setting, Synonym};
 pub use describe::{

@@ -314,7 +314,11 @@ impl<'a> ListenerSettings<'a> {
 }
 
 /// Parses a security protocol. `setting` and `value` identify the listener in the error.
-fn supported(setting: &str, value: &str, protocol: &str) -> Result<SecurityProtocol, ConfigError> {
+pub(crate) fn supported(
+    setting: &str,
+    value: &str,
+    protocol: &str,
+) -> Result<SecurityProtocol, ConfigError> {
     match protocol.to_ascii_uppercase().as_str() {
         "PLAINTEXT" => Ok(SecurityProtocol::Plaintext),
         "SSL" => Ok(SecurityProtocol::Ssl),

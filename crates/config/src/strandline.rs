@@ -85,6 +85,14 @@ settings! {
     tier_delete_delay_ms: i64 = long("strandline.tier.delete.delay.ms", "600000").at_least(0);
     "Disk usage above which the broker deletes local copies of tiered records. If that is not enough and the object store is down, `strandline.tier.outage.policy` applies. 100 disables both."
     disk_watermark_percent: u64 = long("strandline.disk.watermark.percent", "90").between(1, 100).dynamic();
+    "Whether the cluster balances replicas and leaders by itself. Drains and `strandline balance` work without it."
+    balancer_enable: bool = boolean("strandline.balancer.enable", "false").dynamic();
+    "How often the enabled balancer checks a balanced cluster, in ms."
+    balancer_interval_ms: u64 = long("strandline.balancer.interval.ms", "60000").at_least(100).dynamic();
+    "Two brokers count as balanced if they differ by at most this share of the average broker's replicas, local bytes and leaders."
+    balancer_tolerance_percent: u64 = long("strandline.balancer.tolerance.percent", "10").between(0, 100).dynamic();
+    "Drains and the balancer start no move while this many reassignments are in progress."
+    balancer_max_moves: usize = long("strandline.balancer.max.moves", "32").between(1, 1000).dynamic();
     "Size of the memory cache for data from the bucket, in bytes."
     cache_memory_bytes: u64 = derived("strandline.cache.memory.bytes", Long, "1/32 of the memory, at least 16 MiB and at most 512 MiB").at_least(0);
     "Size of the disk cache for data from the bucket, in bytes. The broker stores data there only after reading it more than once. 0 disables the disk cache."

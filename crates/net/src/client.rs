@@ -19,7 +19,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use strandline_env::Clock;
-use strandline_security::{NodeLogin, TlsContext};
+use strandline_security::{ClientTls, NodeLogin, TlsContext};
 use strandline_wire::{Request, decode_response, encode_request};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
@@ -35,13 +35,19 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// A connection, and the time from which new calls must use another one.
 type Opened = (Arc<Connection>, Option<Instant>);
 
+/// The source of the certificates.
+enum Tls {
+    Node(Arc<TlsContext>),
+    Command(ClientTls),
+}
+
 /// Calls the broker at one address.
 pub struct BrokerClient {
     host: String,
     port: u16,
     client_id: String,
     /// `None` for a plain listener.
-    tls: Option<Arc<TlsContext>>,
+    tls: Option<Tls>,
     /// `None` for a listener without SASL.
     login: Option<NodeLogin>,
     clock: Clock,
@@ -64,12 +70,19 @@ impl BrokerClient {
             host,
             port,
             client_id,
-            tls,
+            tls: tls.map(Tls::Node),
             login,
             clock,
             last_id: AtomicI32::new(0),
             connection: Mutex::default(),
         }
+    }
+
+    /// Uses the certificates of a command instead of those of a node.
+    #[must_use]
+    pub fn with_client_tls(mut self, tls: Option<ClientTls>) -> Self {
+        self.tls = tls.map(Tls::Command);
+        self
     }
 
     /// Returns `true` if this client calls `host:port`, with or without TLS and SASL as given.
@@ -160,7 +173,12 @@ impl BrokerClient {
                 let until = self.log_in(&mut socket).await?;
                 (Connection::start(socket.into_split(), peer), until)
             }
-            Some(context) => {
+            Some(Tls::Command(tls)) => {
+                let mut stream = Box::pin(tls::connect_as_client(tls, &self.host, socket)).await?;
+                let until = self.log_in(&mut stream).await?;
+                (Connection::start(tokio::io::split(stream), peer), until)
+            }
+            Some(Tls::Node(context)) => {
                 let mut stream = Box::pin(tls::connect(context, &self.host, socket)).await?;
                 let until = self.log_in(&mut stream).await?;
                 (Connection::start(tokio::io::split(stream), peer), until)

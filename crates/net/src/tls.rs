@@ -6,7 +6,7 @@
 use std::io;
 
 use rustls::pki_types::ServerName;
-use strandline_security::{AuditLog, HandshakeError, TlsContext};
+use strandline_security::{AuditLog, ClientTls, HandshakeError, TlsContext};
 use strandline_types::Principal;
 use tokio::io::{AsyncRead, AsyncWrite, BufReader};
 use tokio::net::TcpStream;
@@ -34,6 +34,16 @@ pub async fn connect(
     let stream = connector.connect(name, socket).await.map_err(Into::into);
     context.record_handshake(peer, &stream);
     stream.map_err(into_io)
+}
+
+/// Like [`connect`], but for a command.
+pub(crate) async fn connect_as_client(
+    tls: &ClientTls,
+    host: &str,
+    socket: TcpStream,
+) -> io::Result<impl AsyncRead + AsyncWrite + Send + Unpin + use<>> {
+    let name = ServerName::try_from(host.to_owned()).map_err(rejected)?;
+    TlsConnector::from(tls.config()).connect(name, socket).await
 }
 
 /// Runs the server side of a handshake with another node, and returns the stream and that node's

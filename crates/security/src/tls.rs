@@ -1,7 +1,7 @@
 //! TLS: certificates, their renewal, and the principals of clients.
 
 mod certificate;
-mod configs;
+pub(crate) mod configs;
 pub(crate) mod context;
 pub(crate) mod contexts;
 mod der;

@@ -267,7 +267,8 @@ pub(crate) fn use_bucket(
     Ok((vec![Record::Bucket(given.clone())], ()))
 }
 
-/// Unregisters a broker that is permanently gone. It stays in the replica lists of its partitions.
+/// Unregisters a broker that is permanently gone. It stays in the replica lists of its partitions,
+/// so `drains::remove` checks them first.
 pub(crate) fn unregister(
     image: &Image,
     broker_id: BrokerId,

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use strandline_replication::{CancelError, PartitionState};
 use strandline_types::{BrokerId, BrokerList};
 
-use crate::controller::topics::{check_record_limit, check_replicas};
+use crate::controller::topics::{check_not_cordoned, check_record_limit, check_replicas};
 use crate::controller::{Decision, MAX_RECORDS_PER_USER_OP, partitions};
 use crate::error::RequestError;
 use crate::image::Image;
@@ -82,6 +82,8 @@ fn begin(
     may_change_factor: bool,
 ) -> Result<PartitionState, RequestError> {
     check_replicas(image, &target, "the new assignment")?;
+    let added = target.iter().filter(|id| !state.replicas.contains(id));
+    check_not_cordoned(image, added, "the new assignment")?;
     let current = state
         .reassignment
         .as_ref()

@@ -1,4 +1,5 @@
-//! Removes the throttles of a partition when its reassignment ends. Rules: R-19.
+//! Throttles the balancer's moves, and removes the throttles of a partition when its reassignment
+//! ends. Rules: R-19.
 //!
 //! A leftover throttle would slow down every later recovery of these replicas. Only the topic's
 //! lists of throttled replicas change. The brokers' throttle rates are kept, because a tool may
@@ -6,7 +7,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use strandline_types::TopicId;
+use strandline_replication::Reassignment;
+use strandline_types::{TopicId, TopicName};
 
 use crate::controller::Decision;
 use crate::image::Image;
@@ -17,6 +19,36 @@ const THROTTLED_REPLICAS: [&str; 2] = [
     "leader.replication.throttled.replicas",
     "follower.replication.throttled.replicas",
 ];
+
+/// Returns the records that throttle these reassignments of one topic, by partition. The original
+/// replicas send the records, and the new replicas fetch them.
+pub(crate) fn impose(
+    image: &Image,
+    topic: &TopicName,
+    moves: &[(i32, Reassignment)],
+) -> Vec<Record> {
+    let (mut senders, mut fetchers) = (Vec::new(), Vec::new());
+    for (index, moving) in moves {
+        senders.extend(moving.original.iter().map(|id| format!("{index}:{id}")));
+        fetchers.extend(moving.adding().map(|id| format!("{index}:{id}")));
+    }
+    let lists = THROTTLED_REPLICAS.into_iter().zip([senders, fetchers]);
+    let records = lists.filter_map(|(name, added)| {
+        let listed = image.configs().topic(topic).and_then(|own| own.get(name));
+        let listed = listed.into_iter().flat_map(|list| list.split(','));
+        let mut entries: BTreeSet<_> = listed.map(str::trim).filter(|it| !it.is_empty()).collect();
+        if entries.contains("*") || added.is_empty() {
+            return None;
+        }
+        entries.extend(added.iter().map(String::as_str));
+        Some(Record::Config(ConfigRecord {
+            resource: ConfigResource::topic(topic),
+            name: name.to_owned(),
+            value: Some(Vec::from_iter(entries).join(",")),
+        }))
+    });
+    records.collect()
+}
 
 /// Appends records that remove the throttles of every reassignment that `decision` ends. Any ISR
 /// change can end a reassignment.
@@ -38,22 +70,31 @@ pub(crate) fn lift<T>(image: &Image, decision: Decision<T>) -> Decision<T> {
         }
     }
     let records = ended.iter().flat_map(|(topic_id, partitions)| {
-        THROTTLED_REPLICAS.map(|name| without(image, *topic_id, name, partitions))
+        THROTTLED_REPLICAS.map(|name| without(image, &changes, *topic_id, name, partitions))
     });
-    changes.extend(records.flatten());
+    let records: Vec<_> = records.flatten().collect();
+    changes.extend(records);
     Ok((changes, reply))
 }
 
 /// Returns the record that removes `partitions` from the config `name`, or `None` if the config
-/// lists none of them.
+/// lists none of them. `changes` may already change that config.
 fn without(
     image: &Image,
+    changes: &[Record],
     topic_id: TopicId,
     name: &str,
     partitions: &BTreeSet<i32>,
 ) -> Option<Record> {
     let topic = image.topics().by_id(topic_id)?.name();
-    let entries = image.configs().topic(topic)?.get(name)?.split(',');
+    let stored = image.configs().topic(topic)?.get(name)?;
+    let changed = changes.iter().rev().find_map(|record| match record {
+        Record::Config(it) if it.name == name && it.resource.name == topic.as_str() => {
+            it.value.as_ref()
+        }
+        _ => None,
+    });
+    let entries = changed.unwrap_or(stored).split(',');
     let (removed, kept): (Vec<_>, Vec<_>) = entries.partition(|entry| {
         let index = entry
             .split_once(':')

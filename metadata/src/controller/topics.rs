@@ -14,7 +14,7 @@ use strandline_types::{BrokerId, TopicId, TopicName};
 use crate::error::RequestError;
 use crate::image::{ConfigMap, Image, TopicImage};
 
-pub(super) use assignment::{check_record_limit, check_replicas};
+pub(super) use assignment::{check_not_cordoned, check_record_limit, check_replicas};
 pub(crate) use create::create_topics;
 pub(crate) use delete::delete_topics;
 pub(crate) use grow::create_partitions;

@@ -8,8 +8,8 @@ use uuid::Uuid;
 
 use crate::error::ReplayError;
 use crate::record::{
-    BrokerRegistrationChangeRecord, Listener, Record, RegisterBrokerRecord, SupportedFeature,
-    UnregisterBrokerRecord,
+    BrokerDrainRecord, BrokerRegistrationChangeRecord, Listener, Record, RegisterBrokerRecord,
+    SupportedFeature, UnregisterBrokerRecord,
 };
 
 /// A registered broker.
@@ -31,6 +31,8 @@ pub struct BrokerImage {
     pub fenced: bool,
     /// Whether the broker is shutting down.
     pub in_controlled_shutdown: bool,
+    /// Whether the broker's replicas must move to other brokers. A new registration keeps this.
+    pub is_draining: bool,
     /// The `directory.id` of each log directory.
     pub log_dirs: Vec<Uuid>,
     /// The feature levels that the broker supports.
@@ -85,6 +87,17 @@ impl ClusterImage {
         self.broker(id).is_some_and(|broker| broker.is_alive())
     }
 
+    /// Returns `true` if the broker is registered and its replicas must move away.
+    pub fn is_draining(&self, id: BrokerId) -> bool {
+        self.broker(id).is_some_and(|broker| broker.is_draining)
+    }
+
+    /// Returns the broker that runs the balancer: the live broker with the lowest id.
+    pub fn balancer(&self) -> Option<BrokerId> {
+        let first = self.brokers().find(|broker| broker.is_alive());
+        first.map(|broker| broker.id)
+    }
+
     /// Returns `true` if both images share the same broker map. Compares only pointers.
     pub(crate) fn is_same(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.brokers, &other.brokers)
@@ -99,6 +112,7 @@ impl ClusterImage {
             rack: record.rack.clone(),
             fenced: record.fenced,
             in_controlled_shutdown: false,
+            is_draining: self.is_draining(record.broker_id),
             log_dirs: record.log_dirs.clone(),
             features: record.features.clone(),
         };
@@ -134,6 +148,17 @@ impl ClusterImage {
         Ok(())
     }
 
+    pub(crate) fn drain(&mut self, record: &BrokerDrainRecord) -> Result<(), ReplayError> {
+        let broker = Arc::make_mut(&mut self.brokers)
+            .get_mut(&record.broker_id)
+            .ok_or(ReplayError::UnknownBroker {
+                record: "BrokerDrainRecord",
+                broker_id: record.broker_id.0,
+            })?;
+        Arc::make_mut(broker).is_draining = record.is_draining;
+        Ok(())
+    }
+
     pub(crate) fn records(&self, each: &mut impl FnMut(Record)) {
         for broker in self.brokers.values() {
             each(Record::RegisterBroker(RegisterBrokerRecord {
@@ -146,6 +171,12 @@ impl ClusterImage {
                 log_dirs: broker.log_dirs.clone(),
                 features: broker.features.clone(),
             }));
+            if broker.is_draining {
+                each(Record::BrokerDrain(BrokerDrainRecord {
+                    broker_id: broker.id,
+                    is_draining: true,
+                }));
+            }
             if broker.in_controlled_shutdown {
                 each(Record::BrokerRegistrationChange(
                     BrokerRegistrationChangeRecord {

@@ -14,10 +14,10 @@ use strandline_types::{BrokerId, TopicId, TopicName};
 
 use crate::codec::{DecodeError, Reader, Writer};
 use crate::record::{
-    BrokerLeadershipsRecord, BrokerRegistrationChangeRecord, BucketRecord, ConfigRecord,
-    ConfigResource, ConfigResourceType, FeatureLevelRecord, GenerationRecord, Listener,
-    ProducerIdsRecord, Record, RegisterBrokerRecord, RemoveTopicRecord, SecurityProtocol,
-    SupportedFeature, TopicRecord, UnregisterBrokerRecord,
+    BalanceRecord, BrokerDrainRecord, BrokerLeadershipsRecord, BrokerRegistrationChangeRecord,
+    BucketRecord, ConfigRecord, ConfigResource, ConfigResourceType, FeatureLevelRecord,
+    GenerationRecord, Listener, ProducerIdsRecord, Record, RegisterBrokerRecord, RemoveTopicRecord,
+    SecurityProtocol, SupportedFeature, TopicRecord, UnregisterBrokerRecord,
 };
 
 /// The id, newest version and name of a record type.
@@ -134,7 +134,21 @@ const BUCKET: Kind = Kind {
     name: "BucketRecord",
 };
 
-const KINDS: [Kind; 17] = [
+const BROKER_DRAIN: Kind = Kind {
+    id: 1003,
+    newest: 0,
+    level: 1,
+    name: "BrokerDrainRecord",
+};
+
+const BALANCE: Kind = Kind {
+    id: 1004,
+    newest: 0,
+    level: 1,
+    name: "BalanceRecord",
+};
+
+const KINDS: [Kind; 19] = [
     REGISTER_BROKER,
     UNREGISTER_BROKER,
     TOPIC,
@@ -152,6 +166,8 @@ const KINDS: [Kind; 17] = [
     BROKER_LEADERSHIPS,
     GENERATION,
     BUCKET,
+    BROKER_DRAIN,
+    BALANCE,
 ];
 
 pub(super) fn kind_of(record: &Record) -> Kind {
@@ -173,6 +189,8 @@ pub(super) fn kind_of(record: &Record) -> Kind {
         Record::Generation(_) => GENERATION,
         Record::Bucket(_) => BUCKET,
         Record::UserScramCredential(_) => USER_SCRAM_CREDENTIAL,
+        Record::BrokerDrain(_) => BROKER_DRAIN,
+        Record::Balance(_) => BALANCE,
     }
 }
 
@@ -272,6 +290,11 @@ fn encode_fields(record: &Record, out: &mut Writer) {
             out.varint(it.broker_epoch);
         }
         Record::UserScramCredential(it) => scram::encode(it, out),
+        Record::BrokerDrain(it) => {
+            out.varint(it.broker_id.0.into());
+            out.bool(it.is_draining);
+        }
+        Record::Balance(it) => out.varint(it.request.unwrap_or(-1)),
         Record::Generation(it) => out.uvarint(it.generation),
         Record::Bucket(it) => {
             out.uuid(it.id);
@@ -288,14 +311,7 @@ fn encode_fields(record: &Record, out: &mut Writer) {
 fn decode_fields(kind: &Kind, version: u64, from: &mut Reader<'_>) -> Result<Record, DecodeError> {
     Ok(match kind.id {
         id if id == REGISTER_BROKER.id => Record::RegisterBroker(decode_broker(from)?),
-        id if id == BROKER_CHANGE.id => {
-            Record::BrokerRegistrationChange(BrokerRegistrationChangeRecord {
-                broker_id: BrokerId(from.i32()?),
-                broker_epoch: from.varint()?,
-                fenced: from_tri_state(from.u8()?)?,
-                in_controlled_shutdown: from_tri_state(from.u8()?)?,
-            })
-        }
+        id if id == BROKER_CHANGE.id => Record::BrokerRegistrationChange(decode_change(from)?),
         id if id == BROKER_LEADERSHIPS.id => Record::BrokerLeaderships(BrokerLeadershipsRecord {
             broker_id: BrokerId(from.i32()?),
         }),
@@ -342,6 +358,13 @@ fn decode_fields(kind: &Kind, version: u64, from: &mut Reader<'_>) -> Result<Rec
             next_producer_id: from.varint()?,
         }),
         id if id == USER_SCRAM_CREDENTIAL.id => Record::UserScramCredential(scram::decode(from)?),
+        id if id == BROKER_DRAIN.id => Record::BrokerDrain(BrokerDrainRecord {
+            broker_id: BrokerId(from.i32()?),
+            is_draining: from.bool()?,
+        }),
+        id if id == BALANCE.id => Record::Balance(BalanceRecord {
+            request: Some(from.varint()?).filter(|id| *id >= 0),
+        }),
         kind => return Err(DecodeError::UnknownRecord { kind }),
     })
 }
@@ -413,6 +436,15 @@ fn decode_broker(from: &mut Reader<'_>) -> Result<RegisterBrokerRecord, DecodeEr
         fenced,
         log_dirs,
         features,
+    })
+}
+
+fn decode_change(from: &mut Reader<'_>) -> Result<BrokerRegistrationChangeRecord, DecodeError> {
+    Ok(BrokerRegistrationChangeRecord {
+        broker_id: BrokerId(from.i32()?),
+        broker_epoch: from.varint()?,
+        fenced: from_tri_state(from.u8()?)?,
+        in_controlled_shutdown: from_tri_state(from.u8()?)?,
     })
 }
 

@@ -14,10 +14,11 @@ use crate::delta::Delta;
 use crate::error::RequestError;
 use crate::image::{ConfigMap, ConfigsImage, Image};
 use crate::record::{
-    BrokerLeadershipsRecord, BrokerRegistrationChangeRecord, BucketRecord, ConfigRecord,
-    ConfigResource, ConfigResourceType, FeatureLevelRecord, GenerationRecord, Listener,
-    PartitionChangeRecord, PartitionRecord, ProducerIdsRecord, Record, RegisterBrokerRecord,
-    RemoveTopicRecord, SecurityProtocol, SupportedFeature, TopicRecord, UnregisterBrokerRecord,
+    BalanceRecord, BrokerDrainRecord, BrokerLeadershipsRecord, BrokerRegistrationChangeRecord,
+    BucketRecord, ConfigRecord, ConfigResource, ConfigResourceType, FeatureLevelRecord,
+    GenerationRecord, Listener, PartitionChangeRecord, PartitionRecord, ProducerIdsRecord, Record,
+    RegisterBrokerRecord, RemoveTopicRecord, SecurityProtocol, SupportedFeature, TopicRecord,
+    UnregisterBrokerRecord,
 };
 
 pub(crate) const CLUSTER: &str = "AAAAAAAAAAAAAAAAAAAAAQ";
@@ -181,6 +182,14 @@ pub(crate) fn any_record() -> impl Strategy<Value = Record> {
             let id = Uuid::from_u128(id);
             Record::Bucket(BucketRecord { id, url })
         }),
+        (broker(), any::<bool>()).prop_map(|(broker_id, is_draining)| {
+            Record::BrokerDrain(BrokerDrainRecord {
+                broker_id,
+                is_draining,
+            })
+        }),
+        prop::option::of(0..i64::MAX)
+            .prop_map(|request| Record::Balance(BalanceRecord { request })),
         any::<u64>().prop_map(|generation| Record::Generation(GenerationRecord { generation })),
         (broker(), any::<i64>()).prop_map(|(broker_id, broker_epoch)| {
             Record::UnregisterBroker(UnregisterBrokerRecord {

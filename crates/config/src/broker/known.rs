@@ -23,7 +23,6 @@ pub(crate) const KNOWN_TO_KAFKA: &[&str] = &[
     "controller.quorum.request.timeout.ms",
     "controller.quorum.retry.backoff.ms",
     "controller.socket.timeout.ms",
-    "cordoned.log.dirs",
     "create.topic.policy.class.name",
     "delegation.token.expiry.check.interval.ms",
     "delegation.token.expiry.time.ms",

@@ -119,6 +119,8 @@ settings! {
     replica_fetch_backoff_ms: i32 = int("replica.fetch.backoff.ms", "1000").at_least(0);
     "Timeout of a follower's requests to the leader, in ms."
     replica_socket_timeout_ms: i32 = int("replica.socket.timeout.ms", "30000").at_least(1);
+    "With `*`, the broker keeps its replicas but gets no new ones. Set it at runtime for one broker. A value in a file is ignored with a warning, and single directories are not supported."
+    cordoned_log_dirs: Vec<String> = list("cordoned.log.dirs", "").list_of(&["*"]).dynamic();
     "Maximum bytes per second that this broker sends to out-of-sync followers. Applies to the replicas in `leader.replication.throttled.replicas`."
     leader_replication_throttled_rate: i64 = long("leader.replication.throttled.rate", "9223372036854775807").at_least(0).dynamic();
     "Maximum bytes per second that this broker fetches as an out-of-sync follower. Applies to the replicas in `follower.replication.throttled.replicas`."

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use strandline_config::BrokerConfig;
+use strandline_config::{BrokerConfig, Secret};
 
 use crate::sasl::error::SaslError;
 use crate::sasl::mechanism::Mechanism;
@@ -20,12 +20,17 @@ impl Jaas {
         mechanism: Mechanism,
     ) -> Result<Self, SaslError> {
         let name = mechanism.name();
+        let setting = format!("listener.name.{listener}.{name}.sasl.jaas.config");
+        let text = config.sasl(listener, Some(name)).jaas_config;
+        Self::of(setting.to_ascii_lowercase(), text.as_ref())
+    }
+
+    /// Parses the value of `setting`.
+    pub(super) fn of(setting: String, text: Option<&Secret>) -> Result<Self, SaslError> {
         let mut jaas = Self {
-            setting: format!("listener.name.{listener}.{name}.sasl.jaas.config")
-                .to_ascii_lowercase(),
+            setting,
             options: BTreeMap::new(),
         };
-        let text = config.sasl(listener, Some(name)).jaas_config;
         let options = parse(text.ok_or_else(|| jaas.error("is not set"))?.expose());
         jaas.options = options
             .ok_or_else(|| jaas.error("must have the form: Module required name=\"value\" …;"))?;

@@ -17,7 +17,7 @@ use rustls::{
 use strandline_config::{ClientAuth, SslSettings};
 
 use crate::tls::error::TlsError;
-use crate::tls::stores::Stores;
+use crate::tls::stores::{self, Stores};
 use crate::tls::verifier::AnyHostName;
 
 static VERSIONS: [(&str, &SupportedProtocolVersion); 2] =
@@ -49,12 +49,40 @@ impl Configs {
         let key = Arc::new(SingleCertAndKey::from(identity.key));
         let roots = stores.roots(ssl)?.map(Arc::new);
         let server = server(ssl, &provider, Arc::clone(&key), roots.clone())?;
-        let client = roots.map(|roots| client(ssl, &provider, key, roots));
+        let client = roots.map(|roots| client(ssl, &provider, Some(key), roots));
         Ok(Self {
             server: Arc::new(server),
             client: client.transpose()?.map(Arc::new),
             validity: identity.validity,
         })
+    }
+}
+
+/// The TLS configuration of a command, which only connects to brokers.
+#[derive(Debug, Clone)]
+pub struct ClientTls(Arc<ClientConfig>);
+
+impl ClientTls {
+    /// Loads the stores. Without a trust store, the client trusts the system's authorities.
+    ///
+    /// # Errors
+    /// Fails if the settings or the stores are unusable.
+    pub fn load(ssl: &SslSettings) -> Result<Self, TlsError> {
+        let provider = Arc::new(provider(ssl));
+        let (identity, roots) = stores::of_client(ssl, &provider)?;
+        let key = identity.map(|identity| Arc::new(SingleCertAndKey::from(identity.key)));
+        let roots = roots.unwrap_or_else(|| {
+            let mut roots = RootCertStore::empty();
+            roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+            roots
+        });
+        let config = client(ssl, &provider, key, Arc::new(roots))?;
+        Ok(Self(Arc::new(config)))
+    }
+
+    /// Returns the configuration for a new connection.
+    pub fn config(&self) -> Arc<ClientConfig> {
+        Arc::clone(&self.0)
     }
 }
 
@@ -122,7 +150,7 @@ fn server(
 fn client(
     ssl: &SslSettings,
     provider: &Arc<CryptoProvider>,
-    key: Arc<SingleCertAndKey>,
+    key: Option<Arc<SingleCertAndKey>>,
     roots: Arc<RootCertStore>,
 ) -> Result<ClientConfig, TlsError> {
     let builder = ClientConfig::builder_with_provider(Arc::clone(provider))
@@ -137,7 +165,10 @@ fn client(
     } else {
         builder.with_root_certificates(roots)
     };
-    let mut config = builder.with_client_cert_resolver(key);
+    let mut config = match key {
+        Some(key) => builder.with_client_cert_resolver(key),
+        None => builder.with_no_client_auth(),
+    };
     config.resumption = Resumption::disabled();
     Ok(config)
 }

@@ -16,6 +16,10 @@ use crate::tls::{pem, pkcs12};
 /// Maximum size of a store file. It stops a wrong path from using up the memory.
 const MAX_FILE_BYTES: u64 = 16 << 20;
 
+const NO_KEY_STORE: TlsError = TlsError::Settings(
+    "set either ssl.keystore.location, or both ssl.keystore.key and ssl.keystore.certificate.chain",
+);
+
 /// The undecoded stores. Comparing two values detects a renewal, however the files were replaced.
 #[derive(PartialEq, Eq)]
 pub(super) struct Stores {
@@ -40,40 +44,10 @@ pub(super) struct Identity {
 impl Stores {
     /// Reads the stores. Blocks on the disk.
     pub(super) fn read(ssl: &SslSettings) -> Result<Self, TlsError> {
-        let (key, chain) = (
-            given(&ssl.keystore_key),
-            given(&ssl.keystore_certificate_chain),
-        );
-        let keys = match (path(&ssl.keystore_location), key, chain) {
-            (Some(path), None, None) => Store::file("ssl.keystore.location", path)?,
-            (None, Some(key), Some(chain)) => Store {
-                place: "ssl.keystore.key and ssl.keystore.certificate.chain".to_owned(),
-                contents: format!("{key}\n{chain}").into(),
-            },
-            _ => {
-                return Err(TlsError::Settings(
-                    "set either ssl.keystore.location, or both ssl.keystore.key and \
-                     ssl.keystore.certificate.chain",
-                ));
-            }
-        };
-        let trusted = match (
-            path(&ssl.truststore_location),
-            given(&ssl.truststore_certificates),
-        ) {
-            (None, None) => None,
-            (Some(path), None) => Some(Store::file("ssl.truststore.location", path)?),
-            (None, Some(text)) => Some(Store {
-                place: "ssl.truststore.certificates".to_owned(),
-                contents: text.into(),
-            }),
-            (Some(_), Some(_)) => {
-                return Err(TlsError::Settings(
-                    "set only one of ssl.truststore.location and ssl.truststore.certificates",
-                ));
-            }
-        };
-        Ok(Self { keys, trusted })
+        Ok(Self {
+            keys: Store::keys(ssl)?.ok_or(NO_KEY_STORE)?,
+            trusted: Store::trusted(ssl)?,
+        })
     }
 
     /// Decodes the key store.
@@ -102,7 +76,53 @@ impl Stores {
     }
 }
 
+/// Reads and decodes the key store and the trust store of a client. Both are optional.
+pub(super) fn of_client(
+    ssl: &SslSettings,
+    provider: &CryptoProvider,
+) -> Result<(Option<Identity>, Option<RootCertStore>), TlsError> {
+    let identity = |store: Store| store.identity(ssl, provider).map_err(|e| store.error(e));
+    let roots = |store: Store| store.roots(ssl).map_err(|e| store.error(e));
+    Ok((
+        Store::keys(ssl)?.map(identity).transpose()?,
+        Store::trusted(ssl)?.map(roots).transpose()?,
+    ))
+}
+
 impl Store {
+    fn keys(ssl: &SslSettings) -> Result<Option<Self>, TlsError> {
+        let (key, chain) = (
+            given(&ssl.keystore_key),
+            given(&ssl.keystore_certificate_chain),
+        );
+        match (path(&ssl.keystore_location), key, chain) {
+            (None, None, None) => Ok(None),
+            (Some(path), None, None) => Self::file("ssl.keystore.location", path).map(Some),
+            (None, Some(key), Some(chain)) => Ok(Some(Self {
+                place: "ssl.keystore.key and ssl.keystore.certificate.chain".to_owned(),
+                contents: format!("{key}\n{chain}").into(),
+            })),
+            _ => Err(NO_KEY_STORE),
+        }
+    }
+
+    fn trusted(ssl: &SslSettings) -> Result<Option<Self>, TlsError> {
+        match (
+            path(&ssl.truststore_location),
+            given(&ssl.truststore_certificates),
+        ) {
+            (None, None) => Ok(None),
+            (Some(path), None) => Self::file("ssl.truststore.location", path).map(Some),
+            (None, Some(text)) => Ok(Some(Self {
+                place: "ssl.truststore.certificates".to_owned(),
+                contents: text.into(),
+            })),
+            (Some(_), Some(_)) => Err(TlsError::Settings(
+                "set only one of ssl.truststore.location and ssl.truststore.certificates",
+            )),
+        }
+    }
+
     fn file(setting: &str, path: &str) -> Result<Self, TlsError> {
         // The path appears in errors, so it must not be a key.
         if pem::as_text(path.as_bytes()).is_some() {

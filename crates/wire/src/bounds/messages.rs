@@ -6,6 +6,7 @@
 mod acls;
 mod admin;
 mod groups;
+mod log_dirs;
 mod quorum;
 mod quotas;
 mod reassignments;
@@ -74,11 +75,14 @@ pub(super) fn request(api: Api) -> &'static Struct {
     }
 }
 
-/// Returns the schema of an API's response. Only the APIs that brokers call on each other have one.
+/// Returns the schema of an API's response. Only the APIs that brokers and commands call have one.
 pub(super) fn response(api: Api) -> Option<&'static Struct> {
     match api {
         Api::Fetch => Some(&records::FETCHED),
         Api::ListOffsets => Some(&records::LISTED_OFFSETS),
+        Api::AlterPartitionReassignments => Some(&reassignments::ALTERED),
+        Api::ListPartitionReassignments => Some(&reassignments::LISTED),
+        Api::DescribeLogDirs => Some(&log_dirs::DESCRIBED),
         Api::DescribeGroups => Some(&groups::DESCRIBED_GROUPS),
         Api::AddPartitionsToTxn => Some(&transactions::ADDED_PARTITIONS),
         Api::WriteTxnMarkers => Some(&transactions::WRITTEN_MARKERS),

@@ -11,7 +11,7 @@ use crate::run::Failure;
 use crate::tidy::Finding;
 
 /// The workspace crates, lowest layer first, each with the workspace crates that it may import.
-const ALLOWED_IMPORTS: [(&str, &[&str]); 23] = [
+const ALLOWED_IMPORTS: [(&str, &[&str]); 24] = [
     ("types", &[]),
     ("env", &[]),
     ("records", &["types"]),
@@ -30,6 +30,7 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 23] = [
         &["types", "env", "telemetry", "records", "bucket", "log"],
     ),
     ("replication", &["types"]),
+    ("balancer", &["types", "replication"]),
     ("metadata", &["types", "env", "peer", "replication"]),
     (
         "net",
@@ -77,6 +78,7 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 23] = [
             "security",
             "net",
             "hosting",
+            "balancer",
         ],
     ),
     // Measures the crates that it imports; nothing imports it.
@@ -112,7 +114,8 @@ const RESTRICTED: [(&str, &[&str]); 7] = [
     ("tokio-rustls", &["net"]),
 ];
 /// Crates with only synchronous logic. They must not depend on tokio.
-const PURE: [&str; 7] = [
+const PURE: [&str; 8] = [
+    "balancer",
     "types",
     "security",
     "config",

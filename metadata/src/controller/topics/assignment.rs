@@ -1,6 +1,6 @@
 //! Computes and validates replica assignments for new partitions. Rules: D-6, D-7, D-11, A-26.
 
-use strandline_types::TopicId;
+use strandline_types::{BrokerId, TopicId, is_internal_topic};
 
 use crate::controller::MAX_RECORDS_PER_USER_OP;
 use crate::controller::placement::place;
@@ -9,18 +9,30 @@ use crate::image::Image;
 use crate::record::{PartitionRecord, Record};
 use strandline_types::BrokerList;
 
-/// Assigns replicas automatically (D-7).
+/// Assigns replicas automatically (D-7). An internal topic uses cordoned brokers if too few others
+/// exist, because groups and transactions would otherwise be unavailable.
 pub(super) fn auto_replicas(
     image: &Image,
+    topic: &str,
     count: usize,
     factor: usize,
 ) -> Result<Vec<BrokerList>, RequestError> {
+    let open = image
+        .cluster()
+        .brokers()
+        .filter(|it| !image.is_cordoned(it.id));
+    let must_use_all = is_internal_topic(topic) && open.count() < factor;
     let (mut brokers, offline): (Vec<_>, Vec<_>) = image
         .cluster()
         .brokers()
+        .filter(|broker| must_use_all || !image.is_cordoned(broker.id))
         .partition(|broker| broker.is_alive());
+    let besides = match image.cluster().brokers().count() - brokers.len() - offline.len() {
+        0 => String::new(),
+        cordoned => format!(", not counting {cordoned} cordoned or draining"),
+    };
     if brokers.is_empty() {
-        let text = "no broker is alive".to_owned();
+        let text = format!("no broker is alive{besides}");
         return Err(RequestError::InvalidReplicationFactor(text));
     }
     // If too few brokers are alive, place the remaining replicas on offline brokers. These replicas
@@ -35,7 +47,7 @@ pub(super) fn auto_replicas(
     let first = image.topics().partition_count();
     place(&candidates, count, factor, first).ok_or_else(|| {
         RequestError::InvalidReplicationFactor(format!(
-            "replication factor {factor} is larger than the number of brokers, {}",
+            "replication factor {factor} is larger than the number of brokers, {}{besides}",
             brokers.len()
         ))
     })
@@ -50,6 +62,7 @@ pub(super) fn check_assignments(
     let refuse = |text: String| Err(RequestError::InvalidReplicaAssignment(text));
     for (index, replicas) in assignments.iter().enumerate() {
         check_replicas(image, replicas, &format!("assignment {index}"))?;
+        check_not_cordoned(image, replicas.iter(), &format!("assignment {index}"))?;
         if replicas.len() != factor {
             return refuse(format!(
                 "assignment {index} has {} replicas, the others have {factor}",
@@ -79,6 +92,21 @@ pub(crate) fn check_replicas(
         None => return Ok(()),
     };
     Err(RequestError::InvalidReplicaAssignment(text))
+}
+
+/// Checks that no broker that would get a new replica is cordoned.
+pub(crate) fn check_not_cordoned<'a>(
+    image: &Image,
+    mut added: impl Iterator<Item = &'a BrokerId>,
+    what: &str,
+) -> Result<(), RequestError> {
+    added
+        .find(|id| image.is_cordoned(**id))
+        .map_or(Ok(()), |id| {
+            Err(RequestError::InvalidReplicaAssignment(format!(
+                "{what} names broker {id}, which is cordoned or draining"
+            )))
+        })
 }
 
 /// Checks that the request stays within the record limit (D-11).

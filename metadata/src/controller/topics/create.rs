@@ -179,7 +179,12 @@ fn new_replicas(
     }
     let count = usize::try_from(partitions).unwrap_or(usize::MAX);
     check_record_limit(count, room)?;
-    auto_replicas(image, count, usize::try_from(factor).unwrap_or(0))
+    auto_replicas(
+        image,
+        &topic.name,
+        count,
+        usize::try_from(factor).unwrap_or(0),
+    )
 }
 
 /// Validates a manual assignment and returns it in partition order (D-5, D-6).

@@ -64,7 +64,7 @@ fn grow(image: &Image, new: &NewPartitions, room: usize) -> Result<Vec<Record>, 
     check_record_limit(added, room)?;
     let factor = topic.replication_factor();
     let replicas = match &new.assignments {
-        None => auto_replicas(image, added, factor)?,
+        None => auto_replicas(image, &new.name, added, factor)?,
         Some(given) if given.len() != added => {
             return Err(RequestError::InvalidReplicaAssignment(format!(
                 "the request has {} assignments for {added} new partitions",

@@ -27,20 +27,40 @@ fn as_io(error: LogError) -> io::Error {
 impl Partition {
     /// Returns the size and age of the un-tiered records.
     pub fn tier_lag(&self, now_ms: i64) -> TierLag {
+        let (bytes, first_append_ms) = self.untiered();
+        let since_ms = self.remote.waiting_since_ms(first_append_ms, now_ms);
+        TierLag {
+            bytes,
+            age_ms: since_ms.map_or(0, |at| now_ms.saturating_sub(at).max(0)),
+        }
+    }
+
+    /// Returns the bytes that a new replica must copy. It starts at the tiered end.
+    pub fn bytes_to_copy(&self) -> u64 {
+        match self.tiered_bytes() {
+            Some(_) => self.untiered().0,
+            None => self.log.size_in_bytes(),
+        }
+    }
+
+    /// Returns the known size of the records in the bucket, or `None` if the topic is not tiered.
+    pub fn tiered_bytes(&self) -> Option<u64> {
+        let is_tiered = self.remote.exists() && self.config().remote_storage_enable;
+        is_tiered.then(|| self.remote.get().map_or(0, |remote| remote.size_in_bytes()))
+    }
+
+    /// Returns the size of the un-tiered records, and when their first segment got its first record.
+    fn untiered(&self) -> (u64, Option<i64>) {
         let from = self.remote.last_known_end();
         let waiting = self.log.suffix_from(from);
         let is_here =
             |place: &LogPosition| place.offset == from && place.segment_base == waiting.first_base;
         let tiered_to = self.remote.tiered_to.lock().filter(is_here);
-        let since_ms = self
-            .remote
-            .waiting_since_ms(waiting.first_append_ms, now_ms);
-        TierLag {
-            bytes: waiting
-                .bytes
-                .saturating_sub(tiered_to.map_or(0, |place| place.position)),
-            age_ms: since_ms.map_or(0, |at| now_ms.saturating_sub(at).max(0)),
-        }
+        let tiered = tiered_to.map_or(0, |place| place.position);
+        (
+            waiting.bytes.saturating_sub(tiered),
+            waiting.first_append_ms,
+        )
     }
 
     /// Returns when the oldest segment with un-tiered records got its first record, in ms.

@@ -1,0 +1,179 @@
+//! Formats the balancer's plan for people.
+
+use std::collections::BTreeMap;
+
+use strandline_balancer::{BrokerSummary, Cost, Goal, Placement, Plan, Skipped};
+use strandline_types::BrokerId;
+
+use crate::balancer::messages::Report;
+use crate::progress::size;
+
+/// Formats the brokers, the moves and the obstacles.
+pub(super) fn plan(report: &Report) -> String {
+    let plan = &report.plan;
+    let head = [
+        "broker",
+        "rack",
+        "state",
+        "replicas",
+        "leaders",
+        "local bytes",
+        "room",
+    ];
+    let mut parts = vec![table(head, plan.brokers.iter().map(broker))];
+    let running = plan.running.iter().map(|it| {
+        let name = format!("{}-{}", it.topic, it.partition);
+        let left = format!("{} left to copy", size(it.remaining_bytes));
+        [
+            name,
+            ids(&it.from),
+            ids(&it.to),
+            "in progress".to_owned(),
+            left,
+        ]
+    });
+    let moves = plan.moves.iter().map(|it| {
+        let name = format!("{}-{}", it.topic, it.partition);
+        [
+            name,
+            ids(&it.from),
+            ids(&it.to),
+            goal(it.goal).to_owned(),
+            cost(&it.cost),
+        ]
+    });
+    if !plan.running.is_empty() || !plan.moves.is_empty() {
+        parts.push(table(
+            ["partition", "from", "to", "goal", "cost"],
+            running.chain(moves),
+        ));
+    }
+    let pause = plan.pause.map(|it| format!("balancing pauses: {it}"));
+    let stuck = stuck(plan).into_iter().map(|it| format!("waiting: {it}"));
+    let skipped = plan.skipped.iter().map(|it| {
+        let (broker, goal) = (it.broker, goal(it.goal));
+        format!(
+            "not moved from broker {broker} (goal: {goal}): {}",
+            skipped(it)
+        )
+    });
+    let mut lines: Vec<_> = pause.into_iter().chain(stuck).chain(skipped).collect();
+    lines.push(match (plan.is_settled(), plan.skipped.is_empty()) {
+        (true, true) => "the cluster is balanced".to_owned(),
+        (true, false) => "no further move is possible now".to_owned(),
+        (false, _) if report.is_requested => format!("{}; balancing is requested", totals(plan)),
+        (false, _) => totals(plan),
+    });
+    parts.push(lines.join("\n"));
+    parts.join("\n\n")
+}
+
+/// Sums up the running and the planned moves.
+pub(super) fn totals(plan: &Plan) -> String {
+    let running = plan.running.iter().map(|it| it.remaining_bytes);
+    let bytes = running.chain(plan.moves.iter().map(|it| it.cost.copy_bytes));
+    format!(
+        "{}{} planned, {} in progress, {} to copy",
+        if plan.is_truncated { "at least " } else { "" },
+        count(plan.moves.len() as u64, "move"),
+        plan.running.len(),
+        size(bytes.sum())
+    )
+}
+
+pub(super) fn skipped(it: &Skipped) -> String {
+    format!("{} ({})", it.obstacle, examples(&it.example, it.partitions))
+}
+
+/// Returns one line for each obstacle of the running moves.
+pub(super) fn stuck(plan: &Plan) -> Vec<String> {
+    let mut groups = BTreeMap::new();
+    for it in &plan.running {
+        if let Some(obstacle) = it.obstacle {
+            groups.entry(obstacle).or_insert((it, 0)).1 += 1;
+        }
+    }
+    let lines = groups.into_iter().map(|(obstacle, (first, moves))| {
+        let name = format!("{}-{}", first.topic, first.partition);
+        format!("{obstacle} (moving {})", examples(&name, moves))
+    });
+    lines.collect()
+}
+
+pub(super) fn count(number: u64, noun: &str) -> String {
+    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
+}
+
+fn examples(first: &str, partitions: u64) -> String {
+    match partitions {
+        0 | 1 => first.to_owned(),
+        _ => format!("{first} and {} more", partitions - 1),
+    }
+}
+
+fn broker(it: &BrokerSummary) -> [String; 7] {
+    let state = match (it.placement, it.is_alive) {
+        (Placement::Open, true) => "up",
+        (Placement::Open, false) => "down",
+        (Placement::Cordoned, true) => "cordoned",
+        (Placement::Cordoned, false) => "cordoned, down",
+        (Placement::Draining, true) => "draining",
+        (Placement::Draining, false) => "draining, down",
+        (Placement::Unregistered, _) => "unregistered",
+    };
+    let change = |before: String, after: String| match before == after {
+        true => before,
+        false => format!("{before} -> {after}"),
+    };
+    let (before, after) = (it.before, it.after);
+    [
+        it.id.to_string(),
+        it.rack.clone().unwrap_or_else(|| "-".to_owned()),
+        state.to_owned(),
+        change(before.replicas.to_string(), after.replicas.to_string()),
+        change(before.leaders.to_string(), after.leaders.to_string()),
+        change(size(before.local_bytes), size(after.local_bytes)),
+        it.room_bytes.map_or_else(|| "-".to_owned(), size),
+    ]
+}
+
+fn goal(goal: Goal) -> &'static str {
+    match goal {
+        Goal::Drain => "drain",
+        Goal::Racks => "racks",
+        Goal::Replicas => "replicas",
+        Goal::Bytes => "bytes",
+        Goal::Leaders => "leaders",
+    }
+}
+
+fn cost(cost: &Cost) -> String {
+    let positive = |number: Option<u64>| number.filter(|number| *number > 0);
+    let parts = [
+        Some(match cost.copy_bytes {
+            0 => "copies nothing".to_owned(),
+            bytes => format!("copies {}", size(bytes)),
+        }),
+        positive(Some(cost.cross_rack_bytes)).map(|it| format!("{} across racks", size(it))),
+        positive(cost.seconds).map(|it| format!("{it} s at the throttle")),
+        positive(cost.tiered_bytes).map(|it| format!("{} stay in the bucket", size(it))),
+        cost.changes_leader.then(|| "new leader".to_owned()),
+    ];
+    Vec::from_iter(parts.into_iter().flatten()).join(", ")
+}
+
+fn ids(ids: &[BrokerId]) -> String {
+    Vec::from_iter(ids.iter().map(ToString::to_string)).join(",")
+}
+
+fn table<const N: usize>(head: [&str; N], rows: impl Iterator<Item = [String; N]>) -> String {
+    let rows: Vec<_> = [head.map(str::to_owned)].into_iter().chain(rows).collect();
+    let widths: [usize; N] =
+        std::array::from_fn(|at| rows.iter().map(|row| row[at].len()).max().unwrap_or(0));
+    let lines = rows.iter().map(|row| {
+        let cells = row.iter().zip(widths);
+        let cells = cells.map(|(cell, width)| format!("{cell:width$}"));
+        Vec::from_iter(cells).join("  ").trim_end().to_owned()
+    });
+    Vec::from_iter(lines).join("\n")
+}

@@ -1,0 +1,36 @@
+//! Measures this broker's replicas and its free disk space.
+
+use strandline_hosting::Host;
+
+use crate::balancer::messages::{ReplicaUsage, Usage};
+
+/// Blocks on the disk.
+pub(super) fn measure(host: &Host) -> Usage {
+    let partitions = host.replicas.led_and_followed();
+    let replicas = partitions.iter().map(|partition| ReplicaUsage {
+        topic_id: partition.log.topic_id(),
+        partition: partition.id.partition,
+        local_bytes: partition.log.size_in_bytes(),
+        copy_bytes: partition.bytes_to_copy(),
+        tiered_bytes: partition.tiered_bytes(),
+    });
+    let replicas: Vec<_> = replicas.collect();
+    let percent = host.config.get().strandline.disk_watermark_percent;
+    let dirs = host.log_dirs.all().iter();
+    let spaces = dirs.filter(|dir| !dir.is_offline() && !dir.is_full());
+    let spaces = spaces.filter_map(|dir| {
+        let (total, free) = dir.space()?;
+        let inside = partitions.iter().zip(&replicas);
+        let inside = inside.filter(|(partition, _)| partition.log.log_dir() == dir.path());
+        // Above the watermark, the broker deletes its copies of tiered records.
+        let copies = inside.map(|(_, it)| it.local_bytes.saturating_sub(it.copy_bytes));
+        let free = free.saturating_add(copies.sum());
+        Some(free.saturating_sub(total / 100 * (100 - percent)))
+    });
+    // A new replica may go to any of these directories, and they may share a disk.
+    let room_bytes = spaces.min().unwrap_or(0);
+    Usage {
+        room_bytes,
+        replicas,
+    }
+}

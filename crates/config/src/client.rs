@@ -1,0 +1,57 @@
+//! The security settings of a command that connects to a broker, from a Kafka client's properties file.
+
+use crate::error::{ConfigError, ConfigErrors};
+use crate::layers::Sources;
+use crate::listeners::{SecurityProtocol, supported};
+use crate::properties::parse_properties;
+use crate::sasl::SaslSettings;
+use crate::ssl::SslSettings;
+use crate::value::Secret;
+
+const PROTOCOL: &str = "security.protocol";
+
+/// How a command secures its connection.
+#[derive(Debug, Clone)]
+pub struct ClientConfig {
+    /// `security.protocol`.
+    pub security_protocol: SecurityProtocol,
+    /// The `ssl.*` settings.
+    pub ssl: SslSettings,
+    /// `sasl.mechanism`, or an empty string.
+    pub sasl_mechanism: String,
+    /// `sasl.jaas.config`.
+    pub jaas_config: Option<Secret>,
+}
+
+impl ClientConfig {
+    /// Reads the settings from the file in `sources`, and ignores those that it does not need.
+    pub fn load(sources: &Sources) -> Result<Self, ConfigErrors> {
+        let merged = sources.merge();
+        let mut errors = merged.errors;
+        // Some names, such as `compression.type`, have other values on a client than on a broker.
+        errors.0.retain(|error| match error {
+            ConfigError::InvalidValue { name, .. } | ConfigError::Unresolved { name, .. } => {
+                name.starts_with("ssl.") || name.starts_with("sasl.")
+            }
+            _ => true,
+        });
+        // Brokers do not have these two settings. The merge has reported a malformed file.
+        let text = sources.file.as_ref().map_or("", |(_, text)| text);
+        let properties = parse_properties(text).unwrap_or_default();
+        let own = |name: &str| {
+            let last = properties.iter().rfind(|property| property.name == name);
+            last.map(|property| property.value.trim().to_ascii_uppercase())
+        };
+        let protocol = own(PROTOCOL).map(|value| supported(PROTOCOL, &value, &value));
+        let protocol = protocol.transpose().unwrap_or_else(|error: ConfigError| {
+            errors.0.push(error);
+            None
+        });
+        errors.into_result(Self {
+            security_protocol: protocol.unwrap_or(SecurityProtocol::Plaintext),
+            ssl: SslSettings::of_listener(&merged.layers, "", false),
+            sasl_mechanism: own("sasl.mechanism").unwrap_or_default(),
+            jaas_config: SaslSettings::of_listener(&merged.layers, "", None, false).jaas_config,
+        })
+    }
+}
