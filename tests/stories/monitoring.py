@@ -6,6 +6,7 @@ With --partitions N, it only measures the scrapes of a cluster that has N partit
 import argparse
 import json
 import math
+import os
 import re
 import runpy
 import signal
@@ -243,6 +244,11 @@ def log_is_broken(cluster):
     expect(cluster, "kafka_server_replicamanager_offlinereplicacount", [0, 1])
 
 
+def cpu_seconds(node):
+    fields = Path(f"/proc/{node.process.pid}/stat").read_text().rpartition(")")[2].split()
+    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+
+
 def measure(partitions):
     with Cluster(3, SETTINGS) as cluster:
         producer = load.producer(cluster.bootstrap, linger_ms=100)
@@ -252,10 +258,11 @@ def measure(partitions):
             commit(cluster, "all", topic, [0] * 1000)
         for number, node in cluster.brokers.items():
             for query in ("", "", "", "", "skip=kafka", "skip=kafka&skip=groups"):
-                started = time.monotonic()
+                started, cpu = time.monotonic(), cpu_seconds(node)
                 text = node.get(f"/metrics?{query}")[1]
                 took, unknown = time.monotonic() - started, re.findall(r"\nstrandline_group_unknown_lags (\d+)", text)
-                print(f"node {number} /metrics?{query}: {1000 * took:.0f} ms, {len(text.splitlines())} lines, {len(text) / 1e6:.1f} MB, unknown lags {unknown}")
+                print(f"node {number} /metrics?{query}: {1000 * took:.0f} ms, {1000 * (cpu_seconds(node) - cpu):.0f} ms of CPU, "
+                      f"{len(text.splitlines())} lines, {len(text) / 1e6:.1f} MB, unknown lags {unknown}")
 
 
 def add_tls_listener(node, folder):
