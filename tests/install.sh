@@ -5,6 +5,7 @@
 #   install.sh           everything
 #   install.sh --python  only the Python environment, which has the S3 server
 #   install.sh --tiered  also a Kafka with tiered storage, to validate the tests that read tiered data
+#   install.sh --kubernetes  also Kubernetes' control plane, for tests/stories/helm_upgrades.py
 set -euo pipefail
 tests=$(cd "$(dirname "$0")" && pwd)
 tools=${STRANDLINE_TOOLS:-$tests/../.tools}
@@ -104,10 +105,12 @@ if [ "${1:-}" = --python ]; then
   exit
 fi
 if ! command -v kcat >/dev/null || [ ! -e /usr/include/librdkafka/rdkafka.h ] || ! command -v valgrind >/dev/null ||
-  ! command -v ip >/dev/null || ! command -v iptables >/dev/null || ! command -v mkfs.ext4 >/dev/null || ! command -v openssl >/dev/null; then
-  packages=(kcat librdkafka-dev valgrind iproute2 iptables e2fsprogs openssl)
+  ! command -v ip >/dev/null || ! command -v iptables >/dev/null || ! command -v mkfs.ext4 >/dev/null || ! command -v openssl >/dev/null ||
+  ! command -v podman >/dev/null || ! command -v runc >/dev/null; then
+  packages=(kcat librdkafka-dev valgrind iproute2 iptables e2fsprogs openssl podman runc)
   echo "install: ${packages[*]}"
-  apt-get install -qq -y "${packages[@]}" >/dev/null || { apt-get update -qq && apt-get install -qq -y "${packages[@]}" >/dev/null; }
+  install=(apt-get install -qq -y --no-install-recommends "${packages[@]}")
+  "${install[@]}" >/dev/null || { apt-get update -qq && "${install[@]}" >/dev/null; }
 fi
 step python "$tests/requirements.txt"
 # Azurite has many small packages, so download them during the other steps.
@@ -127,5 +130,12 @@ step go "$tests"/clients/go/*.go "$tests/clients/go/go.sum"
 # Only the audit needs cargo-deny. Compiling it would take several minutes.
 if command -v micromamba >/dev/null && [ ! -x "$tools/deny/bin/cargo-deny" ]; then
   micromamba create -q -y -p "$tools/deny" -c conda-forge cargo-deny=0.19 >/dev/null || echo "install: cannot install cargo-deny" >&2
+fi
+# Without micromamba, the tests look for these programs on the PATH.
+if command -v micromamba >/dev/null && [ ! -x "$tools/deploy/bin/helm" ]; then
+  micromamba create -q -y -p "$tools/deploy" -c conda-forge kubernetes-helm=4.2 docker-compose=5 >/dev/null
+fi
+if [ "${1:-}" = --kubernetes ] && [ ! -x "$tools/kubernetes/bin/kubectl" ]; then
+  micromamba create -q -y -p "$tools/kubernetes" -c conda-forge kubernetes-server=1.34 kubernetes-client=1.34 etcd >/dev/null
 fi
 wait "$azurite"

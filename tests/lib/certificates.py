@@ -17,6 +17,13 @@ def replace(path, contents):
     return str(new.replace(path))
 
 
+def _name(host):
+    try:
+        return x509.IPAddress(ipaddress.ip_address(host))
+    except ValueError:
+        return x509.DNSName(host)
+
+
 def _builder(subject, key, days):
     now = datetime.now(timezone.utc)
     return (x509.CertificateBuilder().subject_name(x509.Name.from_rfc4514_string(subject)).public_key(key.public_key())
@@ -32,9 +39,9 @@ class Authority:
         self.pem = own.sign(self.key, hashes.SHA256()).public_bytes(Encoding.PEM)
 
     def issue(self, subject, address="127.0.0.1", days=30, self_signed=False):
-        """Returns a key store: a new key and its certificate, which expires in `days`."""
+        """Returns a key store: a new key and its certificate, which expires in `days`. `address` may be a list that includes host names."""
         key = ec.generate_private_key(ec.SECP256R1())
-        names = x509.SubjectAlternativeName([x509.IPAddress(ipaddress.ip_address(address))])
+        names = x509.SubjectAlternativeName([_name(each) for each in (address if isinstance(address, list) else [address])])
         issuer, signer = (x509.Name.from_rfc4514_string(subject), key) if self_signed else (self.name, self.key)
         certificate = _builder(subject, key, days).issuer_name(issuer).add_extension(names, critical=False).sign(signer, hashes.SHA256())
         return key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption()) + certificate.public_bytes(Encoding.PEM)

@@ -1,0 +1,9 @@
+global:
+  scrape_interval: 10s
+  evaluation_interval: 10s
+rule_files: [alerts.yml]
+scrape_configs:
+  # The alerts and the dashboards select this job name.
+  - job_name: strandline
+    static_configs:
+      - targets: ["broker-1:9644", "broker-2:9644", "broker-3:9644"]

@@ -1,0 +1,76 @@
+{{/* The settings files. */}}
+
+{{- define "strandline.stores" -}}
+ssl.keystore.type=PEM
+ssl.keystore.location=/tls/{{ .Values.tls.keyStoreKey }}
+ssl.truststore.type=PEM
+ssl.truststore.location=/tls/{{ .Values.tls.trustStoreKey }}
+{{- end -}}
+
+{{/* The chart's settings for one broker. The argument is a list of the root context and the node.id. */}}
+{{- define "strandline.ownSettings" -}}
+{{- $root := first . }}{{ $id := last . }}{{ $values := $root.Values }}
+{{- $name := include "strandline.name" $root }}{{ $domain := include "strandline.domain" $root }}
+{{- $host := printf "%s-%d.%s" $name $id $domain }}
+
+{{- $voters := list }}
+{{- range until (int $values.voters) }}
+  {{- $voters = append $voters (printf "%d@%s-%d.%s:9093" . $name . $domain) }}
+{{- end }}
+
+{{- $listeners := list "CLIENT://:9092" "INTERNAL://:9094" }}
+{{- $advertised := list (printf "CLIENT://%s:9092" $host) (printf "INTERNAL://%s:9094" $host) }}
+{{- if lt $id (int $values.voters) }}
+  {{- $listeners = append $listeners "CONTROLLER://:9093" }}
+{{- end }}
+{{- with $values.external }}{{ if .enabled }}
+  {{- $port := ternary (add .firstNodePort $id) (int64 .port) (eq .type "NodePort") }}
+  {{- $externalHost := .host | replace "{id}" (toString $id) | default "${env:NODE_IP}" }}
+  {{- $listeners = append $listeners "EXTERNAL://:9095" }}
+  {{- $advertised = append $advertised (printf "EXTERNAL://%s:%d" $externalHost $port) }}
+{{- end }}{{ end }}
+
+{{- $nodes := ternary "SSL" "PLAINTEXT" $values.tls.enabled }}
+{{- $clients := ternary $nodes "SASL_SSL" (empty $values.sasl.mechanisms) -}}
+node.id={{ $id }}
+listeners={{ join "," $listeners }}
+advertised.listeners={{ join "," $advertised }}
+listener.security.protocol.map=CLIENT:{{ $clients }},EXTERNAL:{{ $clients }},INTERNAL:{{ $nodes }},CONTROLLER:{{ $nodes }}
+inter.broker.listener.name=INTERNAL
+controller.listener.names=CONTROLLER
+controller.quorum.voters={{ join "," $voters }}
+strandline.data.dir=/var/lib/strandline
+strandline.http.listener=0.0.0.0:9644
+strandline.store.url={{ $values.store.url }}
+config.providers=dir,env
+config.providers.dir.class=org.apache.kafka.common.config.provider.DirectoryConfigProvider
+config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider
+{{- if $values.zones.rackFromNode }}
+broker.rack=${file:/zone/zone.properties:zone}
+{{- end }}
+{{- if $values.tls.enabled }}
+{{ include "strandline.stores" $root }}
+listener.name.client.ssl.client.auth={{ $values.tls.clientAuth }}
+{{- if $values.external.enabled }}
+listener.name.external.ssl.client.auth={{ $values.tls.clientAuth }}
+{{- end }}
+ssl.client.auth=required
+{{- end }}
+{{- with $values.sasl.mechanisms }}
+sasl.enabled.mechanisms={{ join "," . }}
+{{- end }}
+{{- end -}}
+
+{{/* All settings of one broker. It has the same argument. */}}
+{{- define "strandline.settings" -}}
+{{- $own := include "strandline.ownSettings" . }}
+{{- $own }}
+{{- range $key, $value := (first .).Values.config }}
+  {{- $offVolume := has $key (list "log.dir" "log.dirs" "metadata.log.dir") }}
+  {{- if or (contains (printf "\n%s=" $key) (print "\n" $own)) $offVolume (eq $key "strandline.cluster.secret") }}
+    {{- fail (printf "config must not contain %s, because the chart manages this setting" $key) }}
+  {{- end }}
+  {{- /* Helm reads numbers as floats, and would print a large one with an exponent. toJson prints all digits. */}}
+{{ $key }}={{ ternary (toString $value) (toJson $value) (kindIs "string" $value) | replace "\\" "\\\\" }}
+{{- end }}
+{{- end -}}

@@ -1,0 +1,123 @@
+# See docs/operations/kubernetes.md. You must set image.repository and store.url.
+
+image:
+  # The registry and name under which you pushed the image.
+  repository: ""
+  # The default is the chart's appVersion.
+  tag: ""
+  pullPolicy: IfNotPresent
+  pullSecrets: []
+
+# Number of brokers. A broker's node.id is the number of its pod, starting at 0.
+replicas: 3
+# The first 1, 3 or 5 brokers also vote in the metadata quorum. This cannot change later.
+voters: 3
+
+store:
+  # s3://bucket/prefix, gs://bucket/prefix or az://container/prefix
+  url: ""
+  # A Secret whose keys become environment variables, such as AWS_ACCESS_KEY_ID. Leave it empty with workload identity.
+  existingSecret: ""
+
+# More broker settings, such as `strandline.store.s3.region: eu-central-1`. Keep passwords in extraSecrets.
+config: {}
+
+clusterSecret:
+  # A Secret with the key `secret`, which holds strandline.cluster.secret. By default, the chart generates one.
+  existingSecret: ""
+
+# Each of these Secrets is mounted at /secrets/<name>. Refer to a key in `config` as ${dir:/secrets/<name>:<key>}.
+extraSecrets: []
+# More environment variables of the brokers, in the format of a container's `env`.
+extraEnv: []
+
+tls:
+  # Encrypts all Kafka listeners and the traffic between the nodes.
+  enabled: false
+  # A Secret with the key store and the trust store. Brokers reload them without a restart.
+  existingSecret: ""
+  # The Secret's key that holds the private key and then the certificate chain, as PEM.
+  keyStoreKey: tls-combined.pem
+  trustStoreKey: ca.crt
+  # Whether clients need a certificate: none, requested or required. Nodes always need one.
+  clientAuth: none
+
+sasl:
+  # Clients must log in with one of these mechanisms. This needs TLS.
+  mechanisms: []
+
+# Gives each broker a Service for clients outside Kubernetes. In `host` and `annotations`, {id} stands for the node.id.
+external:
+  enabled: false
+  # LoadBalancer or NodePort
+  type: LoadBalancer
+  # The name that a broker advertises, such as kafka-{id}.example.org. With NodePort, the default is the node's address.
+  host: ""
+  # The port of each load balancer.
+  port: 9095
+  # With NodePort, a broker uses this port plus its node.id.
+  firstNodePort: 31090
+  annotations: {}
+  # The address ranges that may use a load balancer.
+  sourceRanges: []
+
+serviceAccount:
+  create: true
+  # The default is the name of the StatefulSet.
+  name: ""
+  # For workload identity, such as eks.amazonaws.com/role-arn.
+  annotations: {}
+
+persistence:
+  # The size of each broker's volume. It can only grow.
+  size: 100Gi
+  # The default is the cluster's default class.
+  storageClass: ""
+
+zones:
+  # The node label that names the zone.
+  topologyKey: topology.kubernetes.io/zone
+  # ScheduleAnyway prefers an even spread over the zones. DoNotSchedule requires it.
+  whenUnsatisfiable: ScheduleAnyway
+  # An init container reads the label, which becomes broker.rack. This needs a ClusterRole, and an image with sh, sed and curl.
+  rackFromNode: true
+  image: curlimages/curl:8.16.0
+
+# Whether each broker needs its own Kubernetes node.
+oneBrokerPerNode: true
+
+# Installs a ValidatingAdmissionPolicy. It rejects a scale-down that skips the chart's check, such as `kubectl scale`.
+scaleDownPolicy: true
+
+# Only for tools that render the chart without access to the cluster, such as Argo CD.
+previous:
+  # During a scale-down, the number of brokers before it.
+  replicas: 0
+  # The value of persistence.size at the installation.
+  size: ""
+
+# The broker sizes its caches by the memory limit. The limit also covers the page cache.
+resources:
+  requests: {cpu: "1", memory: 4Gi}
+  limits: {memory: 4Gi}
+
+stop:
+  # How long a pod delays its stop while the cluster cannot do without its broker.
+  waitSeconds: 600
+  # The further time in which the broker hands over its partitions and flushes its logs.
+  graceSeconds: 300
+
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 10001
+  runAsGroup: 10001
+  fsGroup: 10001
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+
+podLabels: {}
+podAnnotations: {}
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+clusterDomain: cluster.local

@@ -1,0 +1,132 @@
+"""Installs the Helm chart on a real Kubernetes API server, and then rolls, grows and shrinks the cluster under load.
+
+Run it by hand, after `tests/install.sh --kubernetes`. Needs root.
+"""
+
+import json
+import sys
+from pathlib import Path
+from types import SimpleNamespace
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
+
+import kill_loop  # noqa: E402
+from checks import Suite, equal, require, wait_until  # noqa: E402
+from cluster import EXPECTED_IN_A_CLUSTER  # noqa: E402
+from confluent_kafka import Consumer, TopicPartition  # noqa: E402
+from confluent_kafka.admin import AdminClient, NewTopic  # noqa: E402
+from histories.workload import Writer  # noqa: E402
+from installing.chart import CHART  # noqa: E402
+from installing.control_plane import CORE, ControlPlane, Kubelet  # noqa: E402
+from installing.pods import RELEASE, VALUES  # noqa: E402
+from installing.site import Site, run  # noqa: E402
+
+
+class Release:
+    def __init__(self, api):
+        self.api, self.values = api, {**VALUES, "persistence": {"size": "10Gi", "storageClass": "disks"}}
+
+    def helm(self, changes, **options):
+        return self.api.run("helm", "upgrade", "--install", RELEASE, CHART, "--values", "-", input=json.dumps({**self.values, **changes}), **options)
+
+    def upgrade(self, **changes):
+        self.helm(changes)
+        self.values.update(changes)
+
+        def settled():
+            found = self.api.find("StatefulSet", RELEASE)
+            counts = {found["status"].get(each) for each in ("replicas", "updatedReplicas", "availableReplicas")}
+            return found["status"]["observedGeneration"] == found["metadata"]["generation"] and counts == {self.values["replicas"]}
+
+        wait_until(settled, "the rollout", 300, 0.5)
+
+    def refuses(self, text, command):
+        """Checks that a command fails, and that it leaves the pods and the claims unchanged."""
+        before = self.state()
+        done = command(may_fail=True)
+        require(done.returncode and text in done.stderr, f"expected '{text}', got exit code {done.returncode}: {done.stderr}")
+        equal(self.state(), before, "the StatefulSet and the claims")
+
+    def refuses_upgrade(self, text, **changes):
+        self.refuses(text, lambda **options: self.helm(changes, **options))
+
+    def claims(self):
+        return {each["metadata"]["name"]: each["spec"]["resources"]["requests"]["storage"]
+                for each in self.api.call("GET", f"{CORE}/persistentvolumeclaims")["items"]}
+
+    def state(self):
+        return self.api.find("StatefulSet", RELEASE)["spec"], self.claims()
+
+
+def check(suite, site, api, kubelet):
+    release, pods = Release(api), kubelet.pods
+    client = {"bootstrap.servers": pods.bootstrap, "log_level": 0, **pods.client}
+    with suite.check("helm install forms a cluster, whose racks are the nodes' zones", needed=True):
+        for secret in pods.secrets():
+            api.call("POST", f"{CORE}/secrets", secret)
+        release.upgrade()
+        admin = AdminClient(client)
+        equal({each.id: each.rack for each in admin.describe_cluster().result(30).nodes}, {n: f"zone-{n + 1}" for n in range(4)}, "racks")
+        topic = NewTopic(kill_loop.TOPIC, kill_loop.PARTITIONS, replica_assignment=[[3, 0, 1], [1, 2, 3], [2, 3, 0]])
+        admin.create_topics([topic])[kill_loop.TOPIC].result(60)
+        writer = Writer(SimpleNamespace(bootstrap=pods.bootstrap), **pods.client)
+        writer.start()
+    with suite.check("a changed setting restarts one broker at a time"):
+        kubelet.most_down = 0
+        release.upgrade(config={**VALUES["config"], "num.partitions": 3})
+        equal((len(kubelet.brokers), kubelet.most_down), (8, 1), "containers, and brokers that were down together")
+    with suite.check("volumes grow without a restart, and cannot shrink"):
+        release.upgrade(persistence={"size": "1Ti", "storageClass": "disks"})
+        equal((list(release.claims().values()), len(kubelet.brokers)), (["1Ti"] * 4, 8), "sizes and containers")
+        release.refuses_upgrade("volumes can only grow", persistence={"size": "1000Gi", "storageClass": "disks"})
+    with suite.check("the voters and the protocol of the nodes cannot change"):
+        release.refuses_upgrade("voters cannot change", voters=1)
+        release.refuses_upgrade("tls.enabled cannot change", tls={}, sasl={})
+    with suite.check("Helm and kubectl cannot remove a broker that holds replicas"):
+        release.refuses_upgrade(f"{RELEASE}-scale-down", replicas=3)
+        require("replica" in site.containers[-1].log_tail(), site.containers[-1].log_tail())
+        release.refuses("drain them", lambda **options: api.run("kubectl", "scale", f"statefulset/{RELEASE}", "--replicas=3", **options))
+    with suite.check("a drained broker can be removed, and its claim stays", needed=True):
+        run(*site.podman, "exec", next(each for each in kubelet.brokers[::-1] if each.host == 1).name, "strandline", "drain", "3",
+            "--bootstrap-server", f"{site.hosts.address(1)}:9094", "--command-config", "/config/client.properties")
+        release.upgrade(replicas=3)
+        equal(len(release.claims()), 4, "claims")
+        without_check = json.loads(api.run("helm", "status", RELEASE, "--output=json"))["version"] + 1
+        release.upgrade()
+    with suite.check("a scale-up restarts no broker, and a rollback cannot undo it unchecked"):
+        release.upgrade(replicas=4)
+        equal(len(kubelet.brokers), 9, "containers")
+        release.refuses("drain them", lambda **options: api.run("helm", "rollback", RELEASE, without_check, **options))
+    with suite.check("no produce failed, and no record is lost"):
+        writer.finish()
+        equal(writer.failures, [], "failures")
+        consumer, found = Consumer({**client, "group.id": "reader"}), []
+        consumer.assign([TopicPartition(kill_loop.TOPIC, partition, 0) for partition in range(kill_loop.PARTITIONS)])
+        wait_until(lambda: found.extend(int(each.value()[:10]) for each in consumer.consume(5000, 1) if not each.error()) or len(found) >= writer.sent,
+                   "all records", 120)
+        equal(sorted(found), list(range(writer.sent)), "records")
+        equal([line for broker in kubelet.brokers for line in broker.complaints(EXPECTED_IN_A_CLUSTER)], [], "log lines")
+    with suite.check("helm uninstall keeps the claims and the cluster's secret"):
+        kubelet.done.set()
+        api.run("helm", "uninstall", RELEASE)
+        equal(len(release.claims()), 4, "claims")
+        api.find("Secret", f"{RELEASE}-cluster")
+
+
+def main():
+    suite = Suite("helm-upgrades")
+    with suite.story(), Site() as site, ControlPlane(site) as api:
+        site.build()
+        kubelet = Kubelet(site, api)
+        kubelet.start()
+        with suite.story():
+            check(suite, site, api, kubelet)
+        kubelet.done.set()
+        kubelet.join()
+        with suite.check("the stand-in for the kubelets had no errors"):
+            require(not kubelet.problems, "".join(kubelet.problems[:1]))
+    suite.finish()
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,121 @@
+"""Renders the Helm chart with good and bad values, and runs the rendered pods. helm_upgrades.py adds a real Kubernetes API."""
+
+import json
+import tomllib
+from types import SimpleNamespace
+
+import kubernetes_validate
+import load
+import yaml
+from broker import ROOT
+from checks import equal, require, wait_until
+from cluster import EXPECTED_IN_A_CLUSTER
+from confluent_kafka.admin import AdminClient, NewTopic
+
+from .pods import NAMESPACE, RELEASE, VALUES, Pods
+from .site import DEPLOY, run, tool
+
+CHART = DEPLOY / "helm/strandline"
+LEAST = {"image": {"repository": "strandline"}, "store": {"url": "s3://my-bucket/prefix"}}
+GOOD = [
+    {},
+    {**VALUES, "replicas": 3, "previous": {"replicas": 5, "size": "1Ti"}},
+    {"replicas": 1, "voters": 1, "zones": {"rackFromNode": False}, "oneBrokerPerNode": False, "scaleDownPolicy": False, "resources": None,
+     "serviceAccount": {"create": False, "name": "mine"}, "clusterSecret": {"existingSecret": "mine"}},
+    {"external": {"enabled": True, "host": "kafka-{id}.example.org", "annotations": {"dns": "kafka-{id}"}, "sourceRanges": ["10.0.0.0/8"]},
+     "serviceAccount": {"annotations": {"eks.amazonaws.com/role-arn": "arn"}}, "podLabels": {"azure.workload.identity/use": "true"},
+     "podAnnotations": {"a": "b"}, "nodeSelector": {"a": "b"}, "tolerations": [{"operator": "Exists"}], "priorityClassName": "high",
+     "persistence": {"storageClass": "fast"}, "extraEnv": [{"name": "A", "value": "b"}], "image": {"repository": "a", "pullSecrets": ["b"]}},
+]
+# Bad values, and a part of their error.
+BAD = [
+    ({"store": {"url": ""}}, "/store/url"),
+    ({"store": {"url": "file:///bucket"}}, "/store/url"),
+    ({"image": {"repository": ""}}, "/image/repository"),
+    ({"replica": 5}, "'replica' not allowed"),
+    ({"voters": 2}, "/voters"),
+    ({"replicas": 2}, "each of the 3 voters needs a broker"),
+    ({"persistence": {"size": "100"}}, "/persistence/size"),
+    ({"tls": {"enabled": True}}, "/tls/existingSecret"),
+    ({"sasl": {"mechanisms": ["PLAIN"]}}, "needs tls.enabled"),
+    ({"external": {"enabled": True, "host": "kafka.example.org"}}, "must contain {id}"),
+    ({"config": {"node.id": 7}}, "must not contain node.id"),
+    ({"config": {"log.dirs": "/tmp"}}, "must not contain log.dirs"),
+    ({"config": {"num.partitions": "1\nnode.id=7"}}, "/config/num.partitions"),
+]
+
+
+def template(values, **options):
+    return run(tool("helm"), "template", RELEASE, CHART, "--namespace", NAMESPACE, "--values", "-", input=json.dumps({**LEAST, **values}), **options)
+
+
+def by_name(objects):
+    return {(each["kind"], each["metadata"]["name"]): each for each in objects if each}
+
+
+def render(values):
+    return by_name(yaml.safe_load_all(template(values)))
+
+
+def check(suite, site):
+    with suite.check("the chart has the broker's version, and renders valid objects", needed=True):
+        version, chart = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["package"]["version"], yaml.safe_load((CHART / "Chart.yaml").read_text())
+        equal((chart["version"], chart["appVersion"]), (version, version), "the versions in Chart.yaml")
+        run(tool("helm"), "lint", "--strict", CHART, "--values", "-", input=json.dumps(LEAST))
+        for each in {json.dumps(each) for values in GOOD for each in render(values).values()}:
+            kubernetes_validate.validate(json.loads(each), "1.30", strict=True)
+    with suite.check("the chart rejects bad values, and names them"):
+        for values, text in BAD:
+            done = template(values, may_fail=True)
+            require(done.returncode and text in done.stderr, f"{values}: expected '{text}', got exit code {done.returncode}: {done.stderr}")
+    with suite.check("a change of the settings restarts the pods, but a change of their number or volumes does not"):
+        def pod(values):
+            return render(values)["StatefulSet", RELEASE]["spec"]["template"]
+
+        equal(pod({"replicas": 5, "persistence": {"size": "1Ti"}}), pod({}), "the pod template")
+        require(pod({"config": {"num.partitions": 3}}) != pod({}), "the pod template is unchanged")
+    check_cluster(suite, site)
+
+
+def check_cluster(suite, site):
+    def write_zone(pod, _, env, mounts):
+        (mounts["/zone"] / env["OUTPUT"].removeprefix("/zone/")).write_text(f"zone=zone-of-{pod['metadata']['name']}\n")
+
+    objects = render(VALUES)
+    pods = Pods(site, lambda *key: objects[key], write_zone)
+    with suite.check("the rendered pods form a cluster, which serves a client from outside with TLS and a login", needed=True):
+        objects.update(by_name(pods.secrets()))
+        brokers = [pods.start(pod_of(objects["StatefulSet", RELEASE], number))[0] for number in range(VALUES["replicas"])]
+        for broker in brokers:
+            broker.await_ready()
+        admin = AdminClient({"bootstrap.servers": pods.bootstrap, "log_level": 0, **pods.client})
+        racks = {number: f"zone-of-{RELEASE}-{number}" for number in range(4)}
+        wait_until(lambda: {each.id: each.rack for each in admin.describe_cluster().result(30).nodes} == racks, "four brokers with racks", 120)
+        admin.create_topics([NewTopic("installed", 1, replica_assignment=[[3, 0, 1]])])["installed"].result(120)
+        row = {"partition": 0, "key": None, "value": "one", "timestamp": 0, "headers": []}
+        load.send(SimpleNamespace(bootstrap=pods.bootstrap), "installed", [row], **pods.client)
+    with suite.check("the probes and the preStop hook succeed"):
+        [container] = objects["StatefulSet", RELEASE]["spec"]["template"]["spec"]["containers"]
+        for action in (container["startupProbe"], container["livenessProbe"], container["readinessProbe"], container["lifecycle"]["preStop"]):
+            wait_until(lambda: brokers[3].get(action["httpGet"]["path"])[0] == 200, action["httpGet"]["path"], 120)
+    with suite.check("the scale-down check fails while the broker holds a replica"):
+        def check_scale_down():
+            job = render({**VALUES, "replicas": 3, "previous": {"replicas": 4}})["Job", f"{RELEASE}-scale-down"]
+            [container] = pods.start({"metadata": job["metadata"], "spec": job["spec"]["template"]["spec"]})
+            return container.process.wait(120), container.log_tail()
+
+        code, output = check_scale_down()
+        require(code == 1 and "replica" in output, f"exit code {code}: {output}")
+        admin.delete_topics(["installed"])["installed"].result(120)
+        wait_until(lambda: check_scale_down()[0] == 0, "the check to pass", 120, 1)
+    with suite.check("the pods' logs have no unexpected lines"):
+        equal([line for broker in brokers for line in broker.complaints(EXPECTED_IN_A_CLUSTER)], [], "log lines")
+
+
+def pod_of(stateful_set, number):
+    """Returns the pod that Kubernetes would create."""
+    name, template = f"{RELEASE}-{number}", stateful_set["spec"]["template"]
+    claims = [{"name": each["metadata"]["name"], "persistentVolumeClaim": {"claimName": f"{each['metadata']['name']}-{name}"}}
+              for each in stateful_set["spec"]["volumeClaimTemplates"]]
+    return {"metadata": {"name": name, "labels": {**template["metadata"]["labels"], "statefulset.kubernetes.io/pod-name": name}},
+            "spec": {**template["spec"], "volumes": template["spec"]["volumes"] + claims}}
