@@ -46,6 +46,8 @@ def binary():
 
 class Strandline(Broker):
     kind = "strandline"
+    # Another binary than the one under test, such as an older release.
+    program = None
 
     def command(self):
         settings = {
@@ -54,7 +56,9 @@ class Strandline(Broker):
             "strandline.data.dir": str(self.dir / "data"),
             **DEFAULTS, **self.settings,
         }
-        return [binary(), "server", *(part for name, value in settings.items() for part in ("--set", f"{name}={value}"))]
+        # The value None removes a default.
+        return [self.program or binary(), "server",
+                *(part for name, value in settings.items() if value is not None for part in ("--set", f"{name}={value}"))]
 
     @property
     def http(self):
