@@ -45,7 +45,8 @@ class ControlPlane:
                    "--service-account-signing-key-file=server.pem", "--service-account-issuer=tests", "--service-cluster-ip-range=10.0.0.0/24")
 
     def __enter__(self):
-        wait_until(lambda: self.call("GET", "/api/v1/namespaces/default"), "the API server", 180, 0.5)
+        # The controller manager exits if the server is not healthy soon.
+        wait_until(lambda: self.run("kubectl", "get", "--raw=/readyz"), "the API server", 180, 1)
         self.spawn("kube-controller-manager", "--kubeconfig=config", f"--controllers={CONTROLLERS}", "--leader-elect=false", "--secure-port=0",
                    "--root-ca-file=ca.crt")
         # The pods must meet the strictest of Kubernetes' security standards.
