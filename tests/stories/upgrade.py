@@ -169,6 +169,7 @@ def check(suite, story):
     with suite.check("the brokers roll forward again", needed=True):
         story.roll(binary())
         story.replay_small_segments()
+        equal(story.cluster.logged("may lack records"), [], "doubts about the disks")
     with suite.check("one command raises the level, which cannot be lowered", needed=True):
         says(story.raise_level(), f"was upgraded to {LEVEL}")
         says(story.features("downgrade", "--unsafe", "--feature", f"{FEATURE}=0"), "cannot be downgraded")
@@ -178,12 +179,13 @@ def check(suite, story):
         says(reason, f"does not support level {LEVEL} of feature '{FEATURE}'")
     with suite.check("the old version also refuses metadata of the new level"):
         says(story.add_user(), "Completed updating config")
-        print(f"     {story.refuses_rollback(2)}")
+        says(story.refuses_rollback(2), "is unknown to this version")
     with suite.check("no produce failed, and no record is lost or duplicated"):
         print(f"     {story.workload.verify(0)} records")
         story.verify_bucket()
     with suite.check("the logs have no unexpected lines"):
-        lines = story.cluster.complaints()
+        # The refused start of node 1 has opened its log directory, which the next start therefore checks.
+        lines = [line for line in story.cluster.complaints() if not re.match("node 1: .*the log directory may lack records", line)]
         require(not lines, "\n".join(lines[:30]))
 
 
