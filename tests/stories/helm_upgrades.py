@@ -12,14 +12,13 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 
 import kill_loop  # noqa: E402
 from checks import Suite, equal, require, wait_until  # noqa: E402
-from cluster import EXPECTED_IN_A_CLUSTER  # noqa: E402
 from confluent_kafka import Consumer, TopicPartition  # noqa: E402
 from confluent_kafka.admin import AdminClient, NewTopic  # noqa: E402
 from histories.workload import Writer  # noqa: E402
 from installing.chart import CHART  # noqa: E402
 from installing.control_plane import CORE, ControlPlane, Kubelet  # noqa: E402
 from installing.pods import RELEASE, VALUES  # noqa: E402
-from installing.site import Site, run  # noqa: E402
+from installing.site import EXPECTED, Site, run  # noqa: E402
 
 
 class Release:
@@ -105,7 +104,7 @@ def check(suite, site, api, kubelet):
         wait_until(lambda: found.extend(int(each.value()[:10]) for each in consumer.consume(5000, 1) if not each.error()) or len(found) >= writer.sent,
                    "all records", 120)
         equal(sorted(found), list(range(writer.sent)), "records")
-        equal([line for broker in kubelet.brokers for line in broker.complaints(EXPECTED_IN_A_CLUSTER)], [], "log lines")
+        equal([line for broker in kubelet.brokers for line in broker.complaints(EXPECTED)], [], "log lines")
     with suite.check("helm uninstall keeps the claims and the cluster's secret"):
         kubelet.done.set()
         api.run("helm", "uninstall", RELEASE)

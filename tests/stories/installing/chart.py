@@ -9,11 +9,10 @@ import load
 import yaml
 from broker import ROOT
 from checks import equal, require, wait_until
-from cluster import EXPECTED_IN_A_CLUSTER
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from .pods import NAMESPACE, RELEASE, VALUES, Pods
-from .site import DEPLOY, run, tool
+from .site import DEPLOY, EXPECTED, run, tool
 
 CHART = DEPLOY / "helm/strandline"
 LEAST = {"image": {"repository": "strandline"}, "store": {"url": "s3://my-bucket/prefix"}}
@@ -109,7 +108,7 @@ def check_cluster(suite, site):
         admin.delete_topics(["installed"])["installed"].result(120)
         wait_until(lambda: check_scale_down()[0] == 0, "the check to pass", 120, 1)
     with suite.check("the pods' logs have no unexpected lines"):
-        equal([line for broker in brokers for line in broker.complaints(EXPECTED_IN_A_CLUSTER)], [], "log lines")
+        equal([line for broker in brokers for line in broker.complaints(EXPECTED)], [], "log lines")
 
 
 def pod_of(stateful_set, number):

@@ -4,9 +4,8 @@ from pathlib import Path
 
 import yaml
 from checks import equal, require, wait_until
-from cluster import EXPECTED_IN_A_CLUSTER
 
-from .site import CLIENT_HOST, DEPLOY, STORE_HOST, compose_services
+from .site import CLIENT_HOST, DEPLOY, EXPECTED, STORE_HOST, compose_services
 
 BROKERS = {"broker-1": 1, "broker-2": 2, "broker-3": 3}
 
@@ -34,7 +33,7 @@ def check(suite, site):
         site.produce(CLIENT_HOST, "127.0.0.1:19092")
         site.consume(CLIENT_HOST, "127.0.0.1:39092")
         wait_until(lambda: any(broker.metric("strandline_tiered_bytes") for broker in brokers), "an upload", 120, 0.2)
-        equal([line for broker in brokers for line in broker.complaints(EXPECTED_IN_A_CLUSTER)], [], "log lines")
+        equal([line for broker in brokers for line in broker.complaints(EXPECTED)], [], "log lines")
 
 
 def publish(hosts, host, ports):

@@ -9,8 +9,10 @@ import tempfile
 import urllib.request
 from pathlib import Path
 
+import boto3
 from broker import ROOT, TOOLS, die_with_parent, end_quietly, inherited
 from checks import Failed, equal, require, wait_until
+from cluster import EXPECTED_IN_A_CLUSTER
 from hosts import Hosts
 from strandline import Strandline, binary
 
@@ -20,6 +22,8 @@ IMAGE = "localhost/strandline"
 STORE_HOST, CLIENT_HOST = 5, 6
 # A container ends after this time, even if the suite was killed.
 LIFETIME_S = 1800
+# The store can be slow while several brokers start.
+EXPECTED = (*EXPECTED_IN_A_CLUSTER, "starting without the object store")
 
 
 def run(*command, input=None, env=None, may_fail=False, timeout=300):
@@ -114,6 +118,10 @@ class Site:
                                               env={**os.environ, **service["environment"]}, preexec_fn=die_with_parent)
             health = service["healthcheck"]["test"][-1].replace("127.0.0.1", self.hosts.address(STORE_HOST))
             wait_until(lambda: urllib.request.urlopen(health, timeout=5).status == 200, "SeaweedFS to be healthy", 120, 0.2)
+            # The first write creates the bucket and its volumes. On a busy machine, a broker's probe would time out.
+            keys = {name.lower(): value for name, value in service["environment"].items()}
+            s3 = boto3.client("s3", "us-east-1", endpoint_url=health.removesuffix("/healthz"), **keys)
+            wait_until(lambda: s3.put_object(Bucket="strandline", Key="first", Body=b"x"), "the first write", 120, 0.2)
         return service["environment"]
 
     def kcat(self, host, *arguments, input=None):
