@@ -82,7 +82,10 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 24] = [
         ],
     ),
     // Measures the crates that it imports; nothing imports it.
-    ("bench", &["types", "env", "records", "wire", "log", "metadata"]),
+    (
+        "bench",
+        &["types", "env", "records", "wire", "log", "metadata"],
+    ),
     // Feeds random bytes to the parsers of untrusted input.
     (
         "fuzz",
