@@ -25,8 +25,8 @@ class Release:
     def __init__(self, api):
         self.api, self.values = api, {**VALUES, "persistence": {"size": "10Gi", "storageClass": "disks"}}
 
-    def helm(self, changes, **options):
-        return self.api.run("helm", "upgrade", "--install", RELEASE, CHART, "--values", "-", input=json.dumps({**self.values, **changes}), **options)
+    def helm(self, changes, *flags, **options):
+        return self.api.run("helm", "upgrade", "--install", RELEASE, CHART, *flags, "--values", "-", input=json.dumps({**self.values, **changes}), **options)
 
     def upgrade(self, **changes):
         self.helm(changes)
@@ -40,21 +40,34 @@ class Release:
         wait_until(settled, "the rollout", 300, 0.5)
 
     def refuses(self, text, command):
-        """Checks that a command fails, and that it leaves the pods and the claims unchanged."""
+        """Checks that a command fails, and that it leaves the pods, their settings and the claims unchanged."""
         before = self.state()
         done = command(may_fail=True)
         require(done.returncode and text in done.stderr, f"expected '{text}', got exit code {done.returncode}: {done.stderr}")
-        equal(self.state(), before, "the StatefulSet and the claims")
+        equal(self.state(), before, "the StatefulSet, the ConfigMap and the claims")
 
     def refuses_upgrade(self, text, **changes):
         self.refuses(text, lambda **options: self.helm(changes, **options))
+
+    def refuses_scale(self, replicas):
+        self.refuses("only helm upgrade", lambda **options: self.scale(replicas, **options))
+
+    def refuses_rollback(self, revision):
+        self.refuses("drain them", lambda **options: self.api.run("helm", "rollback", RELEASE, revision, "--force-conflicts", **options))
+
+    def scale(self, replicas, **options):
+        return self.api.run("kubectl", "scale", f"statefulset/{RELEASE}", f"--replicas={replicas}", **options)
+
+    def uids(self):
+        return [self.api.find("Pod", f"{RELEASE}-{number}")["metadata"]["uid"] for number in range(self.values["replicas"])]
 
     def claims(self):
         return {each["metadata"]["name"]: each["spec"]["resources"]["requests"]["storage"]
                 for each in self.api.call("GET", f"{CORE}/persistentvolumeclaims")["items"]}
 
     def state(self):
-        return self.api.find("StatefulSet", RELEASE)["spec"], self.claims()
+        recorded = self.api.find("PersistentVolumeClaim", f"data-{RELEASE}-0")["metadata"]["annotations"]
+        return self.api.find("StatefulSet", RELEASE)["spec"], self.api.find("ConfigMap", RELEASE)["data"], self.claims(), recorded
 
 
 def check(suite, site, api, kubelet):
@@ -84,7 +97,9 @@ def check(suite, site, api, kubelet):
     with suite.check("Helm and kubectl cannot remove a broker that holds replicas"):
         release.refuses_upgrade(f"{RELEASE}-scale-down", replicas=3)
         require("replica" in site.containers[-1].log_tail(), site.containers[-1].log_tail())
-        release.refuses("drain them", lambda **options: api.run("kubectl", "scale", f"statefulset/{RELEASE}", "--replicas=3", **options))
+        release.refuses_scale(3)
+    with suite.check("kubectl cannot add a broker, which would have no settings"):
+        release.refuses_scale(5)
     with suite.check("a drained broker can be removed, and its claim stays", needed=True):
         run(*site.podman, "exec", next(each for each in kubelet.brokers[::-1] if each.host == 1).name, "strandline", "drain", "3",
             "--bootstrap-server", f"{site.hosts.address(1)}:9094", "--command-config", "/config/client.properties")
@@ -95,7 +110,23 @@ def check(suite, site, api, kubelet):
     with suite.check("a scale-up restarts no broker, and a rollback cannot undo it unchecked"):
         release.upgrade(replicas=4)
         equal(len(kubelet.brokers), 9, "containers")
-        release.refuses("drain them", lambda **options: api.run("helm", "rollback", RELEASE, without_check, **options))
+        release.refuses_rollback(without_check)
+    with suite.check("no roll starts while a broker is not ready, but the pods can be replaced by hand", needed=True):
+        uids, config = release.uids(), {**VALUES["config"], "num.partitions": 5}
+        kubelet.broken.add(uids[0])
+        wait_until(lambda: api.find("StatefulSet", RELEASE)["status"]["readyReplicas"] == 3, "the pod to be not ready", 60)
+        release.refuses_upgrade("only 3 of 4 brokers are ready", config=config)
+        # An upgrade that restarts no pod is allowed.
+        release.helm({})
+        release.helm({"config": config, "restart": {"byHand": True}})
+        wait_until(lambda: not api.find("StatefulSet", RELEASE)["status"].get("updatedReplicas"), "the new revision", 60)
+        release.refuses_upgrade("only 3 of 4 brokers are ready", config=config)
+        equal(release.uids(), uids, "pods")
+        kubelet.most_down = 0
+        api.run("kubectl", "delete", "pod", f"{RELEASE}-0")
+        wait_until(lambda: api.find("StatefulSet", RELEASE)["status"]["readyReplicas"] == 4, "the new pod", 120)
+        release.upgrade(config=config)
+        equal((set(release.uids()) & set(uids), kubelet.most_down), (set(), 1), "old pods, and brokers that were down together")
     with suite.check("no produce failed, and no record is lost"):
         writer.finish()
         equal(writer.failures, [], "failures")
@@ -105,11 +136,21 @@ def check(suite, site, api, kubelet):
                    "all records", 120)
         equal(sorted(found), list(range(writer.sent)), "records")
         equal([line for broker in kubelet.brokers for line in broker.complaints(EXPECTED)], [], "log lines")
-    with suite.check("helm uninstall keeps the claims and the cluster's secret"):
+    with suite.check("a stopped cluster resumes only with all its brokers"):
         kubelet.done.set()
+        kubelet.join()
+        release.scale(0)
+        release.refuses_scale(3)
+        release.refuses_rollback(without_check)
+        release.helm({}, "--force-conflicts")
+        equal(api.find("StatefulSet", RELEASE)["spec"]["replicas"], 4, "replicas")
+    with suite.check("helm uninstall keeps the claims and the cluster's secret, and a new installation needs the same members"):
         api.run("helm", "uninstall", RELEASE)
         equal(len(release.claims()), 4, "claims")
         api.find("Secret", f"{RELEASE}-cluster")
+        for changes, text in (({"replicas": 3}, "a cluster of 4 brokers"), ({"voters": 1}, "voters cannot change")):
+            require(text in (errors := release.helm(changes, may_fail=True).stderr), f"expected '{text}', got: {errors}")
+        release.helm({})
 
 
 def main():

@@ -20,7 +20,9 @@ store:
   existingSecret: ""
 
 # More broker settings, such as `strandline.store.s3.region: eu-central-1`. Keep passwords in extraSecrets.
-config: {}
+config:
+  # Whether the cluster moves replicas by itself, for example to new brokers. It also moves those that you placed by hand.
+  strandline.balancer.enable: false
 
 clusterSecret:
   # A Secret with the key `secret`, which holds strandline.cluster.secret. By default, the chart generates one.
@@ -41,6 +43,8 @@ tls:
   trustStoreKey: ca.crt
   # Whether clients need a certificate: none, requested or required. Nodes always need one.
   clientAuth: none
+  # A Secret whose key `ca.crt` holds the clients' authority. `clientAuth` needs it.
+  clientTrustSecret: ""
 
 sasl:
   # Clients must log in with one of these mechanisms. This needs TLS.
@@ -51,7 +55,7 @@ external:
   enabled: false
   # LoadBalancer or NodePort
   type: LoadBalancer
-  # The name that a broker advertises, such as kafka-{id}.example.org. With NodePort, the default is the node's address.
+  # The name that a broker advertises, such as kafka-{id}.example.org. With NodePort, "{nodeIP}" is the address of its Kubernetes node.
   host: ""
   # The port of each load balancer.
   port: 9095
@@ -86,7 +90,7 @@ zones:
 # Whether each broker needs its own Kubernetes node.
 oneBrokerPerNode: true
 
-# Installs a ValidatingAdmissionPolicy. It rejects a scale-down that skips the chart's check, such as `kubectl scale`.
+# Installs a ValidatingAdmissionPolicy. It rejects a change of `replicas` that skips the chart's checks, such as `kubectl scale`.
 scaleDownPolicy: true
 
 # Only for tools that render the chart without access to the cluster, such as Argo CD.
@@ -101,8 +105,14 @@ resources:
   requests: {cpu: "1", memory: 4Gi}
   limits: {memory: 4Gi}
 
+restart:
+  # A new pod has a new address. It is not ready before this time has passed, so that DNS caches expire before the next pod stops.
+  delaySeconds: 35
+  # If true, an upgrade restarts no pod, and you delete them yourself. Use it to repair a cluster that has a broken pod.
+  byHand: false
+
 stop:
-  # How long a pod delays its stop while the cluster cannot do without its broker.
+  # How long a broker delays its stop while the cluster cannot do without it.
   waitSeconds: 600
   # The further time in which the broker hands over its partitions and flushes its logs.
   graceSeconds: 300
@@ -121,3 +131,5 @@ nodeSelector: {}
 tolerations: []
 priorityClassName: ""
 clusterDomain: cluster.local
+# Set this if the pods' primary addresses are IPv6 addresses.
+ipv6: false

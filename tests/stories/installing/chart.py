@@ -1,6 +1,10 @@
 """Renders the Helm chart with good and bad values, and runs the rendered pods. helm_upgrades.py adds a real Kubernetes API."""
 
 import json
+import signal
+import socket
+import ssl
+import struct
 import tomllib
 from types import SimpleNamespace
 
@@ -20,7 +24,7 @@ GOOD = [
     {},
     {**VALUES, "replicas": 3, "previous": {"replicas": 5, "size": "1Ti"}},
     {"replicas": 1, "voters": 1, "zones": {"rackFromNode": False}, "oneBrokerPerNode": False, "scaleDownPolicy": False, "resources": None,
-     "serviceAccount": {"create": False, "name": "mine"}, "clusterSecret": {"existingSecret": "mine"}},
+     "serviceAccount": {"create": False, "name": "mine"}, "clusterSecret": {"existingSecret": "mine"}, "restart": {"byHand": True}, "ipv6": True},
     {"external": {"enabled": True, "host": "kafka-{id}.example.org", "annotations": {"dns": "kafka-{id}"}, "sourceRanges": ["10.0.0.0/8"]},
      "serviceAccount": {"annotations": {"eks.amazonaws.com/role-arn": "arn"}}, "podLabels": {"azure.workload.identity/use": "true"},
      "podAnnotations": {"a": "b"}, "nodeSelector": {"a": "b"}, "tolerations": [{"operator": "Exists"}], "priorityClassName": "high",
@@ -38,6 +42,8 @@ BAD = [
     ({"tls": {"enabled": True}}, "/tls/existingSecret"),
     ({"sasl": {"mechanisms": ["PLAIN"]}}, "needs tls.enabled"),
     ({"external": {"enabled": True, "host": "kafka.example.org"}}, "must contain {id}"),
+    ({"external": {"enabled": True, "type": "NodePort"}}, "the certificate must contain it"),
+    ({"tls": {"enabled": True, "existingSecret": "tls", "clientAuth": "required"}}, "needs tls.clientTrustSecret"),
     ({"config": {"node.id": 7}}, "must not contain node.id"),
     ({"config": {"log.dirs": "/tmp"}}, "must not contain log.dirs"),
     ({"config": {"num.partitions": "1\nnode.id=7"}}, "/config/num.partitions"),
@@ -73,6 +79,14 @@ def check(suite, site):
 
         equal(pod({"replicas": 5, "persistence": {"size": "1Ti"}}), pod({}), "the pod template")
         require(pod({"config": {"num.partitions": 3}}) != pod({}), "the pod template is unchanged")
+    with suite.check("a roll waits for DNS caches, and the values select IPv6 and the balancer"):
+        objects = render({**VALUES, "ipv6": True, "config": {"strandline.balancer.enable": True}})
+        [container] = objects["StatefulSet", RELEASE]["spec"]["template"]["spec"]["containers"]
+        require(container["readinessProbe"]["initialDelaySeconds"] > 30, "the delay is shorter than the usual lifetime of a DNS record")
+        settings = objects["ConfigMap", RELEASE]["data"][f"{RELEASE}-0.properties"]
+        for text in ("listeners=CLIENT://[::]:9092,INTERNAL://[::]:9094,CONTROLLER://[::]:9093,EXTERNAL://[::]:9095", "http.listener=[::]:9644",
+                     "EXTERNAL://[${env:NODE_IP}]:31090", "strandline.balancer.enable=true"):
+            require(text in settings, f"'{text}' is missing in:\n{settings}")
     check_cluster(suite, site)
 
 
@@ -82,8 +96,13 @@ def check_cluster(suite, site):
 
     objects = render(VALUES)
     pods = Pods(site, lambda *key: objects[key], write_zone)
-    with suite.check("the rendered pods form a cluster, which serves a client from outside with TLS and a login", needed=True):
+    with suite.check("a pod that cannot finish its start stops without the wait", needed=True):
         objects.update(by_name(pods.secrets()))
+        [alone] = pods.start(pod_of(objects["StatefulSet", RELEASE], 3))
+        wait_until(lambda: alone.get("/livez")[0] == 200, "the lone pod", 120)
+        alone.process.send_signal(signal.SIGTERM)
+        equal(alone.process.wait(120), 0, "exit code")
+    with suite.check("the rendered pods form a cluster, which serves a client from outside with TLS and a login", needed=True):
         brokers = [pods.start(pod_of(objects["StatefulSet", RELEASE], number))[0] for number in range(VALUES["replicas"])]
         for broker in brokers:
             broker.await_ready()
@@ -93,9 +112,9 @@ def check_cluster(suite, site):
         admin.create_topics([NewTopic("installed", 1, replica_assignment=[[3, 0, 1]])])["installed"].result(120)
         row = {"partition": 0, "key": None, "value": "one", "timestamp": 0, "headers": []}
         load.send(SimpleNamespace(bootstrap=pods.bootstrap), "installed", [row], **pods.client)
-    with suite.check("the probes and the preStop hook succeed"):
+    with suite.check("the probes succeed"):
         [container] = objects["StatefulSet", RELEASE]["spec"]["template"]["spec"]["containers"]
-        for action in (container["startupProbe"], container["livenessProbe"], container["readinessProbe"], container["lifecycle"]["preStop"]):
+        for action in (container["startupProbe"], container["livenessProbe"], container["readinessProbe"]):
             wait_until(lambda: brokers[3].get(action["httpGet"]["path"])[0] == 200, action["httpGet"]["path"], 120)
     with suite.check("the scale-down check fails while the broker holds a replica"):
         def check_scale_down():
@@ -109,6 +128,28 @@ def check_cluster(suite, site):
         wait_until(lambda: check_scale_down()[0] == 0, "the check to pass", 120, 1)
     with suite.check("the pods' logs have no unexpected lines"):
         equal([line for broker in brokers for line in broker.complaints(EXPECTED)], [], "log lines")
+    with suite.check("a client's certificate does not open the listener of the nodes"):
+        equal([responds(pods, port) for port in (9092, 9095, 9094)], [True, True, False], "responses")
+    with suite.check("a broker delays its stop while the quorum needs it"):
+        brokers[0].process.send_signal(signal.SIGTERM)
+        equal(brokers[0].process.wait(120), 0, "exit code of the first voter")
+        wait_until(lambda: "majority" in brokers[1].get("/may-stop")[1], "the second voter to miss the first", 120)
+        brokers[1].process.send_signal(signal.SIGTERM)
+        wait_until(lambda: "majority" in brokers[1].get("/readyz")[1], "the second voter to wait", 120)
+
+
+def responds(pods, port):
+    """Returns whether broker 0 responds to ApiVersions from a client with the certificate of `pods.client`."""
+    tls, address = ssl.create_default_context(cafile=pods.client["ssl.ca.location"]), pods.site.hosts.address(1)
+    tls.verify_flags &= ~ssl.VERIFY_X509_STRICT
+    tls.load_cert_chain(pods.client["ssl.key.location"])
+    with socket.create_connection((address, port), 60) as plain:
+        try:
+            with tls.wrap_socket(plain, server_hostname=address) as connection:
+                connection.sendall(struct.pack(">ihhih", 10, 18, 0, 1, 0))
+                return bool(connection.recv(4))
+        except (ssl.SSLError, ConnectionError):
+            return False
 
 
 def pod_of(stateful_set, number):

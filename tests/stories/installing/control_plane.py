@@ -88,6 +88,8 @@ class Kubelet(threading.Thread):
         self.brokers, self.problems = [], []
         # The highest number of brokers that were missing or not ready at one time. Tests reset it.
         self.most_down = 0
+        # The uids of pods that count as not ready.
+        self.broken = set()
 
     def run(self):
         while not self.done.wait(0.3):
@@ -118,10 +120,10 @@ class Kubelet(threading.Thread):
                 self.api.call("DELETE", path, {"gracePeriodSeconds": 0})
             elif uid not in self.stopping:
                 self.stopping.add(uid)
-                threading.Thread(target=self.stop, args=(pod, containers[0]), daemon=True).start()
+                containers[0].process.send_signal(signal.SIGTERM)
             return False
         try:
-            is_ready = is_broker and containers[0].ready()
+            is_ready = is_broker and uid not in self.broken and containers[0].get("/readyz")[0] == 200
         except OSError:
             is_ready = False
         phase = "Running" if not has_ended else "Failed" if any(each.process.returncode for each in containers) else "Succeeded"
@@ -131,14 +133,6 @@ class Kubelet(threading.Thread):
             self.api.call("PATCH", f"{path}/status", {"status": {"phase": phase, "conditions": [
                 {"type": "Ready", "status": str(is_ready), "lastTransitionTime": now}]}})
         return is_ready
-
-    def stop(self, pod, container):
-        hook = pod["spec"]["containers"][0]["lifecycle"]["preStop"]["httpGet"]["path"]
-        try:
-            urllib.request.urlopen(f"http://{container.http}{hook}", timeout=pod["spec"]["terminationGracePeriodSeconds"]).close()
-        except OSError as error:
-            self.problems.append(f"the preStop hook of {pod['metadata']['name']} failed: {error}")
-        container.process.send_signal(signal.SIGTERM)
 
     def initialize(self, pod, container, env, mounts):
         """Runs the init container's script on this machine, with a token of the pod's service account."""

@@ -65,3 +65,9 @@ def check_packages(suite, site, inside):
         run(*inside, "grep", "num.partitions=7", "/etc/strandline/server.properties")
         run(*inside, "dpkg", "--purge", "strandline", "strandline-dbgsym")
         run(*inside, "test", "!", "-e", "/usr/bin/strandline", "-a", "-d", "/var/lib/strandline/log/installed-0")
+    with suite.check("the first installation keeps the settings and secrets of a node that was installed by hand"):
+        files = ["/etc/strandline/server.properties", "/etc/strandline/environment"]
+        run(*inside, "mkdir", "-p", "/etc/strandline")
+        run(*inside, "tee", *files, input="by=hand\n")
+        run(*inside, "dpkg", "--force-confold", "--install", *(each for each in packages if "dbgsym" not in each))
+        equal(run(*inside, "cat", *files), "by=hand\n" * 2, "the files")

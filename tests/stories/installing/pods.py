@@ -18,14 +18,14 @@ BROKER_HOSTS = {f"{RELEASE}-{host - 1}": host for host in range(1, STORE_HOST)}
 NAMES = {**{f"{pod}.{DOMAIN}": host for pod, host in BROKER_HOSTS.items()}, "s3": STORE_HOST}
 PASSWORD = "a-password"
 
-# Four brokers, of which one does not vote. Clients log in from outside, over TLS.
+# Four brokers, of which one does not vote. Clients connect from outside, with a certificate and a login.
 VALUES = {
     "image": {"repository": IMAGE, "tag": "latest"},
     "replicas": 4,
     "store": {"url": "s3://strandline/chart", "existingSecret": "store"},
-    "tls": {"enabled": True, "existingSecret": "tls"},
+    "tls": {"enabled": True, "existingSecret": "tls", "clientAuth": "required", "clientTrustSecret": "clients"},
     "sasl": {"mechanisms": ["PLAIN"]},
-    "external": {"enabled": True, "type": "NodePort"},
+    "external": {"enabled": True, "type": "NodePort", "host": "{nodeIP}"},
     "extraSecrets": ["users"],
     "config": {
         "strandline.store.s3.endpoint": "http://s3:8333", "strandline.store.s3.path.style.access": True,
@@ -46,14 +46,16 @@ class Pods:
     def __init__(self, site, find, initialize):
         self.site, self.find, self.initialize, self.authority = site, find, initialize, Authority("nodes")
         (site.dir / "ca.crt").write_bytes(self.authority.pem)
+        self.client_authority, key_store = Authority("clients"), site.dir / "client.pem"
+        key_store.write_bytes(self.client_authority.issue("CN=alice"))
         self.bootstrap = ",".join(f"{site.hosts.address(host)}:{31089 + host}" for host in (1, 2, 3))
         self.client = {"security.protocol": "SASL_SSL", "ssl.ca.location": str(site.dir / "ca.crt"), "sasl.mechanism": "PLAIN",
-                       "sasl.username": "alice", "sasl.password": PASSWORD}
+                       "sasl.username": "alice", "sasl.password": PASSWORD, "ssl.key.location": str(key_store), "ssl.certificate.location": str(key_store)}
 
     def secrets(self):
         """Returns the Secrets that VALUES refers to."""
         hosts = [f"*.{DOMAIN}", *map(self.site.hosts.address, BROKER_HOSTS.values())]
-        return [secret("store", self.site.start_store()), secret("users", {"alice": PASSWORD}),
+        return [secret("store", self.site.start_store()), secret("users", {"alice": PASSWORD}), secret("clients", {"ca.crt": self.client_authority.pem}),
                 secret("tls", {"tls-combined.pem": self.authority.issue("CN=node", hosts), "ca.crt": self.authority.pem})]
 
     def start(self, pod):

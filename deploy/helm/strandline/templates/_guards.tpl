@@ -5,10 +5,29 @@
 {{ lookup "apps/v1" "StatefulSet" .Release.Namespace (include "strandline.name" .) | toJson }}
 {{- end -}}
 
-{{/* The number of brokers before this upgrade. The annotation keeps it while the cluster is stopped. */}}
+{{/* The claim of broker 0 as JSON. It outlives the release, so it describes the cluster after an uninstallation. */}}
+{{- define "strandline.firstClaim" -}}
+{{ lookup "v1" "PersistentVolumeClaim" .Release.Namespace (printf "data-%s-0" (include "strandline.name" .)) | toJson }}
+{{- end -}}
+
+{{/* The number of brokers before this upgrade. After a failed upgrade, the objects can disagree. */}}
 {{- define "strandline.previousReplicas" -}}
-{{- $installed := include "strandline.installed" . | fromJson -}}
-{{ max .Values.previous.replicas (dig "spec" "replicas" 0 $installed) (dig "metadata" "annotations" "strandline/replicas" 0 $installed) }}
+{{- $installed := include "strandline.installed" . | fromJson }}
+{{- $replicas := max .Values.previous.replicas (dig "spec" "replicas" 0 $installed) }}
+{{- range list $installed (include "strandline.firstClaim" . | fromJson) (lookup "v1" "ConfigMap" .Release.Namespace (include "strandline.name" .)) }}
+  {{- $replicas = max $replicas (dig "metadata" "annotations" "strandline/replicas" 0 .) }}
+{{- end }}
+{{- $replicas }}
+{{- end -}}
+
+{{/* Annotations of the StatefulSet, the ConfigMap and the first claim. The guards and scale-down-policy.yaml read them. */}}
+{{- define "strandline.members" -}}
+{{- $previous := include "strandline.previousReplicas" . | int -}}
+strandline/replicas: {{ .Values.replicas | quote }}
+strandline/voters: {{ .Values.voters | quote }}
+{{- if gt $previous (int .Values.replicas) }}
+strandline/checked-scale-down-from: {{ $previous | quote }}
+{{- end }}
 {{- end -}}
 
 {{/* Converts a Kubernetes quantity to bytes. */}}
@@ -25,19 +44,50 @@
 {{- if and $values.sasl.mechanisms (not $values.tls.enabled) }}
   {{- fail "sasl.mechanisms needs tls.enabled, because otherwise any client could use the listener of the nodes" }}
 {{- end }}
+{{- if and (ne $values.tls.clientAuth "none") (not $values.tls.clientTrustSecret) }}
+  {{- fail "tls.clientAuth needs tls.clientTrustSecret, because a certificate from the nodes' authority also opens the listener of the nodes" }}
+{{- end }}
 {{- with $values.external }}
+  {{- if and .enabled (eq .type "NodePort") (not .host) }}
+    {{- fail "external.host must be a name, or {nodeIP} for the address of each Kubernetes node; with TLS, the certificate must contain it" }}
+  {{- end }}
   {{- if and .enabled (eq .type "LoadBalancer") (not (contains "{id}" .host)) }}
     {{- fail "external.host must contain {id}, because each broker has its own load balancer" }}
   {{- end }}
 {{- end }}
 
-{{- with include "strandline.installed" . | fromJson }}
-  {{- $voters := dig "metadata" "annotations" "strandline/voters" "" . }}
+{{- $installed := include "strandline.installed" . | fromJson }}
+{{- $claim := include "strandline.firstClaim" . | fromJson }}
+{{- range list $installed $claim }}
+  {{- $voters := dig "metadata" "annotations" "strandline/voters" (toString $values.voters) . }}
   {{- if ne $voters (toString $values.voters) }}
     {{- fail (printf "voters cannot change: the cluster has %s" $voters) }}
   {{- end }}
+{{- end }}
+{{- $kept := dig "metadata" "annotations" "strandline/replicas" 0 $claim | int }}
+{{- if and (not $installed) (gt $kept (int $values.replicas)) }}
+  {{- fail (printf "the existing claims belong to a cluster of %d brokers: install that many, and drain brokers before you remove them" $kept) }}
+{{- end }}
+
+{{- with $installed }}
   {{- if and .spec.replicas (ne (dig "metadata" "annotations" "strandline/tls" "" .) (toString $values.tls.enabled)) }}
     {{- fail "tls.enabled cannot change in a rolling restart: scale the StatefulSet to 0 first" }}
+  {{- end }}
+{{- end }}
+{{- end -}}
+
+{{/*
+Fails if a roll would start while a broker is down, because Kubernetes would stop a second one.
+The argument is a list of the root context and the hash of the new pod template.
+*/}}
+{{- define "strandline.guardRoll" -}}
+{{- $root := first . }}{{ $hash := last . }}
+{{- with include "strandline.installed" $root | fromJson }}
+  {{- $replicas := int .spec.replicas }}{{ $ready := dig "status" "readyReplicas" 0 . | int }}
+  {{- $changes := ne (dig "metadata" "annotations" "strandline/pod" "" .) $hash }}
+  {{- $resumes := and (eq .spec.updateStrategy.type "OnDelete") (lt (dig "status" "updatedReplicas" 0 . | int) $replicas) }}
+  {{- if and (or $changes $resumes) (lt $ready $replicas) (not $root.Values.restart.byHand) }}
+    {{- fail (printf "only %d of %d brokers are ready, and this upgrade would stop another one: wait, or set restart.byHand and delete the broken pods first" $ready $replicas) }}
   {{- end }}
 {{- end }}
 {{- end -}}

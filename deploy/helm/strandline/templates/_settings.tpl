@@ -18,15 +18,17 @@ ssl.truststore.location=/tls/{{ .Values.tls.trustStoreKey }}
   {{- $voters = append $voters (printf "%d@%s-%d.%s:9093" . $name . $domain) }}
 {{- end }}
 
-{{- $listeners := list "CLIENT://:9092" "INTERNAL://:9094" }}
+{{- $any := ternary "[::]" "0.0.0.0" $values.ipv6 }}
+{{- $bind := ternary $any "" $values.ipv6 }}
+{{- $listeners := list (printf "CLIENT://%s:9092" $bind) (printf "INTERNAL://%s:9094" $bind) }}
 {{- $advertised := list (printf "CLIENT://%s:9092" $host) (printf "INTERNAL://%s:9094" $host) }}
 {{- if lt $id (int $values.voters) }}
-  {{- $listeners = append $listeners "CONTROLLER://:9093" }}
+  {{- $listeners = append $listeners (printf "CONTROLLER://%s:9093" $bind) }}
 {{- end }}
 {{- with $values.external }}{{ if .enabled }}
   {{- $port := ternary (add .firstNodePort $id) (int64 .port) (eq .type "NodePort") }}
-  {{- $externalHost := .host | replace "{id}" (toString $id) | default "${env:NODE_IP}" }}
-  {{- $listeners = append $listeners "EXTERNAL://:9095" }}
+  {{- $externalHost := .host | replace "{id}" (toString $id) | replace "{nodeIP}" (ternary "[${env:NODE_IP}]" "${env:NODE_IP}" $values.ipv6) }}
+  {{- $listeners = append $listeners (printf "EXTERNAL://%s:9095" $bind) }}
   {{- $advertised = append $advertised (printf "EXTERNAL://%s:%d" $externalHost $port) }}
 {{- end }}{{ end }}
 
@@ -40,7 +42,8 @@ inter.broker.listener.name=INTERNAL
 controller.listener.names=CONTROLLER
 controller.quorum.voters={{ join "," $voters }}
 strandline.data.dir=/var/lib/strandline
-strandline.http.listener=0.0.0.0:9644
+strandline.http.listener={{ $any }}:9644
+strandline.stop.max.wait.ms={{ mul $values.stop.waitSeconds 1000 }}
 strandline.store.url={{ $values.store.url }}
 config.providers=dir,env
 config.providers.dir.class=org.apache.kafka.common.config.provider.DirectoryConfigProvider
@@ -50,9 +53,11 @@ broker.rack=${file:/zone/zone.properties:zone}
 {{- end }}
 {{- if $values.tls.enabled }}
 {{ include "strandline.stores" $root }}
-listener.name.client.ssl.client.auth={{ $values.tls.clientAuth }}
-{{- if $values.external.enabled }}
-listener.name.external.ssl.client.auth={{ $values.tls.clientAuth }}
+{{- range ternary (list "client" "external") (list "client") $values.external.enabled }}
+listener.name.{{ . }}.ssl.client.auth={{ $values.tls.clientAuth }}
+{{- if $values.tls.clientTrustSecret }}
+listener.name.{{ . }}.ssl.truststore.location=/client-trust/ca.crt
+{{- end }}
 {{- end }}
 ssl.client.auth=required
 {{- end }}

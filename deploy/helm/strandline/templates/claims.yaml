@@ -9,7 +9,9 @@ metadata:
   name: {{ $name }}
   namespace: {{ $.Release.Namespace }}
   labels: {{- include "strandline.labels" $ | nindent 4 }}
-  annotations: {{- include "strandline.keep" $ | nindent 4 }}
+  annotations:
+    {{- include "strandline.keep" $ | nindent 4 }}
+    {{- if eq . 0 }}{{ include "strandline.members" $ | nindent 4 }}{{ end }}
 spec:
   accessModes: [ReadWriteOnce]
   {{- with $.Values.persistence.storageClass }}

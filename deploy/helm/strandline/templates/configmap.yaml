@@ -5,6 +5,7 @@ metadata:
   name: {{ $name }}
   namespace: {{ .Release.Namespace }}
   labels: {{- include "strandline.labels" . | nindent 4 }}
+  annotations: {{- include "strandline.members" . | nindent 4 }}
 data:
   {{- range until (int .Values.replicas) }}
   {{ $name }}-{{ . }}.properties: | {{- include "strandline.settings" (list $ .) | nindent 4 }}

@@ -1,6 +1,8 @@
 {{- if .Values.scaleDownPolicy }}
-# Rejects a scale-down that scale-down-check.yaml has not checked: by kubectl, by an autoscaler, or by a rollback.
-# A scale to 0 is allowed, because it stops the cluster and removes no broker.
+{{- $name := include "strandline.name" . }}
+# Rejects a scale-down that scale-down-check.yaml has not checked, such as a rollback. It also covers the ConfigMap and the first
+# claim, because Helm changes them before the StatefulSet, and does not undo that.
+# Other tools may only scale to 0, which stops the cluster and removes no broker.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -16,17 +18,26 @@ spec:
         apiVersions: [v1]
         operations: [UPDATE]
         resources: [statefulsets, statefulsets/scale]
-        resourceNames: [{{ include "strandline.name" . }}]
+        resourceNames: [{{ $name }}]
+      - apiGroups: [""]
+        apiVersions: [v1]
+        operations: [UPDATE]
+        resources: [configmaps, persistentvolumeclaims]
+        resourceNames: [{{ $name }}, data-{{ $name }}-0]
+  # A request to statefulsets/scale has no annotations.
   variables:
-    - {name: before, expression: "oldObject.spec.?replicas.orValue(0)"}
-    - {name: after, expression: "object.spec.?replicas.orValue(0)"}
-    - {name: checked, expression: "object.metadata.?annotations[?'strandline/checked-scale-down'].orValue('')"}
-    - {name: checkedEarlier, expression: "oldObject.metadata.?annotations[?'strandline/checked-scale-down'].orValue('')"}
+    - {name: before, expression: "int(oldObject.metadata.?annotations[?'strandline/replicas'].orValue('0'))"}
+    - {name: after, expression: "int(object.metadata.?annotations[?'strandline/replicas'].orValue('0'))"}
+    - {name: checked, expression: "int(object.metadata.?annotations[?'strandline/checked-scale-down-from'].orValue('0'))"}
+    - {name: podsBefore, expression: "int(oldObject.spec.?replicas.orValue(0))"}
+    - {name: pods, expression: "int(object.spec.?replicas.orValue(0))"}
   validations:
-    - expression: >-
-        variables.after >= variables.before || variables.after == 0 ||
-        (variables.checked != variables.checkedEarlier && variables.checked == string(variables.before) + ' to ' + string(variables.after))
+    - expression: variables.after >= variables.before || variables.checked >= variables.before
       message: the removed brokers may hold replicas; drain them, and then lower `replicas` with helm upgrade
+    - expression: >-
+        request.resource.resource != 'statefulsets' ||
+        variables.pods == 0 || variables.pods == variables.after || variables.pods == variables.podsBefore
+      message: only helm upgrade may add, remove or resume brokers
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

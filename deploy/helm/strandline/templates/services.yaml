@@ -46,7 +46,7 @@ spec:
   type: {{ $external.type }}
   # A broker can lead partitions before it is ready, and while it stops.
   publishNotReadyAddresses: true
-  {{- if or (eq $external.type "LoadBalancer") (not $external.host) }}
+  {{- if or (eq $external.type "LoadBalancer") (eq $external.host "{nodeIP}") }}
   # Keeps the client's address for ACLs and connection limits.
   externalTrafficPolicy: Local
   {{- end }}
