@@ -85,7 +85,8 @@ def throttles(broker):
         codes = {name: struct.unpack_from(">h", reader.data.split(wire.compact(name), 1)[1]) for name in counts}
         return round(throttle_ms / 50_000), codes
 
-    load.create(broker, "throttled")
+    # The batch has an old timestamp, so retention would delete it before the fetch.
+    load.create(broker, "throttled", retention_ms=-1)
     me = ("user", "ANONYMOUS")
     for n in range(8):
         client = ("client-id", f"c{n}")
