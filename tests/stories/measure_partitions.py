@@ -22,7 +22,7 @@ from checks import equal, wait_until  # noqa: E402
 from cluster import Cluster  # noqa: E402
 
 PER_TOPIC = 1000
-BATCH = wire.batch(wire.record(0, None, b"record"))
+BATCH = wire.batch(wire.record(0, None, b"record"), base_timestamp=int(1000 * time.time()))
 CREATION_GOALS_S = {1: 20, 3: 60}
 RESTART_GOAL_S = 10
 
