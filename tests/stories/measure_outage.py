@@ -13,6 +13,7 @@ import argparse
 import statistics
 import sys
 import time
+from collections import Counter
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
@@ -29,6 +30,7 @@ from steady_load import SteadyLoad, summary  # noqa: E402
 
 TOPIC = "steady"
 RATE_LIMIT = "remote.log.manager.copy.max.bytes.per.second"
+UPLOADED = "strandline_uploaded_bytes_total"
 PERIOD_S = 6
 
 
@@ -38,18 +40,21 @@ def tier_lags(cluster):
 
 def alternate(cluster, steady, pairs):
     """Lets the catch-up run and pause in turns. Prints the latencies of both kinds of periods."""
+    uploaded = Counter()
     for pair in range(pairs):
         # An upload in progress still finishes, and the limit lets one more start.
         for state, limit, settling_s in (("running", 2**63 - 1, 1), ("paused", 1, 5)):
-            steady.phase = "switching"
             equal(wire.set_config(cluster.brokers[1].bootstrap, wire.BROKER, "", RATE_LIMIT, limit), 0, "the error code")
             steady.hold("switching", settling_s)
+            uploaded[state] -= cluster.metric(UPLOADED)
             steady.hold((state, pair), PERIOD_S)
+            steady.phase = "switching"
+            uploaded[state] += cluster.metric(UPLOADED)
     steady.hold("switching", 1)
     equal(wire.set_config(cluster.brokers[1].bootstrap, wire.BROKER, "", RATE_LIMIT, 2**63 - 1), 0, "the error code")
     periods = {state: [steady.latencies.pop((state, pair)) for pair in range(pairs)] for state in ("running", "paused")}
     for state, latencies in periods.items():
-        print(describe(f"uploads {state}", summary(sum(latencies, []))))
+        print(describe(f"uploads {state}", summary(sum(latencies, []))) + f"; uploaded {uploaded[state] / pairs / PERIOD_S / 1e6:.0f} MB/s")
     ratios = sorted(summary(running)["p99"] / summary(paused)["p99"] for running, paused in zip(*periods.values()))
     print(f"p99 with and without uploads: {statistics.median(ratios):.2f} times in the median pair ({ratios[0]:.2f} to {ratios[-1]:.2f})", flush=True)
 
