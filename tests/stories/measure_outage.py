@@ -1,62 +1,70 @@
 """Measures produce latency around an outage of the store, and the time to catch up. Run manually on an idle machine.
 
-    measure_outage.py [--store seaweedfs|minio] [--outage-s 600] [--calm-s 60] [--mb-per-s 10] [--brokers 3] [--partitions 6] [--segment-mib 64] [--pairs 0]
+    measure_outage.py [--store seaweedfs|minio] [--outage-s 600] [--calm-s 60] [--mb-per-s 10] [--brokers 3] [--partitions 6] [--segment-mib 64]
 
 The brokers use their default settings. Each broker and the store keep all records: by default, 45 GB in total.
 Latency is the time from a record's scheduled send to its acknowledgement with acks=all.
 A real store runs on other machines, so this one gets only the processor time that brokers and clients leave.
-On a shared host, the p99 changes from minute to minute. `--pairs` therefore starts the catch-up with short periods in which
-the uploads run and pause in turns. The time to catch up then counts from the end of these periods.
+On a shared host, the p99 changes from minute to minute. Compare the catch-up with its own periods between uploads, not with
+the earlier phases.
 """
 
 import argparse
-import statistics
+import contextlib
 import sys
 import time
-from collections import Counter
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 
 import load  # noqa: E402
 import strandline  # noqa: E402
-import wire  # noqa: E402
 from bucket_commands import BucketCommands  # noqa: E402
-from checks import equal, wait_until  # noqa: E402
+from checks import require  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from flight_topic import MIB  # noqa: E402
 from measured_stores import STORES  # noqa: E402
 from steady_load import SteadyLoad, summary  # noqa: E402
 
 TOPIC = "steady"
-RATE_LIMIT = "remote.log.manager.copy.max.bytes.per.second"
-UPLOADED = "strandline_uploaded_bytes_total"
-PERIOD_S = 6
+PERIOD_S = 0.25
 
 
 def tier_lags(cluster):
     return [value for broker in cluster.live() for name, _, value in broker.metrics() if name == "strandline_tier_lag_bytes"]
 
 
-def alternate(cluster, steady, pairs):
-    """Lets the catch-up run and pause in turns. Prints the latencies of both kinds of periods."""
-    uploaded = Counter()
-    for pair in range(pairs):
-        # An upload in progress still finishes, and the limit lets one more start.
-        for state, limit, settling_s in (("running", 2**63 - 1, 1), ("paused", 1, 5)):
-            equal(wire.set_config(cluster.brokers[1].bootstrap, wire.BROKER, "", RATE_LIMIT, limit), 0, "the error code")
-            steady.hold("switching", settling_s)
-            uploaded[state] -= cluster.metric(UPLOADED)
-            steady.hold((state, pair), PERIOD_S)
-            steady.phase = "switching"
-            uploaded[state] += cluster.metric(UPLOADED)
-    steady.hold("switching", 1)
-    equal(wire.set_config(cluster.brokers[1].bootstrap, wire.BROKER, "", RATE_LIMIT, 2**63 - 1), 0, "the error code")
-    periods = {state: [steady.latencies.pop((state, pair)) for pair in range(pairs)] for state in ("running", "paused")}
-    for state, latencies in periods.items():
-        print(describe(f"uploads {state}", summary(sum(latencies, []))) + f"; uploaded {uploaded[state] / pairs / PERIOD_S / 1e6:.0f} MB/s")
-    ratios = sorted(summary(running)["p99"] / summary(paused)["p99"] for running, paused in zip(*periods.values()))
-    print(f"p99 with and without uploads: {statistics.median(ratios):.2f} times in the median pair ({ratios[0]:.2f} to {ratios[-1]:.2f})", flush=True)
+def upload_cpu_ns(cluster):
+    """Returns the CPU time of each upload thread."""
+    found = {}
+    for broker in cluster.live():
+        for thread in Path(f"/proc/{broker.process.pid}/task").iterdir():
+            with contextlib.suppress(OSError):
+                if (thread / "comm").read_text() == "upload\n":
+                    found[thread] = int((thread / "schedstat").read_text().split()[0])
+    return found
+
+
+def store_cpu_ticks(s3):
+    return sum(map(int, Path(f"/proc/{s3.process.pid}/stat").read_text().split()[13:15]))
+
+
+def catch_up(cluster, s3, steady, is_done):
+    """Waits for the end of the catch-up. Also collects the latencies of its periods without uploads."""
+    periods, idle, deadline = [], [], time.monotonic() + 3600
+    while len(periods) % 8 or not is_done():
+        require(time.monotonic() < deadline, "the catch-up did not end")
+        periods.append(f"period {len(periods)}")
+        before, ticks = upload_cpu_ns(cluster), store_cpu_ticks(s3)
+        steady.hold(periods[-1], PERIOD_S)
+        used_ns = sum(ns - before.get(thread, 0) for thread, ns in upload_cpu_ns(cluster).items())
+        if used_ns < 1e6 and store_cpu_ticks(s3) <= ticks + 1:
+            idle.append(periods[-1])
+    steady.hold("after", 1)
+    latencies = {period: steady.latencies.pop(period, []) for period in periods}
+    steady.latencies["catch-up"] = [each for period in periods for each in latencies[period]]
+    if idle:
+        steady.latencies["between uploads"] = [each for period in idle for each in latencies[period]]
 
 
 def describe(phase, found):
@@ -65,7 +73,7 @@ def describe(phase, found):
 
 def main():
     options = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    for name, default in {"outage-s": 600, "calm-s": 60, "mb-per-s": 10, "brokers": 3, "partitions": 6, "segment-mib": 64, "pairs": 0}.items():
+    for name, default in {"outage-s": 600, "calm-s": 60, "mb-per-s": 10, "brokers": 3, "partitions": 6, "segment-mib": 64}.items():
         options.add_argument(f"--{name}", type=int, default=default)
     options.add_argument("--store", choices=STORES, default="seaweedfs")
     chosen = options.parse_args()
@@ -83,10 +91,8 @@ def main():
         steady.hold("outage", chosen.outage_s)
         steady.phase, backlog = "store starts", sum(tier_lags(cluster))
         s3.start()
-        if chosen.pairs:
-            alternate(cluster, steady, chosen.pairs)
-        steady.phase, started = "catch-up", time.monotonic()
-        wait_until(lambda: max(tier_lags(cluster)) <= chosen.segment_mib * MIB, "the upload of all sealed segments", 3600, 0.5)
+        started = time.monotonic()
+        catch_up(cluster, s3, steady, lambda: max(tier_lags(cluster)) <= chosen.segment_mib * MIB)
         print(f"{backlog / 1e9:.2f} GB of tier lag after {chosen.outage_s} s; caught up in {time.monotonic() - started:.1f} s", flush=True)
         steady.hold("after", chosen.calm_s)
         for phase, found in steady.finish().items():
