@@ -38,7 +38,7 @@ pub(crate) fn drain(options: &DrainOptions) -> Result<Output, AdminError> {
         let query = async || Ok(DrainStatus::of(id, &client.query(Query::Drain).await?.plan));
         let must_wait = !options.check && !options.wait.no_wait;
         let status = watch(query, must_wait.then_some(&options.wait)).await?;
-        let has_problems = status.replicas > 0 && !options.wait.no_wait;
+        let has_problems = !status.stays_empty() && !options.wait.no_wait;
         output(&options.connect, &status, status.line(), has_problems)
     })
 }

@@ -156,10 +156,16 @@ fn start_tasks(broker: &Arc<Broker>, shutdown: &Shutdown) {
 async fn hand_over(broker: &Broker) {
     // Report failed replicas now, or after a restart they would be assumed to have all records.
     isr::report_failed(&broker.host()).await;
-    if broker.config.get().is_in_cluster()
-        && let Err(error) = broker.controller.begin_stop(MOVE_TIMEOUT).await
-    {
-        tracing::warn!(%error, "could not move leadership before shutdown: other brokers will take over after this broker has stopped");
+    if broker.config.get().is_in_cluster() {
+        match broker.controller.begin_stop(MOVE_TIMEOUT).await {
+            Ok(()) => tracing::info!(
+                still_led = broker.replicas.led().len(),
+                "moved leadership to other brokers"
+            ),
+            Err(error) => {
+                tracing::warn!(%error, "could not move leadership before shutdown: other brokers will take over after this broker has stopped")
+            }
+        }
     }
     broker.metadata.hand_over().await;
 }

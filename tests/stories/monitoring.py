@@ -8,6 +8,7 @@ import json
 import math
 import os
 import re
+import shutil
 import runpy
 import signal
 import sys
@@ -233,6 +234,24 @@ def broker_is_lost(cluster):
     expect(cluster, "kafka_cluster_partition_atminisr", [1, 1, 1], topic="hot")
     expect(cluster, "kafka_topic_partition_under_replicated_partition", [1, 1, 1], topic="hot")
     expect(cluster, "kafka_consumergroup_lag", [1, 4, 7], consumergroup="slow")
+    short = sum(each.leader >= 0 and lost in each.replicas for each in wire.partitions(cluster.live()[0].bootstrap).values())
+    wait_until(lambda: sum(samples(cluster.live(), "strandline_under_replicated_partitions")) == short > 0, f"{short} under-replicated partitions")
+
+
+def resources(cluster):
+    node = cluster.brokers[1]
+
+    def value(name):
+        return samples([node], name)[0]
+
+    def is_true():
+        disk, cpu = shutil.disk_usage(node.log_dir()), cpu_seconds(node)
+        require(cpu - 0.02 <= value("process_cpu_seconds_total") <= cpu_seconds(node) + 0.02, "CPU time")
+        require(0.8 < value("process_resident_memory_bytes") / node.memory()[0] < 1.25, "resident memory")
+        require(0.8 < value("strandline_disk_free_bytes") / disk.free < 1.25, "free disk space")
+        return value("strandline_disk_free_bytes") < value("strandline_disk_size_bytes") <= disk.total
+
+    wait_until(is_true, "the metrics to match the operating system")
 
 
 def log_is_broken(cluster):
@@ -291,6 +310,7 @@ def main():
                                 ("groups have a state and members", members),
                                 ("markers and aborted records cause no lag in time", transactions),
                                 ("the lag in a tiered segment needs no cold read", cold_lag),
+                                ("CPU time, memory and disk space match the operating system", resources),
                                 ("the reference lists every metric", documented)):
                 with suite.check(what):
                     check(cluster)

@@ -25,10 +25,11 @@ from admin_commands import AdminCommands, spread  # noqa: E402
 from bucket_commands import says  # noqa: E402
 from checks import Suite, equal, require, wait_until  # noqa: E402
 from cluster import FOUR_BROKERS, Cluster  # noqa: E402
-from confluent_kafka import Consumer  # noqa: E402
+from confluent_kafka import Consumer, TopicPartition  # noqa: E402
 from failover import PARTITIONS, TOPIC, Writer  # noqa: E402
 
 SETTINGS = {"log.segment.bytes": "1048576", "log.local.retention.ms": "2000", "offsets.topic.num.partitions": "3"}
+RESTING_OFFSETS = [TopicPartition(TOPIC, at, 100 + at) for at in range(PARTITIONS)]
 
 
 class Member(threading.Thread):
@@ -60,6 +61,15 @@ class Story(AdminCommands):
     def __init__(self, cluster, suite, chosen):
         super().__init__(cluster)
         self.suite, self.rest, self.max_pause, self.writer = suite, chosen.rest, chosen.max_pause, Writer(cluster)
+        self.with_resting_group(lambda group: group.commit(offsets=RESTING_OFFSETS, asynchronous=False))
+
+    def with_resting_group(self, action):
+        """The active groups would hide a lost offset with their next commit, so a third group commits only once."""
+        def attempt():
+            with contextlib.closing(Consumer({"bootstrap.servers": self.cluster.bootstrap, "group.id": "resting", "log_level": 0})) as group:
+                return action(group)
+
+        return wait_until(attempt, "the resting group's coordinator", 60)
 
     def progress(self):
         time.sleep(self.rest)
@@ -76,12 +86,16 @@ class Story(AdminCommands):
             pause = max(self.writer.pause(partition, started) for partition in range(PARTITIONS))
             print(f"     longest pause {pause * 1000:.0f} ms: {name}", flush=True)
             equal(self.writer.failures, [], "failed produces")
+            committed = self.with_resting_group(lambda group: group.committed([TopicPartition(TOPIC, at) for at in range(PARTITIONS)], 30))
+            equal([each.offset for each in committed], [each.offset for each in RESTING_OFFSETS], "committed offsets")
             require(pause <= self.max_pause, f"nothing was acknowledged for {pause:.2f} s")
 
     def roll(self):
         """Waits only for /readyz between the restarts, as a StatefulSet does."""
         for node in (1, 2, 3):
             equal(self.cluster.brokers[node].terminate(), 0, "exit code")
+            log = self.cluster.brokers[node].log_tail(500).rpartition(" stopping")[2]
+            require("moved leadership to other brokers still_led=0" in log, log)
             self.cluster.start(node)
             time.sleep(self.rest)
 

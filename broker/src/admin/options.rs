@@ -35,7 +35,7 @@ pub(crate) struct DrainOptions {
     /// The node.id of the broker.
     #[arg(value_parser = clap::value_parser!(i32).range(0..))]
     pub(super) broker: i32,
-    /// Changes nothing. The exit code is 0 if the broker holds no replicas, even if it is not registered.
+    /// Changes nothing. The exit code is 0 if the broker holds no replicas, and is draining, cordoned or not registered.
     #[arg(long, conflicts_with_all = ["no_wait", "timeout"])]
     pub(super) check: bool,
     #[command(flatten)]

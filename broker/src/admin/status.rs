@@ -30,7 +30,7 @@ pub(super) struct DrainStatus {
     broker: BrokerId,
     /// `unregistered` also stands for an id that the cluster does not know.
     placement: Placement,
-    pub(super) replicas: u64,
+    replicas: u64,
     /// Bytes that other brokers must still copy.
     copy_bytes: u64,
     running_moves: usize,
@@ -46,6 +46,10 @@ impl DrainStatus {
         let skipped = plan.skipped.iter().filter(|it| it.broker == id);
         // Any stuck move can delay the drain, because the number of moves is limited.
         let waiting = skipped.map(text::skipped).chain(text::stuck(plan));
+        let is_queued = running.clone().next().is_none()
+            && !plan.running.is_empty()
+            && plan.moves.iter().any(|it| it.from.contains(&id));
+        let waiting = waiting.chain(is_queued.then(|| text::queued(plan)));
         Self {
             broker: id,
             placement: broker.map_or(Placement::Unregistered, |broker| broker.placement),
@@ -54,6 +58,11 @@ impl DrainStatus {
             running_moves: running.count(),
             waiting: waiting.filter(|_| replicas > 0).collect(),
         }
+    }
+
+    /// Returns `true` if the broker holds no replicas and cannot get new ones.
+    pub(super) fn stays_empty(&self) -> bool {
+        self.replicas == 0 && self.placement != Placement::Open
     }
 }
 
@@ -73,7 +82,10 @@ impl Status for DrainStatus {
             (Placement::Unregistered, 0) => {
                 format!("broker {id} is not registered and holds no replicas")
             }
-            (_, 0) => format!("broker {id} holds no replicas, but is not draining"),
+            (Placement::Cordoned, 0) => format!("broker {id} is cordoned and holds no replicas"),
+            (Placement::Open, 0) => format!(
+                "broker {id} holds no replicas, but can get new ones: run 'strandline drain {id}'"
+            ),
             (Placement::Draining, _) => format!(
                 "broker {id} still holds {replicas}: {} to copy, {} in progress",
                 size(self.copy_bytes),
@@ -115,5 +127,55 @@ impl Status for BalanceStatus {
 
     fn progress(&self) -> String {
         text::totals(&self.report.plan)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use strandline_balancer::{BrokerSummary, Cost, Goal, Move, Running, Share};
+    use strandline_types::TopicName;
+
+    use super::*;
+
+    #[test]
+    fn a_drain_says_that_it_waits_for_other_moves() {
+        let [one, two, three] = [1, 2, 3].map(BrokerId);
+        let topic = TopicName::new("t").unwrap();
+        let plan = Plan {
+            brokers: vec![BrokerSummary {
+                id: three,
+                rack: None,
+                is_alive: true,
+                placement: Placement::Draining,
+                room_bytes: None,
+                copy_bytes: 0,
+                before: Share {
+                    replicas: 1,
+                    ..Share::default()
+                },
+                after: Share::default(),
+            }],
+            running: vec![Running {
+                topic: topic.clone(),
+                partition: 0,
+                from: vec![one],
+                to: vec![two],
+                copied_bytes: 0,
+                remaining_bytes: 1,
+                obstacle: None,
+            }],
+            moves: vec![Move {
+                topic,
+                partition: 1,
+                from: vec![three],
+                to: vec![one],
+                goal: Goal::Drain,
+                is_redirect: false,
+                cost: Cost::default(),
+            }],
+            ..Plan::default()
+        };
+        let reason = "1 other move in progress, limited by strandline.balancer.max.moves";
+        assert_eq!(DrainStatus::of(three, &plan).waiting, [reason]);
     }
 }

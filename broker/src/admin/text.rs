@@ -100,6 +100,12 @@ pub(super) fn stuck(plan: &Plan) -> Vec<String> {
     lines.collect()
 }
 
+/// Explains why planned moves have not started.
+pub(super) fn queued(plan: &Plan) -> String {
+    let others = count(plan.running.len() as u64, "other move");
+    format!("{others} in progress, limited by strandline.balancer.max.moves")
+}
+
 pub(super) fn count(number: u64, noun: &str) -> String {
     format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
 }

@@ -87,6 +87,16 @@ def check(suite, site):
         for text in ("listeners=CLIENT://[::]:9092,INTERNAL://[::]:9094,CONTROLLER://[::]:9093,EXTERNAL://[::]:9095", "http.listener=[::]:9644",
                      "EXTERNAL://[${env:NODE_IP}]:31090", "strandline.balancer.enable=true"):
             require(text in settings, f"'{text}' is missing in:\n{settings}")
+    with suite.check("the pods start together, spread over zones, are evicted one at a time, and carry the workload identity"):
+        objects = render(GOOD[3])
+        stateful_set, budget = objects["StatefulSet", RELEASE]["spec"], objects["PodDisruptionBudget", RELEASE]["spec"]
+        labels, pod = stateful_set["template"]["metadata"]["labels"], stateful_set["template"]["spec"]
+        [zones] = [each for each in pod["topologySpreadConstraints"] if each["topologyKey"] == "topology.kubernetes.io/zone"]
+        equal((stateful_set["podManagementPolicy"], zones["maxSkew"], budget["maxUnavailable"]), ("Parallel", 1, 1), "start, skew and budget")
+        for selector in (zones["labelSelector"]["matchLabels"], budget["selector"]["matchLabels"]):
+            require(selector and selector.items() <= labels.items(), f"{selector} does not select {labels}")
+        equal(objects["ServiceAccount", pod["serviceAccountName"]]["metadata"]["annotations"], GOOD[3]["serviceAccount"]["annotations"], "annotations")
+        require(GOOD[3]["podLabels"].items() <= labels.items(), labels)
     check_cluster(suite, site)
 
 
@@ -116,15 +126,19 @@ def check_cluster(suite, site):
         [container] = objects["StatefulSet", RELEASE]["spec"]["template"]["spec"]["containers"]
         for action in (container["startupProbe"], container["livenessProbe"], container["readinessProbe"]):
             wait_until(lambda: brokers[3].get(action["httpGet"]["path"])[0] == 200, action["httpGet"]["path"], 120)
-    with suite.check("the scale-down check fails while the broker holds a replica"):
-        def check_scale_down():
+    with suite.check("the scale-down check fails until the broker is drained"):
+        def check_scale_down(drains=False):
             job = render({**VALUES, "replicas": 3, "previous": {"replicas": 4}})["Job", f"{RELEASE}-scale-down"]
+            if drains:
+                job["spec"]["template"]["spec"]["containers"][0]["args"].remove("--check")
             [container] = pods.start({"metadata": job["metadata"], "spec": job["spec"]["template"]["spec"]})
             return container.process.wait(120), container.log_tail()
 
         code, output = check_scale_down()
         require(code == 1 and "replica" in output, f"exit code {code}: {output}")
         admin.delete_topics(["installed"])["installed"].result(120)
+        wait_until(lambda: (found := check_scale_down())[0] == 1 and "can get new ones" in found[1], "the broker to be empty", 120, 1)
+        equal(check_scale_down(drains=True)[0], 0, "exit code of the drain")
         wait_until(lambda: check_scale_down()[0] == 0, "the check to pass", 120, 1)
     with suite.check("the pods' logs have no unexpected lines"):
         equal([line for broker in brokers for line in broker.complaints(EXPECTED)], [], "log lines")

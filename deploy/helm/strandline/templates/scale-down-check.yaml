@@ -5,7 +5,7 @@
 {{- range until (int .Values.voters) }}
   {{- $bootstrap = append $bootstrap (printf "%s-%d.%s:9094" $name . (include "strandline.domain" $)) }}
 {{- end -}}
-# Runs before a scale-down. If a broker that would be removed holds replicas, the Job fails and Helm changes nothing.
+# Runs before a scale-down. If a broker that would be removed is not drained, the Job fails and Helm changes nothing.
 apiVersion: batch/v1
 kind: Job
 metadata:
