@@ -11,9 +11,9 @@ from s3_server import ACCESS_KEY, SECRET_KEY, S3Server
 
 
 class MinIO(S3Server):
-    def __init__(self):
+    def __init__(self, directory=None):
         require(shutil.which("minio"), "`minio` is not on the PATH: install it, for example conda-forge's package minio-server")
-        self.dir, self.process, (self.port,) = tempfile.mkdtemp(prefix="strandline-s3-"), None, free_ports(1)
+        self.dir, self.process, (self.port,) = directory or tempfile.mkdtemp(prefix="strandline-s3-"), None, free_ports(1)
         self.endpoint = f"http://127.0.0.1:{self.port}"
 
     @staticmethod

@@ -1,10 +1,12 @@
 """Measures produce latency around an outage of the store, and the time to catch up. Run manually on an idle machine.
 
-    measure_outage.py [--store seaweedfs|minio] [--outage-s 600] [--calm-s 60] [--mb-per-s 10] [--brokers 3] [--partitions 6] [--segment-mib 64]
+    measure_outage.py [--store seaweedfs|minio] [--store-in DIRECTORY] [--outage-s 600] [--calm-s 60]
+                      [--mb-per-s 10] [--brokers 3] [--partitions 6] [--segment-mib 64]
 
 The brokers use their default settings. Each broker and the store keep all records: by default, 45 GB in total.
 Latency is the time from a record's scheduled send to its acknowledgement with acks=all.
 A real store runs on other machines, so this one gets only the processor time that brokers and clients leave.
+Its flushes would also delay the writes of the brokers, so put it on another file system with --store-in, such as /dev/shm.
 On a shared host, the p99 changes from minute to minute. Compare the catch-up with its own periods between uploads, not with
 the earlier phases.
 """
@@ -12,6 +14,7 @@ the earlier phases.
 import argparse
 import contextlib
 import sys
+import tempfile
 import time
 from pathlib import Path
 
@@ -76,9 +79,10 @@ def main():
     for name, default in {"outage-s": 600, "calm-s": 60, "mb-per-s": 10, "brokers": 3, "partitions": 6, "segment-mib": 64}.items():
         options.add_argument(f"--{name}", type=int, default=default)
     options.add_argument("--store", choices=STORES, default="seaweedfs")
+    options.add_argument("--store-in", help="parent of the store's directory")
     chosen = options.parse_args()
     strandline.DEFAULTS.clear()
-    s3 = STORES[chosen.store]()
+    s3 = STORES[chosen.store](directory=tempfile.mkdtemp(prefix="strandline-s3-", dir=chosen.store_in))
     s3.launcher = ("chrt", "--idle", "0")
     with s3, Cluster(chosen.brokers, s3.settings(), env=s3.environment()) as cluster:
         load.create(cluster, TOPIC, chosen.partitions, segment_bytes=chosen.segment_mib * MIB)
