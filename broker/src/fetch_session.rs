@@ -2,53 +2,26 @@
 //!
 //! Rules: F-40 … F-49.
 
-use std::collections::{BTreeMap, HashMap};
+mod active;
+mod partitions;
+
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use strandline_hosting::Watch;
 use strandline_types::Principal;
-use uuid::Uuid;
+
+use crate::fetch_session::active::Active;
+use crate::fetch_session::partitions::Partitions;
+
+pub(crate) use partitions::{PartitionFetch, PartitionKey, PartitionOutcome, Reported};
 
 /// How long a session must be unused before it can be evicted as idle (F-48).
 const MIN_EVICTION_AGE_MS: i64 = 120_000;
 /// Memory limit for all sessions together. Sessions outlive their connections, and limiting their
 /// number does not limit their size. Above this limit, clients must send full fetch requests.
 const MAX_BYTES: usize = 256 << 20;
-/// Estimated memory per partition, excluding the two copies of its topic name.
-const PARTITION_BYTES: usize = 256;
-
-/// Identifies a partition in a fetch request, by topic name up to version 12 and by topic id since
-/// 13.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub(crate) struct PartitionKey {
-    pub(crate) topic: String,
-    pub(crate) topic_id: Uuid,
-    pub(crate) partition: i32,
-}
-
-/// The fetch parameters of one partition.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct PartitionFetch {
-    pub(crate) key: PartitionKey,
-    pub(crate) fetch_offset: i64,
-    pub(crate) max_bytes: i32,
-    pub(crate) current_leader_epoch: i32,
-    pub(crate) last_fetched_epoch: i32,
-    pub(crate) log_start_offset: i64,
-}
-
-/// The parts of a partition's result that decide whether an incremental response includes it
-/// (F-43).
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct PartitionOutcome {
-    pub(crate) has_records: bool,
-    pub(crate) high_watermark: i64,
-    pub(crate) log_start_offset: i64,
-    /// End offset of the tiered records. Only sent to followers, so they can delete local copies.
-    pub(crate) tiered_end: Option<i64>,
-    pub(crate) has_error: bool,
-    pub(crate) has_divergence_or_replica: bool,
-}
 
 /// The session fields of a fetch request.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -58,6 +31,8 @@ pub(crate) struct SessionRequest {
     pub(crate) epoch: i32,
     pub(crate) uses_topic_ids: bool,
     pub(crate) is_follower: bool,
+    /// How often a follower's fetches read a partition that has not changed.
+    pub(crate) idle_interval_ms: i64,
     pub(crate) partitions: Vec<PartitionFetch>,
     pub(crate) forgotten: Vec<PartitionKey>,
 }
@@ -74,78 +49,50 @@ pub(crate) enum SessionError {
 }
 
 #[derive(Debug)]
-struct CachedPartition {
-    fetch: PartitionFetch,
-    high_watermark: i64,
-    log_start_offset: i64,
-    tiered_end: Option<i64>,
-}
-
-#[derive(Debug, Default)]
-struct Partitions {
-    by_order: BTreeMap<u64, CachedPartition>,
-    orders: HashMap<PartitionKey, u64>,
-    next_order: u64,
-}
-
-impl Partitions {
-    fn put(&mut self, fetch: PartitionFetch) {
-        if let Some(cached) = self
-            .orders
-            .get(&fetch.key)
-            .and_then(|o| self.by_order.get_mut(o))
-        {
-            cached.fetch = fetch;
-            return;
-        }
-        let order = self.next_order;
-        self.next_order += 1;
-        self.orders.insert(fetch.key.clone(), order);
-        // These initial values make the first response include the partition.
-        let cached = CachedPartition {
-            fetch,
-            high_watermark: -1,
-            log_start_offset: -1,
-            tiered_end: None,
-        };
-        self.by_order.insert(order, cached);
-    }
-
-    /// Returns the additional memory needed to add these partitions.
-    fn cost_of(&self, fetches: &[PartitionFetch]) -> usize {
-        let new = fetches.iter().filter(|f| !self.orders.contains_key(&f.key));
-        new.map(|f| cost(&f.key)).sum()
-    }
-
-    fn forget(&mut self, key: &PartitionKey) {
-        if let Some(order) = self.orders.remove(key) {
-            self.by_order.remove(&order);
-        }
-    }
-
-    fn move_to_end(&mut self, key: &PartitionKey) {
-        let Some(order) = self.orders.get_mut(key) else {
-            return;
-        };
-        let Some(cached) = self.by_order.remove(order) else {
-            return;
-        };
-        *order = self.next_order;
-        self.by_order.insert(self.next_order, cached);
-        self.next_order += 1;
-    }
-
-    fn fetches(&self) -> Vec<PartitionFetch> {
-        self.by_order.values().map(|c| c.fetch.clone()).collect()
-    }
-}
-
-#[derive(Debug)]
 struct Session {
     id: i32,
     uses_topic_ids: bool,
     next_epoch: i32,
     partitions: Partitions,
+    /// Only a follower's session has this. A consumer's fetch reads all partitions.
+    active: Option<Active>,
+}
+
+impl Session {
+    /// Applies an incremental request, and returns the partitions to read.
+    fn update(&mut self, request: SessionRequest, now_ms: i64) -> Vec<PartitionFetch> {
+        if !request.is_follower {
+            self.active = None;
+        }
+        for fetch in request.partitions {
+            let order = self.partitions.put(fetch);
+            if let Some(active) = &mut self.active {
+                active.add(order);
+            }
+        }
+        for key in &request.forgotten {
+            self.partitions.forget(key);
+        }
+        let Some(active) = &mut self.active else {
+            return self.partitions.fetches();
+        };
+        active.add_due(&self.partitions, now_ms, request.idle_interval_ms);
+        active.fetches(&self.partitions)
+    }
+
+    /// Records a result. Returns `true` if an incremental response must include it.
+    fn record(&mut self, key: &PartitionKey, outcome: &PartitionOutcome) -> bool {
+        let is_news = self.partitions.record(key, outcome);
+        if let Some(active) = &mut self.active
+            && let Some((order, cached)) = self.partitions.find(key)
+        {
+            match cached.is_caught_up(outcome) {
+                true => active.remove(order),
+                false => active.add(order),
+            }
+        }
+        is_news
+    }
 }
 
 #[derive(Debug)]
@@ -166,13 +113,6 @@ pub(crate) struct FetchSessions {
     slots: usize,
     max_bytes: usize,
     entries: Mutex<HashMap<i32, Entry>>,
-}
-
-/// The offsets that the session last reported for a partition, or -1 before the first response.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Reported {
-    pub(crate) high_watermark: i64,
-    pub(crate) log_start_offset: i64,
 }
 
 /// The session state for one fetch request.
@@ -254,16 +194,11 @@ impl FetchSessions {
             entries.remove(&request.session_id);
             return Err(SessionError::Unknown);
         }
-        for fetch in request.partitions {
-            session.partitions.put(fetch);
-        }
-        for key in &request.forgotten {
-            session.partitions.forget(key);
-        }
-        let partitions = session.partitions.fetches();
-        if partitions.is_empty() {
+        let (id, has_forgotten) = (request.session_id, !request.forgotten.is_empty());
+        let partitions = session.update(request, now_ms);
+        if session.partitions.len() == 0 {
             // F-48: nothing left to fetch.
-            entries.remove(&request.session_id);
+            entries.remove(&id);
             return Ok(FetchContext {
                 partitions,
                 session: None,
@@ -271,10 +206,10 @@ impl FetchSessions {
             });
         }
         session.next_epoch = next_epoch(session.next_epoch);
-        if let Some(entry) = entries.get_mut(&request.session_id) {
-            entry.size = partitions.len();
-            if !request.forgotten.is_empty() {
-                entry.bytes = partitions.iter().map(|p| cost(&p.key)).sum();
+        if let Some(entry) = entries.get_mut(&id) {
+            entry.size = session.partitions.len();
+            if has_forgotten {
+                entry.bytes = session.partitions.bytes();
             }
         }
         drop(session);
@@ -306,13 +241,14 @@ impl FetchSessions {
         for fetch in &request.partitions {
             partitions.put(fetch.clone());
         }
-        let bytes = partitions.orders.keys().map(cost).sum();
+        let bytes = partitions.bytes();
         let uses_topic_ids = request.uses_topic_ids;
         let session = Arc::new(Mutex::new(Session {
             id,
             uses_topic_ids,
             next_epoch: 1,
             partitions,
+            active: request.is_follower.then(Active::default),
         }));
         let entry = Entry {
             session: Arc::clone(&session),
@@ -330,10 +266,6 @@ impl FetchSessions {
         }
         Some(session)
     }
-}
-
-fn cost(key: &PartitionKey) -> usize {
-    PARTITION_BYTES + 2 * key.topic.len()
 }
 
 /// Evicts idle sessions until the rest fit into `max_bytes`. Returns `false` if they still do not
@@ -381,18 +313,46 @@ impl FetchContext {
         self.session.as_ref().map_or(0, |s| s.lock().id)
     }
 
-    /// Returns the offsets last reported to the client, in the order of `partitions`. Empty without
-    /// a session.
-    pub(crate) fn reported(&self) -> Vec<Reported> {
+    /// Returns the watch of a follower's session. The caller must register each partition with it
+    /// before the read, or the session misses the partition's next change.
+    pub(crate) fn watch(&self) -> Option<Arc<Watch>> {
+        let session = self.session.as_ref()?.lock();
+        Some(Arc::clone(&session.active.as_ref()?.watch))
+    }
+
+    /// Returns each partition's token for the watch and the offsets last reported to the client, in
+    /// the order of `partitions`. Empty without a session.
+    pub(crate) fn tokens_and_reported(&self) -> (Vec<u64>, Vec<Reported>) {
         let Some(session) = &self.session else {
-            return Vec::new();
-        };
-        let reported = |cached: &CachedPartition| Reported {
-            high_watermark: cached.high_watermark,
-            log_start_offset: cached.log_start_offset,
+            return Default::default();
         };
         let session = session.lock();
-        session.partitions.by_order.values().map(reported).collect()
+        let of = |fetch: &PartitionFetch| match session.partitions.find(&fetch.key) {
+            Some((order, cached)) => (order, cached.reported),
+            None => (u64::MAX, Reported::NOTHING),
+        };
+        self.partitions.iter().map(of).unzip()
+    }
+
+    /// Prepares another read after a wait. Leaves out the partitions whose `outcomes` show that they
+    /// are idle, and adds those that have changed.
+    pub(crate) fn refresh(&mut self, outcomes: &[PartitionOutcome]) {
+        let Some(session) = self.session.as_ref().filter(|_| self.is_incremental) else {
+            return;
+        };
+        let session = &mut *session.lock();
+        let Some(active) = &mut session.active else {
+            return;
+        };
+        for (fetch, outcome) in self.partitions.iter().zip(outcomes) {
+            if let Some((order, cached)) = session.partitions.find(&fetch.key)
+                && cached.is_caught_up(outcome)
+                && !cached.is_news(outcome)
+            {
+                active.remove(order);
+            }
+        }
+        self.partitions = active.fetches(&session.partitions);
     }
 
     /// Records the results and returns for each partition whether the response must include it
@@ -411,33 +371,6 @@ impl FetchContext {
                 is_included || !self.is_incremental
             });
         included.collect()
-    }
-}
-
-impl Session {
-    fn record(&mut self, key: &PartitionKey, outcome: &PartitionOutcome) -> bool {
-        let order = self.partitions.orders.get(key);
-        let Some(cached) = order.and_then(|o| self.partitions.by_order.get_mut(o)) else {
-            return true;
-        };
-        let is_included = outcome.has_records
-            || outcome.has_error
-            || outcome.has_divergence_or_replica
-            || cached.high_watermark != outcome.high_watermark
-            || cached.log_start_offset != outcome.log_start_offset
-            || cached.tiered_end != outcome.tiered_end;
-        // After an error, the next successful result must be sent even if nothing changed (F-43).
-        cached.high_watermark = if outcome.has_error {
-            -1
-        } else {
-            outcome.high_watermark
-        };
-        cached.log_start_offset = outcome.log_start_offset;
-        cached.tiered_end = outcome.tiered_end;
-        if outcome.has_records {
-            self.partitions.move_to_end(key);
-        }
-        is_included
     }
 }
 

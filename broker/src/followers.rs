@@ -7,18 +7,21 @@
 //! **Failures**: after any failure, the next fetch starts at the log end, and the leader's response
 //! shows whether the logs diverge. Stale responses are ignored.
 
+mod candidates;
 mod pauses;
 mod restart;
 mod session;
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashSet;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use futures::future::join_all;
 use strandline_env::Shutdown;
-use strandline_hosting::{Followed, FollowerPosition, LeaderOffsets, Partition, Side, Throttles};
+use strandline_hosting::{
+    Followed, FollowerPosition, Host, LeaderOffsets, Partition, Side, Throttles, isr,
+};
 use strandline_log::EpochEnd;
 use strandline_telemetry::Throttle;
 use strandline_types::BrokerId;
@@ -27,8 +30,9 @@ use strandline_wire::{ErrorCode, TIERED_END_TAG};
 
 use crate::broker::Broker;
 use crate::followed::LeaderPartitions;
+use crate::followers::candidates::Candidates;
 use crate::followers::pauses::Pauses;
-use crate::followers::session::{FetchSession, FetchTarget, Key, key};
+use crate::followers::session::{FetchSession, key};
 use crate::peers::{Peers, SENDER_TAG};
 
 /// The Fetch version that followers use. It has topic ids and a separate field for the replica
@@ -77,16 +81,22 @@ pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) {
 /// Fetches from one leader.
 struct Follower {
     broker: Arc<Broker>,
+    host: Host,
     leader: BrokerId,
     led: Arc<LeaderPartitions>,
     /// A dedicated connection, because a waiting fetch would block other requests.
     peers: Peers,
     failures: Throttle,
+    session: FetchSession,
+    candidates: Candidates,
+    pauses: Pauses,
 }
 
 /// The result of applying the response for one partition.
 enum Outcome {
     Done,
+    /// The log ends at this offset, but may not be written up to it yet.
+    Appended(i64),
     /// Do not fetch the partition for this long.
     Wait(Duration),
 }
@@ -95,6 +105,7 @@ impl Follower {
     fn new(broker: &Arc<Broker>, leader: BrokerId, led: Arc<LeaderPartitions>) -> Self {
         Self {
             broker: Arc::clone(broker),
+            host: broker.host(),
             leader,
             led,
             peers: Peers::new(
@@ -105,24 +116,26 @@ impl Follower {
                 &broker.clock,
             ),
             failures: Throttle::new(REPEATED_LINE_INTERVAL_MS),
+            session: FetchSession::default(),
+            candidates: Candidates::default(),
+            pauses: Pauses::default(),
         }
     }
 
-    async fn run(self) {
-        let clock = &self.broker.clock;
-        let mut session = FetchSession::default();
-        let mut pauses = Pauses::default();
+    async fn run(mut self) {
+        let clock = self.broker.clock.clone();
         let (mut backoff, mut is_unreachable) = (FIRST_BACKOFF, false);
         loop {
-            let (targets, next) = self.select_targets(&mut pauses);
-            if targets.is_empty() {
-                session.reset();
+            let next = self.update_positions();
+            if self.session.is_empty() {
+                self.session.reset();
                 let pause = next.unwrap_or(WRITE_WAIT);
                 let _ = clock.timeout(pause, self.led.changed()).await;
                 continue;
             }
             let settings = Arc::clone(&self.broker.config.get());
-            let request = session.request(&targets, &settings.settings, self.broker_state(), next);
+            let me = (self.broker.node_id, self.broker.broker_epoch);
+            let request = self.session.request(&settings.settings, me, next);
             let request = request.with_unknown_tagged_field(SENDER_TAG, self.peers.stamp());
             let limit = settings.settings.replica_socket_timeout_ms;
             let limit = Duration::from_millis(u64::try_from(limit).unwrap_or(0));
@@ -131,19 +144,19 @@ impl Follower {
                 () = self.led.changed() => {
                     // Abandon the pending fetch, so that new partitions need not wait for it.
                     self.peers.disconnect(self.leader);
-                    session.reset();
+                    self.session.reset();
                     continue;
                 }
             };
             match result {
-                Ok(response) if session.handle_response(&response) => {
+                Ok(response) if self.session.handle_response(&response) => {
                     (backoff, is_unreachable) = (FIRST_BACKOFF, false);
-                    self.apply(targets, response, &mut pauses).await;
+                    self.apply(response).await;
                 }
                 Ok(_) => {}
                 Err(error) => {
-                    session.reset();
-                    for (partition, _) in &targets {
+                    self.session.reset();
+                    for partition in self.candidates.all() {
                         partition.stop_serving_consumers();
                     }
                     if !std::mem::replace(&mut is_unreachable, true) {
@@ -169,41 +182,60 @@ impl Follower {
         }
     }
 
-    fn broker_state(&self) -> (BrokerId, i64) {
-        (self.broker.node_id, self.broker.broker_epoch)
+    /// Updates the session for the next fetch. Returns the time until the next pause ends.
+    fn update_positions(&mut self) -> Option<Duration> {
+        let now = self.broker.clock.instant();
+        if self.session.begin_request() {
+            let led = self.led.partitions();
+            self.candidates.replace(led.iter().map(|(it, _)| it));
+        } else if isr::may_have_failed(&self.host) {
+            // A failed replica must leave the session at once, or the leader could keep it in sync.
+            self.candidates.mark_all();
+        }
+        for key in self.pauses.expire(now) {
+            self.candidates.mark(key);
+        }
+        for partition in self.candidates.take_due(self.broker.clock.monotonic_ms()) {
+            let position = self.position_to_fetch(&partition, now);
+            self.session.set(key(&partition), position);
+        }
+        self.pauses.next_end().map(|end| end - now)
     }
 
-    /// Returns the partitions for the next fetch, and the time until the next pause ends.
-    fn select_targets(&self, pauses: &mut Pauses) -> (Vec<FetchTarget>, Option<Duration>) {
-        let now = self.broker.clock.instant();
-        pauses.expire(now);
-        let mut targets = Vec::new();
-        for (partition, _) in self.led.partitions().iter() {
-            let position = partition.follower_position();
-            let Some(position) =
-                position.filter(|at| at.leader == self.leader && !pauses.has(partition))
-            else {
-                continue;
-            };
-            if position.needs_copy {
-                if !partition.must_leave_before_copy() {
-                    restart::begin(&self.broker, partition, &position);
-                }
-                pauses.add(partition, now + RESTART_BACKOFF);
-            } else if partition.should_skip_tiered() && pauses.may_try_skip(partition, now) {
-                // Try to skip the records that are already tiered. If the bucket is unavailable,
-                // the follower fetches them from the leader after the pause.
-                restart::begin(&self.broker, partition, &position);
-                pauses.add(partition, now + RESTART_BACKOFF);
-            } else if self.is_throttled(partition)
-                && !self.broker.replicas.throttles().has_room(Side::Follower)
-            {
-                pauses.add(partition, now + Throttles::RETRY);
-            } else {
-                targets.push((Arc::clone(partition), position));
-            }
+    /// Returns the position to fetch from, or `None` if the partition must wait.
+    fn position_to_fetch(
+        &mut self,
+        partition: &Arc<Partition>,
+        now: Instant,
+    ) -> Option<FollowerPosition> {
+        let position = partition.follower_position();
+        if self.pauses.has(partition) {
+            return None;
         }
-        (targets, pauses.next_end().map(|end| end - now))
+        // The end of a slow write and the use of the rate limit need no response for this partition.
+        if position.is_none() || self.is_throttled(partition) {
+            self.candidates.mark(key(partition));
+        }
+        let position = position.filter(|at| at.leader == self.leader)?;
+        let pause = if position.needs_copy {
+            if !partition.must_leave_before_copy() {
+                restart::begin(&self.broker, partition, &position);
+            }
+            RESTART_BACKOFF
+        } else if partition.should_skip_tiered() && self.pauses.may_try_skip(partition, now) {
+            // Try to skip the records that are already tiered. If the bucket is unavailable, the
+            // follower fetches them from the leader after the pause.
+            restart::begin(&self.broker, partition, &position);
+            RESTART_BACKOFF
+        } else if self.is_throttled(partition)
+            && !self.broker.replicas.throttles().has_room(Side::Follower)
+        {
+            Throttles::RETRY
+        } else {
+            return Some(position);
+        };
+        self.pauses.add(partition, now + pause);
+        None
     }
 
     fn is_throttled(&self, partition: &Partition) -> bool {
@@ -211,21 +243,24 @@ impl Follower {
     }
 
     /// Applies the leader's response and waits until the records are written.
-    async fn apply(&self, targets: Vec<FetchTarget>, response: FetchResponse, pauses: &mut Pauses) {
-        let targets: HashMap<Key, FetchTarget> =
-            targets.into_iter().map(|a| (key(&a.0), a)).collect();
+    async fn apply(&mut self, response: FetchResponse) {
         let mut ends = Vec::new();
         for topic in response.responses {
             for data in topic.partitions {
                 let key = (topic.topic_id, data.partition_index);
-                let Some((partition, position)) = targets.get(&key) else {
+                let Some((partition, position)) =
+                    self.candidates.get(&key).zip(self.session.position(&key))
+                else {
                     continue;
                 };
-                if let Outcome::Wait(time) = self
-                    .apply_partition(partition, position, data, &mut ends)
-                    .await
-                {
-                    pauses.add(partition, self.broker.clock.after(time));
+                let outcome = self.apply_partition(&partition, position, data).await;
+                self.candidates.mark(key);
+                match outcome {
+                    Outcome::Done => {}
+                    Outcome::Appended(end) => ends.push((partition, end)),
+                    Outcome::Wait(time) => {
+                        self.pauses.add(&partition, self.broker.clock.after(time))
+                    }
                 }
             }
         }
@@ -239,12 +274,11 @@ impl Follower {
             .await;
     }
 
-    async fn apply_partition<'a>(
+    async fn apply_partition(
         &self,
-        partition: &'a Arc<Partition>,
+        partition: &Arc<Partition>,
         position: &FollowerPosition,
         data: PartitionData,
-        ends: &mut Vec<(&'a Arc<Partition>, i64)>,
     ) -> Outcome {
         match ErrorCode::from_code(data.error_code) {
             Some(ErrorCode::None) => {}
@@ -293,8 +327,8 @@ impl Follower {
         }
         let now_ms = self.broker.clock.now_ms();
         match partition.append_fetched(position, records.clone(), &offsets, now_ms) {
-            Ok(Followed::Appended(end)) => ends.push((partition, end)),
-            Ok(Followed::Stale) => {}
+            Ok(Followed::Appended(end)) => Outcome::Appended(end),
+            Ok(Followed::Stale) => Outcome::Done,
             Ok(Followed::MustBeginAt { offset, epoch }) => {
                 let first = restart::FirstBatch {
                     offset,
@@ -303,11 +337,10 @@ impl Follower {
                     offsets,
                 };
                 restart::begin_with(&self.broker, partition, position, first);
-                return Outcome::Wait(RESTART_BACKOFF);
+                Outcome::Wait(RESTART_BACKOFF)
             }
-            Err(error) => return self.failed(partition, &error),
+            Err(error) => self.failed(partition, &error),
         }
-        Outcome::Done
     }
 
     fn failed(&self, partition: &Partition, error: &dyn std::fmt::Display) -> Outcome {

@@ -34,6 +34,7 @@ mod metrics;
 mod peers;
 mod progress;
 mod quotas;
+mod rotation;
 mod scrape;
 mod server;
 mod settings;

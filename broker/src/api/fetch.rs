@@ -1,33 +1,38 @@
 //! Fetch (1), with sessions, long polling and both tiers. Rules: F-1 … F-11, F-20 … F-26, F-40 …
 //! F-49, F-60 … F-67.
 
+mod follower;
 mod limits;
 mod partition_read;
 mod pass;
 mod reply;
+mod resolve;
 
 use std::sync::Arc;
 
-use strandline_hosting::{ReadPlan, Side, Throttles};
+use strandline_hosting::{ReadPlan, Watch};
 use strandline_net::Outcome;
-use strandline_types::AclOperation::{ClusterAction, Read};
-use strandline_types::{Resource, TopicId};
+use strandline_types::AclOperation::ClusterAction;
+use strandline_types::Resource;
 use strandline_wire::messages::FetchRequest;
 use strandline_wire::{ErrorCode, FetchResponseHead, encode_fetch_response};
-use tokio::sync::Notify;
 
 use crate::api::context::RequestContext;
 use crate::api::fetch::limits::Limits;
 use crate::api::fetch::partition_read::RequestedPartition;
 use crate::api::fetch::pass::Pass;
+use crate::api::fetch::resolve::resolve;
 use crate::error_codes;
-use crate::fetch_session::{FetchContext, PartitionFetch, PartitionKey, Reported, SessionRequest};
+use crate::fetch_session::{PartitionFetch, PartitionKey, SessionRequest};
 use crate::peers::Sender;
 use crate::quotas::Meter;
 
+/// The longest time between two reads of an idle partition for a follower.
+const MAX_IDLE_INTERVAL_MS: i64 = 1_000;
+
 pub(super) async fn handle(context: &RequestContext, request: FetchRequest) -> Outcome {
     let broker = &context.broker;
-    let now_ms = broker.clock.now_ms();
+    let now_ms = broker.clock.monotonic_ms();
     let follower = follower(context, &request);
     let mut session = session_request(context, &request, &follower);
     let meter = context
@@ -55,7 +60,10 @@ pub(super) async fn handle(context: &RequestContext, request: FetchRequest) -> O
         );
     }
     let mut limits = Limits::new(context, &request, matches!(follower, Ok(Some(_))));
-    let mut wanted = resolve(context, &fetch, &limits, &follower);
+    if let Ok(Some(follower)) = follower {
+        return follower::serve(context, fetch, limits, follower).await;
+    }
+    let mut wanted = resolve(context, &fetch, &limits, follower.err());
     if limits.has_rack && limits.selects_replicas {
         for w in &mut wanted {
             let partition = w.partition.as_ref().ok();
@@ -63,21 +71,10 @@ pub(super) async fn handle(context: &RequestContext, request: FetchRequest) -> O
                 partition.and_then(|p| p.read_replica(&request.rack_id, w.fetch.fetch_offset));
         }
     }
-    let mut reported = Vec::new();
-    if let Ok(Some(follower)) = follower {
-        record_follower_position(&follower, &mut wanted, &limits);
-        reported = fetch.reported();
-        if wanted.iter().any(|w| w.is_throttled)
-            && !broker.replicas.throttles().has_room(Side::Leader)
-        {
-            limits.is_over_rate = true;
-            limits.max_wait = limits.max_wait.min(Throttles::RETRY);
-        }
-    }
     if let Some(meter) = meter {
         apply_quotas(context, meter, &wanted, &mut limits);
     }
-    let pass = poll(context, &wanted, &limits, &reported).await;
+    let pass = poll(context, &wanted, &limits).await;
     let throttle_time_ms = meter.map_or(0, |meter| meter.finish_fetch(pass.bytes));
     if throttle_time_ms > 0 {
         // F-46: a client does not use the session of a throttled full fetch.
@@ -85,23 +82,7 @@ pub(super) async fn handle(context: &RequestContext, request: FetchRequest) -> O
         let session_id = if is_full { 0 } else { fetch.session_id() };
         return without_partitions(context, ErrorCode::None, session_id, throttle_time_ms);
     }
-    charge_replication(context, &wanted, &pass);
     reply::build(context, &fetch, &limits, pass)
-}
-
-/// Counts the bytes of throttled partitions towards the replication rate limit.
-fn charge_replication(context: &RequestContext, wanted: &[RequestedPartition], pass: &Pass) {
-    for (_, read) in wanted
-        .iter()
-        .zip(&pass.reads)
-        .filter(|(w, _)| w.is_throttled)
-    {
-        context
-            .broker
-            .replicas
-            .throttles()
-            .spend(Side::Leader, read.bytes);
-    }
 }
 
 /// Reduces a consumer's limits to its quotas, and to those of its group.
@@ -173,6 +154,9 @@ fn session_request(
         },
         uses_topic_ids: context.version() >= 13,
         is_follower: matches!(follower, Ok(Some(_))),
+        // Only a read shows that the follower is alive, so several must fit into the allowed lag.
+        idle_interval_ms: MAX_IDLE_INTERVAL_MS
+            .min(context.broker.config.replica_lag_time_max_ms() / 8),
         partitions,
         forgotten: forgotten.collect(),
     }
@@ -192,107 +176,34 @@ fn follower(context: &RequestContext, request: &FetchRequest) -> Result<Option<S
     sender.map(Some).map_err(|_| ErrorCode::NotLeaderOrFollower)
 }
 
-/// Reports the follower's fetch offset and log start offset to each partition.
-fn record_follower_position(follower: &Sender, wanted: &mut [RequestedPartition], limits: &Limits) {
-    for w in wanted {
-        let plan = pass::plan(w, limits);
-        let Ok((_, ReadPlan::Local | ReadPlan::AtEnd)) = plan else {
-            continue;
-        };
-        let (offset, log_start) = (w.fetch.fetch_offset, w.fetch.log_start_offset);
-        let noted = w.partition.as_ref().ok().map(|partition| {
-            w.is_throttled = partition.is_throttled(Side::Leader, follower.broker_id);
-            partition.fetched_by(follower.broker_id, follower.broker_epoch, offset, log_start)
-        });
-        if let Some(Err(error)) = noted {
-            w.partition = Err(error_codes::for_partition(error));
-        }
-    }
-}
-
-/// Looks up the partitions on every fetch, because an unknown topic id may become known (F-47). The
-/// ACLs may change too, so the partitions of a session are authorized each time.
-fn resolve(
-    context: &RequestContext,
-    fetch: &FetchContext,
-    limits: &Limits,
-    follower: &Result<Option<Sender>, ErrorCode>,
-) -> Vec<RequestedPartition> {
-    let replicas = &context.broker.replicas;
-    let find = |f: &PartitionFetch| {
-        let found = if context.version() >= 13 {
-            replicas.by_id(TopicId(f.key.topic_id), f.key.partition)
-        } else {
-            replicas.by_name(&f.key.topic, f.key.partition)
-        };
-        let found = found.or_else(|error| {
-            let followed =
-                || replicas.follower(&f.key.topic, TopicId(f.key.topic_id), f.key.partition);
-            limits.has_rack.then(followed).flatten().ok_or(error)
-        });
-        found.map_err(error_codes::for_partition)
-    };
-    let is_same_topic = |a: &PartitionFetch, b: &PartitionFetch| {
-        a.key.topic_id == b.key.topic_id && a.key.topic == b.key.topic
-    };
-    let mut wanted = Vec::with_capacity(fetch.partitions.len());
-    for of_topic in fetch.partitions.chunk_by(is_same_topic) {
-        let key = &of_topic[0].key;
-        let access = match follower {
-            Ok(None) => context.require_for_records(Read, &key.topic, key.topic_id),
-            Ok(Some(_)) => Ok(()),
-            Err(code) => Err(*code),
-        };
-        wanted.extend(of_topic.iter().map(|f| RequestedPartition {
-            partition: access.and_then(|()| find(f)),
-            fetch: f.clone(),
-            is_throttled: false,
-            read_replica: None,
-        }));
-    }
-    wanted
-}
-
-/// Reads until there are enough bytes or the wait times out (F-6, F-8). `reported` holds the
-/// offsets last sent to a follower.
-async fn poll(
-    context: &RequestContext,
-    wanted: &[RequestedPartition],
-    limits: &Limits,
-    reported: &[Reported],
-) -> Pass {
+/// Reads for a consumer until there are enough bytes or the wait times out (F-6, F-8).
+async fn poll(context: &RequestContext, wanted: &[RequestedPartition], limits: &Limits) -> Pass {
     let clock = &context.broker.clock;
     let deadline = clock.after(limits.max_wait);
-    let mut notify: Option<Arc<Notify>> = None;
+    let mut watch: Option<Arc<Watch>> = None;
     loop {
         let pass = pass::read(context, wanted, limits).await;
-        let is_enough = pass.must_respond || pass.bytes >= limits.min_bytes;
-        if is_enough || wanted.is_empty() || pass.is_catching_up(wanted) {
+        if pass.is_enough(wanted, limits) || wanted.is_empty() || clock.instant() >= deadline {
             return pass;
         }
-        if clock.instant() >= deadline || pass.has_offset_update(reported, limits) {
-            return pass;
-        }
-        let Some(watched) = &notify else {
+        let Some(watched) = &watch else {
             // Read again after subscribing, to catch changes made since the previous read.
-            let fresh = Arc::new(Notify::new());
-            watch(wanted, &fresh);
-            notify = Some(fresh);
+            subscribe(wanted, watch.insert(Arc::default()));
             continue;
         };
         // Release the memory for other requests while this fetch waits.
         drop(pass);
-        if clock.timeout_at(deadline, watched.notified()).await.is_ok() {
-            watch(wanted, watched);
+        if clock.timeout_at(deadline, watched.changed()).await.is_ok() {
+            // A consumer reads all partitions again, so it does not need to know which changed.
+            watched.take_changed();
+            subscribe(wanted, watched);
         }
     }
 }
 
-fn watch(wanted: &[RequestedPartition], notify: &Arc<Notify>) {
-    for w in wanted {
-        if let Ok(partition) = &w.partition {
-            partition.watch(notify);
-        }
+fn subscribe(wanted: &[RequestedPartition], watch: &Arc<Watch>) {
+    for partition in wanted.iter().flat_map(|w| &w.partition) {
+        partition.watch(watch, 0);
     }
 }
 

@@ -1,3 +1,5 @@
+use uuid::Uuid;
+
 use super::*;
 
 fn key(partition: i32) -> PartitionKey {
@@ -26,6 +28,7 @@ fn request(session_id: i32, epoch: i32, partitions: Vec<PartitionFetch>) -> Sess
         epoch,
         uses_topic_ids: false,
         is_follower: false,
+        idle_interval_ms: 1_000,
         partitions,
         forgotten: vec![],
     }
@@ -34,6 +37,7 @@ fn request(session_id: i32, epoch: i32, partitions: Vec<PartitionFetch>) -> Sess
 fn outcome(has_records: bool, high_watermark: i64) -> PartitionOutcome {
     PartitionOutcome {
         has_records,
+        readable_end: high_watermark,
         high_watermark,
         log_start_offset: 0,
         tiered_end: None,
@@ -236,4 +240,91 @@ fn sessions_stay_within_the_memory_limit() {
             > 0
     );
     assert_eq!(sessions.len(), 1);
+}
+
+/// A follower's session in which all partitions are caught up.
+struct IdleFollower {
+    sessions: FetchSessions,
+    watch: Arc<Watch>,
+    tokens: Vec<u64>,
+    epoch: i32,
+}
+
+impl IdleFollower {
+    fn new(partitions: i32) -> Self {
+        let sessions = FetchSessions::new(10);
+        let request = SessionRequest {
+            is_follower: true,
+            ..request(0, 0, (0..partitions).map(|p| fetch(p, 0)).collect())
+        };
+        let context = sessions.begin(request, 0, ids()).unwrap();
+        context.finish(&vec![outcome(false, 0); partitions as usize]);
+        Self {
+            sessions,
+            watch: context.watch().unwrap(),
+            tokens: context.tokens_and_reported().0,
+            epoch: 0,
+        }
+    }
+
+    fn fetch(&mut self, listed: Vec<PartitionFetch>, now_ms: i64) -> FetchContext {
+        self.epoch += 1;
+        let request = SessionRequest {
+            is_follower: true,
+            ..request(1, self.epoch, listed)
+        };
+        self.sessions.begin(request, now_ms, ids()).unwrap()
+    }
+}
+
+fn read_by(context: &FetchContext) -> Vec<i32> {
+    context.partitions.iter().map(|p| p.key.partition).collect()
+}
+
+#[test]
+fn a_follower_reads_only_listed_and_changed_partitions() {
+    let mut follower = IdleFollower::new(100);
+    assert_eq!(read_by(&follower.fetch(vec![], 0)), [0; 0]);
+    follower.watch.wake(follower.tokens[70]);
+    assert_eq!(read_by(&follower.fetch(vec![fetch(5, 0)], 0)), [5, 70]);
+}
+
+#[test]
+fn a_partition_stays_active_until_the_follower_is_caught_up() {
+    let failed = PartitionOutcome {
+        has_error: true,
+        ..outcome(false, 0)
+    };
+    // Records that were sent, records that did not fit into the response, and an error.
+    for result in [outcome(true, 9), outcome(false, 9), failed] {
+        let mut follower = IdleFollower::new(100);
+        follower.fetch(vec![fetch(5, 0)], 0).finish(&[result]);
+        assert_eq!(read_by(&follower.fetch(vec![], 0)), [5]);
+        let caught_up = follower.fetch(vec![fetch(5, 9)], 0);
+        caught_up.finish(&[outcome(false, 9)]);
+        assert_eq!(read_by(&follower.fetch(vec![], 0)), [0; 0]);
+    }
+}
+
+#[test]
+fn a_waiting_fetch_keeps_what_it_must_report_and_adds_what_changed() {
+    let mut follower = IdleFollower::new(100);
+    let mut context = follower.fetch(vec![fetch(1, 0), fetch(2, 9)], 0);
+    follower.watch.wake(follower.tokens[3]);
+    context.refresh(&[outcome(false, 0), outcome(false, 9)]);
+    assert_eq!(read_by(&context), [2, 3]);
+}
+
+//
+#[test]
+fn a_follower_reads_each_idle_partition_once_per_interval() {
+    let (mut follower, mut read) = (IdleFollower::new(100), Vec::new());
+    for now_ms in (0..=1_000).step_by(100) {
+        let context = follower.fetch(vec![], now_ms);
+        assert!(context.partitions.len() <= 10);
+        context.finish(&vec![outcome(false, 0); context.partitions.len()]);
+        read.extend(read_by(&context));
+    }
+    read.sort_unstable();
+    assert_eq!(read, Vec::from_iter(0..100));
 }

@@ -39,9 +39,11 @@ impl Pauses {
         is_due
     }
 
-    pub(super) fn expire(&mut self, now: Instant) {
-        self.paused.retain(|_, (_, until)| *until > now);
+    /// Ends the pauses that are over, and returns their partitions.
+    pub(super) fn expire(&mut self, now: Instant) -> Vec<Key> {
         self.next_skips.retain(|_, at| *at > now);
+        let over = self.paused.extract_if(|_, (_, until)| *until <= now);
+        over.map(|(key, _)| key).collect()
     }
 
     pub(super) fn next_end(&self) -> Option<Instant> {

@@ -1,8 +1,7 @@
 //! The follower's side of a fetch session (KIP-227). After the first request, only changes are
 //! sent. Rules: F-40 to F-43.
 
-use std::collections::HashMap;
-use std::sync::Arc;
+use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
 use strandline_config::BrokerSettings;
@@ -18,9 +17,6 @@ use uuid::Uuid;
 /// Topic id and index of a partition.
 pub(super) type Key = (Uuid, i32);
 
-/// A partition and the position to fetch from.
-pub(super) type FetchTarget = (Arc<Partition>, FollowerPosition);
-
 pub(super) fn key(partition: &Partition) -> Key {
     (partition.log.topic_id().0, partition.id.partition)
 }
@@ -31,7 +27,10 @@ pub(super) struct FetchSession {
     id: i32,
     /// Epoch of the next request. 0 requests a new session.
     epoch: i32,
-    sent: HashMap<Key, FollowerPosition>,
+    /// The positions that the leader has after the next request.
+    positions: HashMap<Key, FollowerPosition>,
+    /// The partitions that the next request must list or forget.
+    changed: HashSet<Key>,
 }
 
 impl FetchSession {
@@ -41,26 +40,50 @@ impl FetchSession {
         self.epoch = 0;
     }
 
-    /// Builds a fetch request for `targets`, leaving out partitions whose position the leader
-    /// already knows. `max_wait` limits how long the leader may wait.
+    /// Returns `true` if the next request lists all partitions. The caller must then set the position
+    /// of each, because this forgets the old positions.
+    pub(super) fn begin_request(&mut self) -> bool {
+        if self.epoch == 0 {
+            self.positions.clear();
+            self.changed.clear();
+        }
+        self.epoch == 0
+    }
+
+    /// Sets the position to fetch a partition from. `None` removes it from the session.
+    pub(super) fn set(&mut self, key: Key, position: Option<FollowerPosition>) {
+        let before = match position {
+            Some(position) => self.positions.insert(key, position),
+            None => self.positions.remove(&key),
+        };
+        if before != position {
+            self.changed.insert(key);
+        }
+    }
+
+    pub(super) fn position(&self, key: &Key) -> Option<&FollowerPosition> {
+        self.positions.get(key)
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.positions.is_empty()
+    }
+
+    /// Builds a fetch request with the changes since the last one. `max_wait` limits how long the
+    /// leader may wait.
     pub(super) fn request(
         &mut self,
-        targets: &[FetchTarget],
         settings: &BrokerSettings,
         (broker_id, broker_epoch): (BrokerId, i64),
         max_wait: Option<Duration>,
     ) -> FetchRequest {
-        if self.epoch == 0 {
-            self.sent.clear();
-        }
         let mut topics: HashMap<Uuid, Vec<FetchPartition>> = HashMap::new();
-        let mut current = HashMap::with_capacity(targets.len());
-        for (partition, position) in targets {
-            let key = key(partition);
-            current.insert(key, *position);
-            if self.sent.get(&key) == Some(position) {
+        let mut forgotten: HashMap<Uuid, Vec<i32>> = HashMap::new();
+        for key in std::mem::take(&mut self.changed) {
+            let Some(position) = self.positions.get(&key) else {
+                forgotten.entry(key.0).or_default().push(key.1);
                 continue;
-            }
+            };
             let sent = FetchPartition::default()
                 .with_partition(key.1)
                 .with_current_leader_epoch(position.leader_epoch)
@@ -70,11 +93,6 @@ impl FetchSession {
                 .with_partition_max_bytes(settings.replica_fetch_max_bytes);
             topics.entry(key.0).or_default().push(sent);
         }
-        let mut forgotten: HashMap<Uuid, Vec<i32>> = HashMap::new();
-        for (topic, partition) in self.sent.keys().filter(|key| !current.contains_key(*key)) {
-            forgotten.entry(*topic).or_default().push(*partition);
-        }
-        self.sent = current;
         let wait_ms = i64::from(settings.replica_fetch_wait_max_ms);
         let max_wait_ms = max_wait.map_or(wait_ms, |time| time.as_millis() as i64 + 1);
         let topics = topics.into_iter().map(|(id, partitions)| {

@@ -87,15 +87,18 @@ async fn log_absent_leaders(host: &Host) {
     }
 }
 
+/// Returns `true` if a local replica may be damaged or on a failed disk.
+pub fn may_have_failed(host: &Host) -> bool {
+    let has_damage = &host.replicas.neighbours().has_damage;
+    host.log_dirs.offline_count() > 0
+        || host.replicas.has_broken()
+        || has_damage.load(Ordering::Relaxed)
+}
+
 /// Reports replicas that are damaged or on a failed disk. The controller removes them from the ISR
 /// and elects other leaders.
 pub async fn report_failed(host: &Host) {
-    let has_damage = host
-        .replicas
-        .neighbours()
-        .has_damage
-        .load(Ordering::Relaxed);
-    if host.log_dirs.offline_count() == 0 && !host.replicas.has_broken() && !has_damage {
+    if !may_have_failed(host) {
         return;
     }
     let failed = host.replicas.failed_replicas();

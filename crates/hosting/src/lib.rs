@@ -46,6 +46,7 @@ pub use partition::read::{ReadPlan, ReadRequest, Visible};
 pub use partition::remote_state::RemoteState;
 pub use partition::tiering::lookup::OffsetLookup;
 pub use partition::tiering::setbacks::Setbacks;
+pub use partition::watch::Watch;
 pub use partition::{CommitError, Partition, PartitionError};
 pub use producer_ids::ProducerIds;
 pub use replica_manager::{Applied, ReplicaManager, Stopped};

@@ -18,6 +18,7 @@ mod throttling;
 pub(crate) mod tiering;
 mod transactions;
 mod waiters;
+pub(crate) mod watch;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
@@ -31,7 +32,6 @@ use strandline_metadata::PartitionImage;
 use strandline_records::{Batch, ValidateOptions};
 use strandline_replication::LeaderState;
 use strandline_types::{BrokerList, LeaderEpoch, Offset, TopicPartition};
-use tokio::sync::Notify;
 
 use crate::append_room::AppendRoom;
 use crate::log_settings;
@@ -39,6 +39,7 @@ use crate::neighbours::Neighbours;
 use crate::partition::followed_leader::FollowedLeader;
 use crate::partition::remote_state::RemoteState;
 use crate::partition::waiters::Waiters;
+use crate::partition::watch::Watch;
 
 pub use error::{CommitError, PartitionError};
 
@@ -261,9 +262,9 @@ impl Partition {
             && last.is_some_and(|last| self.log.epoch_for_offset(last) < Some(self.leader_epoch()))
     }
 
-    /// Wakes `notify` at the next change that readers can see (F-6).
-    pub fn watch(&self, notify: &Arc<Notify>) {
-        self.waiters.watch(notify);
+    /// Wakes `watch` with `token` at the next change that readers can see (F-6).
+    pub fn watch(&self, watch: &Arc<Watch>, token: u64) {
+        self.waiters.watch(watch, token);
     }
 
     /// Fails all waiting requests because this broker stops serving the partition.

@@ -194,6 +194,12 @@ impl LeaderState {
         true
     }
 
+    /// Returns the offset of a follower's last fetch, or `None` if this state has not recorded one.
+    pub fn position_of(&self, id: BrokerId) -> Option<Offset> {
+        let follower = self.followers.iter().find(|follower| follower.id == id)?;
+        Some(follower.written_end).filter(|end| *end >= 0)
+    }
+
     /// Returns the new high watermark: the lowest written end offset of all replicas that are or
     /// may be in sync. `written_end` is the leader's own, and `current` is the current
     /// high watermark.

@@ -9,7 +9,7 @@ use strandline_types::{BrokerId, Offset, TopicName};
 use strandline_wire::ErrorCode;
 
 use crate::error_codes;
-use crate::fetch_session::PartitionFetch;
+use crate::fetch_session::{PartitionFetch, PartitionOutcome};
 
 /// A requested partition and the result of looking it up on this broker.
 #[derive(Debug, Clone)]
@@ -77,6 +77,18 @@ impl PartitionRead {
             end_offset: read.end_offset,
             parts: read.parts.into_iter().map(part).collect(),
             ..Self::empty(visible)
+        }
+    }
+
+    pub(super) fn outcome(&self) -> PartitionOutcome {
+        PartitionOutcome {
+            has_records: self.bytes > 0,
+            readable_end: self.visible.map_or(-1, |v| v.upper),
+            high_watermark: self.visible.map_or(-1, |v| v.high_watermark),
+            log_start_offset: self.visible.map_or(-1, |v| v.log_start_offset),
+            tiered_end: self.tiered_end,
+            has_error: self.code != ErrorCode::None,
+            has_divergence_or_replica: self.diverging.is_some() || self.read_replica.is_some(),
         }
     }
 }

@@ -16,7 +16,7 @@ use crate::api::fetch::partition_read::{
     DiskRead, PartitionRead, Remaining, RemoteShare, RequestedPartition,
 };
 use crate::error_codes;
-use crate::fetch_session::Reported;
+use crate::fetch_session::{PartitionOutcome, Reported};
 
 /// The result of one pass over all partitions.
 #[derive(Debug, Default)]
@@ -58,9 +58,18 @@ impl Pass {
         })
     }
 
-    /// Returns whether any records come from a sealed segment. Such a fetch does not wait for new
-    /// appends (F-6).
-    pub(super) fn is_catching_up(&self, wanted: &[RequestedPartition]) -> bool {
+    /// Returns the results in the form that the session needs.
+    pub(super) fn outcomes(&self) -> Vec<PartitionOutcome> {
+        self.reads.iter().map(PartitionRead::outcome).collect()
+    }
+
+    /// Returns whether the fetch should respond without waiting for more records (F-6).
+    pub(super) fn is_enough(&self, wanted: &[RequestedPartition], limits: &Limits) -> bool {
+        self.must_respond || self.bytes >= limits.min_bytes || self.is_catching_up(wanted)
+    }
+
+    /// Returns whether any records come from a sealed segment.
+    fn is_catching_up(&self, wanted: &[RequestedPartition]) -> bool {
         let mut with_records = wanted.iter().zip(&self.reads).filter(|(_, r)| r.bytes > 0);
         with_records.any(|(w, _)| {
             let log = w.partition.as_ref().map(|partition| &partition.log);

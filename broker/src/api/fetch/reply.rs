@@ -15,7 +15,7 @@ use crate::api::fetch::limits::Limits;
 use crate::api::fetch::partition_read::PartitionRead;
 use crate::api::fetch::pass::Pass;
 use crate::api::leader_hints::LeaderHints;
-use crate::fetch_session::{FetchContext, PartitionFetch, PartitionOutcome};
+use crate::fetch_session::{FetchContext, PartitionFetch};
 
 pub(super) fn build(
     context: &RequestContext,
@@ -24,8 +24,7 @@ pub(super) fn build(
     pass: Pass,
 ) -> Outcome {
     let (isolation, is_follower) = (limits.isolation, limits.is_follower);
-    let outcomes: Vec<PartitionOutcome> = pass.reads.iter().map(outcome).collect();
-    let included = fetch.finish(&outcomes);
+    let included = fetch.finish(&pass.outcomes());
     let mut head = FetchResponseHead {
         session_id: fetch.session_id(),
         ..FetchResponseHead::default()
@@ -78,17 +77,6 @@ pub(super) fn build(
     head.node_endpoints = hints.endpoints(context);
     let records = by_topic.into_iter().flatten().collect();
     splice(context, &head, records, memory)
-}
-
-fn outcome(read: &PartitionRead) -> PartitionOutcome {
-    PartitionOutcome {
-        has_records: read.bytes > 0,
-        high_watermark: read.visible.map_or(-1, |v| v.high_watermark),
-        log_start_offset: read.visible.map_or(-1, |v| v.log_start_offset),
-        tiered_end: read.tiered_end,
-        has_error: read.code != ErrorCode::None,
-        has_divergence_or_replica: read.diverging.is_some() || read.read_replica.is_some(),
-    }
 }
 
 fn partition_head(

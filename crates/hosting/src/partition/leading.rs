@@ -69,6 +69,12 @@ impl Partition {
         Ok(())
     }
 
+    /// Returns the offset of a follower's last fetch. The leader forgets it in a new epoch, and when
+    /// the follower leaves the ISR.
+    pub fn position_of(&self, follower: BrokerId) -> Option<Offset> {
+        self.leader.lock().as_ref()?.position_of(follower)
+    }
+
     pub(super) fn is_in_sync(&self, id: BrokerId) -> bool {
         self.replicas.load().in_sync.contains(&id)
     }
@@ -135,7 +141,9 @@ impl Partition {
         }
         // A follower that is about to join the ISR holds back the high watermark, but only until it
         // lags too long. No fetch marks that moment, so check here.
-        self.commit_written();
+        if self.raise_high_watermark() {
+            self.notify_waiters();
+        }
         let mut leader = self.leader.lock();
         let leader = leader.as_mut()?;
         let (log_end, high_watermark) = (self.log.log_end_offset(), self.log.high_watermark());

@@ -7,9 +7,10 @@ use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
 use strandline_types::{LeaderEpoch, Offset};
-use tokio::sync::{Notify, oneshot};
+use tokio::sync::oneshot;
 
 use crate::partition::error::CommitError;
+use crate::partition::watch::Watch;
 
 type Outcome = Result<(), CommitError>;
 
@@ -75,7 +76,8 @@ impl Queue {
 struct Lists {
     writes: Queue,
     commits: Queue,
-    fetches: Vec<Weak<Notify>>,
+    /// Each watch with its token for this partition.
+    fetches: Vec<(Weak<Watch>, u64)>,
 }
 
 /// The waiting requests of a partition. Has no overhead while it is empty.
@@ -130,20 +132,18 @@ impl Waiters {
         }
     }
 
-    /// Wakes `notify` once, at the next change.
-    pub(super) fn watch(&self, notify: &Arc<Notify>) {
-        let mut lists = self.lists.lock();
-        if lists.fetches.len() >= 16 && lists.fetches.len().is_power_of_two() {
-            lists.fetches.retain(|w| w.strong_count() > 0);
+    /// Wakes `watch` once with `token`, at the next change.
+    pub(super) fn watch(&self, watch: &Arc<Watch>, token: u64) {
+        let fetches = &mut self.lists.lock().fetches;
+        if fetches.len() >= 16 && fetches.len().is_power_of_two() {
+            fetches.retain(|(known, _)| known.strong_count() > 0);
         }
         // A fetch registers again after every wake-up. If another partition woke the fetch, it is
         // still on this list.
-        let is_there = lists
-            .fetches
-            .iter()
-            .any(|w| std::ptr::eq(w.as_ptr(), Arc::as_ptr(notify)));
-        if !is_there {
-            lists.fetches.push(Arc::downgrade(notify));
+        let is_same = |known: &Weak<Watch>| std::ptr::eq(known.as_ptr(), Arc::as_ptr(watch));
+        match fetches.iter_mut().find(|(known, _)| is_same(known)) {
+            Some((_, known_token)) => *known_token = token,
+            None => fetches.push((Arc::downgrade(watch), token)),
         }
     }
 
@@ -205,9 +205,11 @@ fn end(waits: Vec<Waiting>, outcome: Outcome) {
     }
 }
 
-fn wake(fetches: &[Weak<Notify>]) {
-    for notify in fetches.iter().filter_map(Weak::upgrade) {
-        notify.notify_one();
+fn wake(fetches: &[(Weak<Watch>, u64)]) {
+    for (watch, token) in fetches {
+        if let Some(watch) = watch.upgrade() {
+            watch.wake(*token);
+        }
     }
 }
 
@@ -265,9 +267,20 @@ mod tests {
     #[tokio::test]
     async fn a_watcher_is_woken_by_a_change_that_comes_before_it_waits() {
         let waiters = Waiters::default();
-        let notify = Arc::new(Notify::new());
-        waiters.watch(&notify);
+        let watch = Arc::default();
+        waiters.watch(&watch, 0);
         waiters.advance(20, 1);
-        notify.notified().await;
+        watch.changed().await;
+    }
+
+    #[test]
+    fn a_watcher_is_woken_once_with_its_latest_token() {
+        let waiters = Waiters::default();
+        let watch = Arc::default();
+        waiters.watch(&watch, 1);
+        waiters.watch(&watch, 2);
+        waiters.wake_readers();
+        waiters.wake_readers();
+        assert_eq!(watch.take_changed(), [2]);
     }
 }

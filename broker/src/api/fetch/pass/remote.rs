@@ -144,9 +144,8 @@ async fn read_bucket(
 
 /// Counts a read in the client's metrics and quotas.
 fn charge(context: &RequestContext, bytes: usize) {
-    let client_id = context.header.client_id.as_deref().unwrap_or_default();
     let clients = &context.broker.metrics.cold_clients;
-    clients.record(context.client.principal.name(), client_id, bytes);
+    clients.record(context.client.principal.name(), context.client_id(), bytes);
     if let Some(meter) = &context.meter {
         meter.read_remote(bytes);
     }

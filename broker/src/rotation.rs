@@ -1,0 +1,82 @@
+//! Spreads the visits to many idle partitions evenly over an interval, so that no single fetch pays
+//! for all of them.
+
+/// Returns each item once per interval.
+#[derive(Debug)]
+pub(crate) struct Rotation<T> {
+    /// The items that the current round has not returned yet.
+    waiting: Vec<T>,
+    /// The number of items in the current round.
+    total: usize,
+    round_start_ms: Option<i64>,
+}
+
+impl<T> Default for Rotation<T> {
+    fn default() -> Self {
+        Self {
+            waiting: Vec::new(),
+            total: 0,
+            round_start_ms: None,
+        }
+    }
+}
+
+impl<T> Rotation<T> {
+    /// Returns the items that have become due since the last call, some possibly twice. Calls `all`
+    /// for the items of a new round.
+    pub(crate) fn take_due(
+        &mut self,
+        now_ms: i64,
+        interval_ms: i64,
+        all: impl FnOnce() -> Vec<T>,
+    ) -> Vec<T> {
+        let interval_ms = interval_ms.max(1);
+        let mut start_ms = self.round_start_ms.unwrap_or(now_ms - interval_ms);
+        let mut due = Vec::new();
+        if now_ms - start_ms >= interval_ms {
+            due = std::mem::replace(&mut self.waiting, all());
+            self.total = self.waiting.len();
+            start_ms = (start_ms + interval_ms).max(now_ms - interval_ms);
+        }
+        self.round_start_ms = Some(start_ms);
+        let left_ms = (start_ms + interval_ms - now_ms).clamp(0, interval_ms);
+        let not_due = (self.total as i64 * left_ms / interval_ms) as usize;
+        due.extend(self.waiting.drain(not_due.min(self.waiting.len())..));
+        due
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    #[test]
+    fn frequent_calls_share_the_items() {
+        let mut rotation = Rotation::default();
+        rotation.take_due(0, 1_000, || vec![(); 5_000]);
+        for now_ms in 1..3_000 {
+            let due = rotation.take_due(now_ms, 1_000, || vec![(); 5_000]);
+            assert_eq!(due.len(), 5, "at {now_ms} ms");
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn no_item_is_overdue_after_a_call(
+            steps_ms in prop::collection::vec(prop_oneof![0..50i64, 0..3_000i64], 1..100),
+            items in 1..40usize,
+        ) {
+            let (mut rotation, mut now_ms) = (Rotation::default(), 0);
+            let mut returned_ms = vec![0; items];
+            for step_ms in [0].into_iter().chain(steps_ms) {
+                now_ms += step_ms;
+                for item in rotation.take_due(now_ms, 1_000, || (0..items).collect()) {
+                    returned_ms[item] = now_ms;
+                }
+                prop_assert!(returned_ms.iter().all(|at_ms| now_ms - at_ms <= 1_000));
+            }
+        }
+    }
+}
