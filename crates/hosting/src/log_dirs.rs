@@ -199,7 +199,7 @@ impl LogDirs {
             return Ok(dir);
         }
         let online = self.open.iter().filter(|dir| !dir.is_offline());
-        let least = online.min_by_key(|dir| (dir.is_full(), dir.logs().len()));
+        let least = online.min_by_key(|dir| (dir.is_full(), dir.log_count()));
         least.ok_or_else(|| {
             let fault = self.open.iter().find_map(|dir| dir.fault());
             fault.map_or(LogError::Closed, LogError::Storage)

@@ -267,6 +267,11 @@ impl LogDir {
         self.shared.all_logs()
     }
 
+    /// Returns the number of logs.
+    pub fn log_count(&self) -> usize {
+        self.shared.logs.read().len()
+    }
+
     /// Creates the log of a new partition. Fails if the log exists, or if the directory is offline
     /// or not writable.
     pub fn create_log(

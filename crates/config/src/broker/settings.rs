@@ -131,7 +131,7 @@ settings! {
     // Background work.
     "Accepted for compatibility, but has no effect. The number of background threads is fixed."
     background_threads: i32 = int("background.threads", "10").at_least(1).dynamic();
-    "Number of threads that open and recover logs at startup. A change takes effect at the next start."
+    "Number of threads that open and recover logs at startup. After a clean stop, four times as many open them. A change takes effect at the next start."
     num_recovery_threads_per_data_dir: i32 = int("num.recovery.threads.per.data.dir", "2").at_least(1).dynamic();
 
     // Log housekeeping for all topics.

@@ -46,6 +46,9 @@ pub struct LoadedLogs {
 /// How long startup waits for disk space to recover its logs.
 const SPACE_WAIT: Duration = Duration::from_secs(10);
 const SPACE_RETRY: Duration = Duration::from_millis(100);
+/// A clean log needs only a few small reads. The threads then mostly wait for the disk, so startup
+/// uses this many times more of them.
+const CLEAN_LOAD_FACTOR: usize = 4;
 
 impl LogDir {
     /// Loads and recovers all partitions in parallel, and removes leftovers of deletions
@@ -62,8 +65,9 @@ impl LogDir {
         let checkpoints = Checkpoints::read(self.path(), self.was_clean);
         let folders = Mutex::new(self.partition_folders()?);
         let loaded = Mutex::new(LoadedLogs::default());
+        let factor = if self.was_clean { CLEAN_LOAD_FACTOR } else { 1 };
         std::thread::scope(|scope| {
-            for _ in 0..self.recovery_threads {
+            for _ in 0..self.recovery_threads * factor {
                 scope.spawn(|| {
                     loop {
                         let Some((partition, folder)) = folders.lock().pop() else {
