@@ -55,6 +55,7 @@ mod offset_fetch;
 mod offset_for_leader_epoch;
 mod once;
 mod produce;
+mod refusals;
 mod remove_raft_voter;
 mod sasl;
 mod sync_group;
@@ -70,8 +71,8 @@ use std::time::Instant;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use strandline_metadata::TopicDecisions;
-use strandline_net::{ClientConnection, Service, Slot};
-use strandline_wire::{Api, RequestHeader, WireError, decode_request};
+use strandline_net::{ClientConnection, Outcome, Service, Slot};
+use strandline_wire::{Api, ErrorCode, RequestHeader, WireError, decode_request};
 
 use crate::api::audit::Audited;
 use crate::api::context::{RequestContext, respond};
@@ -132,6 +133,11 @@ impl Service for Broker {
                 })
             }
         })
+    }
+
+    fn refuse_during_login(header: &RequestHeader, body: Bytes) -> Option<Bytes> {
+        let why = "a login is in progress on this connection";
+        refusals::frame(header, body, ErrorCode::IllegalSaslState, why).ok()
     }
 
     fn muted_until(&self, session: &Session) -> Option<Instant> {
@@ -211,6 +217,11 @@ async fn start(
         Api::DeleteTopics => serve!(delete_topics::handle, audited),
         Api::CreatePartitions => serve!(create_partitions::handle, audited),
         Api::DeleteRecords => serve!(delete_records::handle, audited),
+        Api::DescribeAcls | Api::CreateAcls | Api::DeleteAcls
+            if acl_filter::has_reserved_id(&context.header, body.clone())? =>
+        {
+            Slot::Ready(Outcome::Close("an ACL request contains the id 0"))
+        }
         Api::DescribeAcls => serve!(describe_acls::handle),
         Api::CreateAcls => serve!(create_acls::handle, audited),
         Api::DeleteAcls => serve!(delete_acls::handle, audited),

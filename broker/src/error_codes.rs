@@ -118,9 +118,8 @@ pub(crate) fn for_metadata(error: &RequestError) -> ErrorCode {
 /// topic error codes in Metadata responses, so the exact cause is not reported.
 pub(crate) fn for_auto_creation(outcome: AutoCreation) -> ErrorCode {
     match outcome {
-        AutoCreation::InProgress => ErrorCode::LeaderNotAvailable,
         AutoCreation::IllegalName => ErrorCode::InvalidTopicException,
-        AutoCreation::NotCreated => ErrorCode::UnknownTopicOrPartition,
+        AutoCreation::InProgress | AutoCreation::NotCreated => ErrorCode::UnknownTopicOrPartition,
     }
 }
 

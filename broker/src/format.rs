@@ -2,7 +2,7 @@
 
 use strandline_env::random;
 use strandline_metadata::UserScramCredentialRecord;
-use strandline_security::{credential_of_password, decoy_credential};
+use strandline_security::credential_of_password;
 use strandline_types::{ScramCredential, ScramMechanism};
 
 pub(crate) const USAGE: &str = "--add-scram must be SCRAM-SHA-256=[name=NAME,password=PASSWORD] or the same with SCRAM-SHA-512, optionally with iterations=4096 to 16384";
@@ -33,8 +33,8 @@ pub(crate) fn parse_credential(argument: &str) -> Option<UserScramCredentialReco
             _ => return None,
         }
     }
-    // This gives a random salt in the form that Kafka's tools use.
-    let salt = decoy_credential(&random::<[u8; 32]>(), user?, mechanism, None).salt;
+    // The salt is text, like those of Kafka's tools.
+    let salt = format!("{:032x}", random::<u128>()).into_bytes();
     let credential = Some(credential_of_password(
         mechanism, password?, &salt, iterations,
     ));

@@ -5,6 +5,7 @@
 //! throttle time, and mutes the connection. Without any quota, a request costs one atomic load.
 
 mod accounts;
+pub(crate) mod hosts;
 mod members;
 mod meter;
 mod remote;

@@ -147,6 +147,7 @@ fn start_tasks(broker: &Arc<Broker>, shutdown: &Shutdown) {
     housekeeping::start(broker, shutdown);
     followers::start(broker, shutdown);
     group_tracking::start(broker, shutdown);
+    broker.quotas.start(&broker.tasks, shutdown);
     broker.balancer.start(shutdown);
     isr::start(&broker.host(), shutdown);
     restore::start(&broker.host(), shutdown);

@@ -7,9 +7,7 @@ use std::sync::{Arc, LazyLock};
 
 use libfuzzer_sys::fuzz_target;
 use strandline_config::{BrokerConfig, Machine, Sources};
-use strandline_security::{
-    Moment, SaslContext, SaslMetrics, SaslSession, ScramUsers, decoy_credential,
-};
+use strandline_security::{Moment, SaslContext, SaslMetrics, SaslSession, ScramUsers};
 use strandline_telemetry::MetricsRegistry;
 use strandline_types::{ScramCredential, ScramMechanism};
 
@@ -20,11 +18,17 @@ sasl.oauthbearer.expected.audience=a
 sasl.oauthbearer.expected.issuer=i";
 
 #[derive(Debug)]
-struct Decoys;
+struct AnyUser;
 
-impl ScramUsers for Decoys {
-    fn credential(&self, user: &str, mechanism: ScramMechanism) -> ScramCredential {
-        decoy_credential(b"secret", user, mechanism, None)
+impl ScramUsers for AnyUser {
+    /// Returns a credential that no password matches.
+    fn credential(&self, user: &str, mechanism: ScramMechanism) -> Option<ScramCredential> {
+        (user != "unknown").then(|| ScramCredential {
+            salt: user.into(),
+            stored_key: vec![0; mechanism.hash_bytes()],
+            server_key: vec![0; mechanism.hash_bytes()],
+            iterations: 4096,
+        })
     }
 }
 
@@ -41,7 +45,7 @@ static CONTEXT: LazyLock<Arc<SaslContext>> = LazyLock::new(|| {
     };
     let config = BrokerConfig::load(&sources, &machine).unwrap().config;
     let metrics = SaslMetrics::register(&MetricsRegistry::new());
-    let context = SaslContext::for_clients(&config, "A", Arc::new(Decoys), metrics).unwrap();
+    let context = SaslContext::for_clients(&config, "A", Arc::new(AnyUser), metrics).unwrap();
     let keys = br#"{"keys":[{"kty":"RSA","n":"AQAB","e":"AQAB"},{"kty":"EC","crv":"P-256","x":"AA","y":"AA"}]}"#;
     assert!(context.tokens().unwrap().set_keys(keys));
     Arc::new(context)

@@ -2,6 +2,7 @@
 
 import time
 from collections import namedtuple
+from concurrent.futures import ThreadPoolExecutor
 
 import access
 import messages
@@ -31,6 +32,9 @@ class Row:
         yield Case(self, "no ACL", (), self.needs[0][1] if self.needs else None)
         for at, (need, sign) in enumerate(self.needs):
             yield Case(self, f"all except {need}", (*EVERYTHING, *(f"-{each}" for each in choices[at])), sign)
+        if self.api == "ListOffsets":
+            # Only a registered broker may use this permission instead.
+            yield Case(self, "only ClusterAction Cluster", ("ClusterAction Cluster",), self.needs[0][1])
         firsts = [each[0] for each in choices]
         for acls in sorted({(*firsts[:at], each, *firsts[at + 1:]) for at, alternatives in enumerate(choices) for each in alternatives}):
             yield Case(self, f"only {', '.join(acls)}", acls, None)
@@ -70,8 +74,8 @@ def rows(ids):
             "Write TransactionalId other", "Write Topic orders"),
         Row("Fetch", fetch("orders", orders), "Read Topic orders"),
         Row("Fetch", {**fetch("orders", orders), "ReplicaId": 7, "ReplicaState": {"ReplicaId": 7}}, ("ClusterAction Cluster", 29)),
-        Row("ListOffsets", {"ReplicaId": -1, "Topics": [{"Name": "orders", "Partitions": [{"Timestamp": -2}]}]},
-            "Describe Topic orders|ClusterAction Cluster"),
+        *(Row("ListOffsets", {"ReplicaId": replica, "Topics": [{"Name": "orders", "Partitions": [{"Timestamp": -2}]}]}, "Describe Topic orders")
+          for replica in (-1, 7)),
         Row("OffsetForLeaderEpoch", {"Topics": [{"Topic": "orders", "Partitions": [{}]}]}, "Describe Topic orders|ClusterAction Cluster"),
         Row("DeleteRecords", {"Topics": [{"Name": "orders", "Partitions": [{"Offset": 1}]}], "TimeoutMs": 30_000}, "Delete Topic orders"),
         Row("DescribeProducers", {"Topics": indexes}, "Read Topic orders"),
@@ -193,6 +197,22 @@ class Table:
 
     def call(self, acls, api, version, request):
         return messages.call(self.connections[acls], api, version, request)
+
+
+def interruptions(table, address):
+    """Sends each request of the table in the middle of a login. Returns [(row, version, response)]."""
+    def interrupt(row, version):
+        with wire.Connection(address, timeout=60) as connection:
+            messages.call(connection, "SaslHandshake", 1, {"Mechanism": "PLAIN"})
+            try:
+                return row, version, {**messages.call(connection, row.api, version, row.request), "ClosedAfterwards": connection.closed()}
+            except wire.Closed:
+                return row, version, {"Closed": True}
+
+    asked = [(row, version) for row in table.rows for version in table.versions[row.api] if version in row.versions and row.api != "SaslAuthenticate"]
+    # Each response is delayed.
+    with ThreadPoolExecutor(32) as pool:
+        return list(pool.map(interrupt, *zip(*asked)))
 
 
 def is_expected(case, response):

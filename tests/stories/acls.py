@@ -27,6 +27,27 @@ from kafka_tools import tool  # noqa: E402
 from strandline import Strandline  # noqa: E402
 
 DENIALS = "strandline_authorization_denials_total"
+ANY = range(99)
+# Whether the request is denied, its API and versions, a part of its row's permissions, a field, and the field's value or a test for it.
+OPTIONAL_FIELDS = [
+    (True, "Fetch", ANY, "", "Responses.Partitions.AbortedTransactions", []),
+    (True, "CreatePartitions", ANY, "", "Results.ErrorMessage", None),
+    *((True, api, ANY, "Cluster", "Responses.ErrorMessage", None) for api in ("AlterConfigs", "IncrementalAlterConfigs")),
+    (True, "FindCoordinator", ANY[4:], "", "Coordinators.ErrorMessage", ""),
+    (True, "DescribeUserScramCredentials", ANY, "", "Results", [{"User": "", "ErrorCode": 31, "ErrorMessage": None, "CredentialInfos": []}]),
+    (True, "DescribeClientQuotas", ANY, "", "ErrorMessage", None),
+    (True, "ElectLeaders", ANY, "", "ReplicaElectionResults.PartitionResult.ErrorMessage", bool),
+    (False, "Produce", ANY, "TransactionalId", "Responses.PartitionResponses.ErrorMessage", None),
+    (False, "Fetch", ANY[16:], "ClusterAction", "Responses.Partitions.CurrentLeader", bool),
+    (False, "Fetch", ANY[16:], "ClusterAction", "NodeEndpoints", None),
+    (False, "CreateTopics", ANY, "draft", "Topics.ErrorMessage", None),
+    (False, "DescribeConfigs", ANY, "Topic", "Results.Configs.Documentation", None),
+    (False, "FindCoordinator", ANY[1:4], "", "ErrorMessage", "NONE"),
+    (False, "UpdateFeatures", ANY[:2], "", "Results.ErrorMessage", "NONE"),
+    (False, "AlterPartitionReassignments", ANY, "", "Responses.Partitions.ErrorMessage", None),
+    # OffsetDelete has just removed the group's last offset.
+    (False, "DeleteGroups", ANY[:1], "", "Results.ErrorCode", 0),
+]
 
 
 def login(user):
@@ -69,7 +90,25 @@ def every_api(check, broker, address):
                 missing = table.call((), case.row.api, version, renamed(case.row.request, {"orders": "absent", "readers": "missing"}))
                 equal(renamed(missing, {"absent": "orders", "missing": "readers"}), response, f"{case.row.api} {version}")
     with check("every API is allowed with only its permission"):
-        require(not (wrong := unexpected(table.run(are_denied=False))), wrong)
+        require(not (wrong := unexpected(allowed := list(table.run(are_denied=False)))), wrong)
+    with check("optional fields are null, empty or filled as in Kafka"):
+        for is_denied, api, versions, needs, path, expected in OPTIONAL_FIELDS:
+            found = [value for case, version, response in (results if is_denied else allowed)
+                     if case.row.api == api and version in versions and needs in repr(case.row.needs) for value in values_at(response, path.split("."))]
+            require(found and all(expected(each) if callable(expected) else each == expected for each in found), f"{path} of {api}: {found}")
+    with check("every API gets error 34 in the middle of a login, and the connection closes"):  # Q-1
+        for row, version, response in access_table.interruptions(table, address):
+            # These responses have no field for the error.
+            is_mute = row.api == "DescribeLogDirs" and version < 3 or row.api == "Metadata" and not row.request["Topics"] and version < 13
+            is_mute |= row.api == "DescribeTopicPartitions" and not row.request
+            equal((messages.errors(response), response.get("ClosedAfterwards")), (set() if is_mute else {34}, True), f"{row.api} {version}")
+
+
+def values_at(message, path):
+    """Returns the values of a field, in all items of the lists above it."""
+    if not path:
+        return [message]
+    return [value for each in (message if isinstance(message, list) else [message]) for value in values_at(each.get(path[0]), path[1:])]
 
 
 def renamed(message, names):
@@ -228,6 +267,18 @@ def nodes_with_acls(suite):
             wait_until(other.ready, "node 2 to join", 60)
             equal(wire.create_topic(voter.bootstrap, "orders", configs={"min.insync.replicas": "2"}, assignment=[1, 2])[0], 0, "CreateTopics")
             load.send(voter, "orders", ledger.rows(0, 20))
+        with suite.check("cluster: with only ClusterAction, the node starts a log at the leader's start offset"):
+            with wire.Connection(voter.bootstrap, timeout=60) as admin:
+                def succeeds(api, version, request):
+                    wait_until(lambda: not messages.errors(messages.call(admin, api, version, request)), api, 60)
+
+                equal(wire.create_topic(voter.bootstrap, "trimmed", assignment=[1])[0], 0, "CreateTopics")
+                for _ in range(2):
+                    succeeds("Produce", 9, access_table.produce("trimmed"))
+                succeeds("DeleteRecords", 2, {"Topics": [{"Name": "trimmed", "Partitions": [{"Offset": 1}]}], "TimeoutMs": 30_000})
+                succeeds("AlterPartitionReassignments", 0, {"Topics": [{"Name": "trimmed", "Partitions": [{"Replicas": [1, 2]}]}]})
+                wait_until(lambda: len(messages.call(admin, "Metadata", 9, {"Topics": [{"Name": "trimmed"}]})["Topics"][0]["Partitions"][0]["IsrNodes"]) == 2,
+                           "the new replica", 60)
         with suite.check("cluster: the node loses its open connections with the permission"):
             access.revoke(voter.bootstrap, "node2")
             wait_until(lambda: voter.logged("connection from a node ended", "permission denied"), "the connection to end")

@@ -5,6 +5,7 @@ Run it by hand after a change to ACLs, SASL or quotas. It fails if a difference 
 
 import re
 import sys
+from collections import Counter
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "lib"))
@@ -18,35 +19,25 @@ from checks import wait_until  # noqa: E402
 from kafka_peer import Kafka  # noqa: E402
 from quota_steps import quota_steps  # noqa: E402
 from strandline import Strandline  # noqa: E402
+from tool_steps import tool_steps  # noqa: E402
 
 # Ids, times and addresses, which differ between any two clusters.
 IGNORED = re.compile(r"(TopicId|ClusterId|ProducerId|Port|Timestamp|TimeMs)$")
-# Patterns of `step: field`, with the reason for the difference.
+# The field that identifies the items of a list. It becomes a part of their path, so that `KNOWN` can name single items.
+KEYS = {"Configs": "Name"}
+# Patterns of `step: field: values`, with the reason for the difference.
 KNOWN = {
-    r"^allowed ListOffsets .* only ClusterAction": "a follower needs ListOffsets, and may have only ClusterAction",
-    r"^(CreateAcls abstract|D\w+Acls unknown)": "Kafka closes the connection or returns error -1; we fail only the entry (Q-46)",
-    r"^(allowed|denied) .*ErrorMessage$": "the optional text of the same error code, or Kafka's text NONE",
-    r"^denied Fetch .*AbortedTransactions$": "we send null with read_uncommitted, also for an error (F-31)",
-    r"^denied DescribeUserScramCredentials .*Results": "Kafka repeats the top-level error in results without a user",
-    r"^AlterUserScramCredentials request 6": "we reject an empty salt",
-    r"^AlterUserScramCredentials request 9": "the request has two errors, and we report the repeated user first",
-    r"^login, unknown SCRAM user": "we invent a salt, which hides the real user names",
-    r"^login, no handshake": "we send ILLEGAL_SASL_STATE before we close the connection",
-    r"^login, second handshake.*Mechanisms": "we list the mechanisms in every response",
-    r"^login, request during the login": "Kafka sends an empty response before it closes the connection",
-    r"^quotas, a host name as an ip": "our controller makes no DNS lookups",
-    r"^quotas, an ip in its long form": "we store one spelling of an address",
-    r"^quotas, an entity type twice": "Kafka silently uses the last name",
-    r"^quotas, an entity twice": "Kafka reports one error but applies the first entry; we reject both",
-    r"^quotas, the first fetch of a large batch": "Kafka withholds a batch that exceeds the whole quota window; we throttle the next fetch",
-    # The rest does not depend on security.
-    r"^allowed (ApiVersions|DescribeLogDirs|DescribeQuorum) .*: (?!.AsInTable)": "other APIs, features, files and metadata logs",
-    r"^allowed (Create|Describe)(Topics|Configs) .*\.Configs\.": "other settings; an empty instead of a null documentation",
-    r"^allowed Fetch .*CurrentLeader": "a rejected follower gets no leader hint",
-    r"^allowed Metadata .*automatic.*: .Topics.(ErrorCode|Partitions)": "we finish an automatic creation before we respond (A-25)",
-    r"^allowed AlterConfigs .*Cluster: .*ErrorCode": "Kafka rejects the request because it would remove its default min.insync.replicas",
-    r"^allowed DeleteGroups .*ErrorCode": "we remove a group without members together with its last offset",
-    r"^allowed RemoveRaftVoter .*ErrorCode": "both reject the unknown voter; Kafka also rejects its zero directory id",
+    r"^allowed ApiVersions .*: \.ApiKeys\.(ApiKey|MinVersion|MaxVersion):": "the list of APIs",
+    r"^allowed ApiVersions .*: \.((Supported|Finalized)Features\.(Name|M..Version(Level)?)|FinalizedFeaturesEpoch):": "the list of features",
+    r"^allowed CreateTopics .*: \.Topics\.Configs\[strandline\.[\w.]+\]\.\w+: .*Kafka None$": "Strandline's own settings",
+    r"^allowed CreateTopics .*: \.Topics\.Configs\[remote\.storage\.enable\]\.Value:": "topics are tiered by default",
+    r"^allowed CreateTopics .*: \.Topics\.Configs\[min\.insync\.replicas\]\.ConfigSource: Strandline \[5\], Kafka \[3\]$":
+        "Kafka stores a cluster-wide min.insync.replicas; our default follows the number of brokers",
+    r"^allowed AlterConfigs .*Cluster: \.Responses\.Error(Code: Strandline \[0\], Kafka \[40\]|Message: Strandline \[None\], Kafka \['text'\])$":
+        "the request would remove that stored value in Kafka; we have none to remove (D-42)",
+    r"^allowed DescribeLogDirs .*: \.Results\.(LogDir|UsableBytes|Topics\.Partitions\.PartitionSize):": "the files on disk",
+    r"^allowed DescribeQuorum .*: \.Topics\.Partitions\.(HighWatermark|LeaderEpoch|CurrentVoters\.(LogEndOffset|ReplicaDirectoryId)):": "the metadata log",
+    r"^allowed DescribeQuorum .*: \.Nodes\.(NodeId|Listeners\.(Name|Host)): Strandline None": "a single node has no controller listener",
 }
 
 
@@ -59,11 +50,25 @@ def ask(connect, api, version, request):
             return {"Closed": True}
 
 
-def table_steps(table):
+def table_steps(table, admin):
     for are_denied in (True, False):
         for case, version, response in table.run(are_denied):
             kind = "denied" if are_denied else "allowed"
             yield f"{kind} {case.row.api} {version} row {table.rows.index(case.row)} with {case.title}", {**response, "AsInTable": access_table.is_expected(case, response)}
+            if not are_denied and "automatic" in case.title:
+                # Kafka creates the topic after its response, so the next step would race with the creation.
+                wait_until(lambda: not messages.errors(ask(admin, "Metadata", 12, {**case.row.request, "AllowAutoTopicCreation": False})), "the topic")
+
+
+def interruption_steps(table, address):
+    for row, version, response in access_table.interruptions(table, address):
+        yield f"login, interrupted by {row.api} {version} row {table.rows.index(row)}", response
+
+
+def setting_steps(admin):
+    """Kafka accepts a replacement of the cluster's settings only if it keeps min.insync.replicas."""
+    configs = [{"Name": "min.insync.replicas", "Value": "1"}, {"Name": "log.retention.ms", "Value": "86400002"}]
+    yield "AlterConfigs with min.insync.replicas", ask(admin, "AlterConfigs", 2, {"Resources": [{"ResourceType": 4, "ResourceName": "", "Configs": configs}]})
 
 
 def acl_steps(admin):
@@ -82,7 +87,7 @@ def acl_steps(admin):
     wait_until(lambda: "last" in repr(ask(admin, "DescribeAcls", 3, dave)), "the ACLs")
     filters = [{"ResourceNameFilter": name, "PatternTypeFilter": kind} for name in (None, "", "a", "ab", "*") for kind in (1, 2, 3, 4)]
     filters += [{"ResourceTypeFilter": 3}, {"HostFilter": "*"}, {"HostFilter": "10.0.0.1"}, {"Operation": 2}, {"PermissionType": 2}]
-    unknown = [{field: 0} for field in ("ResourceTypeFilter", "PatternTypeFilter", "Operation", "PermissionType")]
+    unknown = [{field: value} for field in ("ResourceTypeFilter", "PatternTypeFilter", "Operation", "PermissionType") for value in (0, 99)]
     for change in filters + unknown:
         yield f"DescribeAcls {'unknown' if change in unknown else 'valid'} {change}", ask(admin, "DescribeAcls", 2, {**dave, **change})
     for changes in [[each] for each in unknown] + [[], [{"ResourceNameFilter": "none"}], [{"PermissionType": 2}, {"ResourceNameFilter": "ab", "PatternTypeFilter": 2}], [{}]]:
@@ -95,6 +100,9 @@ def scram_steps(admin):
     changes = [{"Name": ""}, {"Mechanism": 0}, {"Mechanism": 3}, {"Iterations": 4095}, {"Iterations": 16385}, {"Name": "frank", "Salt": ""}, {}]
     requests = [{}, *({"Upsertions": [{**good, **each}]} for each in changes), {"Upsertions": [good, {**good, "Mechanism": 2}]},
                 {"Upsertions": [good], "Deletions": [gone]}, *({"Deletions": [{**gone, **each}]} for each in ({}, {"Name": ""}, {"Mechanism": 0}))]
+    for change in changes[:4]:
+        requests += [{"Upsertions": [{**good, **change}, good]}, {"Upsertions": [good, {**good, **change}]}]
+    requests += [{"Upsertions": [{**good, "Name": "", "Mechanism": 0}]}, {"Upsertions": [good], "Deletions": [{**gone, "Mechanism": 1}]}]
     for number, request in enumerate(requests):
         yield f"AlterUserScramCredentials request {number}", ask(admin, "AlterUserScramCredentials", 0, request)
     wait_until(lambda: "erin" in repr(ask(admin, "DescribeUserScramCredentials", 0, {})), "the credential")
@@ -146,33 +154,51 @@ def responses(kind, versions=None):
         def admin():
             return wire.Connection(broker.bootstrap, timeout=60)
 
-        return dict([*table_steps(table), *acl_steps(admin), *scram_steps(admin), *login_steps(address), *quota_steps(broker)]), table.versions
+        return dict([*table_steps(table, admin), *interruption_steps(table, address), *setting_steps(admin), *acl_steps(admin), *scram_steps(admin),
+                     *login_steps(address), *tool_steps(broker, address), *quota_steps(broker)]), table.versions
+
+
+def keyed(value):
+    """Replaces each list in `KEYS` with one field per item."""
+    if isinstance(value, list):
+        return [keyed(each) for each in value]
+    if not isinstance(value, dict):
+        return value
+    items = {f"{name}[{each[key]}]": each for name, key in KEYS.items() for each in value.get(name) or []}
+    return {**{name: keyed(each) for name, each in value.items() if not (name in KEYS and each)}, **items}
 
 
 def fields(response):
-    """Returns the values of each field. Their order is not defined, and only the presence of an error message matters."""
+    """Returns the values of each field. Their order is not defined. An error message is null, empty or some text."""
     found = {}
-    for path, value in messages.leaves(response):
+    for path, value in messages.leaves(keyed(response)):
         if not IGNORED.search(path):
-            found.setdefault(path, []).append(bool(value) if path.endswith("ErrorMessage") else value)
+            found.setdefault(path, []).append(value and "text" if path.endswith("ErrorMessage") else value)
     return {path: sorted(values, key=repr) for path, values in found.items()}
+
+
+def compare(ours, kafkas):
+    """Prints the differences, and returns whether they are exactly those in `KNOWN`."""
+    steps, unexplained, equal_steps = Counter(), 0, 0
+    for step in ours:
+        own, other = fields(ours[step]), fields(kafkas[step])
+        equal_steps += own == other
+        lines = [f"{step}: {path}: Strandline {own.get(path)}, Kafka {other.get(path)}" for path in sorted(own | other) if own.get(path) != other.get(path)]
+        steps.update(pattern for pattern in KNOWN if any(re.search(pattern, line) for line in lines))
+        for line in lines:
+            if not any(re.search(pattern, line) for pattern in KNOWN):
+                unexplained += 1
+                print(line[:2000])
+    for pattern, reason in KNOWN.items():
+        print(f"{steps[pattern]:3} steps differ: {reason}" if steps[pattern] else f"unused entry of KNOWN: {pattern}")
+    print(f"{len(ours)} steps, {equal_steps} equal, {unexplained} unexplained differences")
+    return not unexplained and len(steps) == len(KNOWN)
 
 
 def main():
     ours, versions = responses(Strandline)
     kafkas, _ = responses(Kafka, versions)
-    unused, unexplained, equal_steps = set(KNOWN), 0, 0
-    for step in ours:
-        own, other = fields(ours[step]), fields(kafkas[step])
-        equal_steps += own == other
-        for path in sorted(path for path in own.keys() | other.keys() if own.get(path) != other.get(path)):
-            reasons = {pattern for pattern in KNOWN if re.search(pattern, f"{step}: {path}")}
-            unused -= reasons
-            if not reasons:
-                unexplained += 1
-                print(f"{step}: {path}: Strandline {repr(own.get(path))[:80]}, Kafka {repr(other.get(path))[:80]}")
-    print(f"{len(ours)} steps, {equal_steps} equal, {unexplained} unexplained differences; unused entries of KNOWN: {sorted(unused)}")
-    sys.exit(1 if unexplained or unused else 0)
+    sys.exit(0 if compare(ours, kafkas) else 1)
 
 
 if __name__ == "__main__":

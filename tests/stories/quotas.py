@@ -31,7 +31,7 @@ from checks import Suite, equal, require, wait_until  # noqa: E402
 from clients import Client  # noqa: E402
 from cluster import EXPECTED_AFTER_FAULTS, Cluster  # noqa: E402
 from kafka_tools import tool  # noqa: E402
-from quota_requests import describe, set_quotas  # noqa: E402
+from quota_requests import alter, describe, set_quotas  # noqa: E402
 from sasl import PASSWORD, Login, credentials, serves  # noqa: E402
 from strandline import Strandline  # noqa: E402
 
@@ -138,7 +138,7 @@ def raised_while_muted(broker):
 
 
 def waiting_fetches(broker):
-    """All fetches start without a debt, and the first response causes a debt of ten minutes."""
+    """All fetches start without a debt, and the first read causes a debt of ten minutes. The other fetches must not get the batch that it paid for."""
     load.create(broker, "awaited", retention_ms=-1)
     set_quotas(broker.bootstrap, [("user", "ANONYMOUS"), ("client-id", "many")], consumer_byte_rate=1)
     with ExitStack() as stack, ThreadPoolExecutor(5) as pool:
@@ -147,7 +147,19 @@ def waiting_fetches(broker):
         for _ in range(20):
             serves(producer)
         wire.produce(producer, "awaited", 0, BATCH)
-        equal(sum(len(each.result().data) > len(BATCH) for each in responses), 1, "responses with records")
+        equal([each.result().int32() > 500_000 for each in responses], [True] * 5, "throttled responses")
+
+
+def large_batch(broker):
+    """The batch is larger than the burst. Each fetch uses a new connection, like a client that times out while it is muted."""
+    def fetch():
+        with wire.Connection(broker.bootstrap, 30) as connection:
+            reader = connection.ask(1, 12, wire.fetch_body("awaited"), "large")
+            return reader.int32() > 0, len(reader.data) > len(BATCH)
+
+    set_quotas(broker.bootstrap, [("user", "ANONYMOUS"), ("client-id", "large")], consumer_byte_rate=RATE)
+    equal(fetch(), (True, False), "whether the first fetch is throttled, and has records")
+    wait_until(lambda: fetch() == (False, True), "the batch")
 
 
 def slow_http_clients(broker):
@@ -188,6 +200,8 @@ def cold_reads(check, broker, logins):
 
     with check("a replay that has used up the broker's budget still reads hot data, and another user gets its share", needed=True):  # F-63
         broker.wait_cold("cold")
+        # The default quota would withhold her first batch.
+        set_quotas(broker.bootstrap, [("user", "alice")], consumer_byte_rate=1e12)
         set_broker_config(broker, "remote.log.manager.fetch.max.bytes.per.second", 1)
         wait_until(lambda: fetch("replay", "cold") == [True], "the first cold read")
         equal(fetch("replay", "cold", "filled"), [False, True], "topics with records")
@@ -211,7 +225,7 @@ def cold_reads(check, broker, logins):
         require(broker.metric(THROTTLED, quota="remote_request_rate"), "no throttled request")
 
 
-def connections(check, broker, slow_listener):
+def connections(check, broker, slow_listener, small_listener):
     def is_served(address, source=None):
         with wire.Connection(address, 30, source=source) as connection:
             return serves(connection)
@@ -220,6 +234,19 @@ def connections(check, broker, slow_listener):
         wait_until(lambda: not is_served(broker.bootstrap, "127.0.0.2"), "a closed connection", interval=0)
         require(not is_served(broker.bootstrap, "127.0.0.3") and all(is_served(broker.bootstrap) for _ in range(5)), "the wrong address is limited")
         wait_until(lambda: is_served(broker.bootstrap, "127.0.0.2"), "the address to be served again")
+    with check("a quota applies to a host name and to any spelling of an address"):
+        equal(alter(broker.bootstrap, [([("ip", "not a host")], [("connection_creation_rate", 1)])])[0][1], 42, "the error for an unknown host")
+        for name, source in (("localhost", "127.0.0.1"), ("::ffff:127.0.0.5", "127.0.0.5")):
+            with wire.Connection(broker.bootstrap, 30) as admin:
+                set_quotas(broker.bootstrap, [("ip", name)], connection_creation_rate=1)
+                wait_until(lambda: not is_served(broker.bootstrap, source), f"a closed connection from {name}", interval=0)
+                removal = {"Entity": [{"EntityType": "ip", "EntityName": name}], "Ops": [{"Key": "connection_creation_rate", "Remove": True}]}
+                equal(messages.errors(messages.call(admin, "AlterClientQuotas", 1, {"Entries": [removal]})), set(), "errors of the removal")
+            wait_until(lambda: all(is_served(broker.bootstrap, source) for _ in range(5)), f"the quota of {name} to end")
+    with check("a listener at its limit closes further connections, and other listeners are served"):
+        with wire.Connection(small_listener, 30) as first:
+            require(serves(first) and not is_served(small_listener) and is_served(broker.bootstrap), "the wrong connection was closed")
+        wait_until(lambda: is_served(small_listener), "the slot to be free")
     with check("a listener and the broker delay connections above their rates"):
         require(lasts(0.49, lambda: all(is_served(slow_listener) for _ in range(6))), "a connection was closed")
         set_broker_config(broker, "max.connection.creation.rate", 4)
@@ -227,14 +254,15 @@ def connections(check, broker, slow_listener):
 
 
 def single_broker(suite, folder):
-    check, (port, http_port, *ports) = suite.check, free_ports(4)
-    logins, slow = (f"127.0.0.1:{each}" for each in ports)
+    check, (port, http_port, *ports) = suite.check, free_ports(5)
+    logins, slow, small = (f"127.0.0.1:{each}" for each in ports)
     users = " ".join(f'user_{user}="{PASSWORD}"' for user in ("alice", "bob", "carol"))
     broker = Strandline({
-        "listeners": f"PLAINTEXT://127.0.0.1:{port},LOGINS://{logins},SLOW://{slow}",
-        "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,LOGINS:SASL_PLAINTEXT,SLOW:PLAINTEXT",
+        "listeners": f"PLAINTEXT://127.0.0.1:{port},LOGINS://{logins},SLOW://{slow},SMALL://{small}",
+        "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,LOGINS:SASL_PLAINTEXT,SLOW:PLAINTEXT,SMALL:PLAINTEXT",
         "sasl.enabled.mechanisms": "PLAIN", "sasl.jaas.config": f"Plain required {users};", "quota.window.num": "2",
-        "listener.name.slow.max.connection.creation.rate": "4", "max.connections.per.ip.overrides": "127.0.0.3:0,127.0.0.4:1"})
+        "listener.name.slow.max.connection.creation.rate": "4", "listener.name.small.max.connections": "1",
+        "max.connections.per.ip.overrides": "127.0.0.3:0,127.0.0.4:1"})
     broker.port, broker.second_port = port, http_port
     with broker:
         fill_cold(broker)
@@ -256,10 +284,12 @@ def single_broker(suite, folder):
             raised_while_muted(broker)
         with check("fetches that wait for records share one quota"):
             waiting_fetches(broker)
+        with check("a batch above the burst is withheld at first, but not forever"):
+            large_batch(broker)
         with check("half-sent HTTP requests cannot use up the file descriptors"):
             slow_http_clients(broker)
         cold_reads(check, broker, logins)
-        connections(check, broker, slow)
+        connections(check, broker, slow, small)
         check_log(suite, broker, ["connection refused: max.connections"])
 
 

@@ -27,6 +27,7 @@ sys.path[:0] = [str(TESTS / each) for each in ("lib", "clients", "clients/python
 import access  # noqa: E402
 import ledger  # noqa: E402
 import load  # noqa: E402
+import messages  # noqa: E402
 import wire  # noqa: E402
 from adapter import librdkafka_security  # noqa: E402
 from broker import free_ports, inherited  # noqa: E402
@@ -96,8 +97,8 @@ class Login(wire.Connection):
         """Starts SCRAM-SHA-256 and returns the client's final message."""
         first = self.step(f"n,,n={user},r=abc")
         fields = dict(each.split("=", 1) for each in first.split(","))
-        self.salt = base64.b64decode(fields["s"])
-        key = hmac.digest(hashlib.pbkdf2_hmac("sha256", password.encode(), self.salt, int(fields["i"])), b"Client Key", "sha256")
+        salt = base64.b64decode(fields["s"])
+        key = hmac.digest(hashlib.pbkdf2_hmac("sha256", password.encode(), salt, int(fields["i"])), b"Client Key", "sha256")
         signature = hmac.digest(hashlib.sha256(key).digest(), f"n={user},r=abc,{first},c=biws,r={fields['r']}".encode(), "sha256")
         return f"c=biws,r={fields['r']},p={base64.b64encode(bytes(a ^ b for a, b in zip(key, signature))).decode()}"
 
@@ -147,14 +148,12 @@ def clients(check, broker, address, folder):
 
 def bad_input(check, broker, address):
     with check("wrong passwords and unknown users get the same delayed error 58"):  # Q-3
-        salts = []
-        for user in ("alice", "mallory", "mallory"):
+        for user in ("alice", "mallory"):
             with Login(address, "PLAIN") as plain, Login(address, "SCRAM-SHA-256") as scram:
                 plain.rejects(f"\0{user}\0wrong")
-                scram.rejects(scram.proof(user, "wrong"))
-                salts.append(scram.salt)
-        require(salts[0] != salts[1] == salts[2] and all(20 <= len(salt) <= 26 and salt.isalnum() for salt in salts), f"salts: {salts}")
-        equal(broker.metric(FAILURES, reason="credentials"), 6, "counted failures")
+                # As in Kafka, an unknown user gets no salt.
+                scram.rejects(scram.proof(user, "wrong") if user == "alice" else f"n,,n={user},r=abc")
+        equal(broker.metric(FAILURES, reason="credentials"), 4, "counted failures")
     with check("replayed and truncated SCRAM messages and delegation tokens get error 58"):
         with Login(address, "SCRAM-SHA-256") as login:
             login.step(recorded := login.proof("alice", PASSWORD))
@@ -170,7 +169,14 @@ def bad_input(check, broker, address):
             require(login.code == 33 and login.closed(), f"error {login.code}")
         with wire.Connection(address) as new, Login(address, "PLAIN") as started, wire.Connection(address) as huge:
             huge.frame(b"", 524_289)
-            require(not serves(new) and not serves(started) and huge.closed(), "the broker responded")
+            require(not serves(new) and huge.closed(), "the broker responded")
+            # acls.py checks the responses to small requests.
+            started.send(3, 1, struct.pack(">i", 1) + wire.string("t" * 5000))
+            require(started.closed(), "the broker responded to a large request")
+        with wire.Connection(address) as early, Login(address, "PLAIN") as twice:
+            early.send(36, 1, bytes(4))
+            require(early.closed(), "the broker responded before the handshake")
+            equal(messages.call(twice, "SaslHandshake", 1, {"Mechanism": "PLAIN"}), {"ErrorCode": 34, "Mechanisms": []}, "the second handshake")
     with check("SaslHandshake version 0 is followed by raw frames"):
         for password in (PASSWORD, "wrong"):
             with Login(address, "PLAIN", 0) as login:

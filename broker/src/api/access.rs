@@ -6,13 +6,18 @@
 use strandline_metadata::{Authorizer, ConfigResourceType, Requester};
 use strandline_security::Actor;
 use strandline_types::{AclOperation, Operations, Resource, ResourceType, TopicId};
-use strandline_wire::ErrorCode;
+use strandline_wire::{ErrorCode, StrBytes};
 use uuid::Uuid;
 
-use crate::api::context::RequestContext;
+use crate::api::context::{RequestContext, text};
 
 /// The error message of a denial. It does not say whether the resource exists.
 pub(super) const DENIED: &str = "the principal is not authorized for this operation";
+
+/// Returns the error message for the APIs in which Kafka sends none with a denial on the cluster.
+pub(super) fn message_of(code: ErrorCode, why: &str) -> Option<StrBytes> {
+    (code != ErrorCode::ClusterAuthorizationFailed).then(|| text(why))
+}
 
 impl RequestContext {
     /// Returns the operations that the client may perform on a resource.

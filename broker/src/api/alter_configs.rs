@@ -16,8 +16,8 @@ use strandline_wire::messages::incremental_alter_configs_response::{
 };
 use strandline_wire::messages::{AlterConfigsRequest, IncrementalAlterConfigsRequest};
 
-use crate::api::access::DENIED;
-use crate::api::context::{RequestContext, text};
+use crate::api::access::{DENIED, message_of};
+use crate::api::context::RequestContext;
 use crate::configs::Validator;
 use crate::error_codes::{Failure, failure};
 
@@ -45,7 +45,7 @@ pub(super) async fn handle_legacy(
         .map(|(r, (code, message))| {
             AlterConfigsResourceResponse::default()
                 .with_error_code(code.code())
-                .with_error_message(message.map(text))
+                .with_error_message(message.and_then(|why| message_of(code, &why)))
                 .with_resource_type(r.resource_type)
                 .with_resource_name(r.resource_name.clone())
         });
@@ -84,7 +84,7 @@ pub(super) async fn handle_incremental(
         .map(|(r, (code, message))| {
             IncrementalResourceResponse::default()
                 .with_error_code(code.code())
-                .with_error_message(message.map(text))
+                .with_error_message(message.and_then(|why| message_of(code, &why)))
                 .with_resource_type(r.resource_type)
                 .with_resource_name(r.resource_name.clone())
         });

@@ -138,8 +138,11 @@ fn new_replicas(topic: &ReassignableTopic) -> impl Iterator<Item = NewReplicas> 
 }
 
 fn partition_response(index: i32, error: Option<&RequestError>) -> ReassignablePartitionResponse {
+    let code = error.map_or(ErrorCode::None, error_codes::for_metadata);
+    // Kafka sends no message with this code.
+    let explained = error.filter(|_| code != ErrorCode::NoReassignmentInProgress);
     ReassignablePartitionResponse::default()
         .with_partition_index(index)
-        .with_error_code(error.map_or(0, |error| error_codes::for_metadata(error).code()))
-        .with_error_message(error.and_then(|error| some_text(error.to_string())))
+        .with_error_code(code.code())
+        .with_error_message(explained.and_then(|error| some_text(error.to_string())))
 }

@@ -1,6 +1,7 @@
 //! AlterUserScramCredentials (51). The salted password never leaves this broker.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::iter::repeat_n;
 
 use strandline_metadata::{MAX_RECORDS_PER_USER_OP, RequestError, UserScramCredentialRecord};
 use strandline_security::credential_of_salted;
@@ -28,31 +29,34 @@ pub(super) async fn handle(
         .iter()
         .map(|it| (it.name.as_str(), it.mechanism, Some(it)));
     let is_too_large = request.deletions.len() + request.upsertions.len() > MAX_RECORDS_PER_USER_OP;
+    // Each user's first change, and the number of its changes, up to 2.
     let mut by_user = BTreeMap::new();
     for (user, mechanism, upsertion) in deletions.chain(upsertions) {
-        let change = if is_too_large {
-            Err((
+        let first = || match is_too_large {
+            true => Err((
                 ErrorCode::PolicyViolation,
                 "the request has too many changes".to_owned(),
-            ))
-        } else if by_user.contains_key(user) {
-            Err(failure(&RequestError::DuplicateUser))
-        } else {
-            change(user, mechanism, upsertion)
+            )),
+            false => change(user, mechanism, upsertion),
         };
-        by_user.insert(user, change);
+        let entry = by_user.entry(user).and_modify(|(_, count)| *count = 2);
+        entry.or_insert_with(|| (first(), 1_usize));
     }
-    let changes = by_user.values().flatten().cloned().collect();
+    // As in Kafka, an error in the first change hides the repetition. The controller decides that.
+    let repeated = by_user
+        .values()
+        .flat_map(|(first, count)| repeat_n(first, *count));
+    let changes = repeated.flatten().cloned().collect();
     let mut decided = context
         .broker
         .metadata
         .alter_scram(changes)
         .await
         .map(Vec::into_iter);
-    let results = by_user.into_iter().map(|(user, change)| {
+    let results = by_user.into_iter().map(|(user, (change, count))| {
         let outcome = change.and_then(|_| match &mut decided {
             Ok(each) => each
-                .next()
+                .nth(count - 1)
                 .unwrap_or(Err(RequestError::Timeout))
                 .map_err(|error| failure(&error)),
             Err(error) => Err(failure(error)),
@@ -91,6 +95,10 @@ fn change(
     mechanism: i8,
     upsertion: Option<&ScramCredentialUpsertion>,
 ) -> Result<UserScramCredentialRecord, Failure> {
+    if user.is_empty() {
+        let why = "the user name is empty".to_owned();
+        return Err((ErrorCode::UnacceptableCredential, why));
+    }
     let unknown = || {
         (
             ErrorCode::UnsupportedSaslMechanism,

@@ -11,6 +11,7 @@ use strandline_types::{Acl, TopicId};
 use strandline_wire::messages as m;
 
 use crate::api::acl_filter;
+use crate::api::alter_client_quotas::{self, Entity};
 use crate::api::audit::Change;
 use crate::api::create_acls;
 use crate::balancer::messages::{self, Command};
@@ -105,10 +106,17 @@ changes! {
         }
     }
     AlterClientQuotasRequest {
-        for (at, it) in request.entries.iter().enumerate().filter(|_| !request.validate_only) {
-            let entity: HashMap<_, _> = it.entity.iter().map(|part| (part.entity_type.as_str(), part.entity_name.as_deref())).collect();
+        let codes = codes(response.map(|r| &r.entries), |it| {
+            let parts = it.entity.iter().map(|part| (part.entity_type.as_str(), part.entity_name.as_deref()));
+            [(parts.collect::<Entity<'_>>(), it.error_code)]
+        });
+        let mut counts = alter_client_quotas::counts(request);
+        for it in request.entries.iter().filter(|_| !request.validate_only) {
+            let entity = alter_client_quotas::entity_of(it);
             let quotas: HashMap<_, _> = it.ops.iter().map(|op| (op.key.as_str(), (!op.remove).then_some(op.value))).collect();
-            let code = response.and_then(|r| Some(r.entries.get(at)?.error_code));
+            // The first entry of a repeated entity may have been applied despite the error.
+            let is_hidden = counts.remove(&entity).is_some_and(|count| count > 1);
+            let code = codes.get(&entity).copied().filter(|_| !is_hidden);
             line(json!({"entity": entity, "quotas": quotas}), code);
         }
     }

@@ -9,7 +9,7 @@ use strandline_wire::messages::create_acls_request::AclCreation;
 use strandline_wire::messages::create_acls_response::AclCreationResult;
 use strandline_wire::messages::{CreateAclsRequest, CreateAclsResponse};
 
-use crate::api::acl_filter::{NO_AUTHORIZER, UNKNOWN_ID};
+use crate::api::acl_filter::{ANY, MATCH, NO_AUTHORIZER, UNKNOWN_ID};
 use crate::api::context::{RequestContext, some_text};
 use crate::error_codes;
 
@@ -19,6 +19,11 @@ pub(super) async fn handle(
 ) -> CreateAclsResponse {
     if context.authorizer().is_none() {
         return failed(&request, ErrorCode::SecurityDisabled, NO_AUTHORIZER);
+    }
+    if request.creations.iter().any(is_filter) {
+        // Kafka fails the whole request with this code.
+        let result = error(ErrorCode::UnknownServerError, "").with_error_message(None);
+        return CreateAclsResponse::default().with_results(vec![result; request.creations.len()]);
     }
     let parsed: Vec<_> = request.creations.iter().map(parse).collect();
     let acls = parsed.iter().flatten().cloned().collect();
@@ -60,6 +65,12 @@ pub(super) fn parse(creation: &AclCreation) -> Option<Acl> {
         permission: Permission::from_id(creation.permission_type)?,
     };
     Some(Acl { pattern, entry })
+}
+
+/// Returns `true` if an id is valid only in a filter.
+fn is_filter(creation: &AclCreation) -> bool {
+    let (kind, pattern) = (creation.resource_type, creation.resource_pattern_type);
+    pattern == MATCH || [kind, pattern, creation.operation, creation.permission_type].contains(&ANY)
 }
 
 fn error(code: ErrorCode, why: &str) -> AclCreationResult {

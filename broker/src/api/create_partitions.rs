@@ -12,7 +12,6 @@ use strandline_wire::messages::create_partitions_response::{
     CreatePartitionsResponse, CreatePartitionsTopicResult,
 };
 
-use crate::api::access::DENIED;
 use crate::api::context::{RequestContext, some_text};
 use crate::api::mutations::within_quota;
 use crate::error_codes;
@@ -39,9 +38,7 @@ pub(super) async fn handle(
         let out = CreatePartitionsTopicResult::default().with_name(topic.name.clone());
         if !is_allowed {
             let code = ErrorCode::TopicAuthorizationFailed.code();
-            return out
-                .with_error_code(code)
-                .with_error_message(some_text(DENIED));
+            return out.with_error_code(code).with_error_message(None);
         }
         match results.next().unwrap_or(Err(RequestError::Timeout)) {
             Ok(()) => out,

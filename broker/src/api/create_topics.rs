@@ -136,7 +136,7 @@ fn result(
     };
     let out = CreatableTopicResult::default()
         .with_name(text(created.name.as_str()).into())
-        .with_error_code(ErrorCode::None.code());
+        .with_error_message(None);
     if context.version() < 5 {
         return out;
     }

@@ -2,11 +2,10 @@
 
 use strandline_types::Acl;
 use strandline_wire::ErrorCode;
-use strandline_wire::messages::delete_acls_request::DeleteAclsFilter;
 use strandline_wire::messages::describe_acls_response::{AclDescription, DescribeAclsResource};
 use strandline_wire::messages::{DescribeAclsRequest, DescribeAclsResponse};
 
-use crate::api::acl_filter::{self, NO_AUTHORIZER, UNKNOWN_ID};
+use crate::api::acl_filter::{self, NO_AUTHORIZER};
 use crate::api::context::{RequestContext, some_text, text};
 
 pub(super) async fn handle(
@@ -16,16 +15,9 @@ pub(super) async fn handle(
     if context.authorizer().is_none() {
         return failed(ErrorCode::SecurityDisabled, NO_AUTHORIZER);
     }
-    let filter = DeleteAclsFilter::default()
-        .with_resource_type_filter(request.resource_type_filter)
-        .with_resource_name_filter(request.resource_name_filter)
-        .with_pattern_type_filter(request.pattern_type_filter)
-        .with_principal_filter(request.principal_filter)
-        .with_host_filter(request.host_filter)
-        .with_operation(request.operation)
-        .with_permission_type(request.permission_type);
-    let Some(filter) = acl_filter::parse(&filter) else {
-        return failed(ErrorCode::InvalidRequest, UNKNOWN_ID);
+    let Some(filter) = acl_filter::parse(&acl_filter::of_description(request)) else {
+        // No ACL has an unknown id.
+        return DescribeAclsResponse::default();
     };
     let acls: Vec<Acl> = filter
         .select(context.broker.metadata.image().acls())

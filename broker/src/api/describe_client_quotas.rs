@@ -51,7 +51,7 @@ fn filter(request: &DescribeClientQuotasRequest) -> Result<Filter, (ErrorCode, &
             };
         };
         let names = match (component.match_type, &component._match) {
-            (0, Some(name)) => Names::Only(Some(kind.normalize(name))),
+            (0, Some(name)) => Names::Only(Some(name.to_string())),
             (1, None) => Names::Only(None),
             (2, None) => Names::Any,
             _ => return invalid("the match type must be 0 with a name, or 1 or 2 without one"),

@@ -123,9 +123,7 @@ fn entry(
     }
     if version >= 3 {
         out.config_type = e.config_type.wire();
-        if request.include_documentation {
-            out.documentation = some_text(e.documentation);
-        }
+        out.documentation = request.include_documentation.then(|| text(e.documentation));
     }
     out
 }

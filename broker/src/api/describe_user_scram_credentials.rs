@@ -47,13 +47,12 @@ pub(super) async fn handle(
         let error = match (is_repeated, infos.is_empty()) {
             (true, _) => RequestError::DuplicateUser,
             (false, true) => RequestError::CredentialNotFound,
-            (false, false) => return result.with_error_message(None).with_credential_infos(infos),
+            (false, false) => return result.with_credential_infos(infos),
         };
         result
             .with_error_code(error_codes::for_metadata(&error).code())
             .with_error_message(some_text(error.to_string()))
     };
     DescribeUserScramCredentialsResponse::default()
-        .with_error_message(None)
         .with_results(users.into_iter().map(describe).collect())
 }

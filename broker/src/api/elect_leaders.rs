@@ -21,7 +21,10 @@ pub(super) async fn handle(
     let election = match request.election_type {
         PREFERRED => Election::Preferred,
         UNCLEAN => Election::Unclean,
-        _ => return failed(&request, context.version(), ErrorCode::InvalidRequest),
+        _ => {
+            let why = "the election type is unknown";
+            return failed(&request, context.version(), ErrorCode::InvalidRequest, why);
+        }
     };
     let partitions = request.topic_partitions.as_ref().map(|topics| {
         let named = topics.iter().flat_map(|topic| {
@@ -45,6 +48,7 @@ pub(super) async fn handle(
                 &request,
                 context.version(),
                 error_codes::for_metadata(&error),
+                &error.to_string(),
             );
         }
     };
@@ -72,12 +76,14 @@ pub(super) fn failed(
     request: &ElectLeadersRequest,
     version: i16,
     code: ErrorCode,
+    why: &str,
 ) -> ElectLeadersResponse {
     let topics = request.topic_partitions.iter().flatten().map(|topic| {
         let results = topic.partitions.iter().map(|index| {
             PartitionResult::default()
                 .with_partition_id(*index)
                 .with_error_code(code.code())
+                .with_error_message(some_text(why))
         });
         ReplicaElectionResult::default()
             .with_topic(topic.topic.clone())
@@ -121,7 +127,7 @@ mod tests {
         let topic = TopicPartitions::default().with_partitions(vec![0]);
         let request = ElectLeadersRequest::default().with_topic_partitions(Some(vec![topic]));
         for (version, top_level) in [(0, 0), (1, 7)] {
-            let response = failed(&request, version, ErrorCode::RequestTimedOut);
+            let response = failed(&request, version, ErrorCode::RequestTimedOut, "");
             let partition = &response.replica_election_results[0].partition_result[0];
             assert_eq!((response.error_code, partition.error_code), (top_level, 7));
         }

@@ -36,7 +36,9 @@ pub(super) async fn handle(
             .with_host(found.host)
             .with_port(found.port);
         return if context.version() >= 1 {
-            out.with_error_message(found.error_message)
+            // Kafka sends the name of the code 0.
+            let why = found.error_message.filter(|_| found.error_code != 0);
+            out.with_error_message(why.or(Some(StrBytes::from_static_str("NONE"))))
         } else {
             out
         };
@@ -44,7 +46,9 @@ pub(super) async fn handle(
     let mut coordinators = None;
     let mut out = Vec::with_capacity(request.coordinator_keys.len());
     for key in once(&request.coordinator_keys, |key| key.as_str()) {
-        out.push(find(context, &mut coordinators, request.key_type, key.clone()).await);
+        let found = find(context, &mut coordinators, request.key_type, key.clone()).await;
+        // Kafka sends no messages in these versions.
+        out.push(found.with_error_message(Some(StrBytes::default())));
         // Yield to other tasks, because one request may list a million keys.
         consume_budget().await;
     }

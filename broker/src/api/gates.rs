@@ -1,4 +1,4 @@
-//! The permission that each API needs before its handler runs, and the response to a denial.
+//! The permission that each API needs before its handler runs.
 //!
 //! A request type without a [`Gate`] cannot be dispatched. Handlers check the permissions whose
 //! denial affects only a part of the response. `tests/lib/access_table.py` lists both kinds.
@@ -7,23 +7,13 @@ use strandline_types::AclOperation::{
     Alter, AlterConfigs, ClusterAction, Delete, Describe, DescribeConfigs, IdempotentWrite, Read,
     Write,
 };
-use strandline_types::{NO_PRODUCER_EPOCH, NO_PRODUCER_ID, Resource};
+use strandline_types::Resource;
 use strandline_wire::messages as m;
 use strandline_wire::{ErrorCode, Request};
 
 use crate::api::access::DENIED;
-use crate::api::add_partitions_to_txn;
-use crate::api::alter_client_quotas;
-use crate::api::alter_partition_reassignments;
-use crate::api::alter_user_scram_credentials;
-use crate::api::context::{RequestContext, some_text};
-use crate::api::create_acls;
-use crate::api::delete_acls;
-use crate::api::elect_leaders;
-use crate::api::join_group;
-use crate::api::offset_commit;
-use crate::api::txn_offset_commit;
-use crate::api::write_txn_markers;
+use crate::api::context::RequestContext;
+use crate::api::refusals::Refusal;
 use crate::balancer::messages::BALANCER_TAG;
 
 const CLUSTER: Resource<'_> = Resource::CLUSTER;
@@ -62,90 +52,52 @@ impl Gate for m::MetadataRequest {}
 impl Gate for m::OffsetFetchRequest {}
 impl Gate for m::OffsetForLeaderEpochRequest {}
 
-/// Each row has a request type, its check, and the response to the check's error code.
+/// Each row has a request type and its check.
 macro_rules! gates {
-    (|$context:ident, $request:ident, $code:ident| $($type:ident: $check:expr => $response:expr;)*) => {
+    (|$context:ident, $request:ident| $($type:ident: $check:expr;)*) => {
         $(impl Gate for m::$type {
             fn denial(&self, $context: &RequestContext) -> Option<Self::Response> {
-                #[allow(unused_variables, reason = "not every row reads the request")]
                 let $request = self;
-                let $code: ErrorCode = $check.err()?;
-                Some($response)
+                let code = $check.err()?;
+                Some($request.refusal($context.version(), code, DENIED))
             }
         })*
     };
 }
 
-/// Builds a response that has only a top-level error, and optionally its message.
-macro_rules! failed {
-    ($type:ident, $code:ident $(, $message:ident)?) => {
-        m::$type::default().with_error_code($code.code())$(.with_error_message(some_text($message)))?
-    };
-}
-
 gates! {
-    |context, request, code|
+    |context, request|
 
-    JoinGroupRequest: context.require(Read, Resource::group(&request.group_id))
-        => join_group::failed(context.version(), code);
-    SyncGroupRequest: context.require(Read, Resource::group(&request.group_id))
-        => failed!(SyncGroupResponse, code);
-    HeartbeatRequest: context.require(Read, Resource::group(&request.group_id))
-        => failed!(HeartbeatResponse, code);
-    LeaveGroupRequest: context.require(Read, Resource::group(&request.group_id))
-        => failed!(LeaveGroupResponse, code);
-    OffsetCommitRequest: context.require(Read, Resource::group(&request.group_id))
-        => offset_commit::response(request, |_, _| code);
-    OffsetDeleteRequest: context.require(Delete, Resource::group(&request.group_id))
-        => failed!(OffsetDeleteResponse, code);
+    JoinGroupRequest: context.require(Read, Resource::group(&request.group_id));
+    SyncGroupRequest: context.require(Read, Resource::group(&request.group_id));
+    HeartbeatRequest: context.require(Read, Resource::group(&request.group_id));
+    LeaveGroupRequest: context.require(Read, Resource::group(&request.group_id));
+    OffsetCommitRequest: context.require(Read, Resource::group(&request.group_id));
+    OffsetDeleteRequest: context.require(Delete, Resource::group(&request.group_id));
 
-    InitProducerIdRequest: init_producer_id(context, request)
-        => failed!(InitProducerIdResponse, code)
-            .with_producer_id(NO_PRODUCER_ID.into())
-            .with_producer_epoch(NO_PRODUCER_EPOCH);
-    AddPartitionsToTxnRequest: add_partitions(context, request)
-        => add_partitions_to_txn::failed(context.version(), request, code);
-    AddOffsetsToTxnRequest: add_offsets(context, &request.transactional_id, &request.group_id)
-        => failed!(AddOffsetsToTxnResponse, code);
-    TxnOffsetCommitRequest: add_offsets(context, &request.transactional_id, &request.group_id)
-        => txn_offset_commit::response(request, |_, _| code);
-    EndTxnRequest: context.require(Write, Resource::transactional_id(&request.transactional_id))
-        => failed!(EndTxnResponse, code);
-    WriteTxnMarkersRequest: write_markers(context)
-        => write_txn_markers::failed(request, code);
+    InitProducerIdRequest: init_producer_id(context, request);
+    AddPartitionsToTxnRequest: add_partitions(context, request);
+    AddOffsetsToTxnRequest: add_offsets(context, &request.transactional_id, &request.group_id);
+    TxnOffsetCommitRequest: add_offsets(context, &request.transactional_id, &request.group_id);
+    EndTxnRequest: context.require(Write, Resource::transactional_id(&request.transactional_id));
+    WriteTxnMarkersRequest: write_markers(context);
 
-    DescribeAclsRequest: context.require(Describe, CLUSTER)
-        => failed!(DescribeAclsResponse, code, DENIED);
-    CreateAclsRequest: context.require(Alter, CLUSTER)
-        => create_acls::failed(request, code, DENIED);
-    DeleteAclsRequest: context.require(Alter, CLUSTER)
-        => delete_acls::failed(request, code, DENIED);
-    DescribeUserScramCredentialsRequest: context.require(Describe, CLUSTER)
-        => failed!(DescribeUserScramCredentialsResponse, code, DENIED);
-    AlterUserScramCredentialsRequest: context.require(Alter, CLUSTER)
-        => alter_user_scram_credentials::failed(request, code, DENIED);
-    DescribeClientQuotasRequest: context.require(DescribeConfigs, CLUSTER)
-        => failed!(DescribeClientQuotasResponse, code, DENIED).with_entries(None);
-    AlterClientQuotasRequest: context.require(AlterConfigs, CLUSTER)
-        => alter_client_quotas::failed(request, code, DENIED);
+    DescribeAclsRequest: context.require(Describe, CLUSTER);
+    CreateAclsRequest: context.require(Alter, CLUSTER);
+    DeleteAclsRequest: context.require(Alter, CLUSTER);
+    DescribeUserScramCredentialsRequest: context.require(Describe, CLUSTER);
+    AlterUserScramCredentialsRequest: context.require(Alter, CLUSTER);
+    DescribeClientQuotasRequest: context.require(DescribeConfigs, CLUSTER);
+    AlterClientQuotasRequest: context.require(AlterConfigs, CLUSTER);
 
-    // Versions before 3 have no error code, so their response is only empty.
-    DescribeLogDirsRequest: describe_log_dirs(context, request)
-        => failed!(DescribeLogDirsResponse, code);
-    ElectLeadersRequest: context.require(Alter, CLUSTER)
-        => elect_leaders::failed(request, context.version(), code);
-    AlterPartitionReassignmentsRequest: context.require(Alter, CLUSTER)
-        => alter_partition_reassignments::failed(request, code, DENIED);
-    ListPartitionReassignmentsRequest: context.require(Describe, CLUSTER)
-        => failed!(ListPartitionReassignmentsResponse, code, DENIED);
-    UpdateFeaturesRequest: context.require(Alter, CLUSTER)
-        => failed!(UpdateFeaturesResponse, code, DENIED);
-    DescribeQuorumRequest: context.require(Describe, CLUSTER)
-        => failed!(DescribeQuorumResponse, code, DENIED);
-    UnregisterBrokerRequest: context.require(Alter, CLUSTER)
-        => failed!(UnregisterBrokerResponse, code, DENIED);
-    RemoveRaftVoterRequest: context.require(Alter, CLUSTER)
-        => failed!(RemoveRaftVoterResponse, code, DENIED);
+    DescribeLogDirsRequest: describe_log_dirs(context, request);
+    ElectLeadersRequest: context.require(Alter, CLUSTER);
+    AlterPartitionReassignmentsRequest: context.require(Alter, CLUSTER);
+    ListPartitionReassignmentsRequest: context.require(Describe, CLUSTER);
+    UpdateFeaturesRequest: context.require(Alter, CLUSTER);
+    DescribeQuorumRequest: context.require(Describe, CLUSTER);
+    UnregisterBrokerRequest: context.require(Alter, CLUSTER);
+    RemoveRaftVoterRequest: context.require(Alter, CLUSTER);
 }
 
 fn init_producer_id(

@@ -16,8 +16,8 @@ pub(super) struct LeaderHints {
 }
 
 impl LeaderHints {
-    /// Returns the leader of a partition that failed with `code`, if it is another broker that the
-    /// client can reach.
+    /// Returns the leader of a partition that failed with `code`, if the client can reach it. As in
+    /// Kafka, the leader may be this broker.
     pub(super) fn leader(
         &mut self,
         context: &RequestContext,
@@ -37,9 +37,7 @@ impl LeaderHints {
             id => image.topics().by_id(TopicId(id)),
         };
         let partition = topic?.partition(index)?;
-        let leader = partition
-            .leader
-            .filter(|leader| *leader != context.broker.node_id)?;
+        let leader = partition.leader?;
         let broker = image.cluster().broker(leader);
         context.endpoint(broker.filter(|broker| broker.is_alive())?)?;
         self.named.insert(leader);

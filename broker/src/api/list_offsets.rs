@@ -17,10 +17,6 @@ use crate::api::context::RequestContext;
 use crate::error_codes;
 use crate::first_unread::{self, FIRST_UNREAD_TAG};
 
-/// The replica id of a debugging client, which is treated as a consumer (O-3). Followers send
-/// ListOffsets with replica id -1, as consumers do.
-const DEBUG_REPLICA: i32 = -2;
-
 pub(super) async fn handle(
     context: &RequestContext,
     request: ListOffsetsRequest,
@@ -36,17 +32,17 @@ pub(super) async fn handle(
             }
         }
     }
-    // A follower needs this API to start a new log, and may have no permission on the topic.
-    let is_broker = context.may_quietly(ClusterAction, Resource::CLUSTER);
+    let is_from_broker = matches!(context.sender(&request.unknown_tagged_fields), Ok(Some(_)));
+    // A follower needs this API to start a new log, and may have no permission on the topic. As in
+    // Kafka, a replica id grants nothing.
+    let is_trusted = is_from_broker && context.may_quietly(ClusterAction, Resource::CLUSTER);
     let topics = request.topics.iter().map(|topic| {
-        let is_allowed = is_broker || context.may(Describe, Resource::topic(&topic.name));
+        let is_allowed = is_trusted || context.may(Describe, Resource::topic(&topic.name));
         let partitions = topic.partitions.iter().map(|p| {
             let found = if !is_allowed {
                 Err(ErrorCode::TopicAuthorizationFailed)
             } else if duplicates.contains(&(topic.name.as_str(), p.partition_index)) {
                 Err(ErrorCode::InvalidRequest) // O-1
-            } else if request.replica_id.0 != -1 && request.replica_id.0 != DEBUG_REPLICA {
-                Err(ErrorCode::NotLeaderOrFollower)
             } else {
                 let replicas = &context.broker.replicas;
                 let found = replicas.by_name(&topic.name, p.partition_index);
@@ -62,7 +58,7 @@ pub(super) async fn handle(
         }
     });
     let mut topics = futures::future::join_all(topics).await;
-    if matches!(context.sender(&request.unknown_tagged_fields), Ok(Some(_))) {
+    if is_from_broker {
         add_first_unread(context, &request, &mut topics).await;
     }
     ListOffsetsResponse::default().with_topics(topics)

@@ -18,6 +18,11 @@ pub(super) async fn handle(
             .with_error_code(ErrorCode::InconsistentClusterId.code())
             .with_error_message(some_text(format!("this is cluster {}", broker.cluster_id)));
     }
+    if request.voter_id < 0 || request.voter_directory_id.is_nil() {
+        return RemoveRaftVoterResponse::default()
+            .with_error_code(ErrorCode::InvalidRequest.code())
+            .with_error_message(some_text("the request needs a node id and a directory id"));
+    }
     let (raft_id, _) = request.voter_directory_id.as_u64_pair();
     let removed = broker
         .metadata

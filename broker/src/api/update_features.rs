@@ -23,7 +23,8 @@ pub(super) async fn handle(
         .await
     {
         Ok(()) => {
-            let result = UpdatableFeatureResult::default().with_error_message(None);
+            // Kafka sends the name of the code 0.
+            let result = UpdatableFeatureResult::default().with_error_message(some_text("NONE"));
             let updates = request.feature_updates.into_iter();
             response.with_results(
                 updates

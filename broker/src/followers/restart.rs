@@ -15,7 +15,7 @@ use strandline_wire::messages::list_offsets_request::{
 use strandline_wire::{ErrorCode, StrBytes, messages as m};
 
 use crate::broker::Broker;
-use crate::peers::Peers;
+use crate::peers::{Peers, SENDER_TAG};
 
 /// The ListOffsets timestamp that selects the first offset on the leader's disk.
 const EARLIEST_LOCAL: i64 = -4;
@@ -169,6 +169,7 @@ async fn start_on_leader(
         &broker.network.tls,
         &broker.clock,
     );
+    let request = request.with_unknown_tagged_field(SENDER_TAG, peers.stamp());
     let response = peers
         .call(leader, LIST_OFFSETS_VERSION, &request, TIMEOUT)
         .await;

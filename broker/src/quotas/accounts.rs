@@ -10,13 +10,14 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use strandline_config::BrokerConfig;
-use strandline_env::Clock;
+use strandline_env::{Clock, Shutdown, Tasks};
 use strandline_metadata::{Image, QuotaKey, QuotasImage};
 use strandline_security::{Allowance, Ledger, Rate};
 use strandline_telemetry::MetricsRegistry;
 use strandline_types::TopicPartition;
 use tokio::sync::Notify;
 
+use crate::quotas::hosts::Hosts;
 use crate::quotas::members::{Described, Members};
 use crate::quotas::remote::{Reader, RemoteLimits, RemoteUse, Unit};
 
@@ -33,6 +34,7 @@ pub(crate) struct Quotas {
     remote: Mutex<RemoteUse>,
     members: RwLock<Members>,
     member_count: Gauge,
+    hosts: Hosts,
     /// Notified while a group has a quota.
     pub(crate) has_groups: Notify,
     throttled: ByQuota<Counter>,
@@ -75,6 +77,7 @@ impl Quotas {
                 "Known members of the groups that have a quota",
                 Gauge::default(),
             ),
+            hosts: Hosts::default(),
             has_groups: Notify::new(),
             throttled: registry.register(
                 "strandline_quota_throttled_requests_total",
@@ -89,9 +92,20 @@ impl Quotas {
         })
     }
 
+    /// Starts the task that resolves the names of `ip` quotas.
+    pub(crate) fn start(self: &Arc<Self>, tasks: &Tasks, shutdown: &Shutdown) {
+        let (quotas, shutdown) = (Arc::clone(self), shutdown.clone());
+        tasks.spawn("resolve the names of ip quotas", async move {
+            shutdown
+                .run_until(quotas.hosts.resolve_forever(&quotas.clock))
+                .await;
+        });
+    }
+
     /// Applies the quotas of an image and the current settings.
     pub(crate) fn follow(&self, image: &Image, config: Arc<BrokerConfig>) {
         let quotas = image.quotas().clone();
+        self.hosts.follow(&quotas);
         let remote = RemoteLimits::new(&config);
         let has_groups = !remote.groups().is_empty();
         let has_rules = !quotas.is_empty() || !remote.is_empty();
@@ -135,7 +149,7 @@ impl Quotas {
 
     /// Returns the `connection_creation_rate` of an address.
     pub(crate) fn connection_rate(&self, address: IpAddr) -> Option<f64> {
-        self.rules()?.quotas.of_address(address)
+        self.hosts.rate(&self.rules()?.quotas, address)
     }
 
     pub(super) fn rules(&self) -> Option<Arc<Rules>> {

@@ -162,7 +162,8 @@ impl Meter {
     }
 
     /// Charges the records of a fetch response. Returns a throttle time above 0 instead if other
-    /// fetches have used up the quota in the meantime. The fetch must then return no data.
+    /// fetches have used up the quota in the meantime, or if a large batch must be paid for first. The
+    /// fetch must then return no data.
     pub(crate) fn finish_fetch(&self, bytes: usize) -> i32 {
         self.throttle_fetch(|turn, allowance, rate, now_ms| {
             turn.finish(bytes, allowance, rate, now_ms)

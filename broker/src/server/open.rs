@@ -266,7 +266,7 @@ fn network(
 ) -> Arc<Network> {
     let security = Security {
         tls: Arc::clone(&security.tls),
-        scram: scram_users(metadata, &host.config.get()),
+        scram: scram_users(metadata),
         sasl_metrics: security.sasl_metrics.clone(),
         audit: security.authorization.audit.clone(),
     };

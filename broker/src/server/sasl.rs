@@ -5,9 +5,7 @@ use std::sync::Arc;
 
 use strandline_config::BrokerConfig;
 use strandline_metadata::Metadata;
-use strandline_security::{
-    NodeLogin, SaslContext, SaslError, SaslMetrics, ScramUsers, decoy_credential,
-};
+use strandline_security::{NodeLogin, NodeUsers, SaslContext, SaslError, SaslMetrics, ScramUsers};
 use strandline_types::{ScramCredential, ScramMechanism};
 
 use crate::server::error::ServerError;
@@ -20,8 +18,13 @@ pub(super) fn check_sasl(config: &BrokerConfig, metrics: &SaslMetrics) -> Result
         .filter(|l| l.security_protocol.has_sasl())
     {
         let name = &listener.name;
-        SaslContext::for_clients(config, name, Arc::new(NoUsers), metrics.clone())
-            .map_err(unusable(name))?;
+        SaslContext::for_clients(
+            config,
+            name,
+            Arc::new(NodeUsers::default()),
+            metrics.clone(),
+        )
+        .map_err(unusable(name))?;
         if config.connects_through(name) {
             NodeLogin::load(config, name).map_err(unusable(name))?;
         }
@@ -30,12 +33,8 @@ pub(super) fn check_sasl(config: &BrokerConfig, metrics: &SaslMetrics) -> Result
 }
 
 /// Returns the SCRAM credentials in the metadata.
-pub(super) fn scram_users(metadata: &Metadata, config: &BrokerConfig) -> Arc<dyn ScramUsers> {
-    let secret = config.strandline.cluster_secret.clone().unwrap_or_default();
-    Arc::new(StoredUsers {
-        metadata: metadata.clone(),
-        decoy_secret: format!("{} {}", metadata.cluster_id(), secret.expose()),
-    })
+pub(super) fn scram_users(metadata: &Metadata) -> Arc<dyn ScramUsers> {
+    Arc::new(StoredUsers(metadata.clone()))
 }
 
 pub(super) fn unusable(listener: &str) -> impl FnOnce(SaslError) -> ServerError {
@@ -43,28 +42,11 @@ pub(super) fn unusable(listener: &str) -> impl FnOnce(SaslError) -> ServerError 
     |source| ServerError::Sasl { listener, source }
 }
 
-#[derive(Debug)]
-struct NoUsers;
-
-impl ScramUsers for NoUsers {
-    fn credential(&self, user: &str, mechanism: ScramMechanism) -> ScramCredential {
-        decoy_credential(&[], user, mechanism, None)
-    }
-}
-
-struct StoredUsers {
-    metadata: Metadata,
-    /// The same on all brokers, and unknown to a client that has not logged in.
-    decoy_secret: String,
-}
+struct StoredUsers(Metadata);
 
 impl ScramUsers for StoredUsers {
-    fn credential(&self, user: &str, mechanism: ScramMechanism) -> ScramCredential {
-        let image = self.metadata.image();
-        let model = image.scram().iter(mechanism).next().map(|(_, model)| model);
-        // Always compute the decoy, so that a known user takes as long as an unknown one.
-        let decoy = decoy_credential(self.decoy_secret.as_bytes(), user, mechanism, model);
-        image.scram().get(user, mechanism).cloned().unwrap_or(decoy)
+    fn credential(&self, user: &str, mechanism: ScramMechanism) -> Option<ScramCredential> {
+        self.0.image().scram().get(user, mechanism).cloned()
     }
 }
 

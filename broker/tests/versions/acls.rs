@@ -49,7 +49,7 @@ fn delete(broker: &Broker, version: i16) -> Vec<(i16, usize)> {
         .with_host_filter(None)
         .with_operation(ANY)
         .with_permission_type(ANY);
-    let filters = vec![all.clone().with_operation(0), all];
+    let filters = vec![all.clone().with_operation(99), all];
     let request = m::DeleteAclsRequest::default().with_filters(filters);
     let response: m::DeleteAclsResponse = broker.call(version, &request);
     let results = response.filter_results.iter();
@@ -64,11 +64,36 @@ fn every_version_changes_acls_and_reports_invalid_entries_in_order() {
     let broker = Broker::start(&[AUTHORIZER, "super.users=User:ANONYMOUS"]);
     for version in versions("CreateAcls") {
         let any = creation("a").with_operation(ANY);
-        let creations = vec![any, creation("a"), creation(""), creation("b")];
+        assert_eq!(create(&broker, version, vec![any, creation("c")]), [-1; 2]);
+        let unknown = creation("a").with_operation(99);
+        let creations = vec![unknown, creation("a"), creation(""), creation("b")];
         assert_eq!(create(&broker, version, creations), [42, 0, 42, 0]);
         assert_eq!(describe(&broker, version), (0, 2));
         assert_eq!(delete(&broker, version), [(42, 0), (0, 2)]);
         assert_eq!(describe(&broker, version), (0, 0));
+    }
+}
+
+// The broker checks the ids before the permission.
+#[test]
+fn the_id_0_closes_the_connection() {
+    let broker = Broker::start(&[AUTHORIZER]);
+    let filter = DeleteAclsFilter::default();
+    for version in versions("CreateAcls") {
+        let mut connections = [(); 3].map(|()| broker.connect());
+        let creations = vec![creation("a"), creation("b").with_permission_type(0)];
+        connections[0].send_request(
+            version,
+            &m::CreateAclsRequest::default().with_creations(creations),
+        );
+        connections[1].send_request(
+            version,
+            &m::DeleteAclsRequest::default().with_filters(vec![filter.clone()]),
+        );
+        connections[2].send_request(version, &m::DescribeAclsRequest::default());
+        for connection in connections {
+            assert!(connection.rest().is_empty());
+        }
     }
 }
 

@@ -44,14 +44,14 @@ fn disabled_auto_creation_returns_unknown_topic() {
 }
 
 #[test]
-fn auto_creation_returns_leader_not_available() {
+fn auto_creation_returns_unknown_topic_until_the_topic_exists() {
     let broker = Broker::start(&[]);
     let [offsets, transactions] = COORDINATORS;
     assert_eq!(
         topic_errors(&broker, &["t", offsets, transactions]),
-        [5, 5, 5]
+        [3, 3, 3]
     );
-    assert_eq!(topic_errors(&broker, &["t", "a.b"]), [0, 5]);
+    assert_eq!(topic_errors(&broker, &["t", "a.b"]), [0, 3]);
     // `a_b` collides with `a.b`.
     assert_eq!(topic_errors(&broker, &["a_b", "a/b"]), [17, 17]);
 }

@@ -261,10 +261,14 @@ impl Connection {
         version: i16,
         request: &Q,
     ) -> A {
+        self.send_request(version, request);
+        self.receive(version, A::header_version(version))
+    }
+
+    pub(crate) fn send_request<Q: Request>(&mut self, version: i16, request: &Q) {
         let mut body = BytesMut::new();
         request.encode(&mut body, version).unwrap();
         self.send(Q::KEY, version, Q::header_version(version), &body);
-        self.receive(version, A::header_version(version))
     }
 
     fn send(&mut self, key: i16, version: i16, header_version: i16, body: &[u8]) {

@@ -66,6 +66,9 @@ fn unknown_nodes_cannot_be_removed() {
             let response: m::RemoveRaftVoterResponse = broker.call(version, &request);
             ErrorCode::from_code(response.error_code)
         };
+        let no_directory = m::RemoveRaftVoterRequest::default().with_cluster_id(None);
+        let response: m::RemoveRaftVoterResponse = broker.call(version, &no_directory);
+        assert_eq!(response.error_code, ErrorCode::InvalidRequest.code());
         assert_eq!(remove(None), Some(ErrorCode::VoterNotFound));
         assert_eq!(
             remove(Some("other")),

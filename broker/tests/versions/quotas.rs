@@ -74,16 +74,53 @@ fn quotas_are_filtered_in_every_version_and_survive_a_kill() {
     }
 }
 
+#[test]
+fn the_last_name_of_a_type_and_the_first_entry_of_an_entity_count() {
+    let broker = Broker::start(&[]);
+    let user = |name| {
+        EntityData::default()
+            .with_entity_type(text("user"))
+            .with_entity_name(Some(text(name)))
+    };
+    let entry = |entity, value| {
+        let op = OpData::default()
+            .with_key(text("producer_byte_rate"))
+            .with_value(value);
+        EntryData::default().with_entity(entity).with_ops(vec![op])
+    };
+    let entries = vec![
+        entry(vec![user("a"), user("b")], 1.0),
+        entry(vec![user("b")], 2.0),
+        entry(vec![user("c")], 3.0),
+    ];
+    let request = m::AlterClientQuotasRequest::default().with_entries(entries);
+    let response: m::AlterClientQuotasResponse = broker.call(1, &request);
+    let results = response
+        .entries
+        .iter()
+        .map(|it| (it.entity.len(), it.error_code));
+    assert_eq!(results.collect::<Vec<_>>(), [(1, 42), (1, 0)]);
+    let response: m::DescribeClientQuotasResponse =
+        broker.call(1, &m::DescribeClientQuotasRequest::default());
+    let stored = response.entries.iter().flatten();
+    let stored = stored.map(|it| (it.entity[0].entity_name.as_deref(), it.values[0].value));
+    assert_eq!(
+        stored.collect::<Vec<_>>(),
+        [(Some("b"), 1.0), (Some("c"), 3.0)]
+    );
+}
+
 // W-9, F-46
 #[test]
 fn a_throttled_fetch_has_no_data_and_keeps_its_session() {
     let broker = Broker::start(&[]);
     create_topic(&broker, 7, "t", 1);
     produce(&broker, 9, "t", batch(Compression::None, 10, 0));
-    assert_eq!(alter(&broker, 1, &[USER], "consumer_byte_rate", 1.0), 0);
     let full = fetch_request(&broker, 12, "t", 0).with_session_epoch(0);
     let first: m::FetchResponse = broker.call(12, &full);
     assert_eq!((first.throttle_time_ms, first.responses.len()), (0, 1));
+    // The batch is larger than the burst, so even the first fetch under the quota is throttled.
+    assert_eq!(alter(&broker, 1, &[USER], "consumer_byte_rate", 1.0), 0);
     let next = |epoch| {
         full.clone()
             .with_session_id(first.session_id)

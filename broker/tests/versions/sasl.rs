@@ -44,12 +44,12 @@ fn every_version_logs_in() {
 #[test]
 fn credentials_are_changed_per_user_and_survive_a_kill() {
     let broker = Broker::start(&[]);
+    // The salt is empty, which Kafka accepts.
     let upsert = |(user, mechanism, iterations)| {
         ScramCredentialUpsertion::default()
             .with_name(text(user))
             .with_mechanism(mechanism)
             .with_iterations(iterations)
-            .with_salt("salt".into())
     };
     let upsertions = [
         ("a", 2, 8192),
@@ -57,6 +57,9 @@ fn credentials_are_changed_per_user_and_survive_a_kill() {
         ("c", 1, 1),
         ("d", 1, 4096),
         ("d", 2, 4096),
+        // The error of a user's first change hides the repetition.
+        ("c", 1, 4096),
+        ("e", 2, 4096),
     ];
     let request = m::AlterUserScramCredentialsRequest::default()
         .with_upsertions(upsertions.map(upsert).into())

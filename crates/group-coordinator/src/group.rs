@@ -20,6 +20,9 @@ pub(crate) struct Group {
     pub(crate) id: Arc<str>,
     pub(crate) protocol: Protocol,
     pub(crate) offsets: GroupOffsets,
+    /// Offsets were removed. As in Kafka, the group then exists until the next scan for expired
+    /// offsets, even if it has no record in the log (G-60).
+    pub(crate) awaits_expiry: bool,
 }
 
 /// The protocol that distributes partitions among the members.
@@ -35,6 +38,7 @@ impl Group {
             id: Arc::clone(&id),
             protocol: Protocol::Classic(ClassicGroup::new(id)),
             offsets: GroupOffsets::default(),
+            awaits_expiry: false,
         }
     }
 
@@ -57,7 +61,7 @@ impl Group {
 
     /// Returns true if the group holds no state and can be removed from memory.
     pub(crate) fn is_vacant(&self) -> bool {
-        self.classic().is_vacant() && self.offsets.is_empty()
+        self.classic().is_vacant() && self.offsets.is_empty() && !self.awaits_expiry
     }
 
     /// Returns tombstones for the offsets in `keys` and for the group's metadata record, if it has

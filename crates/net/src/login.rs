@@ -60,6 +60,7 @@ impl Logins {
             network.clock.clone(),
             network.audit.clone(),
         ));
+        login.refuse = S::refuse_during_login;
         let limit = Duration::from_millis(self.context.settings().login_timeout_ms);
         let exchange = self.exchange(&mut login, transport, client, network, service);
         let Ok(rest) = network.clock.timeout(limit, exchange).await else {
@@ -88,7 +89,9 @@ impl Logins {
             let reply = match self.read_frame(transport, &mut buffer).await.ok()? {
                 Some(frame) if login.is_raw => login.raw(&frame),
                 frame => match frame.and_then(|frame| parse_header(frame).ok()) {
-                    Some((header, body)) if header.api.api == Api::ApiVersions => {
+                    Some((header, body))
+                        if header.api.api == Api::ApiVersions && !login.session.is_exchanging() =>
+                    {
                         let slot = service
                             .start(client, &mut S::Session::default(), header, body)
                             .await;

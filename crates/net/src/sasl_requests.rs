@@ -16,6 +16,12 @@ use strandline_wire::{
 
 use crate::client_timeouts::InFlight;
 
+/// A larger request that interrupts a login gets no response, because its sender is unknown and
+/// decoding needs memory.
+const MAX_REFUSED_BYTES: usize = 4 << 10;
+/// Maximum size of the response to such a request.
+const MAX_REFUSAL_BYTES: usize = 16 << 10;
+
 /// The response to a frame of a login.
 #[derive(Default)]
 pub(crate) struct Reply {
@@ -31,6 +37,8 @@ pub(crate) struct Login {
     pub(crate) session: SaslSession,
     /// After SaslHandshake version 0, the messages have no Kafka header.
     pub(crate) is_raw: bool,
+    /// Builds the response to a request that interrupts an exchange.
+    pub(crate) refuse: fn(&RequestHeader, Bytes) -> Option<Bytes>,
     has_failed: bool,
     /// The end of the time for a re-authentication, and whether earlier responses delayed it.
     renewal: Option<(Instant, bool)>,
@@ -49,6 +57,7 @@ impl Login {
         Self {
             session: SaslSession::new(context),
             is_raw: false,
+            refuse: |_, _| None,
             has_failed: false,
             renewal: None,
             peer,
@@ -106,10 +115,16 @@ impl Login {
 
     /// Handles a request during a login.
     pub(crate) fn request(&mut self, header: &RequestHeader, body: Bytes) -> Reply {
-        let reply = match header.api.api {
-            Api::SaslHandshake => self.handshake(header, body),
-            Api::SaslAuthenticate => self.authenticate(header, body),
-            _ => return self.fail(LoginError::UnexpectedRequest, Bytes::new()),
+        let reply = match (header.api.api, self.session.is_exchanging()) {
+            (Api::SaslHandshake, false) => self.handshake(header, body),
+            (Api::SaslAuthenticate, true) => self.authenticate(header, body),
+            // Kafka responds only after a handshake.
+            (_, is_exchanging) => {
+                let body = (is_exchanging && body.len() <= MAX_REFUSED_BYTES).then_some(body);
+                let frame = body.and_then(|body| (self.refuse)(header, body));
+                let frame = frame.filter(|frame| frame.len() <= MAX_REFUSAL_BYTES);
+                return self.fail(LoginError::UnexpectedRequest, frame.unwrap_or_default());
+            }
         };
         reply.unwrap_or_else(|_| self.fail(LoginError::Malformed, Bytes::new()))
     }
@@ -165,7 +180,7 @@ impl Login {
     fn authenticate(&mut self, header: &RequestHeader, body: Bytes) -> Result<Reply, WireError> {
         let request: SaslAuthenticateRequest = decode_request(header, body)?;
         let step = self.step(&request.auth_bytes);
-        let response = SaslAuthenticateResponse::default().with_error_message(None);
+        let response = SaslAuthenticateResponse::default();
         let response = match step.clone() {
             Ok(Step::Challenge(next) | Step::Rejected(next, _)) => {
                 response.with_auth_bytes(next.into())
@@ -175,7 +190,7 @@ impl Login {
                 .with_session_lifetime_ms(lifetime_ms),
             Err(error) => {
                 let text = match error {
-                    LoginError::Changed | LoginError::UnexpectedRequest => error.to_string(),
+                    LoginError::Changed => error.to_string(),
                     _ => "invalid credentials".to_owned(),
                 };
                 let text = StrBytes::from_string(format!("Authentication failed: {text}"));

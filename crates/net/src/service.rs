@@ -40,6 +40,12 @@ pub trait Service: Send + Sync + 'static {
         body: Bytes,
     ) -> impl Future<Output = Result<Slot, WireError>> + Send;
 
+    /// Returns the response to a request that interrupts a login. The connection then closes.
+    /// The client is unknown, so the response must not depend on the service's state.
+    fn refuse_during_login(_header: &RequestHeader, _body: Bytes) -> Option<Bytes> {
+        None
+    }
+
     /// Returns the end of a throttle time. The connection reads no request before it (W-9).
     /// A muted connection asks again every second.
     fn muted_until(&self, _session: &Self::Session) -> Option<Instant> {

@@ -1,7 +1,8 @@
 //! Controller logic for AlterClientQuotas (KIP-546).
+//!
+//! The broker checks that the name of an `ip` entity resolves, because that needs I/O.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
@@ -70,15 +71,12 @@ fn entity_of(entry: &QuotaAlteration) -> Result<QuotaEntity, &'static str> {
     for (kind, name) in &entry.entity {
         let kind =
             EntityType::from_name(kind).ok_or("an entity type must be user, client-id or ip")?;
-        if let Some(name) = name {
-            if !(1..=MAX_NAME_BYTES).contains(&name.len()) {
-                return Err("an entity name must have 1 to 1024 bytes");
-            }
-            if kind == EntityType::Ip && name.parse::<IpAddr>().is_err() {
-                return Err("the name of an ip entity must be an IP address");
-            }
+        if let Some(name) = name
+            && !(1..=MAX_NAME_BYTES).contains(&name.len())
+        {
+            return Err("an entity name must have 1 to 1024 bytes");
         }
-        entity.push((kind, name.as_deref().map(|name| kind.normalize(name))));
+        entity.push((kind, name.clone()));
     }
     entity.sort();
     match entity[..] {

@@ -29,12 +29,12 @@ pub(crate) fn alter(
     let mut records = Vec::new();
     let results = changes.iter().map(|change| {
         check(change)?;
-        if counts.get(&change.user) != Some(&1) {
-            return Err(RequestError::DuplicateUser);
-        }
         let exists = image.scram().get(&change.user, change.mechanism).is_some();
         if change.credential.is_none() && !exists {
             return Err(RequestError::CredentialNotFound);
+        }
+        if counts.get(&change.user) != Some(&1) {
+            return Err(RequestError::DuplicateUser);
         }
         records.push(Record::UserScramCredential(change.clone()));
         Ok(())
@@ -56,8 +56,8 @@ pub(crate) fn check(change: &UserScramCredentialRecord) -> Result<(), RequestErr
         let (min, max) = ScramCredential::ITERATIONS.into_inner();
         return refuse(format!("the number of iterations must be {min} to {max}"));
     }
-    if !(1..=MAX_BYTES).contains(&credential.salt.len()) {
-        return refuse(format!("a salt must have 1 to {MAX_BYTES} bytes"));
+    if credential.salt.len() > MAX_BYTES {
+        return refuse(format!("a salt may have at most {MAX_BYTES} bytes"));
     }
     Ok(())
 }

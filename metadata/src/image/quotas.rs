@@ -1,7 +1,6 @@
 //! The client quotas in a metadata image, and their precedence.
 
 use std::collections::BTreeMap;
-use std::net::IpAddr;
 
 use crate::image::sorted_map::SortedMap;
 use crate::record::{ClientQuotaRecord, EntityType, QuotaEntity, QuotaKey, QuotaValue, Record};
@@ -62,16 +61,20 @@ impl QuotasImage {
         found
     }
 
-    /// Returns the connections per second that an address may open.
-    pub fn of_address(&self, address: IpAddr) -> Option<f64> {
-        let rate = |name| {
-            self.get(
-                &vec![(EntityType::Ip, name)],
-                QuotaKey::ConnectionCreationRate,
-            )
-        };
-        let own = rate(Some(address.to_canonical().to_string()));
-        own.or_else(|| rate(None)).map(QuotaValue::get)
+    /// Returns the connections per second of an `ip` entity. The name `None` stands for the default.
+    pub fn of_ip(&self, name: Option<&str>) -> Option<f64> {
+        let entity = vec![(EntityType::Ip, name.map(str::to_owned))];
+        let rate = self.get(&entity, QuotaKey::ConnectionCreationRate);
+        rate.map(QuotaValue::get)
+    }
+
+    /// Returns the names of the `ip` entities, sorted. A name is an address in any spelling, or a
+    /// host name.
+    pub fn ip_names(&self) -> Vec<String> {
+        let first = vec![(EntityType::Ip, None)];
+        let parts = self.0.iter_from(&first).flat_map(|(entity, _)| entity);
+        let ips = parts.filter(|(kind, _)| *kind == EntityType::Ip);
+        ips.filter_map(|(_, name)| name.clone()).collect()
     }
 
     pub(crate) fn get(&self, entity: &QuotaEntity, key: QuotaKey) -> Option<QuotaValue> {

@@ -1,7 +1,5 @@
 //! The record that sets or removes a client quota, and the entities and keys of quotas.
 
-use std::net::IpAddr;
-
 use serde::{Deserialize, Serialize};
 
 /// Sets or removes one quota of an entity.
@@ -43,14 +41,6 @@ impl EntityType {
     pub fn from_name(name: &str) -> Option<Self> {
         let all = [Self::User, Self::ClientId, Self::Ip];
         all.into_iter().find(|each| each.name() == name)
-    }
-
-    /// Returns the stored form of an entity's name, because an address has several spellings.
-    pub fn normalize(self, name: &str) -> String {
-        match name.parse::<IpAddr>() {
-            Ok(address) if self == Self::Ip => address.to_canonical().to_string(),
-            _ => name.to_owned(),
-        }
     }
 }
 

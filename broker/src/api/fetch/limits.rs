@@ -17,6 +17,8 @@ pub(super) struct Limits {
     pub(super) isolation: IsolationLevel,
     /// The request comes from a follower (F-10).
     pub(super) is_follower: bool,
+    /// The request claims to come from a follower.
+    pub(super) has_replica_id: bool,
     /// The request comes from a consumer with a rack id (F-26).
     pub(super) has_rack: bool,
     /// Consumers may fetch from followers (F-25).
@@ -40,6 +42,7 @@ impl Limits {
             max_wait: Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0)),
             isolation: IsolationLevel::from_wire(request.isolation_level),
             is_follower,
+            has_replica_id: request.replica_id.0 >= 0 || request.replica_state.replica_id.0 >= 0,
             has_rack: !is_follower && !request.rack_id.is_empty(),
             selects_replicas: context.broker.config.selects_replicas(),
             may_hold_batches: true,

@@ -75,7 +75,9 @@ pub(super) fn build(
         by_topic[at].push(read.parts);
         memory.extend(read.memory);
     }
-    head.node_endpoints = hints.endpoints(context);
+    if !limits.has_replica_id {
+        head.node_endpoints = hints.endpoints(context);
+    }
     let records = by_topic.into_iter().flatten().collect();
     splice(context, &head, records, memory)
 }
@@ -113,15 +115,27 @@ fn partition_head(
             end_offset: end.end_offset,
         }),
         current_leader: None,
-        // F-31: null for read_uncommitted, a list for read_committed.
-        aborted_transactions: match isolation {
-            IsolationLevel::ReadUncommitted => None,
-            IsolationLevel::ReadCommitted => Some(read.aborted.iter().map(aborted).collect()),
-        },
+        aborted_transactions: aborted_transactions(isolation, read),
         preferred_read_replica: read.read_replica.map_or(-1, |id| id.0),
         tiered_end: read.tiered_end,
         records_bytes: read.bytes,
     }
+}
+
+/// Returns a list only for read_committed (F-31). After an error, Kafka ignores the isolation level:
+/// it sends an empty list if it did not look for the log, and null otherwise.
+fn aborted_transactions(
+    isolation: IsolationLevel,
+    read: &PartitionRead,
+) -> Option<Vec<AbortedTransaction>> {
+    let has_list = match read.code {
+        ErrorCode::None => isolation == IsolationLevel::ReadCommitted,
+        ErrorCode::TopicAuthorizationFailed
+        | ErrorCode::UnknownTopicId
+        | ErrorCode::UnknownTopicOrPartition => true,
+        _ => false,
+    };
+    has_list.then(|| read.aborted.iter().map(aborted).collect())
 }
 
 fn aborted(aborted: &Aborted) -> AbortedTransaction {

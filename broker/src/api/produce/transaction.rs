@@ -121,9 +121,15 @@ fn store_result(
     match result {
         Ok(guard) => job.guard = guard,
         Err(e) => {
+            let code = error_codes::for_produce_admission(e, generation);
+            // As in Kafka, only the codes that do not name the cause have a message.
+            let is_vague = matches!(
+                code,
+                ErrorCode::InvalidTxnState | ErrorCode::NotEnoughReplicas
+            );
             job.state = Err(PartitionResult {
-                message: Some(e.to_string()),
-                ..PartitionResult::error(error_codes::for_produce_admission(e, generation))
+                message: is_vague.then(|| e.to_string()),
+                ..PartitionResult::error(code)
             });
         }
     }

@@ -121,6 +121,7 @@ impl GroupShard {
         effects: &mut Effects,
     ) {
         self.with_group(group, now_ms, effects, |group, _| {
+            group.awaits_expiry = true;
             for (topic, partition) in keys {
                 group.offsets.remove(topic, *partition, token);
             }

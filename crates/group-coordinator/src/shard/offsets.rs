@@ -155,7 +155,7 @@ impl GroupShard {
             stage_group_deletion(group, context, Some(id))
         });
         if is_staged == Some(false) {
-            // The group has only pending member ids and no records in the log.
+            // The group has no records in the log.
             self.remove_group(&Arc::from(&*request.group_id));
             effects.reply(id, Reply::DeleteGroup(Ok(())));
         }
@@ -199,6 +199,7 @@ impl GroupShard {
         let retention_ms = self.config.offsets_retention_ms;
         let (groups, mut context) = self.split(now_ms, effects);
         for group in groups.values_mut() {
+            group.awaits_expiry = false;
             let keys = offsets::expired(group.classic(), &group.offsets, retention_ms, now_ms);
             let is_last = keys.len() == group.offsets.keys().count();
             let is_unused =
@@ -211,6 +212,7 @@ impl GroupShard {
                 remove_offsets(group, &mut context, keys, Removal::Expired);
             }
         }
+        groups.retain(|_, group| !group.is_vacant());
     }
 }
 

@@ -114,7 +114,8 @@ fn a_partition_named_twice_is_deleted_once() {
         [(1, None), (0, None), (9, None)]
     );
     assert_eq!(harness.log.len(), before + 2);
-    assert!(!harness.group_exists());
+    assert_eq!(harness.fetch("u", 0).offset, -1);
+    assert!(harness.loaded().describe_group(GROUP).is_err());
 }
 
 // G-59: if the members' metadata cannot be parsed, no offset may be deleted.
@@ -365,6 +366,22 @@ fn empty_group_without_offsets_is_deleted() {
     harness.run_for(600_000);
     assert!(!harness.group_exists());
     assert!(harness.loaded().describe_group(GROUP).is_err());
+}
+
+// G-59, G-60: as in Kafka, a simple group outlives its last offset until the next scan.
+#[test]
+fn simple_group_without_offsets_exists_until_it_is_deleted_or_scanned() {
+    for is_deleted in [true, false] {
+        let mut harness = Harness::new();
+        harness.commit(commit_all_of(&[("t", &[(0, 1)])]));
+        harness.delete_offsets(&[("t", &[0])]);
+        assert!(harness.group_exists());
+        match is_deleted {
+            true => assert_eq!(harness.delete_group(), Ok(())),
+            false => harness.run_for(600_000),
+        }
+        assert!(!harness.group_exists());
+    }
 }
 
 // G-61: deleting a topic deletes its offsets in any group state, including in-flight commits.

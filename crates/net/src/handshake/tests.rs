@@ -7,9 +7,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use strandline_config::{BrokerConfig, LiveConfig, Machine, Sources};
 use strandline_env::{Clock, Pool, PoolOptions, Shutdown, Tasks};
-use strandline_security::{SaslMetrics, ScramUsers, TlsContexts, decoy_credential};
+use strandline_security::{NodeUsers, SaslMetrics, TlsContexts};
 use strandline_telemetry::MetricsRegistry;
-use strandline_types::{ScramCredential, ScramMechanism};
 use strandline_wire::{RequestHeader, WireError};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -52,15 +51,6 @@ impl Service for Echo {
     }
 }
 
-#[derive(Debug)]
-struct NoUsers;
-
-impl ScramUsers for NoUsers {
-    fn credential(&self, user: &str, mechanism: ScramMechanism) -> ScramCredential {
-        decoy_credential(b"", user, mechanism, None)
-    }
-}
-
 /// Opens a listener and connects to it as `User:broker`.
 async fn connect(service: Echo) -> (impl AsyncRead + AsyncWrite + Unpin, Arc<Network>) {
     let stores = concat!(env!("CARGO_MANIFEST_DIR"), "/../security/testdata");
@@ -99,7 +89,7 @@ async fn connect(service: Echo) -> (impl AsyncRead + AsyncWrite + Unpin, Arc<Net
         1024,
         Security {
             tls,
-            scram: Arc::new(NoUsers),
+            scram: Arc::new(NodeUsers::default()),
             sasl_metrics: SaslMetrics::register(&registry),
             audit: strandline_security::AuditLog::default(),
         },

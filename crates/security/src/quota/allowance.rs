@@ -19,6 +19,8 @@ pub struct Allowance {
     /// The used units that time has not repaid yet.
     used: f64,
     updated_ms: i64,
+    /// The units of a large use that was charged, but has not happened yet.
+    prepaid: f64,
 }
 
 impl Allowance {
@@ -36,6 +38,18 @@ impl Allowance {
     /// Returns the time until the use is within the limit again, in ms.
     pub fn wait_ms(&mut self, rate: Rate, now_ms: i64) -> i64 {
         self.charge(0.0, rate, now_ms)
+    }
+
+    /// Charges a use that is larger than the burst. The first attempt only pays for it, and returns the
+    /// time until the debt is repaid, in ms. The next attempt pays any difference, and returns 0.
+    pub fn prepay(&mut self, units: f64, rate: Rate, now_ms: i64) -> i64 {
+        let prepaid = std::mem::take(&mut self.prepaid);
+        let wait_ms = self.charge((units - prepaid).max(0.0), rate, now_ms);
+        if prepaid > 0.0 || wait_ms == 0 {
+            return 0;
+        }
+        self.prepaid = units;
+        wait_ms
     }
 
     /// Charges one unit if that stays within the limit. Otherwise returns the time until it would.

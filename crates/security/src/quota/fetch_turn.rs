@@ -3,6 +3,9 @@
 //! A consumer may fetch while the debt is within its tolerance. The tolerance grows with the time
 //! that the consumer has waited, so the longest wait ends first. It stays below half a burst, so more
 //! connections do not get more bytes.
+//!
+//! As in Kafka, a batch that is larger than the burst is withheld. Kafka withholds it forever. Here
+//! the first attempt pays for it, and a later one gets it, also on a new connection.
 
 use crate::quota::allowance::{Allowance, Rate};
 
@@ -36,7 +39,8 @@ impl FetchTurn {
     }
 
     /// Charges the bytes that a fetch has read, and returns 0. If other fetches have used up the
-    /// allowance in the meantime, returns a throttle time instead. The caller then discards the bytes.
+    /// allowance in the meantime, or if the bytes exceed the burst and are not paid for yet, returns a
+    /// throttle time instead. The caller then discards the bytes.
     pub fn finish(
         &mut self,
         bytes: usize,
@@ -44,14 +48,16 @@ impl FetchTurn {
         rate: Rate,
         now_ms: i64,
     ) -> i64 {
-        let throttle_ms = match bytes {
+        let mut throttle_ms = match bytes {
             0 => 0,
             _ => self.throttle_ms(allowance, rate, now_ms),
         };
-        if throttle_ms == 0 {
+        if throttle_ms == 0 && bytes as f64 > rate.per_second * rate.burst_ms / 1000.0 {
+            throttle_ms = allowance.prepay(bytes as f64, rate, now_ms);
+        } else if throttle_ms == 0 {
             allowance.charge(bytes as f64, rate, now_ms);
-            self.waiting_since_ms = None;
         }
+        self.waiting_since_ms = (throttle_ms > 0).then(|| self.waiting_since_ms.unwrap_or(now_ms));
         throttle_ms
     }
 }
@@ -93,7 +99,11 @@ mod tests {
             let delay_ms = if n == 0 { 50 } else { 1 };
             events.push(Reverse((now_ms + throttle_ms + delay_ms, n, next_bytes)));
         }
-        assert!(total >= end_ms as usize, "the quota was not used");
+        // The last large batch may be paid for, but not read yet.
+        assert!(
+            total + batch_bytes > end_ms as usize,
+            "the quota was not used"
+        );
         read
     }
 
@@ -106,6 +116,17 @@ mod tests {
             let read = simulate(consumers, batch_bytes, end_ms);
             assert!(read.iter().all(|bytes| *bytes >= share / 3), "{read:?}");
         }
+    }
+
+    #[test]
+    fn a_batch_above_the_burst_is_withheld_until_it_is_paid_for_even_across_connections() {
+        let mut allowance = Allowance::default();
+        let mut fetch =
+            |bytes, now_ms| FetchTurn::default().finish(bytes, &mut allowance, RATE, now_ms);
+        assert_eq!([fetch(100_000, 0), fetch(100_000, 1000)], [90_000, 89_000]);
+        // A small fetch does not use the payment, and the large one is not charged twice.
+        assert_eq!([fetch(1000, 91_000), fetch(100_000, 91_000)], [0, 0]);
+        assert_eq!(fetch(100_000, 91_000), 100_000);
     }
 
     #[test]

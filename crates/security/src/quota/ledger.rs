@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use crate::quota::allowance::Allowance;
 
-/// Maximum number of accounts in one generation. Both generations together need about 3 MiB.
+/// Maximum number of accounts in one generation. Both generations together need about 4 MiB.
 const GENERATION: usize = 50_000;
 
 /// Allowances by account. An account is a keyed hash, so long names need no memory.

@@ -51,7 +51,8 @@ impl ScramServer {
         if fields.any(|extension| extension.eq_ignore_ascii_case("tokenauth=true")) {
             return Err(Credentials);
         }
-        let credential = users.credential(&user, mechanism);
+        // As in Kafka, an unknown user fails one message earlier than a wrong password.
+        let credential = users.credential(&user, mechanism).ok_or(Credentials)?;
         let own: String = random.iter().map(|byte| format!("{byte:02x}")).collect();
         let nonce = format!("{client_nonce}{own}");
         let first = format!(
@@ -94,7 +95,7 @@ impl ScramServer {
         verify_slices_are_equal(&hash(mechanism, &client_key), &keys.stored_key)
             .map_err(|_| Credentials)?;
         // A client can delay the proof of a re-authentication until after its user is deleted.
-        if users.credential(&self.user, mechanism) != *keys {
+        if users.credential(&self.user, mechanism).as_ref() != Some(keys) {
             return Err(Credentials);
         }
         let signature = STANDARD.encode(sign(mechanism, &keys.server_key, &all));

@@ -99,6 +99,14 @@ impl SaslSession {
         }
     }
 
+    /// Returns `true` between an accepted handshake and the end of its exchange.
+    pub fn is_exchanging(&self) -> bool {
+        matches!(
+            self.state,
+            State::AwaitsFirst | State::AwaitsProof(_) | State::AwaitsAcknowledgement(_)
+        )
+    }
+
     /// Starts an exchange with this mechanism.
     ///
     /// # Errors

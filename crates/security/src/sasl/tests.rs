@@ -1,6 +1,5 @@
 //! Tests of the SASL state machine.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use aws_lc_rs::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, KeyPair as _};
@@ -15,7 +14,7 @@ use strandline_types::ScramMechanism::{self, Sha256};
 
 use crate::{
     LoginError, Moment, NodeLogin, NodeUsers, SaslContext, SaslMetrics, SaslSession, ScramUsers,
-    Step, decoy_credential,
+    Step,
 };
 
 const NOW: Moment = Moment {
@@ -29,6 +28,7 @@ connections.max.reauth.ms=60000
 sasl.oauthbearer.jwks.endpoint.url=file:keys
 sasl.oauthbearer.expected.audience=kafka
 sasl.oauthbearer.expected.issuer=idp
+sasl.oauthbearer.sub.claim.name=client
 strandline.sasl.oauthbearer.required.scopes=write";
 
 fn config() -> BrokerConfig {
@@ -113,7 +113,7 @@ fn scram_needs_the_password_and_a_complete_fresh_proof() {
 struct ChangingUsers(Mutex<NodeUsers>);
 
 impl ScramUsers for ChangingUsers {
-    fn credential(&self, user: &str, mechanism: ScramMechanism) -> ScramCredential {
+    fn credential(&self, user: &str, mechanism: ScramMechanism) -> Option<ScramCredential> {
         self.0.lock().credential(user, mechanism)
     }
 }
@@ -141,17 +141,9 @@ fn a_user_that_is_deleted_during_the_exchange_cannot_complete_it() {
 
 // Q-3
 #[test]
-fn the_salts_of_unknown_users_vary_like_those_of_kafka() {
-    let mut model = decoy_credential(b"", "", Sha256, None);
-    model.salt = b"1h0y8c3k5m2p7q9r4s6t1u0v2w".to_vec();
-    let salt = |n: u32| decoy_credential(b"secret", &n.to_string(), Sha256, Some(&model)).salt;
-    let salts: Vec<_> = (0..1000).map(salt).collect();
-    // Of all numbers with 130 bits, 41 % have 26 digits. The largest starts with "1o".
-    let long: Vec<_> = salts.iter().filter(|salt| salt.len() > 25).collect();
-    assert!((350..470).contains(&long.len()), "{}", long.len());
-    assert!(long.iter().all(|salt| salt[..] < b"1p"[..]));
-    let first_digits: BTreeSet<_> = salts.iter().map(|salt| salt[0]).collect();
-    assert_eq!(first_digits.len(), 35);
+fn an_unknown_user_fails_at_the_first_message() {
+    let step = session("SCRAM-SHA-256", "").authenticate(b"n,,n=none,r=a", NOW, [0; 16]);
+    assert_eq!(step, Err(LoginError::Credentials));
 }
 
 // Q-20
@@ -161,7 +153,7 @@ fn tokens_need_a_signature_and_the_expected_claims() {
     let (x, y) = key.public_key().as_ref()[1..].split_at(32);
     let keys = json!({"keys": [{"kty": "EC", "crv": "P-256", "x": BASE64.encode(x), "y": BASE64.encode(y)}]});
     let check = |algorithm: &str, name: &str, value: Value| {
-        let mut claims = json!({"sub": "a", "exp": 1005, "iss": "idp", "aud": ["x", "kafka"], "scope": "read write"});
+        let mut claims = json!({"sub": "x", "client": "a", "exp": 1005, "iss": "idp", "aud": ["x", "kafka"], "scope": "read write"});
         claims[name] = value;
         let signed = [json!({"alg": algorithm}), claims]
             .map(|part| BASE64.encode(part.to_string()))
@@ -181,9 +173,13 @@ fn tokens_need_a_signature_and_the_expected_claims() {
                 .unwrap()
                 .set_keys(keys.to_string().as_bytes())
         );
-        session
-            .authenticate(message.as_bytes(), NOW, [0; 16])
-            .unwrap()
+        let step = session.authenticate(message.as_bytes(), NOW, [0; 16]);
+        assert!(
+            session
+                .principal()
+                .is_none_or(|it| it.to_string() == "User:a")
+        );
+        step.unwrap()
     };
     assert_eq!(
         check("ES256", "nbf", json!(1010)),
@@ -202,7 +198,7 @@ fn tokens_need_a_signature_and_the_expected_claims() {
         ["iss", "x"],
         ["aud", "x"],
         ["scope", "read"],
-        ["sub", ""]
+        ["client", ""]
     ]);
     for pair in wrong.as_array().unwrap() {
         let step = check("ES256", pair[0].as_str().unwrap(), pair[1].clone());

@@ -71,21 +71,22 @@ fn the_most_specific_entity_wins_for_each_key() {
 }
 
 #[test]
-fn addresses_match_in_any_spelling_and_snapshots_keep_them() {
+fn ip_entities_keep_their_spelling_also_in_snapshots() {
     let rate = |entity, rate| entry(entity, &[("connection_creation_rate", Some(rate))]);
     let entries = vec![
         rate("ip=0:0:0:0:0:0:0:1", 1.0),
-        rate("ip=10.0.0.1", 2.0),
+        rate("ip=example.org", 2.0),
         rate("ip", 3.0),
     ];
     let mut records = Vec::new();
     altered(&brokers(1), entries).for_each_record(|record| records.push(record));
     let image = Image::empty("cluster").after(&records).unwrap();
-    let of = |address: &str| image.quotas().of_address(address.parse().unwrap());
     assert_eq!(
-        ["::1", "::ffff:10.0.0.1", "10.0.0.2"].map(of),
-        [1.0, 2.0, 3.0].map(Some)
+        image.quotas().ip_names(),
+        ["0:0:0:0:0:0:0:1", "example.org"]
     );
+    let rates = [Some("::1"), Some("example.org"), None].map(|name| image.quotas().of_ip(name));
+    assert_eq!(rates, [None, Some(2.0), Some(3.0)]);
 }
 
 #[test]
@@ -101,7 +102,6 @@ fn an_invalid_entry_changes_nothing_and_fails_alone() {
         "user=x",
     ];
     let mut entries: Vec<_> = entities.iter().map(|it| entry(it, &[valid])).collect();
-    entries.push(entry("ip=example.org", &[]));
     entries.push(entry("ip", &[valid]));
     entries.push(entry("ip=::1", &[("connection_creation_rate", Some(3e9))]));
     let values = [0.0, -1.0, 1.5, 1e19, f64::NAN, f64::INFINITY].map(|value| (BYTES, Some(value)));
