@@ -93,7 +93,7 @@ def main(words=None):
         args.json.write_text(json.dumps(document, indent=1, ensure_ascii=False) + "\n")
     if args.record:
         print(f"\nrecorded in {history.record(document, text)}")
-    implausible = summary.implausible(bench.results)
+    implausible = summary.implausible(bench.results, args.smoke)
     for line in implausible:
         print(f"IMPLAUSIBLE: {line}")
     return 1 if bench.failures or implausible else 0

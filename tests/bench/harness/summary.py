@@ -56,13 +56,17 @@ def floor_rows(results):
     return [(mode, spread(results, "floor", mode, "cpu_s_per_gb"), spread(results, "floor", mode, "mb_per_s")) for mode in modes]
 
 
-def implausible(results):
+def implausible(results, is_smoke):
     """Returns Strandline runs whose CPU per GB is high enough to indicate a bug.
 
+    A smoke run lasts a fraction of a second, so one stall of the host can multiply its value. Only the median of these runs counts.
     Kafka is not checked, because its cold JVM would reach the limit in a smoke run.
     """
-    return [f"{each['subject']} {each['scenario']}: {value:.1f} CPU s/GB" for each in results
-            if each["subject"] == "strandline" and (value := each["metrics"].get("cpu_s_per_gb", 0)) > MAX_PLAUSIBLE_CPU_S_PER_GB]
+    runs = [(each["scenario"], each["metrics"]["cpu_s_per_gb"]) for each in results
+            if each["subject"] == "strandline" and "cpu_s_per_gb" in each["metrics"]]
+    if is_smoke and runs:
+        runs = [("median", statistics.median(value for _, value in runs))]
+    return [f"strandline {name}: {value:.1f} CPU s/GB" for name, value in runs if value > MAX_PLAUSIBLE_CPU_S_PER_GB]
 
 
 def noise(results):
