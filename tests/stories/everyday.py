@@ -114,7 +114,8 @@ class Story:
         self.alter("cold-by-time", "retention.ms", "60000")
         wait_until(lambda: self.start_of("cold-by-time") > 6000, "the old records to be deleted", 40)
         load.send(self.broker, "cold-by-time", now_rows(10))
-        found = load.read_all(self.broker, "cold-by-time")
+        # Retention may still delete the offset at which a read begins.
+        found = wait_until(lambda: load.read_all(self.broker, "cold-by-time"), "a complete read", 60)
         equal(found[-1]["offset"], 8009, "last offset")
 
     def tiered_delete_records(self):
