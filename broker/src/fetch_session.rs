@@ -31,8 +31,8 @@ pub(crate) struct SessionRequest {
     pub(crate) epoch: i32,
     pub(crate) uses_topic_ids: bool,
     pub(crate) is_follower: bool,
-    /// How often a follower's fetches read a partition that has not changed.
-    pub(crate) idle_interval_ms: i64,
+    /// The longest interval at which a follower's fetches read a partition that has not changed.
+    pub(crate) max_idle_ms: i64,
     pub(crate) partitions: Vec<PartitionFetch>,
     pub(crate) forgotten: Vec<PartitionKey>,
 }
@@ -76,7 +76,7 @@ impl Session {
         let Some(active) = &mut self.active else {
             return self.partitions.fetches();
         };
-        active.add_due(&self.partitions, now_ms, request.idle_interval_ms);
+        active.add_due(&self.partitions, now_ms, request.max_idle_ms);
         active.fetches(&self.partitions)
     }
 

@@ -1,6 +1,11 @@
 //! Spreads the visits to many idle partitions evenly over an interval, so that no single fetch pays
 //! for all of them.
 
+/// The interval for few items.
+const MIN_INTERVAL_MS: i64 = 1_000;
+/// With more items, the interval grows to keep this rate.
+const ITEMS_PER_MS: i64 = 2;
+
 /// Returns each item once per interval.
 #[derive(Debug)]
 pub(crate) struct Rotation<T> {
@@ -27,10 +32,11 @@ impl<T> Rotation<T> {
     pub(crate) fn take_due(
         &mut self,
         now_ms: i64,
-        interval_ms: i64,
+        max_interval_ms: i64,
         all: impl FnOnce() -> Vec<T>,
     ) -> Vec<T> {
-        let interval_ms = interval_ms.max(1);
+        let interval_ms = (self.total as i64 / ITEMS_PER_MS).max(MIN_INTERVAL_MS);
+        let interval_ms = interval_ms.min(max_interval_ms).max(1);
         let mut start_ms = self.round_start_ms.unwrap_or(now_ms - interval_ms);
         let mut due = Vec::new();
         if now_ms - start_ms >= interval_ms {
@@ -60,6 +66,13 @@ mod tests {
             let due = rotation.take_due(now_ms, 1_000, || vec![(); 5_000]);
             assert_eq!(due.len(), 5, "at {now_ms} ms");
         }
+    }
+
+    #[test]
+    fn many_items_get_a_longer_interval() {
+        let mut rotation = Rotation::default();
+        rotation.take_due(0, 9_000, || vec![(); 6_000]);
+        assert_eq!(rotation.take_due(1_000, 9_000, Vec::new).len(), 2_000);
     }
 
     proptest! {

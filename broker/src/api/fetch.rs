@@ -27,9 +27,6 @@ use crate::fetch_session::{PartitionFetch, PartitionKey, SessionRequest};
 use crate::peers::Sender;
 use crate::quotas::Meter;
 
-/// The longest time between two reads of an idle partition for a follower.
-const MAX_IDLE_INTERVAL_MS: i64 = 1_000;
-
 pub(super) async fn handle(context: &RequestContext, request: FetchRequest) -> Outcome {
     let broker = &context.broker;
     let now_ms = broker.clock.monotonic_ms();
@@ -155,8 +152,7 @@ fn session_request(
         uses_topic_ids: context.version() >= 13,
         is_follower: matches!(follower, Ok(Some(_))),
         // Only a read shows that the follower is alive, so several must fit into the allowed lag.
-        idle_interval_ms: MAX_IDLE_INTERVAL_MS
-            .min(context.broker.config.replica_lag_time_max_ms() / 8),
+        max_idle_ms: context.broker.config.replica_lag_time_max_ms() / 8,
         partitions,
         forgotten: forgotten.collect(),
     }

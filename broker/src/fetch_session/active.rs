@@ -30,11 +30,11 @@ impl Active {
         self.orders.remove(&order);
     }
 
-    /// Adds the idle partitions whose turn has come. Each has one turn per `interval_ms`.
-    pub(super) fn add_due(&mut self, partitions: &Partitions, now_ms: i64, interval_ms: i64) {
+    /// Adds the idle partitions whose turn has come. Each has a turn at least every `max_idle_ms`.
+    pub(super) fn add_due(&mut self, partitions: &Partitions, now_ms: i64, max_idle_ms: i64) {
         let due = self
             .idle
-            .take_due(now_ms, interval_ms, || partitions.orders());
+            .take_due(now_ms, max_idle_ms, || partitions.orders());
         self.orders.extend(due);
     }
 

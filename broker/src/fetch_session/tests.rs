@@ -28,7 +28,7 @@ fn request(session_id: i32, epoch: i32, partitions: Vec<PartitionFetch>) -> Sess
         epoch,
         uses_topic_ids: false,
         is_follower: false,
-        idle_interval_ms: 1_000,
+        max_idle_ms: 1_000,
         partitions,
         forgotten: vec![],
     }

@@ -11,8 +11,8 @@ use strandline_hosting::Partition;
 use crate::followers::session::{Key, key};
 use crate::rotation::Rotation;
 
-/// The time between two checks of an idle partition.
-const IDLE_INTERVAL_MS: i64 = 1_000;
+/// The longest time between two checks of an idle partition.
+const MAX_IDLE_MS: i64 = 5_000;
 
 /// The partitions that one leader leads.
 #[derive(Debug, Default)]
@@ -42,7 +42,7 @@ impl Candidates {
     pub(super) fn take_due(&mut self, now_ms: i64) -> Vec<Arc<Partition>> {
         let all = || self.partitions.keys().copied().collect();
         let mut due = std::mem::take(&mut self.marked);
-        due.extend(self.idle.take_due(now_ms, IDLE_INTERVAL_MS, all));
+        due.extend(self.idle.take_due(now_ms, MAX_IDLE_MS, all));
         due.iter().filter_map(|key| self.get(key)).collect()
     }
 

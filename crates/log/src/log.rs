@@ -103,6 +103,7 @@ impl Log {
             folder_users: 0,
             removed: RemovedSegments::default(),
             is_changed: parts.is_changed,
+            has_unsaved_epoch: false,
             flush_due: None,
             cleaning: Cleaning {
                 cleaned_to: parts.cleaned_to,
@@ -288,29 +289,34 @@ impl Log {
 
     /// Starts a leader epoch at the log end offset. Appends with earlier epochs are then
     /// rejected.
+    ///
+    /// The checkpoint is written only with the next append, because startup drops an epoch without
+    /// records anyway (L-23). Moving the leaders of idle partitions therefore needs no disk I/O.
     pub fn begin_leadership(&self, epoch: LeaderEpoch) -> Result<(), LogError> {
         let mut state = self.state.lock();
         self.check_open(&state)?;
         state.min_leader_epoch = state.min_leader_epoch.max(epoch);
-        self.assign_epoch_locked(&mut state, epoch, self.log_end_offset());
+        state.has_unsaved_epoch |= state.epochs.assign(epoch, self.log_end_offset());
         Ok(())
     }
 
     /// Removes trailing epochs without records. A follower gets its epochs from the leader.
     pub fn forget_empty_epochs(&self) {
         let mut state = self.state.lock();
-        if state.epochs.truncate_from_end(self.log_end_offset()) {
+        if state.epochs.truncate_from_end(self.log_end_offset()) && !state.has_unsaved_epoch {
             self.push_epochs(&mut state);
         }
     }
 
+    /// Records the epoch of the next batch, and queues the checkpoint before the batch if needed.
     fn assign_epoch_locked(&self, state: &mut LogState, epoch: LeaderEpoch, start: Offset) {
-        if state.epochs.assign(epoch, start) {
+        if state.epochs.assign(epoch, start) || state.has_unsaved_epoch {
             self.push_epochs(state);
         }
     }
 
     fn push_epochs(&self, state: &mut LogState) {
+        state.has_unsaved_epoch = false;
         let text = state.epochs.encode().into_boxed_str();
         self.push_item(state, WriteItem::Epochs(text));
     }

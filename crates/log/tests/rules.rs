@@ -418,6 +418,26 @@ fn epochs_are_kept_over_restarts() {
     }
 }
 
+// R-9, L-23
+#[test]
+fn an_epoch_is_saved_with_its_first_record() {
+    let mut fixture = Fixture::new(small(), 0);
+    let log = Arc::clone(fixture.log());
+    log.append_as_leader(Spec::count(4).build(), 1, 0).unwrap();
+    log.begin_leadership(2).unwrap();
+    fixture.written();
+    let file = fixture.folder().join("leader-epoch-checkpoint");
+    assert_eq!(std::fs::read_to_string(file).unwrap(), "0\n1\n1 0\n");
+    log.forget_empty_epochs();
+    log.begin_leadership(3).unwrap();
+    log.append_as_leader(Spec::count(4).build(), 3, 0).unwrap();
+    fixture.written();
+    drop(log);
+    fixture.reopen_cleanly();
+    let epochs = [3, 4].map(|offset| fixture.log().epoch_for_offset(offset));
+    assert_eq!(epochs, [Some(1), Some(3)]);
+}
+
 // flush.messages
 #[test]
 fn flush_messages_flushes_before_the_acknowledgement() {

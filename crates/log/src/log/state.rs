@@ -36,6 +36,8 @@ pub(crate) struct LogState {
     pub(crate) removed: RemovedSegments,
     /// The log was appended to or recovered since the last clean shutdown.
     pub(crate) is_changed: bool,
+    /// The checkpoint may differ from `epochs` in a last epoch without records.
+    pub(crate) has_unsaved_epoch: bool,
     /// Time of the next flush scheduled for `flush.ms`.
     pub(crate) flush_due: Option<Instant>,
     pub(crate) cleaning: Cleaning,
