@@ -185,6 +185,6 @@ impl Partitions {
     }
 }
 
-fn cost(key: &PartitionKey) -> usize {
+pub(super) fn cost(key: &PartitionKey) -> usize {
     PARTITION_BYTES + 2 * key.topic.len()
 }

@@ -209,7 +209,7 @@ fn full_cache_evicts_idle_sessions_but_not_recent_ones() {
 // F-48: limiting the number of sessions does not limit their memory.
 #[test]
 fn sessions_stay_within_the_memory_limit() {
-    let one = cost(&key(0));
+    let one = partitions::cost(&key(0));
     let mut sessions = FetchSessions::new(10);
     sessions.max_bytes = 10 * one;
     let mut next = ids();
