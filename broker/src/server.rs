@@ -20,7 +20,7 @@ use std::time::Duration;
 
 use strandline_config::{BrokerConfig, HTTP_LISTENER};
 use strandline_env::{Clock, Shutdown, Tasks};
-use strandline_hosting::{bucket_survey, disk_watermark, isr, restore, tier_scheduler};
+use strandline_hosting::{bucket_survey, disk_watermark, isr, restore};
 use strandline_metadata::Image;
 use strandline_net::BoundListener;
 use strandline_security::TlsContexts;
@@ -100,7 +100,7 @@ async fn serve(config: BrokerConfig) -> Result<(), ServerError> {
         }
     };
     http_state.set_audit(&broker.authorization.audit);
-    start_tasks(&broker, &shutdown);
+    start_tasks(&broker, &registry, &shutdown);
     broker.cleaner.start().map_err(ServerError::Runtime)?;
     broker.listeners.follow_settings(&broker, sockets).await;
     announce(&broker, &http_address, clock.since(started));
@@ -140,8 +140,8 @@ async fn become_ready<T>(broker: &Broker, node: &Node, health: &Health) -> T {
     std::future::pending().await
 }
 
-fn start_tasks(broker: &Arc<Broker>, shutdown: &Shutdown) {
-    tier_scheduler::start(&broker.host(), shutdown);
+fn start_tasks(broker: &Arc<Broker>, registry: &MetricsRegistry, shutdown: &Shutdown) {
+    tier::start_tiering(&broker.host(), registry, shutdown);
     bucket_survey::start(&broker.host(), &broker.metadata, shutdown);
     disk_watermark::start(&broker.host(), shutdown);
     housekeeping::start(broker, shutdown);

@@ -403,6 +403,12 @@ impl Record {
 
     /// Returns the level of [`METADATA_VERSION`] that the cluster needs for this record.
     pub(crate) fn required_level(&self) -> i16 {
-        encoding::kind_of(self).level
+        match self {
+            // An older version would neither convert the topic nor delete its table.
+            Self::Config(it) if it.name == "strandline.table.format" => {
+                i16::from(it.value.as_ref().is_some_and(|v| v.trim() != "none"))
+            }
+            _ => encoding::kind_of(self).level,
+        }
     }
 }

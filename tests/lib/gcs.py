@@ -127,7 +127,12 @@ class Store:
     def put(self, request):
         generation = self.objects[request.key].generation if request.key in self.objects else 0
         check(request.headers[CONDITION] in (None, str(generation)), 412, "PreconditionFailed")
-        self.objects[request.key] = created = self.new(request.body)
+        body = request.body
+        if source := request.headers["x-goog-copy-source"]:
+            original = self.objects.get(unquote(source).lstrip("/").partition("/")[2])
+            check(original, 404, "NoSuchKey")
+            body = original.data
+        self.objects[request.key] = created = self.new(body)
         return 200, described(created), ""
 
     def get(self, request):

@@ -149,6 +149,9 @@ pub enum TieringError {
     /// A sweep scheduled an uploaded object for deletion before it was committed.
     #[error("the upload '{0}' was scheduled for deletion before its commit")]
     Swept(String),
+    /// Another commit has changed the table's state since the caller read it.
+    #[error("the state of the table has changed in the meantime")]
+    TableChanged,
     /// The store does not list a manifest that it has stored.
     #[error(
         "'{key}' exists but is not listed: the store must provide strongly consistent listings"
@@ -184,7 +187,11 @@ impl TieringError {
         match self {
             Self::Bucket(error) => error.is_retriable(),
             Self::Shared(error) => error.is_retriable(),
-            Self::Cancelled | Self::Locked | Self::NotListed { .. } | Self::Outpaced { .. } => true,
+            Self::Cancelled
+            | Self::Locked
+            | Self::TableChanged
+            | Self::NotListed { .. }
+            | Self::Outpaced { .. } => true,
             _ => false,
         }
     }

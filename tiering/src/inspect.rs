@@ -10,6 +10,7 @@ mod finding;
 mod partition;
 mod segment;
 mod snapshot;
+mod table;
 mod unfinished;
 mod unreferenced;
 mod verify;

@@ -6,6 +6,7 @@
 //! - segment objects: `<base offset>-<leader epoch>-<uuid>`
 //! - manifests: `manifest/<number>`
 //! - sealed lists: `sealed/<base>-<last>-<min time>-<max time>-<uuid>`
+//! - table files before their publication: `staged/<leader epoch>-<id>`
 //! - `contested`, an empty object, if two clusters have written to the chain
 //!
 //! Names of segments and lists are never reused. At each start and stop, a broker overwrites
@@ -15,6 +16,7 @@ use strandline_types::{BrokerId, LeaderEpoch, Offset, TopicId};
 use uuid::Uuid;
 
 use crate::error::TieringError;
+use crate::table::TABLES;
 
 /// The keys of one partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -41,7 +43,7 @@ pub(crate) fn last_run(cluster_id: &str, node_id: BrokerId) -> String {
 /// The kind of an object. A bucket copy handles the kinds in this order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum ObjectKind {
-    /// A segment object or a sealed list. Manifests reference these.
+    /// A segment object, a sealed list or an object of a table. Manifests reference these.
     Data,
     /// A manifest.
     Manifest,
@@ -54,6 +56,10 @@ pub(crate) enum ObjectKind {
 /// Returns an object's cluster id and kind, or `None` if it does not belong to the cold tier.
 pub(crate) fn parse(key: &str) -> Option<(&str, ObjectKind)> {
     let parts: Vec<&str> = key.split('/').collect();
+    if let [TABLES, _, topic_id, cluster_id, _, ..] = parts.as_slice() {
+        let is_ours = topic_id.parse::<TopicId>().is_ok();
+        return is_ours.then_some((cluster_id, ObjectKind::Data));
+    }
     let [hash, cluster_id, rest @ ..] = parts.as_slice() else {
         return None;
     };

@@ -22,6 +22,7 @@ mod read;
 mod segment_object;
 mod source;
 mod survey;
+mod table;
 #[cfg(feature = "testing")]
 pub mod testing;
 mod tier;
@@ -49,6 +50,7 @@ pub use prices::{ParsePricesError, Prices};
 pub use read::collector::RemoteRead;
 pub use read::lookup::TimestampedOffset;
 pub use segment_object::{AbortedTransaction, BLOCK_BYTES, EpochStart};
-pub use survey::SurveyedPartition;
+pub use survey::{Survey, SurveyedPartition};
+pub use table::{RetiredFile, TableFile, TableKeys, TableState};
 pub use tier::{RemoteTier, RemoteTierOptions};
 pub use upload::{SegmentSource, Uploaded};

@@ -21,7 +21,8 @@ pub struct TopicLabel {
 }
 
 impl TopicLabel {
-    pub(crate) fn of(topic: &str) -> Self {
+    /// Creates the label.
+    pub fn of(topic: &str) -> Self {
         Self {
             topic: topic.to_owned(),
         }

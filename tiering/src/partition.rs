@@ -7,6 +7,7 @@ mod merge;
 mod reading;
 mod storage_class;
 mod sweep;
+mod table;
 mod uploading;
 
 use std::sync::Arc;

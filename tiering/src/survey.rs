@@ -1,6 +1,6 @@
 //! Finds all partitions of a cluster in the bucket, and finishes interrupted deletions.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 
 use strandline_types::TopicId;
 
@@ -8,7 +8,17 @@ use crate::error::TieringError;
 use crate::key::PartitionKeys;
 use crate::leadership::Leadership;
 use crate::partition::RemotePartitionId;
+use crate::table::TableKeys;
 use crate::tier::RemoteTier;
+
+/// What a cluster has in the bucket.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Survey {
+    /// The partitions.
+    pub partitions: Vec<SurveyedPartition>,
+    /// The tables that have objects.
+    pub tables: BTreeSet<TableKeys>,
+}
 
 /// A partition that has more in the bucket than a single manifest, such as a tombstone.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -25,8 +35,9 @@ pub struct SurveyedPartition {
 }
 
 impl RemoteTier {
-    /// Lists the whole bucket and returns this cluster's partitions.
-    pub async fn survey(&self) -> Result<Vec<SurveyedPartition>, TieringError> {
+    /// Lists the whole bucket and returns this cluster's partitions and tables.
+    pub async fn survey(&self) -> Result<Survey, TieringError> {
+        let mut tables = BTreeSet::new();
         let (mut found, mut after) = (Vec::<SurveyedPartition>::new(), None);
         loop {
             let page = self.bucket().list_page("", after.as_deref()).await?;
@@ -36,6 +47,8 @@ impl RemoteTier {
                 {
                     last.bytes += object.size;
                     last.is_single_manifest = false;
+                } else if let Some(table) = TableKeys::of(&object.key) {
+                    tables.insert(table);
                 } else {
                     found.extend(self.partition_of(&object.key, object.size));
                 }
@@ -49,7 +62,11 @@ impl RemoteTier {
         found.retain(|stored| {
             !stored.is_single_manifest || uploading.contains(stored.keys.prefix())
         });
-        Ok(found)
+        tables.retain(|table| table.cluster_id == self.cluster_id());
+        Ok(Survey {
+            partitions: found,
+            tables,
+        })
     }
 
     /// Returns the prefixes of the partitions that have unfinished uploads.

@@ -171,6 +171,7 @@ pub(crate) struct Shared {
     pub(crate) fetcher: Fetcher,
     pub(crate) costs: Arc<Costs>,
     pub(crate) transfers: Transfers,
+    pub(crate) uploads: Background,
     pub(crate) lists: Arc<SealedLists>,
     pub(crate) read_ahead_budget: ReadAheadBudget,
     pub(crate) read_ahead_max_bytes: u64,
@@ -246,8 +247,9 @@ impl RemoteTier {
             transfers: Transfers::new(
                 options.upload_memory_bytes,
                 options.max_put_bytes,
-                options.uploads,
+                options.uploads.clone(),
             ),
+            uploads: options.uploads,
             lists: Arc::new(SealedLists::new(options.bucket, list_bytes)),
             read_ahead_budget: ReadAheadBudget::new(options.read_ahead_budget_bytes),
             read_ahead_max_bytes: options.read_ahead_max_bytes,

@@ -41,6 +41,10 @@ pub(super) fn report(report: &VerifyReport, elapsed: Duration) -> String {
         count(report.segments, "segment object"),
         throughput(report.bytes, elapsed)
     ));
+    if report.table_files > 0 {
+        let files = count(report.table_files, "file");
+        lines.push(format!("Checked {files} of tables."));
+    }
     let counts = report.findings.counts.iter();
     let counts: Vec<_> = counts
         .map(|(kind, n)| format!("{}: {n}", kind.label()))

@@ -6,7 +6,9 @@ use strandline_bucket::{
     AzureOptions, Bucket, BucketOptions, GcsOptions, S3Options, ServerSideEncryption,
 };
 use strandline_config::BrokerConfig;
-use strandline_env::{Background, Clock};
+use strandline_env::{Background, Clock, Shutdown};
+use strandline_hosting::{Host, TableScheduler, tier_scheduler};
+use strandline_lake::LakeMetrics;
 use strandline_telemetry::MetricsRegistry;
 use strandline_tiering::{RemoteTier, RemoteTierOptions};
 use strandline_types::BrokerId;
@@ -55,6 +57,17 @@ pub(super) fn open_tier(
     let tier = RemoteTier::open(options, &mut raw.lock())?;
     tier.set_locked(true);
     Ok(Some(Arc::new(tier)))
+}
+
+/// Starts the uploads and the conversions to tables, if the cold tier is enabled.
+pub(super) fn start_tiering(host: &Host, registry: &MetricsRegistry, shutdown: &Shutdown) {
+    let Some(tier) = host.replicas.tier() else {
+        return;
+    };
+    let metrics = LakeMetrics::register(&mut registry.raw().lock());
+    let cpu = background("table", &host.clock);
+    let tables = TableScheduler::new(host, tier, cpu, metrics, shutdown);
+    tier_scheduler::start(host, tables, shutdown);
 }
 
 /// Returns low-priority threads (F-67). A test that controls the time keeps the work on its own runtime.

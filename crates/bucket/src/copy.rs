@@ -1,20 +1,43 @@
-//! Copies single objects between buckets, and compares the copies.
+//! Copies single objects within a bucket or between buckets, and compares the copies.
 //!
 //! **Crash safety**: a copy is atomic, like every write. **Retries**: an object is read in pieces,
 //! and each piece is retried separately.
 
 use bytes::Bytes;
 use futures::{Stream, TryStreamExt, stream};
+use object_store::ObjectStoreExt;
 
 use crate::bucket::{Bucket, ObjectInfo};
 use crate::error::BucketError;
+use crate::metrics::Op;
 use crate::multipart::{PART_BYTES, SINGLE_PUT_BYTES};
+use crate::options::StoreKind;
 use crate::put_body::PutBody;
 
 /// Number of bytes that [`Bucket::has_copy`] compares at the end of an object and its copy.
 const COMPARED_BYTES: u64 = 64 * 1024;
 
 impl Bucket {
+    /// Lets the store copy an object of `bytes` bytes. Fails if `from` does not exist. If `to`
+    /// exists, it must have the same content.
+    pub async fn copy_within(&self, from: &str, to: &str, bytes: u64) -> Result<(), BucketError> {
+        let (source, target) = (&self.path(from), &self.path(to));
+        let policy = self.retry.write.for_size(bytes);
+        self.retrying(Op::Put, to, policy, || async move {
+            // In a directory, only this call is a single step: it creates a hard link.
+            let copied = if self.kind == StoreKind::LocalDirectory {
+                match self.store.copy_if_not_exists(source, target).await {
+                    Err(object_store::Error::AlreadyExists { .. }) => Ok(()),
+                    copied => copied,
+                }
+            } else {
+                self.store.copy(source, target).await
+            };
+            copied.map(|()| ((), 0))
+        })
+        .await
+    }
+
     /// Copies an object to the same key in `to`, replacing any existing object. Buffers at most 16
     /// MiB for a small object, and a few parts of 8 MiB for a large object. Calls `on_read` with
     /// the length of each piece.

@@ -17,6 +17,7 @@ mod connection_limits;
 mod def;
 mod describe;
 mod error;
+mod lake;
 mod layers;
 mod listener_overrides;
 mod listeners;
@@ -51,6 +52,7 @@ pub use describe::{
     ConfigEntry, ConfigSynonym, describe_broker, describe_broker_defaults, describe_topic,
 };
 pub use error::{ConfigError, ConfigErrors, ConfigWarning, Conflict, Origin};
+pub use lake::{HistoryOrder, TableFormat, TableValue};
 pub use layers::{ConfigSource, DynamicConfigs, DynamicFor, Sources, environment_name};
 pub use listeners::{HostPort, Listener, SecurityProtocol};
 pub use live::LiveConfig;

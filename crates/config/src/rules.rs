@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use crate::broker::settings::BrokerSettings;
 use crate::broker::{BrokerConfig, unsupported};
 use crate::error::{ConfigError, Conflict};
+use crate::lake::TableFormat;
 use crate::layers::{DynamicFor, Layers};
 use crate::listeners::ResolvedListeners;
 use crate::storage_class;
@@ -277,6 +278,11 @@ pub(crate) fn check_topic(
     let is_tiered = config.remote_storage_enable && may_be_tiered(config, broker, kind);
     if is_tiered {
         errors.extend(check_local_retention(config, overrides, broker));
+    } else if config.strandline_table_format != TableFormat::None {
+        errors.push(conflict(
+            &[("strandline.table.format", &"parquet")],
+            "only a tiered topic can have a table",
+        ));
     }
     errors
 }

@@ -83,6 +83,10 @@ settings! {
     tier_sweep_interval_ms: i64 = long("strandline.tier.sweep.interval.ms", "86400000").at_least(0).dynamic();
     "How long an expired, merged or swept object stays in the bucket, in ms. Reads in progress can finish during this time."
     tier_delete_delay_ms: i64 = long("strandline.tier.delete.delay.ms", "600000").at_least(0);
+    "Bytes per second of history that the broker converts for all tables together. New records have no limit. 0 pauses the conversion of history."
+    table_history_bytes_per_second: u64 = long("strandline.table.history.bytes.per.second", "20971520").at_least(0).dynamic();
+    "Number of partitions whose tables the broker works on at the same time. Each needs up to twice `strandline.table.file.bytes` plus 100 MiB of memory."
+    table_workers: usize = long("strandline.table.workers", "2").between(1, 64);
     "Disk usage above which the broker deletes local copies of tiered records. If that is not enough and the object store is down, `strandline.tier.outage.policy` applies. 100 disables both."
     disk_watermark_percent: u64 = long("strandline.disk.watermark.percent", "90").between(1, 100).dynamic();
     "Whether the cluster balances replicas and leaders by itself. Drains and `strandline balance` work without it."

@@ -10,6 +10,7 @@ use crate::broker::BrokerConfig;
 use crate::def::ConfigType::Int;
 use crate::def::{Setting, Synonym, boolean, derived, fraction, int, list, long, one_of, string};
 use crate::error::{ConfigError, ConfigErrors, Origin, quote};
+use crate::lake::{HistoryOrder, TableFormat, TableValue};
 use crate::layers::Layers;
 use crate::nearest::nearest;
 use crate::rules::{check_topic, check_transition};
@@ -124,6 +125,18 @@ settings! {
     segment_jitter_ms: i64 = long("segment.jitter.ms", "0").at_least(0).inherits(&[same("log.roll.jitter.ms"), hours("log.roll.jitter.hours")]);
     "Age at which a segment is rolled, in ms."
     segment_ms: i64 = long("segment.ms", "604800000").at_least(1).inherits(&[same("log.roll.ms"), hours("log.roll.hours")]);
+    "Intended size of a table's files, in bytes. Files below half of this size are merged."
+    strandline_table_file_bytes: u64 = long("strandline.table.file.bytes", "67108864").between(16_384, 268_435_456);
+    "Whether tiered records are also written as a table. With `none`, existing files stay until they expire. See `docs/operations/tables.md`."
+    strandline_table_format: TableFormat = one_of("strandline.table.format", "none", TableFormat::NAMES);
+    "Which records of the topic's history are converted first when the table is enabled."
+    strandline_table_history_order: HistoryOrder = one_of("strandline.table.history.order", "oldest", HistoryOrder::NAMES);
+    "How long a past day must get no new rows before its remaining small files are merged, in ms."
+    strandline_table_merge_delay_ms: i64 = long("strandline.table.merge.delay.ms", "3600000").at_least(0);
+    "Age up to which the table keeps files whose records have left the log, in ms. -2 deletes the files with the records, and -1 means no limit."
+    strandline_table_retention_ms: i64 = long("strandline.table.retention.ms", "-2").at_least(-2);
+    "How the table stores values. `bytes` uses one binary column. `json` adds a typed column for each field of a JSON object."
+    strandline_table_value: TableValue = one_of("strandline.table.value", "bytes", TableValue::NAMES);
     "Maximum time before a record is uploaded to the bucket, in ms. With 0, records are uploaded only after their segment is rolled."
     strandline_tier_max_delay_ms: i64 = long("strandline.tier.max.delay.ms", "3600000").at_least(0).inherits(&[same("strandline.tier.max.delay.ms")]);
     "What happens if the object store is down and the disk is above `strandline.disk.watermark.percent`. `refuse` rejects new records. `drop` deletes the oldest un-tiered records, although they were acknowledged."

@@ -59,7 +59,7 @@ async fn survey(host: &Host, metadata: &Metadata, tier: &RemoteTier) -> Result<(
     }
     let image = metadata.image();
     let (mut unknown, mut result) = (Vec::new(), Ok(()));
-    for stored in found {
+    for stored in found.partitions {
         let topic = image.topics().by_id(stored.topic_id);
         if topic.is_none() && image.topics().was_removed(stored.topic_id) {
             tracing::info!(
@@ -73,6 +73,12 @@ async fn survey(host: &Host, metadata: &Metadata, tier: &RemoteTier) -> Result<(
             }
         } else if topic.is_none_or(|topic| topic.partition(stored.partition).is_none()) {
             unknown.push(stored);
+        }
+    }
+    for table in found.tables {
+        let topics = image.topics();
+        if topics.by_id(table.topic_id).is_none() && topics.was_removed(table.topic_id) {
+            result = result.and(table.delete_all(tier.bucket()).await);
         }
     }
     if !unknown.is_empty() {

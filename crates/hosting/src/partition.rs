@@ -14,6 +14,7 @@ mod leading;
 mod rack_reads;
 pub(crate) mod read;
 pub(crate) mod remote_state;
+pub(crate) mod table;
 mod throttling;
 pub(crate) mod tiering;
 mod transactions;

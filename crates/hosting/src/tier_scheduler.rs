@@ -6,7 +6,6 @@
 
 mod jobs;
 mod large_uploads;
-mod pace;
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -19,12 +18,13 @@ use strandline_tiering::TieringError;
 use strandline_types::LeaderEpoch;
 
 use crate::host::Host;
+use crate::pace::Pace;
 use crate::partition::Partition;
 use crate::partition::tiering::setbacks::Setbacks;
 use crate::replica_manager::Stopped;
+use crate::table_scheduler::TableScheduler;
 use jobs::{BACKOFF, Jobs};
 use large_uploads::{LARGE_BYTES, LargeUploads};
-use pace::Pace;
 
 /// Upper limit of the configured scan interval. Checking a partition is very cheap.
 const MAX_INTERVAL: Duration = Duration::from_secs(1);
@@ -42,19 +42,18 @@ const PAUSE_CHECK: Duration = Duration::from_millis(20);
 /// Number of deleted partitions whose objects are removed concurrently.
 const DELETIONS: usize = 16;
 
-/// Starts the scheduler if the cold tier is enabled.
-pub fn start(host: &Host, shutdown: &Shutdown) {
+/// Starts the scheduler. The cold tier must be enabled.
+pub fn start(host: &Host, tables: TableScheduler, shutdown: &Shutdown) {
     let config = host.config.get();
-    if !config.settings.remote_log_storage_system_enable {
-        return;
-    }
     let interval = u64::try_from(config.settings.remote_log_manager_task_interval_ms);
     let interval = Duration::from_millis(interval.unwrap_or(1)).min(MAX_INTERVAL);
-    host.tasks
-        .spawn("tiering", run(host.clone(), interval, shutdown.clone()));
+    host.tasks.spawn(
+        "tiering",
+        run(host.clone(), tables, interval, shutdown.clone()),
+    );
 }
 
-async fn run(host: Host, interval: Duration, shutdown: Shutdown) {
+async fn run(host: Host, tables: TableScheduler, interval: Duration, shutdown: Shutdown) {
     let (mut jobs, mut running) = (Jobs::default(), FuturesUnordered::new());
     let mut next_scan = host.clock.after(interval);
     let (mut pace, mut large) = (Pace::default(), LargeUploads::default());
@@ -90,25 +89,35 @@ async fn run(host: Host, interval: Duration, shutdown: Shutdown) {
         tokio::select! {
             () = shutdown.cancelled() => return,
             () = host.clock.sleep_until(next_scan) => {
-                next_scan = host.clock.after(scan(&host, &mut jobs, &mut large, interval));
+                let pause = scan(&host, &tables, &mut jobs, &mut large, interval);
+                next_scan = host.clock.after(pause);
             }
             () = host.clock.sleep(PAUSE_CHECK), if large.is_pausing() => {}
             Some((partition, bytes, result)) = running.next() => {
                 large.observe(clients.totals(), host.clock.monotonic_ms());
                 large.ended(partition.remote.identity(), bytes);
-                end_turn(&host, &mut jobs, &mut large, &partition, result);
+                end_turn(&host, &tables, &mut jobs, &mut large, &partition, result);
             }
         }
     }
 }
 
 /// Queues the partitions that have work to do. Returns the pause until the next scan.
-fn scan(host: &Host, jobs: &mut Jobs, large: &mut LargeUploads, interval: Duration) -> Duration {
+fn scan(
+    host: &Host,
+    tables: &TableScheduler,
+    jobs: &mut Jobs,
+    large: &mut LargeUploads,
+    interval: Duration,
+) -> Duration {
     let (began, now_ms) = (thread_cpu_time(), host.clock.now_ms());
     let mut due = host.replicas.led();
     let partitions = due.len();
     jobs.keep_only(due.iter().map(|p| p.remote.identity()));
-    due.retain(|p| p.needs_tiering(now_ms));
+    due.retain(|partition| {
+        tables.offer(partition);
+        partition.needs_tiering(now_ms)
+    });
     let took = thread_cpu_time().saturating_sub(began);
     jobs.promote_overdue(host.clock.monotonic_ms());
     large.observe_backlog(due.iter().filter_map(|p| large_upload(p, now_ms)));
@@ -225,17 +234,19 @@ fn may_be_outdated(error: &TieringError) -> bool {
 
 fn end_turn(
     host: &Host,
+    tables: &TableScheduler,
     jobs: &mut Jobs,
     large: &mut LargeUploads,
-    partition: &Partition,
+    partition: &Arc<Partition>,
     result: Result<bool, TieringError>,
 ) {
+    tables.offer(partition);
     let key = partition.remote.identity();
     match result {
         Ok(has_more) => {
             if jobs.succeeded(key) {
                 // Let the partitions that have been backing off compete for the next turn.
-                scan(host, jobs, large, Duration::ZERO);
+                scan(host, tables, jobs, large, Duration::ZERO);
             }
             if has_more {
                 enqueue(host, jobs, partition);

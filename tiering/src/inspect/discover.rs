@@ -8,6 +8,7 @@ use strandline_types::TopicId;
 
 use super::finding::{Finding, FindingKind, Findings, InspectError};
 use crate::key::{self, ObjectKind, PartitionKeys};
+use crate::table::TABLES;
 
 const PARALLEL_LISTINGS: usize = 32;
 
@@ -27,6 +28,7 @@ pub(super) struct Discovered {
     pub(super) clusters: BTreeSet<String>,
     /// Sorted by cluster, topic id and index.
     pub(super) partitions: Vec<FoundPartition>,
+    pub(super) has_tables: bool,
     pub(super) findings: Findings,
 }
 
@@ -68,6 +70,7 @@ impl Discovered {
             match prefix.split('/').collect::<Vec<_>>()[..] {
                 // Brokers test the store here when they start.
                 ["probe"] => {}
+                [TABLES] => self.has_tables = true,
                 [hash] | [hash, _] | [hash, _, _] if key::is_hash(hash) => next.push(prefix),
                 _ => match parse_partition(&prefix) {
                     Some(partition) => self.partitions.push(partition),

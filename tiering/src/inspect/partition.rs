@@ -24,6 +24,7 @@ use crate::invariants::{self, Violation};
 use crate::key::PartitionKeys;
 use crate::manifest::Manifest;
 use crate::read::fill::SegmentRef;
+use crate::table::TABLE_TAG;
 
 /// The progress of a verification. Another task may read it at any time.
 #[derive(Debug, Default)]
@@ -43,6 +44,7 @@ pub struct VerifyProgress {
 pub(super) struct Checked {
     pub(super) has_objects: bool,
     pub(super) is_deleted: bool,
+    pub(super) has_table: bool,
     pub(super) findings: Vec<Finding>,
     /// `<topic>-<index>`, from any readable manifest.
     pub(super) name: Option<String>,
@@ -183,6 +185,7 @@ impl PartitionCheck<'_> {
         let (keys, live) = (self.keys, snapshot.live_names());
         let manifest_key = keys.manifest(snapshot.manifest.number);
         self.result.is_deleted = snapshot.manifest.deleted;
+        self.result.has_table = snapshot.manifest.tagged.get(TABLE_TAG).is_some();
         // The manifest's decoder cannot check T-6 for the segments in sealed lists.
         for delete in &snapshot.manifest.pending_deletes {
             if live.contains(&delete.relative) {

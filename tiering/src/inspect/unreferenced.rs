@@ -8,6 +8,7 @@ use strandline_bucket::{Bucket, ObjectInfo};
 use super::finding::{Finding, FindingKind};
 use super::snapshot::{PARALLEL_READS, Snapshot};
 use crate::key::{self, PartitionKeys, SegmentName};
+use crate::table::{TableFile, TableState, staged_epoch};
 
 /// A partition's objects, and a snapshot that was read after they were listed.
 #[derive(Debug)]
@@ -31,7 +32,10 @@ impl Unreferenced<'_> {
             if object.key == self.keys.contested() {
                 let detail = "two clusters with the same id have written to this partition";
                 findings.push(Finding::new(FindingKind::Contested, &object.key, detail));
-            } else if base_offset.is_none() && !key::is_sealed_list(self.name(object)) {
+            } else if base_offset.is_none()
+                && !key::is_sealed_list(self.name(object))
+                && staged_epoch(self.name(object)).is_none()
+            {
                 let detail = "Strandline does not write objects with such a name";
                 findings.push(Finding::new(FindingKind::Foreign, &object.key, detail));
             } else if base_offset.is_some_and(|offset| self.is_in_gap(offset)) {
@@ -64,6 +68,16 @@ impl Unreferenced<'_> {
             .iter()
             .flat_map(|s| &s.manifest.pending_deletes);
         known.extend(pending.map(|delete| delete.relative.clone()));
+        // The check of the tables reports a damaged state.
+        let table = self
+            .snapshot
+            .and_then(|s| TableState::of(&s.manifest, "").ok()?);
+        known.extend(
+            table
+                .iter()
+                .flat_map(TableState::staged)
+                .map(TableFile::staged_name),
+        );
         let may_be_live = |object| {
             let found = self.snapshot.zip(self.base_offset(object));
             found.is_some_and(|(snapshot, offset)| snapshot.is_in_bad_list(offset))

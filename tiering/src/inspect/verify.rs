@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use futures::{StreamExt, stream};
 use serde::Serialize;
@@ -13,6 +13,7 @@ use super::finding::{Finding, FindingKind, Findings, InspectError};
 use super::partition::{Checked, PartitionCheck, VerifyProgress};
 use super::segment::SegmentChecker;
 use super::snapshot::retry_corrupt;
+use super::table::TableCheck;
 use super::unfinished;
 use crate::bucket_id::{self, BucketId};
 use crate::key;
@@ -33,6 +34,8 @@ pub struct VerifyReport {
     pub segments: u64,
     /// Bytes of segment objects that passed their checks.
     pub bytes: u64,
+    /// Number of files of tables that passed their checks.
+    pub table_files: u64,
     /// The problems and notes.
     #[serde(flatten)]
     pub findings: Findings,
@@ -53,6 +56,15 @@ pub async fn verify_bucket(
         findings: found.findings,
         ..VerifyReport::default()
     };
+    let tables = TableCheck {
+        bucket,
+        orphan_before_ms,
+        files: AtomicU64::new(0),
+    };
+    let (mut table_objects, mut with_table) = (Vec::new(), Vec::new());
+    if found.has_tables {
+        table_objects = tables.list().await?;
+    }
     let segments = &SegmentChecker::new(bucket, &progress.bytes);
     let mut checks = stream::iter(found.partitions)
         .map(|found| async move {
@@ -73,6 +85,7 @@ pub async fn verify_bucket(
         if let Some(name) = &checked.name {
             names.insert(found.keys.prefix().to_owned(), name.clone());
         }
+        with_table.extend(checked.has_table.then_some(found.keys));
         report.add(found.cluster_id, checked);
         progress.partitions.fetch_add(1, Ordering::Relaxed);
     }
@@ -82,6 +95,10 @@ pub async fn verify_bucket(
     for finding in unfinished::findings(bucket, &names, orphan_before_ms).await? {
         report.findings.add(finding);
     }
+    for finding in tables.run(with_table, table_objects).await? {
+        report.findings.add(finding);
+    }
+    report.table_files = tables.files.into_inner();
     report.check_clusters(bucket).await?;
     report.segments = progress.segments.load(Ordering::Relaxed);
     report.bytes = progress.bytes.load(Ordering::Relaxed);

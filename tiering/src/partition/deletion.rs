@@ -6,6 +6,7 @@
 
 use std::collections::HashSet;
 
+use bytes::Bytes;
 use strandline_types::LeaderEpoch;
 
 use super::RemotePartition;
@@ -14,6 +15,7 @@ use super::sweep::Orphans;
 use crate::error::TieringError;
 use crate::manifest::Manifest;
 use crate::manifest::chain::Verdict;
+use crate::table::TABLE_TAG;
 
 impl RemotePartition {
     /// Deletes the partition permanently. Only its last manifest remains, as a tombstone that stops
@@ -23,6 +25,10 @@ impl RemotePartition {
             drop_segments(manifest);
             manifest.pending_deletes.clear();
             manifest.deleted = true;
+            if manifest.tagged.get(TABLE_TAG).is_some() {
+                // The empty field shows that the topic had a table.
+                manifest.tagged.set(TABLE_TAG, Bytes::new());
+            }
             Ok(Verdict::Write)
         });
         if let Err(error) = committed.await {
@@ -46,9 +52,14 @@ impl RemotePartition {
             let keys: Vec<_> = keys.filter(|key| *key != tombstone).collect();
             bucket.delete_many(&keys).await?;
             if page.is_last {
-                return self.abort_if_permitted(LeaderEpoch::MAX).await;
+                break;
             }
         }
+        // The staged files are gone, so this partition cannot add a file after the listing.
+        if self.has_table() {
+            self.table_keys().delete_all(bucket).await?;
+        }
+        self.abort_if_permitted(LeaderEpoch::MAX).await
     }
 
     /// Deletes all tiered records without a grace period. The chain stays open for later uploads.

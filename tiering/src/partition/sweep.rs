@@ -19,6 +19,7 @@ use crate::error::TieringError;
 use crate::key::{self, SegmentName};
 use crate::manifest::chain::Verdict;
 use crate::manifest::{ManifestView, PendingDelete, SegmentEntry};
+use crate::table::staged_epoch;
 
 const PARALLEL_ABORTS: usize = 8;
 
@@ -182,10 +183,9 @@ impl RemotePartition {
         uploads.retain(|upload| match self.keys.parse_manifest(&upload.key) {
             // In a directory, the writers of the next manifest could mix up their temporary files.
             Some(number) => number <= head,
-            None => self
-                .keys
-                .relative(&upload.key)
-                .is_some_and(|name| may_sweep(name, epoch)),
+            None => self.keys.relative(&upload.key).is_some_and(|name| {
+                may_sweep(name, epoch) || staged_epoch(name).is_some_and(|e| e <= epoch)
+            }),
         });
         stream::iter(uploads)
             .map(|upload| async move {
@@ -199,7 +199,7 @@ impl RemotePartition {
     }
 }
 
-/// Returns `false` for manifests, foreign objects and the uploads of later leaders.
+/// Returns `false` for manifests, staged table files, foreign objects and the uploads of later leaders.
 fn may_sweep(name: &str, epoch: LeaderEpoch) -> bool {
     key::is_sealed_list(name)
         || SegmentName::parse(name).is_some_and(|segment| segment.leader_epoch <= epoch)

@@ -203,7 +203,7 @@ async fn r21_another_broker_finishes_an_interrupted_deletion() {
     store.plan(On::Delete, "", [None, Some(Fault::Denied)]);
     leader.delete_all(0).await.unwrap_err();
     let other = tier(small(&bucket));
-    let found = other.survey().await.unwrap();
+    let found = other.survey().await.unwrap().partitions;
     other.finish_deletion(&found[0], 0).await.unwrap();
     let left = bucket.list("", None).await.unwrap();
     assert_eq!(left.len(), 1, "only the tombstone may remain");
@@ -219,7 +219,7 @@ async fn r21_damaged_manifest_does_not_block_a_deletion() {
     let manifests = bucket.list(&leader.manifests_key(), None).await.unwrap();
     store.overwrite(&manifests[0].key, "garbage").await.unwrap();
     let other = tier(small(&bucket));
-    let found = other.survey().await.unwrap();
+    let found = other.survey().await.unwrap().partitions;
     other.finish_deletion(&found[0], 0).await.unwrap();
     upload(&leader, &log, 1).await.unwrap_err();
     assert_eq!(bucket.list("", None).await.unwrap().len(), 1);
@@ -237,9 +237,9 @@ async fn r21_survey_finds_the_unfinished_upload_of_a_deleted_partition() {
     let partial = dir.path().join(format!("{segment}#1"));
     std::fs::write(&partial, "part").unwrap();
     let other = tier(small(&bucket));
-    let found = other.survey().await.unwrap();
+    let found = other.survey().await.unwrap().partitions;
     other.finish_deletion(&found[0], 0).await.unwrap();
-    assert!(!partial.exists() && other.survey().await.unwrap().is_empty());
+    assert!(!partial.exists() && other.survey().await.unwrap().partitions.is_empty());
 }
 
 #[tokio::test]

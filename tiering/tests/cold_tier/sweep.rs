@@ -96,11 +96,11 @@ async fn survey_finds_this_clusters_partitions_until_they_are_deleted() {
             .await;
     }
     bucket.put("notes/a/b/c/d", Bytes::new()).await.unwrap();
-    let found = ours.survey().await.unwrap();
+    let found = ours.survey().await.unwrap().partitions;
     assert_eq!(found.iter().map(|p| p.partition).sum::<i32>(), 11);
     tier(small(&bucket))
         .finish_deletion(&found[0], 0)
         .await
         .unwrap();
-    assert_eq!(ours.survey().await.unwrap(), found[1..]);
+    assert_eq!(ours.survey().await.unwrap().partitions, found[1..]);
 }

@@ -68,6 +68,8 @@ pub struct RemoteState {
     pub(super) unaccounted_end: AtomicI64,
     /// Whether the last tiering work failed with an error that a retry does not repair.
     pub(super) has_failed_for_good: AtomicBool,
+    /// Whether the chain is known to have a table.
+    pub(super) has_table: AtomicBool,
 }
 
 /// The cached manifest chain of a partition.
@@ -107,6 +109,7 @@ impl RemoteState {
             dropped_end: AtomicI64::new(0),
             unaccounted_end: AtomicI64::new(0),
             has_failed_for_good: AtomicBool::new(false),
+            has_table: AtomicBool::new(false),
             tier,
             store_folder,
             id,

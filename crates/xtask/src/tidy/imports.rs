@@ -11,7 +11,7 @@ use crate::run::Failure;
 use crate::tidy::Finding;
 
 /// The workspace crates, lowest layer first, each with the workspace crates that it may import.
-const ALLOWED_IMPORTS: [(&str, &[&str]); 24] = [
+const ALLOWED_IMPORTS: [(&str, &[&str]); 25] = [
     ("types", &[]),
     ("env", &[]),
     ("records", &["types"]),
@@ -29,6 +29,7 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 24] = [
         "tiering",
         &["types", "env", "telemetry", "records", "bucket", "log"],
     ),
+    ("lake", &["types", "env", "records", "bucket", "tiering"]),
     ("replication", &["types"]),
     ("balancer", &["types", "replication"]),
     ("metadata", &["types", "env", "peer", "replication"]),
@@ -56,6 +57,7 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 24] = [
             "coordinator",
             "replication",
             "tiering",
+            "lake",
             "metadata",
         ],
     ),
@@ -74,6 +76,7 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 24] = [
             "group-coordinator",
             "transaction-coordinator",
             "tiering",
+            "lake",
             "metadata",
             "security",
             "net",
@@ -106,11 +109,12 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 24] = [
     ("xtask", &[]),
 ];
 /// Third-party crates, each with the only workspace crate that may import it.
-const RESTRICTED: [(&str, &[&str]); 7] = [
+const RESTRICTED: [(&str, &[&str]); 8] = [
     ("kafka-protocol", &["wire"]),
     // The baseline of a replay uses the library without our code.
     ("object_store", &["bucket", "bench"]),
     ("foyer", &["tiering"]),
+    ("parquet", &["lake"]),
     ("openraft", &["metadata"]),
     ("axum", &["broker"]),
     ("rustls", &["security", "net"]),

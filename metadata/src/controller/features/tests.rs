@@ -47,3 +47,20 @@ fn unsupported_levels_and_implicit_downgrades_are_rejected() {
             .is_empty()
     );
 }
+
+#[test]
+fn table_needs_level_1() {
+    let gated = |value: &str| {
+        let record = Record::Config(crate::record::ConfigRecord {
+            resource: crate::record::ConfigResource {
+                kind: crate::record::ConfigResourceType::Topic,
+                name: "t".to_owned(),
+            },
+            name: "strandline.table.format".to_owned(),
+            value: Some(value.to_owned()),
+        });
+        gate(&brokers(1), Ok((vec![record], ()))).err()
+    };
+    let too_low = RequestError::MetadataVersionTooLow { required: 1 };
+    assert_eq!((gated("parquet"), gated("none")), (Some(too_low), None));
+}

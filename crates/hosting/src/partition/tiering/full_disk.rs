@@ -15,7 +15,7 @@ impl Partition {
 
     /// Returns `true` if the bucket is a directory on the log's disk and that disk is full.
     /// Deletions then take priority over uploads.
-    pub(super) fn is_store_full(&self) -> bool {
+    pub(crate) fn is_store_full(&self) -> bool {
         self.log.is_disk_full() && self.is_store_on_log_disk()
     }
 

@@ -131,7 +131,7 @@ impl Partition {
     }
 
     /// Returns the offsets that are in neither tier. Fails if lost manifests may be the cause.
-    pub(super) async fn dropped_offsets(
+    pub(crate) async fn dropped_offsets(
         &self,
         remote: &RemotePartition,
         epoch: LeaderEpoch,

@@ -154,6 +154,7 @@ impl Partition {
             self.remote.forget();
             return Err(TieringError::Deleted);
         }
+        self.note_table(&remote);
         self.remote.check_matches_log(&remote, &self.log)?;
         self.find_tiered_end(&remote, io).await?;
         self.follow_log_start(&remote, io).await?;
@@ -229,6 +230,7 @@ impl Partition {
             Ok(()) | Err(TieringError::Deleted) => {}
             Err(error) => return Err(error),
         }
+        self.note_table(&remote);
         self.remote.forget();
         self.remote.is_purged.store(true, Ordering::Relaxed);
         Ok(())

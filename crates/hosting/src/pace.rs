@@ -1,15 +1,15 @@
-//! Limits the average upload rate by delaying the next upload.
+//! Limits the average rate of uploads or conversions by delaying the next one.
 
 /// Tracks how many of the written bytes the rate limit has allowed so far.
 #[derive(Debug, Default)]
-pub(super) struct Pace {
+pub(crate) struct Pace {
     allowed_bytes: u64,
     checked_ms: i64,
 }
 
 impl Pace {
     /// Returns `true` if another upload may start. `written_bytes` is the total since startup.
-    pub(super) fn allows(&mut self, written_bytes: u64, bytes_per_s: u64, now_ms: i64) -> bool {
+    pub(crate) fn allows(&mut self, written_bytes: u64, bytes_per_s: u64, now_ms: i64) -> bool {
         let elapsed_ms = now_ms.abs_diff(std::mem::replace(&mut self.checked_ms, now_ms));
         let earned = bytes_per_s.saturating_mul(elapsed_ms) / 1000;
         // An idle broker saves the allowance of at most one second.

@@ -1,0 +1,112 @@
+//! Runs one worker for each led partition that has a table, and limits their concurrency.
+//!
+//! The tier scheduler offers the partitions. Without a table, there is no task and no timer. Tiering
+//! never waits for a worker.
+
+mod worker;
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+
+use parking_lot::Mutex;
+use strandline_env::{Background, Shutdown};
+use strandline_lake::{Lake, LakeMetrics};
+use strandline_tiering::{RemoteTier, TopicLabel};
+use strandline_types::TopicId;
+use tokio::sync::{Notify, Semaphore};
+
+use crate::host::Host;
+use crate::partition::Partition;
+use worker::{Shared, Worker};
+
+/// The tables of a broker. Cheap to clone.
+#[derive(Debug, Clone)]
+pub struct TableScheduler {
+    shared: Arc<Shared>,
+    topics: Arc<Mutex<HashMap<TopicId, Topic>>>,
+    shutdown: Shutdown,
+}
+
+/// A topic that has workers.
+#[derive(Debug)]
+struct Topic {
+    label: TopicLabel,
+    /// Wakes the worker of each partition.
+    workers: HashMap<i32, Arc<Notify>>,
+}
+
+impl TableScheduler {
+    /// Creates the scheduler. `cpu` encodes the files.
+    pub fn new(
+        host: &Host,
+        tier: &RemoteTier,
+        cpu: Background,
+        metrics: LakeMetrics,
+        shutdown: &Shutdown,
+    ) -> Self {
+        let bucket = Arc::clone(tier.bucket());
+        let shared = Shared {
+            host: host.clone(),
+            lake: Lake {
+                bucket,
+                cpu,
+                metrics,
+            },
+            turns: Semaphore::new(host.config.get().strandline.table_workers),
+            history_bytes: AtomicU64::new(0),
+            pace: Mutex::default(),
+        };
+        Self {
+            shared: Arc::new(shared),
+            topics: Arc::default(),
+            shutdown: shutdown.clone(),
+        }
+    }
+
+    /// Starts or wakes the partition's worker, if the partition has a table.
+    pub(crate) fn offer(&self, partition: &Arc<Partition>) {
+        if !partition.has_table() {
+            return;
+        }
+        let (topic_id, index) = partition.remote.identity();
+        let mut topics = self.topics.lock();
+        let topic = topics.entry(topic_id).or_insert_with(|| {
+            let label = TopicLabel::of(partition.id.topic.as_str());
+            self.shared.lake.metrics.add_topic(&label);
+            let workers = HashMap::new();
+            Topic { label, workers }
+        });
+        if let Some(wake) = topic.workers.get(&index) {
+            return wake.notify_one();
+        }
+        let wake = Arc::clone(topic.workers.entry(index).or_default());
+        let worker = Worker::new(&self.shared, partition, wake);
+        let (scheduler, shutdown) = (self.clone(), self.shutdown.clone());
+        self.shared.host.tasks.spawn("a table", async move {
+            // A panic is logged, and must not stop the broker. The next scan starts a new worker.
+            let task = strandline_env::spawn("work on a table", async move {
+                tokio::select! {
+                    () = shutdown.cancelled() => {}
+                    () = worker.run() => {}
+                }
+            });
+            task.join().await;
+            scheduler.ended(topic_id, index);
+        });
+    }
+
+    fn ended(&self, topic_id: TopicId, index: i32) {
+        let mut topics = self.topics.lock();
+        let Some(mut topic) = topics.remove(&topic_id) else {
+            return;
+        };
+        topic.workers.remove(&index);
+        if !topic.workers.is_empty() {
+            topics.insert(topic_id, topic);
+        } else if topics.values().all(|other| other.label != topic.label) {
+            // A recreated topic continues the series.
+            self.shared.lake.metrics.remove_topic(&topic.label);
+        }
+    }
+}

@@ -1,0 +1,219 @@
+//! Repeats the steps of one partition's table while this broker leads the partition.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use prometheus_client::metrics::gauge::Gauge;
+use strandline_env::{Backoff, BackoffOptions};
+use strandline_lake::{Lake, LakeError, PartitionTable, Situation};
+use strandline_tiering::{RemotePartition, TieringError, TopicLabel};
+use strandline_types::LeaderEpoch;
+use tokio::sync::{Notify, Semaphore};
+
+use crate::host::Host;
+use crate::pace::Pace;
+use crate::partition::Partition;
+use crate::partition::table::LoggedTransactions;
+use crate::periodic::Periodic;
+
+/// Maximum time between two looks at an idle partition.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// Merges and retention also depend on the time, so an unchanged table is planned again after this.
+const MAX_IDLE_MS: i64 = 60_000;
+/// One step converts as much history as the rate allows in this time.
+const HISTORY_SECONDS: u64 = 10;
+const BACKOFF: BackoffOptions = BackoffOptions {
+    base: Duration::from_millis(200),
+    max: Duration::from_secs(30),
+    jitter: 0.2,
+};
+
+/// What the workers of a broker share.
+#[derive(Debug)]
+pub(super) struct Shared {
+    pub(super) host: Host,
+    pub(super) lake: Lake,
+    /// Limits the steps in progress, and therefore their memory.
+    pub(super) turns: Semaphore,
+    /// The bytes of history that were converted since the start.
+    pub(super) history_bytes: AtomicU64,
+    pub(super) pace: Mutex<Pace>,
+}
+
+/// The work on one partition's table during one leader epoch.
+#[derive(Debug)]
+pub(super) struct Worker {
+    shared: Arc<Shared>,
+    partition: Arc<Partition>,
+    epoch: LeaderEpoch,
+    label: TopicLabel,
+    table: PartitionTable,
+    wake: Arc<Notify>,
+    sweeps: Periodic,
+    /// The inputs of the last idle step, and its monotonic time.
+    idle: Option<((Situation, u64), i64)>,
+    /// The topic's lag, and this partition's share of it.
+    lag: (Gauge, i64),
+}
+
+/// What follows a step.
+enum Next {
+    Continue,
+    Wait,
+    End,
+}
+
+impl Worker {
+    pub(super) fn new(shared: &Arc<Shared>, partition: &Arc<Partition>, wake: Arc<Notify>) -> Self {
+        let label = TopicLabel::of(partition.id.topic.as_str());
+        let lag = shared
+            .lake
+            .metrics
+            .lag_offsets
+            .get_or_create(&label)
+            .clone();
+        Self {
+            shared: Arc::clone(shared),
+            partition: Arc::clone(partition),
+            epoch: partition.leader_epoch(),
+            label,
+            table: PartitionTable::new(shared.lake.clone()),
+            wake,
+            sweeps: Periodic::new(strandline_env::random()),
+            idle: None,
+            lag: (lag, 0),
+        }
+    }
+
+    pub(super) async fn run(mut self) {
+        let (clock, mut backoff) = (self.shared.host.clock.clone(), Backoff::new(BACKOFF));
+        while self.is_leader() {
+            match self.turn().await {
+                Ok(Next::Continue) => {}
+                Ok(Next::End) => return self.partition.forget_table(),
+                Ok(Next::Wait) => {
+                    backoff = Backoff::new(BACKOFF);
+                    let _ = clock.timeout(CHECK_INTERVAL, self.wake.notified()).await;
+                }
+                Err(error) => {
+                    let wait = backoff.next_delay();
+                    self.report(&error, backoff.attempts()).await;
+                    clock.sleep(wait).await;
+                }
+            }
+        }
+    }
+
+    fn is_leader(&self) -> bool {
+        let partition = &self.partition;
+        !partition.log.is_deleted() && partition.remote.leadership.epoch() == Some(self.epoch)
+    }
+
+    async fn turn(&mut self) -> Result<Next, LakeError> {
+        let (shared, partition) = (Arc::clone(&self.shared), Arc::clone(&self.partition));
+        let (host, clock) = (&shared.host, &shared.host.clock);
+        if !partition.may_write_table() {
+            return Ok(Next::Wait);
+        }
+        let remote = partition.remote.open().await?;
+        if self.is_still_idle(&remote) {
+            return Ok(Next::Wait);
+        }
+        let _turn = shared.turns.acquire().await;
+        partition.check_chain(&remote, self.epoch).await?;
+        let (situation, number) = self.inputs(&remote);
+        let log = LoggedTransactions(&partition, &host.io);
+        let began_ms = clock.monotonic_ms();
+        let step = self.table.step(&remote, &log, &situation, clock.now_ms());
+        let progress = step.await;
+        let state = remote.table()?;
+        self.set_lag(state.as_ref().map_or(0, |s| situation.lag_offsets(s)));
+        let progress = progress?;
+        let converted = &shared.history_bytes;
+        converted.fetch_add(progress.history_bytes, Ordering::Relaxed);
+        self.idle = progress.is_idle.then_some(((situation, number), began_ms));
+        let is_empty = state.is_none_or(|s| s.files.is_empty() && s.retired.is_empty());
+        Ok(match progress.is_idle {
+            false => Next::Continue,
+            true if is_empty && !situation.settings.is_converting => Next::End,
+            true => Next::Wait,
+        })
+    }
+
+    fn is_still_idle(&mut self, remote: &RemotePartition) -> bool {
+        let (host, clock) = (&self.shared.host, &self.shared.host.clock);
+        let interval_ms = host.config.sweep_interval_ms();
+        if self.sweeps.is_due(interval_ms, clock.now_ms(), clock) {
+            self.sweeps.ended(clock.now_ms(), &Ok(()));
+            self.table.request_sweep();
+            return false;
+        }
+        self.idle.is_some_and(|(inputs, since_ms)| {
+            let settings = inputs.0.settings;
+            let keep_ms = settings.retention_ms.filter(|ms| *ms >= 0);
+            let wait_ms = settings.merge_delay_ms.min(keep_ms.unwrap_or(i64::MAX));
+            let idle_ms = clock.monotonic_ms() - since_ms;
+            inputs == self.inputs(remote) && idle_ms < wait_ms.min(MAX_IDLE_MS)
+        })
+    }
+
+    /// Returns the situation and the number of the manifest.
+    fn inputs(&self, remote: &RemotePartition) -> (Situation, u64) {
+        let (partition, view) = (&self.partition, remote.view());
+        let offsets = partition.log.offsets();
+        let tiered_end = view.end_offset().unwrap_or(0);
+        let config = self.shared.host.config.get();
+        let rate = config.strandline.table_history_bytes_per_second;
+        let now_ms = self.shared.host.clock.monotonic_ms();
+        let converted = self.shared.history_bytes.load(Ordering::Relaxed);
+        let may_convert_history = self.shared.pace.lock().allows(converted, rate, now_ms);
+        let history_bytes = rate.saturating_mul(HISTORY_SECONDS);
+        let situation = Situation {
+            settings: partition.table_settings(),
+            epoch: self.epoch,
+            log_start_offset: view
+                .log_start_offset()
+                .max(partition.log.log_start_offset()),
+            // A new leader may not know yet how the tiered transactions have ended.
+            stable_end: tiered_end.min(offsets.high_watermark.min(offsets.last_stable)),
+            history_bytes: history_bytes * u64::from(may_convert_history),
+            released_version: u64::MAX,
+        };
+        (situation, view.manifest().number)
+    }
+
+    fn set_lag(&mut self, offsets: u64) {
+        let (gauge, share) = &mut self.lag;
+        let offsets = i64::try_from(offsets).unwrap_or(0);
+        gauge.inc_by(offsets - std::mem::replace(share, offsets));
+    }
+
+    async fn report(&self, error: &LakeError, attempts: u32) {
+        use TieringError::{Fenced, LeadershipOver, Locked};
+        // The tier scheduler handles these.
+        if let LakeError::Tiering(Fenced { .. } | LeadershipOver { .. } | Locked) = error {
+            return;
+        }
+        // A first failure is often a race with retention, a leader change or the topic's deletion.
+        let partition = &self.partition.id;
+        if attempts == 1 {
+            return tracing::debug!(%partition, %error, "a step of the table failed");
+        }
+        self.shared.host.controller.has_newest_metadata().await;
+        if self.is_leader() {
+            let errors = &self.shared.lake.metrics.errors;
+            errors.get_or_create(&self.label).inc();
+            if attempts.is_power_of_two() {
+                tracing::warn!(%partition, %error, attempts, "the table cannot be updated, will try again");
+            }
+        }
+    }
+}
+
+impl Drop for Worker {
+    fn drop(&mut self) {
+        self.set_lag(0);
+    }
+}

@@ -1,0 +1,172 @@
+//! Turns tiered batches into the records that a `read_committed` consumer sees. Rules: F-31, F-33.
+
+use std::collections::{HashSet, VecDeque};
+use std::ops::{ControlFlow, Range};
+
+use bytes::Bytes;
+use strandline_records::{
+    Batch, BatchError, BatchHeader, EndTransactionMarker, Record, Records, records, walk,
+};
+use strandline_tiering::RemotePartition;
+use strandline_types::{Offset, ProducerId};
+
+use crate::error::LakeError;
+use crate::rows::Row;
+
+const READ_BYTES: usize = 4 << 20;
+/// A batch that is larger after decompression is skipped.
+const MAX_BATCH_BYTES: usize = 256 << 20;
+/// A batch up to this size cannot have too many headers.
+const HARMLESS_BYTES: usize = 2 << 20;
+/// A header needs 2 bytes in a batch, but 64 bytes in memory.
+const MAX_HEADERS: i32 = 1 << 20;
+
+/// An aborted transaction.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Aborted {
+    /// Offset of its first record.
+    pub first_offset: Offset,
+    /// Its producer.
+    pub producer_id: ProducerId,
+}
+
+/// Knows the outcome of a partition's transactions, even if their markers are not tiered yet.
+pub trait Transactions: Sync {
+    /// Returns the aborted transactions that overlap `offsets`, sorted by first offset.
+    fn aborted(
+        &self,
+        offsets: Range<Offset>,
+    ) -> impl Future<Output = Result<Vec<Aborted>, LakeError>> + Send;
+}
+
+/// The committed records of one read.
+#[derive(Debug, Default)]
+pub(crate) struct Committed {
+    /// The offsets that were not returned yet.
+    pub(crate) offsets: Range<Offset>,
+    batches: VecDeque<Batch>,
+    current: Option<(BatchHeader, Records)>,
+    /// Offsets in batches that cannot be decoded.
+    pub(crate) unreadable: u64,
+}
+
+impl Committed {
+    /// Reads the first batches of `offsets`. Also returns their size.
+    pub(crate) async fn read(
+        remote: &RemotePartition,
+        transactions: &impl Transactions,
+        offsets: Range<Offset>,
+    ) -> Result<(Self, u64), LakeError> {
+        let read = remote.read_range(offsets.clone(), READ_BYTES, true).await?;
+        let offsets = offsets.start..offsets.end.min(read.end_offset);
+        let corrupt = |why| LakeError::corrupt(&remote.manifests_key(), why);
+        if offsets.is_empty() {
+            return Err(corrupt(format!("no batch follows {}", offsets.start)));
+        }
+        let mut batches = split(&read.parts).map_err(|error| corrupt(error.to_string()))?;
+        batches.retain(|batch| batch.header().base_offset < offsets.end);
+        let bytes: usize = batches.iter().map(Batch::size_in_bytes).sum();
+        let is_transactional = |batch: &Batch| batch.header().attributes.is_transactional();
+        if batches.iter().any(is_transactional) {
+            drop_aborted(&mut batches, &transactions.aborted(offsets.clone()).await?);
+        }
+        batches.retain(|batch| !batch.header().attributes.is_control());
+        let committed = Self {
+            offsets,
+            batches,
+            ..Self::default()
+        };
+        Ok((committed, bytes as u64))
+    }
+
+    /// Returns the next row. After the last one, `offsets` is empty.
+    pub(crate) fn next(&mut self) -> Option<Row> {
+        loop {
+            let Some((header, records)) = &mut self.current else {
+                self.open_batch()?;
+                continue;
+            };
+            let (header, next) = (*header, self.offsets.start);
+            let is_inside = |record: &Record| record.offset < header.next_offset();
+            match records.next() {
+                None => self.current = None,
+                // The conversion began inside this batch.
+                Some(Ok(record)) if record.offset < next => {}
+                Some(Ok(record)) if is_inside(&record) && record.offset >= self.offsets.end => {
+                    self.current = None;
+                }
+                Some(Ok(record)) if is_inside(&record) => {
+                    self.offsets.start = record.offset + 1;
+                    return Some(Row {
+                        record,
+                        leader_epoch: header.partition_leader_epoch,
+                    });
+                }
+                Some(_) => self.skip(&header),
+            }
+        }
+    }
+
+    fn open_batch(&mut self) -> Option<()> {
+        let Some(batch) = self.batches.pop_front() else {
+            self.offsets.start = self.offsets.end;
+            return None;
+        };
+        match decode(&batch) {
+            Some(records) => self.current = Some((batch.header(), records)),
+            None => self.skip(&batch.header()),
+        }
+        Some(())
+    }
+
+    /// Skips the rest of a batch.
+    fn skip(&mut self, header: &BatchHeader) {
+        let start = header.base_offset.max(self.offsets.start);
+        let end = header.next_offset().min(self.offsets.end);
+        self.unreadable += u64::try_from(end - start).unwrap_or(0);
+        self.offsets.start = self.offsets.start.max(end);
+        self.current = None;
+    }
+}
+
+fn split(parts: &[Bytes]) -> Result<VecDeque<Batch>, BatchError> {
+    // The copy also releases the reader's large chunks.
+    let mut rest = Bytes::from(parts.concat());
+    let mut batches = VecDeque::new();
+    while !rest.is_empty() {
+        let size = BatchHeader::parse(&rest)?.size_in_bytes().min(rest.len());
+        batches.push_back(Batch::from_bytes(rest.split_to(size))?);
+    }
+    Ok(batches)
+}
+
+fn drop_aborted(batches: &mut VecDeque<Batch>, aborted: &[Aborted]) {
+    let (mut aborted, mut producers) = (aborted.iter().peekable(), HashSet::new());
+    batches.retain(|batch| {
+        let header = batch.header();
+        while let Some(begun) = aborted.next_if(|a| a.first_offset <= header.last_offset()) {
+            producers.insert(begun.producer_id);
+        }
+        let marker = EndTransactionMarker::of_batch(batch).ok().flatten();
+        if marker.is_some_and(|marker| !marker.committed) {
+            producers.remove(&header.producer_id);
+        }
+        !(header.attributes.is_transactional() && producers.contains(&header.producer_id))
+    });
+}
+
+/// Returns `None` if the batch is malformed or would need too much memory.
+fn decode(batch: &Batch) -> Option<Records> {
+    if batch.size_in_bytes() <= HARMLESS_BYTES
+        && let Ok(records) = records(batch, HARMLESS_BYTES)
+    {
+        return Some(records);
+    }
+    let mut most_headers = 0;
+    let walked = walk(batch, MAX_BATCH_BYTES, |head| {
+        most_headers = head.header_count.max(most_headers);
+        ControlFlow::Continue(())
+    });
+    walked.ok().filter(|()| most_headers <= MAX_HEADERS)?;
+    records(batch, MAX_BATCH_BYTES).ok()
+}

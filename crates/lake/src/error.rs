@@ -1,0 +1,47 @@
+//! Errors of tables.
+
+use parquet::errors::ParquetError;
+use strandline_bucket::BucketError;
+use strandline_tiering::TieringError;
+
+/// Why the work on a table has failed. Repeating the work is always safe.
+#[derive(Debug, thiserror::Error)]
+pub enum LakeError {
+    /// The cold tier or the store failed.
+    #[error(transparent)]
+    Tiering(#[from] TieringError),
+    /// A file cannot be encoded or decoded.
+    #[error(transparent)]
+    Parquet(#[from] ParquetError),
+    /// An object does not have the expected content.
+    #[error("'{key}' is corrupt: {why}")]
+    Corrupt {
+        /// The object.
+        key: String,
+        /// A description of the damage.
+        why: String,
+    },
+    /// The log cannot say which transactions were aborted.
+    #[error("cannot list the aborted transactions: {0}")]
+    Transactions(String),
+    /// More files would make the manifests too large.
+    #[error(
+        "the partition's table has {0} files: raise strandline.table.file.bytes or lower the retention"
+    )]
+    TooManyFiles(usize),
+}
+
+impl LakeError {
+    pub(crate) fn corrupt(key: &str, why: impl ToString) -> Self {
+        Self::Corrupt {
+            key: key.to_owned(),
+            why: why.to_string(),
+        }
+    }
+}
+
+impl From<BucketError> for LakeError {
+    fn from(error: BucketError) -> Self {
+        Self::Tiering(error.into())
+    }
+}

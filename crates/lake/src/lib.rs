@@ -1,0 +1,28 @@
+//! Writes the tiered records of a topic as a table of Parquet files.
+//!
+//! Each partition's leader has a [`PartitionTable`], and calls [`PartitionTable::step`] until it is
+//! idle. `plan.rs` decides what a step does: convert records, merge small files, or remove expired
+//! ones. The manifest chain holds all progress, so any leader can continue. `docs/formats/table.md`
+//! describes the files and the protocol.
+#![cfg_attr(
+    test,
+    allow(clippy::disallowed_methods, reason = "tests may use the real time")
+)]
+
+mod committed;
+mod convert;
+mod error;
+mod file;
+mod json;
+mod merge;
+mod metrics;
+mod partition_table;
+mod plan;
+mod rows;
+mod schema;
+
+pub use committed::{Aborted, Transactions};
+pub use error::LakeError;
+pub use metrics::LakeMetrics;
+pub use partition_table::{Lake, PartitionTable, Progress};
+pub use plan::{Situation, TableSettings};

@@ -1,0 +1,83 @@
+//! The metrics of tables. A topic has series only while this broker works on its table.
+
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::registry::Registry;
+use strandline_tiering::TopicLabel;
+
+type Counters = Family<TopicLabel, Counter>;
+
+/// The metrics of a broker's tables.
+#[derive(Debug, Clone, Default)]
+pub struct LakeMetrics {
+    pub(crate) rows: Counters,
+    pub(crate) misfits: Counters,
+    pub(crate) skipped_offsets: Counters,
+    pub(crate) source_bytes: Counters,
+    pub(crate) written_bytes: Counters,
+    pub(crate) merges: Counters,
+    /// Failed steps.
+    pub errors: Counters,
+    /// Tiered offsets that await their conversion.
+    pub lag_offsets: Family<TopicLabel, Gauge>,
+}
+
+impl LakeMetrics {
+    /// Creates the metrics in `registry`.
+    pub fn register(registry: &mut Registry) -> Self {
+        let metrics = Self::default();
+        for (name, help, counters) in metrics.counters() {
+            registry.register(format!("strandline_table_{name}"), help, counters.clone());
+        }
+        registry.register(
+            "strandline_table_lag_offsets",
+            "Tiered offsets that are not in the table yet",
+            metrics.lag_offsets.clone(),
+        );
+        metrics
+    }
+
+    /// Creates the series of a topic, so that their first increase is visible.
+    pub fn add_topic(&self, topic: &TopicLabel) {
+        for (_, _, counters) in self.counters() {
+            counters.get_or_create(topic).inc_by(0);
+        }
+    }
+
+    /// Removes the series of a topic.
+    pub fn remove_topic(&self, topic: &TopicLabel) {
+        for (_, _, counters) in self.counters() {
+            counters.remove(topic);
+        }
+        self.lag_offsets.remove(topic);
+    }
+
+    fn counters(&self) -> Vec<(&'static str, &'static str, &Counters)> {
+        vec![
+            ("rows", "Rows added to the table", &self.rows),
+            (
+                "misfits",
+                "Rows whose value did not fit the columns",
+                &self.misfits,
+            ),
+            (
+                "skipped_offsets",
+                "Offsets that were deleted before their conversion or are unreadable",
+                &self.skipped_offsets,
+            ),
+            (
+                "source_bytes",
+                "Bytes of converted batches",
+                &self.source_bytes,
+            ),
+            (
+                "written_bytes",
+                "Bytes of written files, including merged files",
+                &self.written_bytes,
+            ),
+            ("merges", "Merges of small files", &self.merges),
+            ("errors", "Failed steps of the table", &self.errors),
+        ]
+    }
+}

@@ -1,0 +1,182 @@
+//! Decides the next step of a partition's table, without any I/O.
+
+use std::ops::Range;
+
+use strandline_tiering::{TableFile, TableState};
+use strandline_types::{LeaderEpoch, Offset};
+
+use crate::rows::day_of;
+
+/// Small files are merged once this many have passed the same number of merges. Each row is
+/// therefore rewritten only a few times.
+const MERGE_FILES: usize = 8;
+/// Maximum number of files in one merge.
+const MAX_MERGE_FILES: usize = 64;
+/// The end of the history while the conversion is disabled.
+pub(crate) const PAUSED: Offset = Offset::MAX;
+
+/// The table settings of a topic.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct TableSettings {
+    /// Whether to convert records. Retention applies in any case.
+    pub is_converting: bool,
+    /// Whether the fields of JSON values become columns.
+    pub is_json: bool,
+    /// Whether the history is converted from its end.
+    pub is_newest_first: bool,
+    /// Intended size of a file.
+    pub file_bytes: u64,
+    /// How long a past day must get no rows before its last merge.
+    pub merge_delay_ms: i64,
+    /// How long files outlive the records in the log. `None` means not at all, and a negative
+    /// value forever.
+    pub retention_ms: Option<i64>,
+}
+
+/// The inputs of a step, apart from the manifest and the time.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Situation {
+    /// The topic's settings.
+    pub settings: TableSettings,
+    /// The caller's leader epoch.
+    pub epoch: LeaderEpoch,
+    /// The partition's log start offset.
+    pub log_start_offset: Offset,
+    /// The offset below which all records are tiered and all transactions are decided.
+    pub stable_end: Offset,
+    /// Bytes of history that the step may read. With 0, it converts no history.
+    pub history_bytes: u64,
+    /// No reader needs the files that the versions up to this one have retired.
+    pub released_version: u64,
+}
+
+/// A unit of work.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Step {
+    /// Make the staged files visible.
+    Publish,
+    /// Retire the expired files.
+    Expire,
+    /// Delete the objects of retired files.
+    DeleteRetired,
+    /// Record that the conversion is disabled, so that later records count as history.
+    Pause,
+    /// Record that the conversion is enabled again.
+    Resume,
+    /// Record that the offsets below the log start cannot be converted.
+    Skip,
+    /// Merge these files. After the last merge of its rows, a file never counts as small.
+    Merge { parts: Range<usize>, is_last: bool },
+    /// Convert the first of these offsets.
+    Convert(Range<Offset>),
+    /// Convert the first or the last of these offsets, at a limited rate.
+    ConvertHistory(Range<Offset>),
+}
+
+impl Situation {
+    /// Returns the most urgent step.
+    pub(crate) fn next_step(
+        &self,
+        state: &TableState,
+        may_merge: bool,
+        now_ms: i64,
+    ) -> Option<Step> {
+        if state.is_publishing {
+            return Some(Step::Publish);
+        }
+        if state.files.iter().any(|file| self.is_expired(file, now_ms)) {
+            return Some(Step::Expire);
+        }
+        let mut retired = state.retired.iter();
+        if retired.any(|retired| retired.version <= self.released_version) {
+            return Some(Step::DeleteRetired);
+        }
+        match (self.settings.is_converting, state.history_end == PAUSED) {
+            (true, false) => {}
+            (true, true) => return Some(Step::Resume),
+            (false, false) => return Some(Step::Pause),
+            (false, true) => return None,
+        }
+        if self.lost_offsets(state) > 0 {
+            return Some(Step::Skip);
+        }
+        let start = self.log_start_offset;
+        let new = state.missing(start.max(state.history_end)..self.stable_end);
+        let history = state.missing(start..self.stable_end.min(state.history_end));
+        let history = if self.settings.is_newest_first {
+            history.last()
+        } else {
+            history.first()
+        };
+        let history = history.filter(|_| self.history_bytes > 0);
+        self.next_merge(&state.files, now_ms)
+            .filter(|_| may_merge)
+            .or_else(|| new.first().cloned().map(Step::Convert))
+            .or_else(|| history.cloned().map(Step::ConvertHistory))
+    }
+
+    /// Returns `true` if the log has none of the file's records, and the table may drop them too.
+    pub(crate) fn is_expired(&self, file: &TableFile, now_ms: i64) -> bool {
+        // As in the log, records without a timestamp count from the time they were stored.
+        let newest_ms = match file.max_timestamp {
+            ..0 => file.converted_ms,
+            timestamp => timestamp,
+        };
+        let is_old = |keep_ms| keep_ms >= 0 && newest_ms <= now_ms.saturating_sub(keep_ms);
+        file.last_offset < self.log_start_offset && self.settings.retention_ms.is_none_or(is_old)
+    }
+
+    /// Returns the number of offsets that the log has dropped while they awaited their conversion.
+    pub(crate) fn lost_offsets(&self, state: &TableState) -> u64 {
+        count(&state.missing(0..self.log_start_offset))
+    }
+
+    /// Returns the number of offsets that await their conversion.
+    pub fn lag_offsets(&self, state: &TableState) -> u64 {
+        let missing = state.missing(self.log_start_offset..self.stable_end);
+        count(&missing) * u64::from(self.settings.is_converting)
+    }
+
+    fn next_merge(&self, files: &[TableFile], now_ms: i64) -> Option<Step> {
+        let mut start = 0;
+        files
+            .chunk_by(|a, b| a.day == b.day && a.is_small && b.is_small)
+            .find_map(|run| {
+                let first = start;
+                start += run.len();
+                let run = run.iter().all(|file| file.is_small).then_some(run)?;
+                let (parts, is_last) = self.merge_in(run, now_ms)?;
+                let parts = first + parts.start..first + parts.end;
+                Some(Step::Merge { parts, is_last })
+            })
+    }
+
+    /// Chooses files from adjacent small files of one day.
+    fn merge_in(&self, run: &[TableFile], now_ms: i64) -> Option<(Range<usize>, bool)> {
+        let mut bytes = 0;
+        let is_enough = |file: &TableFile| {
+            bytes += file.bytes;
+            bytes >= self.settings.file_bytes / 2
+        };
+        if let Some(last) = run.iter().take(MAX_MERGE_FILES).position(is_enough) {
+            return Some((0..last + 1, true));
+        }
+        let quiet_since_ms = now_ms.saturating_sub(self.settings.merge_delay_ms);
+        let is_over =
+            |file: &TableFile| file.day < day_of(now_ms) && file.converted_ms <= quiet_since_ms;
+        if run.iter().all(is_over) || run.len() > MAX_MERGE_FILES {
+            let count = run.len().min(MAX_MERGE_FILES);
+            return Some((0..count, count == run.len()));
+        }
+        let are_peers = |files: &[TableFile]| files.iter().all(|f| f.merges == files[0].merges);
+        let first = run.windows(MERGE_FILES).position(are_peers)?;
+        Some((first..first + MERGE_FILES, false))
+    }
+}
+
+fn count(ranges: &[Range<Offset>]) -> u64 {
+    ranges.iter().map(|r| r.end.abs_diff(r.start)).sum()
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,101 @@
+use super::*;
+
+const DAY_MS: i64 = 86_400_000;
+const SITUATION: Situation = Situation {
+    settings: TableSettings {
+        is_converting: true,
+        is_json: false,
+        is_newest_first: false,
+        file_bytes: 2000,
+        merge_delay_ms: 100,
+        retention_ms: None,
+    },
+    epoch: 0,
+    log_start_offset: 0,
+    stable_end: 0,
+    history_bytes: 1,
+    released_version: u64::MAX,
+};
+
+/// Returns a state with small files of day 0, given their sizes and their numbers of merges.
+fn state_with(files: &[(u64, u8)]) -> TableState {
+    let files = (0..)
+        .zip(files)
+        .map(|(offset, &(bytes, merges))| TableFile {
+            first_offset: offset,
+            last_offset: offset,
+            bytes,
+            merges,
+            is_small: true,
+            converted_ms: DAY_MS - 50,
+            ..TableFile::default()
+        });
+    TableState {
+        files: files.collect(),
+        ..TableState::default()
+    }
+}
+
+#[test]
+fn small_files_are_merged_when_they_are_many_large_enough_or_their_day_is_over() {
+    let step = |files: &[(u64, u8)], now_ms| SITUATION.next_step(&state_with(files), true, now_ms);
+    let merge = |parts, is_last| Some(Step::Merge { parts, is_last });
+    let mut files = vec![(10, 1)];
+    files.extend([(1, 0); 7]);
+    assert_eq!(step(&files, DAY_MS + 49), None);
+    assert_eq!(step(&files, DAY_MS + 50), merge(0..8, true));
+    files.push((1, 0));
+    assert_eq!(step(&files, 0), merge(1..9, false));
+    assert_eq!(step(&[(600, 0); 3], 0), merge(0..2, true));
+}
+
+#[test]
+fn new_records_go_before_the_history_which_has_an_order_and_a_rate() {
+    let mut state = TableState {
+        history_end: 50,
+        ..TableState::default()
+    };
+    state.mark_done(20..30);
+    let mut situation = Situation {
+        stable_end: 60,
+        ..SITUATION
+    };
+    assert_eq!(
+        situation.next_step(&state, true, 0),
+        Some(Step::Convert(50..60))
+    );
+    state.mark_done(50..60);
+    let history = |offsets| Some(Step::ConvertHistory(offsets));
+    assert_eq!(situation.next_step(&state, true, 0), history(0..20));
+    situation.settings.is_newest_first = true;
+    assert_eq!(situation.next_step(&state, true, 0), history(30..50));
+    situation.history_bytes = 0;
+    assert_eq!(situation.next_step(&state, true, 0), None);
+}
+
+#[test]
+fn r23_records_that_retention_has_deleted_are_skipped() {
+    let situation = Situation {
+        log_start_offset: 7,
+        stable_end: 9,
+        ..SITUATION
+    };
+    let state = TableState::default();
+    assert_eq!(situation.next_step(&state, true, 0), Some(Step::Skip));
+    assert_eq!(situation.lost_offsets(&state), 7);
+}
+
+#[test]
+fn file_expires_with_its_records_or_later() {
+    let is_expired = |log_start_offset, retention_ms| {
+        let mut situation = Situation {
+            log_start_offset,
+            ..SITUATION
+        };
+        situation.settings.retention_ms = retention_ms;
+        situation.is_expired(&TableFile::default(), 100)
+    };
+    assert!(is_expired(1, None) && is_expired(1, Some(100)));
+    assert!(!is_expired(0, None) && !is_expired(0, Some(0)));
+    assert!(!is_expired(1, Some(101)) && !is_expired(1, Some(-1)));
+}

@@ -1,0 +1,117 @@
+//! Random histories of a table: leaders crash or continue after their deposition, and any request
+//! can fail, be slow, or take effect late. `STRANDLINE_SEEDS` sets the number of histories.
+//!
+//! The store checks after each change that no offset is visible twice (T-14). At the end, the rows
+//! must be the records that a `read_committed` consumer sees (T-15).
+#![allow(
+    clippy::unwrap_used,
+    clippy::disallowed_methods,
+    reason = "this is a test"
+)]
+
+mod leader;
+mod log;
+mod store;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use rand::rngs::StdRng;
+use rand::{RngExt, SeedableRng};
+use strandline_lake::TableSettings;
+use strandline_tiering::{VerifyProgress, verify_bucket};
+use tokio::time::sleep;
+
+use leader::{Leader, World};
+use store::ChaoticStore;
+
+const ROUNDS: usize = 40;
+
+#[test]
+fn t14_t15_random_histories_have_each_committed_record_exactly_once() {
+    let seeds = std::env::var("STRANDLINE_SEEDS").map_or(12, |seeds| seeds.parse().unwrap());
+    let mut merges = 0;
+    for seed in 0..seeds {
+        println!("seed {seed}");
+        let mut runtime = tokio::runtime::Builder::new_current_thread();
+        let runtime = runtime.enable_time().start_paused(true).build().unwrap();
+        merges += runtime.block_on(history(seed));
+    }
+    assert!(merges > 0);
+}
+
+/// Returns the number of merged files at the end.
+async fn history(seed: u64) -> usize {
+    let mut rng = StdRng::seed_from_u64(seed);
+    let store = ChaoticStore::new(rng.random());
+    let settings = TableSettings {
+        is_converting: rng.random(),
+        is_json: rng.random(),
+        is_newest_first: rng.random(),
+        file_bytes: rng.random_range(4_000..40_000),
+        merge_delay_ms: rng.random_range(0..3_000),
+        retention_ms: [None, Some(-1)][rng.random_range(0..2)],
+    };
+    let world = Arc::new(World {
+        bucket: store.bucket(),
+        log: Mutex::default(),
+        settings: Mutex::new(settings),
+    });
+    let mut leaders = vec![Leader::start(&world, 0).await];
+    for _ in 0..ROUNDS {
+        world.log.lock().append(&mut rng);
+        let leader = leaders.last().unwrap();
+        leader.upload().await;
+        match rng.random_range(0..20) {
+            0 if seed.is_multiple_of(3) => leader.delete_records(&mut rng).await,
+            1 => world.settings.lock().is_converting = rng.random_bool(0.8),
+            2 => world.settings.lock().is_newest_first ^= true,
+            3 => leader.merge_segments().await,
+            _ => {}
+        }
+        sleep(Duration::from_millis(rng.random_range(0..400))).await;
+        if rng.random_bool(0.25) {
+            if rng.random() {
+                leader.crash();
+            }
+            leaders.push(Leader::start(&world, leaders.len() as i32).await);
+        }
+    }
+    world.settings.lock().is_converting = true;
+    world.log.lock().end_transactions(&mut rng);
+    store.heal();
+    let last = Leader::start(&world, leaders.len() as i32).await;
+    last.upload().await;
+    // The time is simulated. All late requests arrive within it.
+    sleep(2 * store::LONGEST_DELAY).await;
+    leaders.iter().for_each(Leader::crash);
+    last.finish().await;
+    check(&world, &store, &last).await
+}
+
+async fn check(world: &World, store: &ChaoticStore, last: &Leader) -> usize {
+    let (rows, start) = (store.rows(), last.remote.view().log_start_offset());
+    let expected = world.log.lock().committed(world.settings.lock().is_json);
+    for (offset, row) in &expected {
+        match rows.get(offset) {
+            None => assert!(*offset < start, "offset {offset} is missing"),
+            Some(found) => assert_eq!(found, row),
+        }
+    }
+    assert!(rows.keys().all(|offset| expected.contains_key(offset)));
+    let state = last.remote.table().unwrap().unwrap();
+    if world.settings.lock().retention_ms.is_none() {
+        assert!(state.files.iter().all(|file| file.last_offset >= start));
+    }
+    let progress = VerifyProgress::default();
+    let report = verify_bucket(&world.bucket, 0, &progress).await.unwrap();
+    assert_eq!(report.table_files, state.files.len() as u64);
+    let mut findings = report.findings.listed;
+    findings.retain(|finding| finding.key.contains("staged") || finding.key.contains("tables"));
+    assert_eq!((findings, report.findings.problems), (Vec::new(), 0));
+
+    last.delete_topic().await;
+    assert_eq!(world.bucket.list("", None).await.unwrap().len(), 1);
+    state.files.iter().filter(|file| file.merges > 0).count()
+}

@@ -1,0 +1,187 @@
+//! Adds files to a partition's table and removes them. Rules: T-14 to T-17 (see the crate's docs).
+//!
+//! **Consistency**: a writer never puts a file at its final key. It stages the file, commits it,
+//! and lets the store copy it. The staged object is deleted before the file can be retired, so the
+//! late copy of a stale writer cannot bring a retired file back. **Crash safety**: any leader can
+//! repeat the steps after the commit. See `docs/formats/table.md`.
+
+use std::collections::HashSet;
+
+use bytes::Bytes;
+use futures::{StreamExt, TryStreamExt, stream};
+use strandline_env::random;
+use strandline_types::LeaderEpoch;
+
+use super::RemotePartition;
+use crate::error::TieringError;
+use crate::manifest::chain::Verdict;
+use crate::table::{RetiredFile, TABLE_TAG, TableFile, TableKeys, TableState, staged_epoch};
+
+const PARALLEL_COPIES: usize = 8;
+
+impl RemotePartition {
+    /// Returns `true` if the partition has ever been converted to a table.
+    pub fn has_table(&self) -> bool {
+        self.chain.manifest().tagged.get(TABLE_TAG).is_some()
+    }
+
+    /// Returns the table's state in the newest known manifest.
+    pub fn table(&self) -> Result<Option<TableState>, TieringError> {
+        TableState::of(&self.chain.manifest(), &self.keys.manifests())
+    }
+
+    /// Returns the keys of the topic's table.
+    pub fn table_keys(&self) -> TableKeys {
+        TableKeys::of_manifest(&self.chain.manifest())
+    }
+
+    /// Commits `next`. Fails with [`TieringError::TableChanged`] unless it succeeds the newest state.
+    pub async fn commit_table(
+        &self,
+        next: &TableState,
+        epoch: LeaderEpoch,
+        now_ms: i64,
+    ) -> Result<(), TieringError> {
+        let (field, key) = (next.encode(), self.keys.manifests());
+        self.commit(epoch, now_ms, |manifest| {
+            let current = TableState::of(manifest, &key)?.unwrap_or_default();
+            if current.version + 1 != next.version {
+                return Err(TieringError::TableChanged);
+            }
+            manifest.tagged.set(TABLE_TAG, field.clone());
+            Ok(Verdict::Write)
+        })
+        .await?;
+        Ok(())
+    }
+
+    /// Uploads a file to a key that readers do not see. Returns `file` with its id and size.
+    pub async fn stage_table_file(
+        &self,
+        file: TableFile,
+        content: Bytes,
+        epoch: LeaderEpoch,
+    ) -> Result<TableFile, TieringError> {
+        let _upload = self.uploads.read().await;
+        self.check_may_write(epoch)?;
+        let file = TableFile {
+            id: random(),
+            leader_epoch: epoch,
+            bytes: content.len() as u64,
+            ..file
+        };
+        let (bucket, key) = (self.bucket().clone(), self.staged_key(&file));
+        let put = async move { bucket.put(&key, content).await };
+        let put = self.shared.uploads.run("stage a table file", put).await;
+        put.ok_or(TieringError::Cancelled)??;
+        Ok(file)
+    }
+
+    /// Makes the staged files of the committed `state` visible, after removing the files that they
+    /// replace.
+    pub async fn publish_table(
+        &self,
+        state: &TableState,
+        epoch: LeaderEpoch,
+        now_ms: i64,
+    ) -> Result<(), TieringError> {
+        let upload = self.uploads.read().await;
+        self.check_may_write(epoch)?;
+        let (keys, partition) = (&self.table_keys(), self.id.partition);
+        let replaced = state.retired.iter().filter(|r| r.version == state.version);
+        let replaced: Vec<_> = replaced.map(|r| keys.data(partition, &r.file)).collect();
+        self.bucket().delete_many(&replaced).await?;
+        let copies: Vec<_> = state.staged().map(|f| self.reveal(keys, f)).collect();
+        let copies = stream::iter(copies).buffer_unordered(PARALLEL_COPIES);
+        copies.try_collect::<()>().await?;
+        let staged: Vec<_> = state.staged().map(|file| self.staged_key(file)).collect();
+        self.bucket().delete_many(&staged).await?;
+        drop(upload);
+        let mut next = state.successor();
+        next.is_publishing = false;
+        self.commit_table(&next, epoch, now_ms).await
+    }
+
+    async fn reveal(&self, keys: &TableKeys, file: &TableFile) -> Result<(), TieringError> {
+        let (from, to) = (self.staged_key(file), keys.data(self.id.partition, file));
+        match self.bucket().copy_within(&from, &to, file.bytes).await {
+            // An earlier attempt has deleted the staged object if it has completed the copy.
+            Err(error) if !error.is_not_found() => return Err(error.into()),
+            _ => {}
+        }
+        if self.bucket().head(&to).await?.size != file.bytes {
+            return Err(TieringError::corrupt(&to, "the copy is incomplete"));
+        }
+        Ok(())
+    }
+
+    /// Reads a published file and verifies it.
+    pub async fn read_table_file(&self, file: &TableFile) -> Result<Bytes, TieringError> {
+        let key = self.table_keys().data(self.id.partition, file);
+        let mut content = Vec::with_capacity(usize::try_from(file.bytes).unwrap_or(0));
+        let keep = |piece: &[u8]| content.extend_from_slice(piece);
+        file.read(self.bucket(), &key, keep).await?;
+        Ok(content.into())
+    }
+
+    /// Deletes the objects of the files that the versions up to `version` have retired.
+    pub async fn delete_retired_files(
+        &self,
+        state: &TableState,
+        version: u64,
+        epoch: LeaderEpoch,
+        now_ms: i64,
+    ) -> Result<(), TieringError> {
+        let (keys, partition) = (self.table_keys(), self.id.partition);
+        let mut next = state.successor();
+        let is_due = |retired: &mut RetiredFile| retired.version <= version;
+        let due: Vec<_> = next.retired.extract_if(.., is_due).collect();
+        let data: Vec<_> = due.iter().map(|r| keys.data(partition, &r.file)).collect();
+        let small = due.iter().filter(|retired| retired.file.is_small);
+        let copies: Vec<_> = small
+            .map(|r| keys.snapshot_copy(partition, &r.file))
+            .collect();
+        // The originals go first, so that no new copy can appear.
+        self.bucket().delete_many(&data).await?;
+        self.bucket().delete_many(&copies).await?;
+        self.commit_table(&next, epoch, now_ms).await
+    }
+
+    /// Deletes the staged files that were never committed. `state` must not be publishing, and the
+    /// caller must not stage files concurrently.
+    pub async fn sweep_staged_files(
+        &self,
+        state: &TableState,
+        epoch: LeaderEpoch,
+        now_ms: i64,
+    ) -> Result<(), TieringError> {
+        let prefix = self.keys.absolute("staged");
+        let listed = self.bucket().list(&prefix, None).await?;
+        let committed: HashSet<_> = state.staged().map(|file| self.staged_key(file)).collect();
+        let is_orphan = |key: &String| {
+            let written_in = self.keys.relative(key).and_then(staged_epoch);
+            written_in.is_some_and(|theirs| theirs <= epoch) && !committed.contains(key)
+        };
+        let keys = listed.into_iter().map(|object| object.key);
+        let orphans: Vec<_> = keys.filter(is_orphan).collect();
+        if orphans.is_empty() {
+            return Ok(());
+        }
+        // After this commit, a commit that is still in flight for one of the files must fail.
+        self.commit_table(&state.successor(), epoch, now_ms).await?;
+        self.bucket().delete_many(&orphans).await?;
+        self.metrics().swept_objects.inc_by(orphans.len() as u64);
+        Ok(())
+    }
+
+    fn check_may_write(&self, epoch: LeaderEpoch) -> Result<(), TieringError> {
+        if self.chain.manifest().deleted {
+            return Err(TieringError::Deleted);
+        }
+        self.chain.check_leader(epoch)
+    }
+
+    fn staged_key(&self, file: &TableFile) -> String {
+        self.keys.absolute(&file.staged_name())
+    }
+}

@@ -1,0 +1,131 @@
+//! Encodes and decodes the state of a partition's table as a sequence of variable-length integers.
+
+use bytes::Bytes;
+use strandline_records::{put_varlong, read_varlong};
+
+use super::{RetiredFile, TableFile, TableState};
+use crate::wire::DecodeError;
+
+const FORMAT: i64 = 1;
+
+impl TableState {
+    pub(crate) fn encode(&self) -> Bytes {
+        let mut out = Vec::new();
+        let mut put = |numbers: &[i64]| numbers.iter().for_each(|n| put_varlong(&mut out, *n));
+        put(&[FORMAT, self.version.cast_signed(), self.history_end]);
+        put(&[self.is_publishing.into(), self.done.len() as i64]);
+        for range in &self.done {
+            put(&[range.start, range.end]);
+        }
+        put(&[self.files.len() as i64]);
+        self.files.iter().for_each(|file| put(&fields(file)));
+        put(&[self.retired.len() as i64]);
+        for retired in &self.retired {
+            put(&fields(&retired.file));
+            put(&[retired.version.cast_signed()]);
+        }
+        out.into()
+    }
+
+    pub(super) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
+        let mut r = Numbers(bytes);
+        let format: i64 = r.next()?;
+        if format != FORMAT {
+            let text = format!("format {format} of the table's state is unknown");
+            return Err(DecodeError::Invalid(text));
+        }
+        Ok(Self {
+            version: r.next()?,
+            history_end: r.next()?,
+            is_publishing: r.next::<u8>()? != 0,
+            done: r.list(|r| Ok(r.next()?..r.next()?))?,
+            files: r.list(Numbers::file)?,
+            retired: r.list(|r| {
+                let (file, version) = (r.file()?, r.next()?);
+                Ok(RetiredFile { file, version })
+            })?,
+        })
+    }
+}
+
+fn fields(file: &TableFile) -> [i64; 14] {
+    [
+        file.id.cast_signed(),
+        file.leader_epoch.into(),
+        file.version.cast_signed(),
+        file.day.into(),
+        file.first_offset,
+        file.last_offset,
+        file.min_timestamp,
+        file.max_timestamp,
+        file.rows.cast_signed(),
+        file.bytes.cast_signed(),
+        file.crc.into(),
+        file.converted_ms,
+        file.merges.into(),
+        file.is_small.into(),
+    ]
+}
+
+struct Numbers<'a>(&'a [u8]);
+
+impl Numbers<'_> {
+    fn next<T: TryFrom<i64>>(&mut self) -> Result<T, DecodeError> {
+        let (number, used) = read_varlong(self.0).map_err(|_| DecodeError::Short("the table"))?;
+        self.0 = self.0.get(used..).unwrap_or_default();
+        T::try_from(number)
+            .map_err(|_| DecodeError::Invalid(format!("{number} is out of range in the table")))
+    }
+
+    fn list<T>(
+        &mut self,
+        item: impl Fn(&mut Self) -> Result<T, DecodeError>,
+    ) -> Result<Vec<T>, DecodeError> {
+        (0..self.next::<u32>()?).map(|_| item(self)).collect()
+    }
+
+    fn file(&mut self) -> Result<TableFile, DecodeError> {
+        Ok(TableFile {
+            id: self.next::<i64>()?.cast_unsigned(),
+            leader_epoch: self.next()?,
+            version: self.next()?,
+            day: self.next()?,
+            first_offset: self.next()?,
+            last_offset: self.next()?,
+            min_timestamp: self.next()?,
+            max_timestamp: self.next()?,
+            rows: self.next()?,
+            bytes: self.next()?,
+            crc: self.next()?,
+            converted_ms: self.next()?,
+            merges: self.next()?,
+            is_small: self.next::<u8>()? != 0,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn state_round_trips_and_damage_does_not_panic(
+            id: u64, day: i32, at: prop::sample::Index, byte: u8,
+        ) {
+            let mut state = TableState::default().successor();
+            let file = |id| TableFile { id, day, crc: u32::MAX, is_small: true, ..TableFile::default() };
+            state.mark_done(3..9);
+            state.add(vec![file(id), file(!id)]);
+            state.retire(|file| file.id == id);
+            let mut bytes = state.encode().to_vec();
+            prop_assert_eq!(TableState::decode(&bytes), Ok(state));
+            let at = at.index(bytes.len());
+            prop_assert!(TableState::decode(&bytes[..at]).is_err());
+            bytes[at] = byte;
+            let _ = TableState::decode(&bytes);
+        }
+    }
+}

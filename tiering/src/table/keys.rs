@@ -1,0 +1,86 @@
+//! Builds and parses the keys of a table. Its prefix is `tables/<topic>/<topic id>/<cluster id>/`.
+
+use chrono::NaiveDate;
+use strandline_types::{LeaderEpoch, TopicId};
+
+use super::TableFile;
+use crate::manifest::Manifest;
+
+/// The first part of all keys of tables.
+pub(crate) const TABLES: &str = "tables";
+/// A file system allows 255 bytes for the whole file name.
+const MAX_TOPIC_CHARS: usize = 150;
+
+/// The keys of one topic's table.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct TableKeys {
+    /// Name of the topic.
+    pub topic: String,
+    /// Id of the topic.
+    pub topic_id: TopicId,
+    /// Id of the cluster that writes the table.
+    pub cluster_id: String,
+}
+
+impl TableKeys {
+    pub(crate) fn of_manifest(manifest: &Manifest) -> Self {
+        Self {
+            topic: manifest.topic.clone(),
+            topic_id: manifest.topic_id,
+            cluster_id: manifest.cluster_id.clone(),
+        }
+    }
+
+    /// Returns the table that `key` belongs to.
+    pub(crate) fn of(key: &str) -> Option<Self> {
+        let [TABLES, topic, topic_id, cluster_id, _] = key.splitn(5, '/').collect::<Vec<_>>()[..]
+        else {
+            return None;
+        };
+        Some(Self {
+            topic: topic.to_owned(),
+            topic_id: topic_id.parse().ok()?,
+            cluster_id: cluster_id.to_owned(),
+        })
+    }
+
+    /// Returns the common prefix of the table's keys, without a trailing slash.
+    pub fn prefix(&self) -> String {
+        let (topic, topic_id, cluster_id) = (&self.topic, self.topic_id, &self.cluster_id);
+        format!("{TABLES}/{topic}/{topic_id}/{cluster_id}")
+    }
+
+    /// Returns the key at which readers find a file.
+    pub fn data(&self, partition: i32, file: &TableFile) -> String {
+        let day = NaiveDate::from_epoch_days(file.day).unwrap_or_default();
+        let (prefix, name) = (self.prefix(), self.name(partition, file));
+        format!("{prefix}/data/timestamp_day={day}/{name}.parquet")
+    }
+
+    /// Returns the key of a small file's copy, which Iceberg snapshots can use after its merge.
+    pub fn snapshot_copy(&self, partition: i32, file: &TableFile) -> String {
+        let (prefix, name) = (self.prefix(), self.name(partition, file));
+        format!("{prefix}/iceberg/small/{name}.copy")
+    }
+
+    /// Readers skip names that start with `_` or `.`, so the topic does not come first.
+    fn name(&self, partition: i32, file: &TableFile) -> String {
+        let (topic, first, last) = (&self.topic, file.first_offset, file.last_offset);
+        let id = file.id;
+        format!("part-{topic:.MAX_TOPIC_CHARS$}-{partition}-{first:020}-{last:020}-{id:016x}")
+    }
+}
+
+impl TableFile {
+    /// Returns the name of the staged file, relative to the partition's prefix.
+    pub(crate) fn staged_name(&self) -> String {
+        format!("staged/{:010}-{:016x}", self.leader_epoch, self.id)
+    }
+}
+
+/// Returns the writer's epoch if `relative` is the name of a staged file.
+pub(crate) fn staged_epoch(relative: &str) -> Option<LeaderEpoch> {
+    let (epoch, id) = relative.strip_prefix("staged/")?.split_once('-')?;
+    u64::from_str_radix(id, 16).ok()?;
+    epoch.parse().ok()
+}
