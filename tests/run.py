@@ -87,6 +87,7 @@ SUITES = [
     Suite("savings", "stories/savings.py", limit=500, quick=False, **OWN_STORE),
     Suite("tables", "stories/tables.py", limit=500, quick=False, **OWN_STORE),
     Suite("tables-flights", "stories/tables_flights.py", "--months", "1", limit=500, quick=False, **OWN_STORE),
+    Suite("tables-iceberg", "stories/tables_iceberg.py", limit=500, quick=False, **OWN_STORE),
     Suite("store-outage", "stories/store_outage.py", limit=900, quick=False, **OWN_STORE),
     Suite("bad-input-bucket", "stories/bad_input_bucket.py", limit=500, quick=False, **OWN_STORE),
     Suite("install", "stories/install.py", limit=600, quick=False, **ours("it installs Strandline"), cluster="it starts brokers of its own"),

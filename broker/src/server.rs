@@ -141,7 +141,7 @@ async fn become_ready<T>(broker: &Broker, node: &Node, health: &Health) -> T {
 }
 
 fn start_tasks(broker: &Arc<Broker>, registry: &MetricsRegistry, shutdown: &Shutdown) {
-    tier::start_tiering(&broker.host(), registry, shutdown);
+    tier::start_tiering(&broker.host(), &broker.metadata, registry, shutdown);
     bucket_survey::start(&broker.host(), &broker.metadata, shutdown);
     disk_watermark::start(&broker.host(), shutdown);
     housekeeping::start(broker, shutdown);

@@ -74,9 +74,10 @@ def hostile_json(suite, broker):
                    b"{" + b",".join(b'"f%d":1' % each for each in range(50_000)) + b"}", b'{"' + b"k" * 100_000 + b'": 1}']
         send(broker, "hostile", fitting + misfits + [b'{"n": 6, "later": true}'], message_max_bytes=16 << 20, compression_type="zstd")
         table.await_offsets(range(15))
-        equal([value for value, in table.select('"value"')], [None] * 4 + misfits + [None], "kept values")
-        equal(table.select("list(n ORDER BY n) FILTER (n > 0), max(value_offset), max(length(deep)), max(length(huge)), count(later)", ""),
-              [([1, 2, 3, 5, 6], "x", 400_000, 5 << 20, 1)], "columns")
+        # A merge may be in progress.
+        wait_until(lambda: [value for value, in table.select('"value"')] == [None] * 4 + misfits + [None], "the kept values")
+        summary = "list(n ORDER BY n) FILTER (n > 0), max(value_offset), max(length(deep)), max(length(huge)), count(later)"
+        wait_until(lambda: equal(table.select(summary, ""), [([1, 2, 3, 5, 6], "x", 400_000, 5 << 20, 1)], "columns") or True, "the columns")
         wait_until(lambda: broker.metric("strandline_table_misfits_total", topic="hostile") == len(misfits), "the count of misfits")
     with suite.check("timestamps in 150 days, or none at all, do not stop the table"):
         table, times = create(broker, "days"), [day * DAY_MS for day in range(150)]
@@ -130,8 +131,8 @@ def retention(suite, broker):
     with suite.check("files expire with their records, or later, even if the table is disabled"):
         tables = {"same": create(broker, "same"), "longer": create(broker, "longer", strandline_table_retention_ms=10 * DAY_MS)}
         for topic, table in tables.items():
-            for age in (20, 5, 0):
-                send(broker, topic, [b"v"], int(time.time() * 1000) - age * DAY_MS)
+            now_ms = int(time.time() * 1000)
+            load.send(broker, topic, ({"partition": 0, "key": None, "value": b"v", "timestamp": now_ms - age * DAY_MS, "headers": []} for age in (20, 5, 0)))
             table.await_offsets(range(3))
             delete_records(broker, topic, 2)
         tables["same"].await_offsets([2])

@@ -88,6 +88,11 @@ impl TableState {
         state.map_err(|error| TieringError::undecodable(key, error))
     }
 
+    /// Returns `true` if any file is in the table or awaits its deletion.
+    pub fn has_files(&self) -> bool {
+        !self.files.is_empty() || !self.retired.is_empty()
+    }
+
     /// Returns a copy with the next version.
     pub fn successor(&self) -> Self {
         Self {

@@ -8,7 +8,8 @@ use strandline_bucket::{
 use strandline_config::BrokerConfig;
 use strandline_env::{Background, Clock, Shutdown};
 use strandline_hosting::{Host, TableScheduler, tier_scheduler};
-use strandline_lake::LakeMetrics;
+use strandline_lake::{Catalog, CatalogLogin, CatalogOptions, Lake, LakeMetrics};
+use strandline_metadata::Metadata;
 use strandline_telemetry::MetricsRegistry;
 use strandline_tiering::{RemoteTier, RemoteTierOptions};
 use strandline_types::BrokerId;
@@ -60,14 +61,50 @@ pub(super) fn open_tier(
 }
 
 /// Starts the uploads and the conversions to tables, if the cold tier is enabled.
-pub(super) fn start_tiering(host: &Host, registry: &MetricsRegistry, shutdown: &Shutdown) {
+pub(super) fn start_tiering(
+    host: &Host,
+    metadata: &Metadata,
+    registry: &MetricsRegistry,
+    shutdown: &Shutdown,
+) {
     let Some(tier) = host.replicas.tier() else {
         return;
     };
-    let metrics = LakeMetrics::register(&mut registry.raw().lock());
-    let cpu = background("table", &host.clock);
-    let tables = TableScheduler::new(host, tier, cpu, metrics, shutdown);
+    let lake = Lake {
+        bucket: Arc::clone(tier.bucket()),
+        cpu: background("table", &host.clock),
+        metrics: LakeMetrics::register(&mut registry.raw().lock()),
+    };
+    let catalog =
+        catalog_options(&host.config.get()).map(|it| Catalog::new(it, host.clock.clone()));
+    let tables = TableScheduler::new(host, metadata, lake, catalog, shutdown);
     tier_scheduler::start(host, tables, shutdown);
+}
+
+/// Returns `None` if the broker has no Iceberg catalogue.
+fn catalog_options(config: &BrokerConfig) -> Option<CatalogOptions> {
+    let ours = &config.strandline;
+    let url = ours.table_catalog_url.clone()?;
+    let client = ours.table_catalog_oauth_client_id.clone();
+    let client = client.zip(ours.table_catalog_oauth_client_secret.as_ref());
+    let login = match (client, &ours.table_catalog_token) {
+        (Some((id, secret)), _) => CatalogLogin::Client {
+            token_url: ours.table_catalog_oauth_token_url.clone(),
+            id,
+            secret: secret.expose().to_owned(),
+            scope: ours.table_catalog_oauth_scope.clone(),
+        },
+        (None, Some(token)) => CatalogLogin::Token(token.expose().to_owned()),
+        (None, None) => CatalogLogin::None,
+    };
+    let bucket_url = ours.table_catalog_bucket_url.as_ref();
+    Some(CatalogOptions {
+        url,
+        warehouse: ours.table_catalog_warehouse.clone(),
+        namespace: ours.table_catalog_namespace.clone(),
+        login,
+        bucket_url: bucket_url.unwrap_or(&config.store_url).clone(),
+    })
 }
 
 /// Returns low-priority threads (F-67). A test that controls the time keeps the work on its own runtime.

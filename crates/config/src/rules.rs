@@ -284,6 +284,12 @@ pub(crate) fn check_topic(
             "only a tiered topic can have a table",
         ));
     }
+    if config.strandline_table_iceberg_enable && broker.strandline.table_catalog_url.is_none() {
+        errors.push(conflict(
+            &[("strandline.table.iceberg.enable", &true)],
+            "the broker has no strandline.table.catalog.url",
+        ));
+    }
     errors
 }
 

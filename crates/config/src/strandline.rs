@@ -83,6 +83,26 @@ settings! {
     tier_sweep_interval_ms: i64 = long("strandline.tier.sweep.interval.ms", "86400000").at_least(0).dynamic();
     "How long an expired, merged or swept object stays in the bucket, in ms. Reads in progress can finish during this time."
     tier_delete_delay_ms: i64 = long("strandline.tier.delete.delay.ms", "600000").at_least(0);
+    "Base URL of the Iceberg REST catalogue, without `/v1`. See `docs/operations/iceberg.md`."
+    table_catalog_url: Option<String> = optional("strandline.table.catalog.url", Text).check("`http://` or `https://` URL", is_http_url);
+    "Warehouse to request from the catalogue."
+    table_catalog_warehouse: Option<String> = optional("strandline.table.catalog.warehouse", Text).check("STRING, not empty", is_not_empty);
+    "Namespace of the tables in the catalogue. Dots separate its levels."
+    table_catalog_namespace: String = string("strandline.table.catalog.namespace", "kafka").check("STRING, not empty", is_not_empty);
+    "URL under which the catalogue and the readers reach the bucket, if it differs from `strandline.store.url`. Azure needs `abfss://container@account.dfs.core.windows.net/prefix`."
+    table_catalog_bucket_url: Option<String> = optional("strandline.table.catalog.bucket.url", Text).check("STRING, not empty", is_not_empty);
+    "Time between a broker's commits to one Iceberg table, in ms."
+    table_catalog_commit_interval_ms: u64 = long("strandline.table.catalog.commit.interval.ms", "60000").at_least(100).dynamic();
+    "Bearer token for the catalogue."
+    table_catalog_token: Option<Secret> = optional("strandline.table.catalog.token", Password).check("PASSWORD, printable ASCII without spaces", is_token);
+    "OAuth client id for the catalogue. Together with the secret, it takes precedence over the token."
+    table_catalog_oauth_client_id: Option<String> = optional("strandline.table.catalog.oauth.client.id", Text).check("STRING, not empty", is_not_empty);
+    "OAuth client secret for the catalogue."
+    table_catalog_oauth_client_secret: Option<Secret> = optional("strandline.table.catalog.oauth.client.secret", Password).check("PASSWORD, not empty", is_not_empty);
+    "OAuth token endpoint. Defaults to the catalogue's own endpoint, `/v1/oauth/tokens`."
+    table_catalog_oauth_token_url: Option<String> = optional("strandline.table.catalog.oauth.token.url", Text).check("`http://` or `https://` URL", is_http_url);
+    "OAuth scope to request."
+    table_catalog_oauth_scope: String = string("strandline.table.catalog.oauth.scope", "catalog").check("STRING, not empty", is_not_empty);
     "Bytes per second of history that the broker converts for all tables together. New records have no limit. 0 pauses the conversion of history."
     table_history_bytes_per_second: u64 = long("strandline.table.history.bytes.per.second", "20971520").at_least(0).dynamic();
     "Number of partitions whose tables the broker works on at the same time. Each needs up to twice `strandline.table.file.bytes` plus 100 MiB of memory."

@@ -131,6 +131,12 @@ settings! {
     strandline_table_format: TableFormat = one_of("strandline.table.format", "none", TableFormat::NAMES);
     "Which records of the topic's history are converted first when the table is enabled."
     strandline_table_history_order: HistoryOrder = one_of("strandline.table.history.order", "oldest", HistoryOrder::NAMES);
+    "Whether the table is registered in the Iceberg catalogue at `strandline.table.catalog.url`."
+    strandline_table_iceberg_enable: bool = boolean("strandline.table.iceberg.enable", "false");
+    "Format version of the Iceberg table. Raising it upgrades the table, and lowering it has no effect."
+    strandline_table_iceberg_format_version: i32 = int("strandline.table.iceberg.format.version", "2").between(2, 3);
+    "How long a replaced Iceberg snapshot and its files stay readable, in ms. Choose more than the longest query takes."
+    strandline_table_iceberg_snapshot_retention_ms: i64 = long("strandline.table.iceberg.snapshot.retention.ms", "3600000").at_least(0);
     "How long a past day must get no new rows before its remaining small files are merged, in ms."
     strandline_table_merge_delay_ms: i64 = long("strandline.table.merge.delay.ms", "3600000").at_least(0);
     "Age up to which the table keeps files whose records have left the log, in ms. -2 deletes the files with the records, and -1 means no limit."

@@ -78,7 +78,7 @@ async fn survey(host: &Host, metadata: &Metadata, tier: &RemoteTier) -> Result<(
     for table in found.tables {
         let topics = image.topics();
         if topics.by_id(table.topic_id).is_none() && topics.was_removed(table.topic_id) {
-            result = result.and(table.delete_all(tier.bucket()).await);
+            result = result.and(table.delete_own_objects(tier.bucket()).await);
         }
     }
     if !unknown.is_empty() {

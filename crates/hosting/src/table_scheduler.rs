@@ -3,6 +3,7 @@
 //! The tier scheduler offers the partitions. Without a table, there is no task and no timer. Tiering
 //! never waits for a worker.
 
+mod registration;
 mod worker;
 
 use std::collections::HashMap;
@@ -10,14 +11,16 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
 use parking_lot::Mutex;
-use strandline_env::{Background, Shutdown};
-use strandline_lake::{Lake, LakeMetrics};
-use strandline_tiering::{RemoteTier, TopicLabel};
+use strandline_env::Shutdown;
+use strandline_lake::{Catalog, Lake};
+use strandline_metadata::Metadata;
+use strandline_tiering::TopicLabel;
 use strandline_types::TopicId;
 use tokio::sync::{Notify, Semaphore};
 
 use crate::host::Host;
 use crate::partition::Partition;
+use registration::Exchange;
 use worker::{Shared, Worker};
 
 /// The tables of a broker. Cheap to clone.
@@ -25,34 +28,32 @@ use worker::{Shared, Worker};
 pub struct TableScheduler {
     shared: Arc<Shared>,
     topics: Arc<Mutex<HashMap<TopicId, Topic>>>,
-    shutdown: Shutdown,
 }
 
 /// A topic that has workers.
 #[derive(Debug)]
 struct Topic {
     label: TopicLabel,
+    exchange: Arc<Mutex<Exchange>>,
     /// Wakes the worker of each partition.
     workers: HashMap<i32, Arc<Notify>>,
 }
 
 impl TableScheduler {
-    /// Creates the scheduler. `cpu` encodes the files.
+    /// Creates the scheduler.
     pub fn new(
         host: &Host,
-        tier: &RemoteTier,
-        cpu: Background,
-        metrics: LakeMetrics,
+        metadata: &Metadata,
+        lake: Lake,
+        catalog: Option<Catalog>,
         shutdown: &Shutdown,
     ) -> Self {
-        let bucket = Arc::clone(tier.bucket());
         let shared = Shared {
             host: host.clone(),
-            lake: Lake {
-                bucket,
-                cpu,
-                metrics,
-            },
+            metadata: metadata.clone(),
+            shutdown: shutdown.clone(),
+            lake,
+            catalog: catalog.map(Arc::new),
             turns: Semaphore::new(host.config.get().strandline.table_workers),
             history_bytes: AtomicU64::new(0),
             pace: Mutex::default(),
@@ -60,7 +61,6 @@ impl TableScheduler {
         Self {
             shared: Arc::new(shared),
             topics: Arc::default(),
-            shutdown: shutdown.clone(),
         }
     }
 
@@ -74,15 +74,18 @@ impl TableScheduler {
         let topic = topics.entry(topic_id).or_insert_with(|| {
             let label = TopicLabel::of(partition.id.topic.as_str());
             self.shared.lake.metrics.add_topic(&label);
-            let workers = HashMap::new();
-            Topic { label, workers }
+            Topic {
+                label,
+                exchange: Arc::default(),
+                workers: HashMap::new(),
+            }
         });
         if let Some(wake) = topic.workers.get(&index) {
             return wake.notify_one();
         }
         let wake = Arc::clone(topic.workers.entry(index).or_default());
-        let worker = Worker::new(&self.shared, partition, wake);
-        let (scheduler, shutdown) = (self.clone(), self.shutdown.clone());
+        let worker = Worker::new(&self.shared, partition, &topic.exchange, wake);
+        let (scheduler, shutdown) = (self.clone(), self.shared.shutdown.clone());
         self.shared.host.tasks.spawn("a table", async move {
             // A panic is logged, and must not stop the broker. The next scan starts a new worker.
             let task = strandline_env::spawn("work on a table", async move {

@@ -29,6 +29,30 @@ pub enum LakeError {
         "the partition's table has {0} files: raise strandline.table.file.bytes or lower the retention"
     )]
     TooManyFiles(usize),
+    /// An Iceberg manifest cannot be compressed.
+    #[error(transparent)]
+    Compression(#[from] std::io::Error),
+    /// The catalogue is unreachable, or its response is invalid.
+    #[error("cannot use the catalogue: {0}")]
+    Catalog(String),
+    /// The catalogue has responded with an error.
+    #[error("the catalogue responded with status {status}: {message}")]
+    Rejected {
+        /// The HTTP status.
+        status: u16,
+        /// The catalogue's explanation.
+        message: String,
+    },
+    /// The broker does not change a table that it cannot fully understand.
+    #[error(
+        "cannot use the Iceberg table '{table}', because {why}: drop it without purging its files, and the brokers create it again"
+    )]
+    ForeignTable {
+        /// Its name.
+        table: String,
+        /// The reason.
+        why: &'static str,
+    },
 }
 
 impl LakeError {

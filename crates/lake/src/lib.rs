@@ -1,4 +1,4 @@
-//! Writes the tiered records of a topic as a table of Parquet files.
+//! Writes the tiered records of a topic as a table of Parquet files, and registers it with Iceberg.
 //!
 //! Each partition's leader has a [`PartitionTable`], and calls [`PartitionTable::step`] until it is
 //! idle. `plan.rs` decides what a step does: convert records, merge small files, or remove expired
@@ -13,6 +13,7 @@ mod committed;
 mod convert;
 mod error;
 mod file;
+mod iceberg;
 mod json;
 mod merge;
 mod metrics;
@@ -23,6 +24,9 @@ mod schema;
 
 pub use committed::{Aborted, Transactions};
 pub use error::LakeError;
+pub use iceberg::{
+    Catalog, CatalogLogin, CatalogOptions, IcebergSettings, IcebergTable, Registered,
+};
 pub use metrics::LakeMetrics;
 pub use partition_table::{Lake, PartitionTable, Progress};
 pub use plan::{Situation, TableSettings};

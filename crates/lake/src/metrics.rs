@@ -17,6 +17,9 @@ pub struct LakeMetrics {
     pub(crate) source_bytes: Counters,
     pub(crate) written_bytes: Counters,
     pub(crate) merges: Counters,
+    pub(crate) snapshots: Counters,
+    /// Failed updates of the catalogue.
+    pub catalog_errors: Counters,
     /// Failed steps.
     pub errors: Counters,
     /// Tiered offsets that await their conversion.
@@ -78,6 +81,12 @@ impl LakeMetrics {
             ),
             ("merges", "Merges of small files", &self.merges),
             ("errors", "Failed steps of the table", &self.errors),
+            ("snapshots", "Committed Iceberg snapshots", &self.snapshots),
+            (
+                "catalog_errors",
+                "Failed updates of the Iceberg table",
+                &self.catalog_errors,
+            ),
         ]
     }
 }

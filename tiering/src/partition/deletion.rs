@@ -57,7 +57,7 @@ impl RemotePartition {
         }
         // The staged files are gone, so this partition cannot add a file after the listing.
         if self.has_table() {
-            self.table_keys().delete_all(bucket).await?;
+            self.table_keys().delete_own_objects(bucket).await?;
         }
         self.abort_if_permitted(LeaderEpoch::MAX).await
     }

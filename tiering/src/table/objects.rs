@@ -31,17 +31,30 @@ impl TableFile {
 }
 
 impl TableKeys {
-    /// Deletes all objects of the table. Its topic must be deleted.
-    pub async fn delete_all(&self, bucket: &Bucket) -> Result<(), TieringError> {
-        let (prefix, mut after) = (self.prefix(), None);
-        loop {
-            let page = bucket.list_page(&prefix, after.as_deref()).await?;
-            let keys: Vec<_> = page.objects.into_iter().map(|object| object.key).collect();
-            bucket.delete_many(&keys).await?;
-            if page.is_last {
-                return Ok(());
-            }
-            after = keys.into_iter().next_back();
+    /// Deletes the objects of a deleted topic's table. The files of an Iceberg catalogue stay,
+    /// because it needs them to drop the table.
+    pub async fn delete_own_objects(&self, bucket: &Bucket) -> Result<(), TieringError> {
+        for directory in ["data", "iceberg", "schema"] {
+            delete_below(bucket, &format!("{}/{directory}", self.prefix())).await?;
         }
+        Ok(())
+    }
+
+    /// Deletes all objects of a deleted topic's table, after the catalogue has dropped it.
+    pub async fn delete_all(&self, bucket: &Bucket) -> Result<(), TieringError> {
+        delete_below(bucket, &self.prefix()).await
+    }
+}
+
+async fn delete_below(bucket: &Bucket, prefix: &str) -> Result<(), TieringError> {
+    let mut after = None;
+    loop {
+        let page = bucket.list_page(prefix, after.as_deref()).await?;
+        let keys: Vec<_> = page.objects.into_iter().map(|object| object.key).collect();
+        bucket.delete_many(&keys).await?;
+        if page.is_last {
+            return Ok(());
+        }
+        after = keys.into_iter().next_back();
     }
 }

@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering;
 
 use strandline_config::{HistoryOrder, TableFormat, TableValue};
 use strandline_env::Pool;
-use strandline_lake::{Aborted, LakeError, TableSettings, Transactions};
+use strandline_lake::{Aborted, IcebergSettings, LakeError, TableSettings, Transactions};
 use strandline_tiering::{RemotePartition, TieringError};
 use strandline_types::{LeaderEpoch, Offset};
 
@@ -20,9 +20,10 @@ impl Partition {
             || self.remote.has_table.load(Ordering::Relaxed)
     }
 
-    /// Records whether the chain has a table, which needs retention even if it is disabled.
+    /// Records whether the chain has files of a table. They need retention even if it is disabled.
     pub(super) fn note_table(&self, remote: &RemotePartition) {
-        let has_table = remote.has_table();
+        let has_table =
+            remote.has_table() && matches!(remote.table(), Ok(Some(state)) if state.has_files());
         self.remote.has_table.store(has_table, Ordering::Relaxed);
     }
 
@@ -43,6 +44,17 @@ impl Partition {
             merge_delay_ms: config.strandline_table_merge_delay_ms,
             retention_ms: (retention_ms != -2).then_some(retention_ms),
         }
+    }
+
+    /// Returns `None` unless the table is registered in the catalogue.
+    pub(crate) fn iceberg_settings(&self) -> Option<IcebergSettings> {
+        let config = self.config.load();
+        let settings = IcebergSettings {
+            format_version: u8::try_from(config.strandline_table_iceberg_format_version)
+                .unwrap_or(2),
+            snapshot_retention_ms: config.strandline_table_iceberg_snapshot_retention_ms,
+        };
+        config.strandline_table_iceberg_enable.then_some(settings)
     }
 
     /// Returns `false` while the bucket must not grow, or before the first record.

@@ -6,12 +6,14 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use prometheus_client::metrics::gauge::Gauge;
-use strandline_env::{Backoff, BackoffOptions};
-use strandline_lake::{Lake, LakeError, PartitionTable, Situation};
-use strandline_tiering::{RemotePartition, TieringError, TopicLabel};
+use strandline_env::{Backoff, BackoffOptions, Shutdown};
+use strandline_lake::{Catalog, IcebergSettings, Lake, LakeError, PartitionTable, Situation};
+use strandline_metadata::Metadata;
+use strandline_tiering::{RemotePartition, TableState, TieringError, TopicLabel};
 use strandline_types::LeaderEpoch;
 use tokio::sync::{Notify, Semaphore};
 
+use super::registration::{Exchange, Registration};
 use crate::host::Host;
 use crate::pace::Pace;
 use crate::partition::Partition;
@@ -34,7 +36,10 @@ const BACKOFF: BackoffOptions = BackoffOptions {
 #[derive(Debug)]
 pub(super) struct Shared {
     pub(super) host: Host,
+    pub(super) metadata: Metadata,
+    pub(super) shutdown: Shutdown,
     pub(super) lake: Lake,
+    pub(super) catalog: Option<Arc<Catalog>>,
     /// Limits the steps in progress, and therefore their memory.
     pub(super) turns: Semaphore,
     /// The bytes of history that were converted since the start.
@@ -50,6 +55,9 @@ pub(super) struct Worker {
     epoch: LeaderEpoch,
     label: TopicLabel,
     table: PartitionTable,
+    exchange: Arc<Mutex<Exchange>>,
+    /// The Iceberg settings at the last step.
+    iceberg: Option<IcebergSettings>,
     wake: Arc<Notify>,
     sweeps: Periodic,
     /// The inputs of the last idle step, and its monotonic time.
@@ -66,7 +74,12 @@ enum Next {
 }
 
 impl Worker {
-    pub(super) fn new(shared: &Arc<Shared>, partition: &Arc<Partition>, wake: Arc<Notify>) -> Self {
+    pub(super) fn new(
+        shared: &Arc<Shared>,
+        partition: &Arc<Partition>,
+        exchange: &Arc<Mutex<Exchange>>,
+        wake: Arc<Notify>,
+    ) -> Self {
         let label = TopicLabel::of(partition.id.topic.as_str());
         let lag = shared
             .lake
@@ -80,6 +93,8 @@ impl Worker {
             epoch: partition.leader_epoch(),
             label,
             table: PartitionTable::new(shared.lake.clone()),
+            exchange: Arc::clone(exchange),
+            iceberg: None,
             wake,
             sweeps: Periodic::new(strandline_env::random()),
             idle: None,
@@ -122,6 +137,9 @@ impl Worker {
             return Ok(Next::Wait);
         }
         let _turn = shared.turns.acquire().await;
+        if !self.is_leader() {
+            return Ok(Next::Continue);
+        }
         partition.check_chain(&remote, self.epoch).await?;
         let (situation, number) = self.inputs(&remote);
         let log = LoggedTransactions(&partition, &host.io);
@@ -130,16 +148,62 @@ impl Worker {
         let progress = step.await;
         let state = remote.table()?;
         self.set_lag(state.as_ref().map_or(0, |s| situation.lag_offsets(s)));
+        let is_empty = !state.as_ref().is_some_and(TableState::has_files);
+        self.register(&remote, state);
         let progress = progress?;
         let converted = &shared.history_bytes;
         converted.fetch_add(progress.history_bytes, Ordering::Relaxed);
         self.idle = progress.is_idle.then_some(((situation, number), began_ms));
-        let is_empty = state.is_none_or(|s| s.files.is_empty() && s.retired.is_empty());
         Ok(match progress.is_idle {
             false => Next::Continue,
             true if is_empty && !situation.settings.is_converting => Next::End,
             true => Next::Wait,
         })
+    }
+
+    /// Passes a published state to the topic's registration, and starts that if needed.
+    fn register(&mut self, remote: &RemotePartition, state: Option<TableState>) {
+        self.iceberg = self.partition.iceberg_settings();
+        let (shared, index) = (&self.shared, remote.id().partition);
+        let mut exchange = self.exchange.lock();
+        let (Some(settings), Some(catalog)) = (self.iceberg, shared.catalog.clone()) else {
+            exchange.states.remove(&index);
+            return;
+        };
+        let Some(state) = state.filter(|state| !state.is_publishing) else {
+            return;
+        };
+        exchange.states.insert(index, Arc::new(state));
+        exchange.settings = Some(settings);
+        if std::mem::replace(&mut exchange.is_served, true) {
+            return;
+        }
+        let registration = Registration {
+            host: shared.host.clone(),
+            metadata: shared.metadata.clone(),
+            lake: shared.lake.clone(),
+            keys: remote.table_keys(),
+            exchange: Arc::clone(&self.exchange),
+        };
+        let shutdown = shared.shutdown.clone();
+        let task = shared.lake.cpu.spawn("register a table", async move {
+            tokio::select! {
+                () = shutdown.cancelled() => {}
+                () = registration.run(catalog) => {}
+            }
+        });
+        // A panic is logged, and must not stop the broker.
+        let ended = async move { drop(task.join().await) };
+        shared.host.tasks.spawn("an Iceberg table", ended);
+    }
+
+    /// Returns the version up to which no snapshot needs the retired files.
+    fn released_version(&self) -> u64 {
+        if self.partition.iceberg_settings().is_none() {
+            return u64::MAX;
+        }
+        let (exchange, (_, index)) = (self.exchange.lock(), self.partition.remote.identity());
+        exchange.released_versions.get(&index).map_or(0, |at| *at)
     }
 
     fn is_still_idle(&mut self, remote: &RemotePartition) -> bool {
@@ -155,7 +219,9 @@ impl Worker {
             let keep_ms = settings.retention_ms.filter(|ms| *ms >= 0);
             let wait_ms = settings.merge_delay_ms.min(keep_ms.unwrap_or(i64::MAX));
             let idle_ms = clock.monotonic_ms() - since_ms;
-            inputs == self.inputs(remote) && idle_ms < wait_ms.min(MAX_IDLE_MS)
+            inputs == self.inputs(remote)
+                && self.iceberg == self.partition.iceberg_settings()
+                && idle_ms < wait_ms.min(MAX_IDLE_MS)
         })
     }
 
@@ -179,7 +245,7 @@ impl Worker {
             // A new leader may not know yet how the tiered transactions have ended.
             stable_end: tiered_end.min(offsets.high_watermark.min(offsets.last_stable)),
             history_bytes: history_bytes * u64::from(may_convert_history),
-            released_version: u64::MAX,
+            released_version: self.released_version(),
         };
         (situation, view.manifest().number)
     }
@@ -215,5 +281,7 @@ impl Worker {
 impl Drop for Worker {
     fn drop(&mut self) {
         self.set_lag(0);
+        let (_, index) = self.partition.remote.identity();
+        self.exchange.lock().states.remove(&index);
     }
 }

@@ -1,0 +1,131 @@
+//! Keeps one topic's Iceberg table up to date with the partitions that this broker leads.
+//!
+//! It runs beside the workers, so a slow catalogue delays no conversion.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use strandline_env::{Backoff, BackoffOptions};
+use strandline_lake::{Catalog, IcebergSettings, IcebergTable, Lake, LakeError, Registered};
+use strandline_metadata::Metadata;
+use strandline_tiering::{TableKeys, TableState, TopicLabel};
+use strandline_types::TopicId;
+
+use crate::host::Host;
+
+/// An unchanged table is checked after this many intervals, in case an operator has dropped it.
+const IDLE_INTERVALS: u32 = 10;
+/// How often the broker tries to drop the table of a deleted topic.
+const DROP_ATTEMPTS: u32 = 10;
+/// Several brokers commit to one table, so the first failures are usually conflicts.
+const QUIET_ATTEMPTS: u32 = 3;
+const BACKOFF: BackoffOptions = BackoffOptions {
+    base: Duration::from_millis(200),
+    max: Duration::from_secs(30),
+    jitter: 0.5,
+};
+
+/// What the workers of a topic and its registration exchange.
+#[derive(Debug, Default)]
+pub(super) struct Exchange {
+    /// The newest published state of each partition. Empty if the topic has no Iceberg table.
+    pub(super) states: BTreeMap<i32, Arc<TableState>>,
+    pub(super) settings: Option<IcebergSettings>,
+    pub(super) released_versions: HashMap<i32, u64>,
+    /// Whether a [`Registration`] is running.
+    pub(super) is_served: bool,
+}
+
+/// The work on one topic's table in the catalogue.
+#[derive(Debug)]
+pub(super) struct Registration {
+    pub(super) host: Host,
+    pub(super) metadata: Metadata,
+    pub(super) lake: Lake,
+    pub(super) keys: TableKeys,
+    pub(super) exchange: Arc<Mutex<Exchange>>,
+}
+
+impl Registration {
+    /// Runs until no worker provides a state.
+    pub(super) async fn run(self, catalog: Arc<Catalog>) {
+        let mut table = IcebergTable::new(self.lake.clone(), catalog, self.keys.clone());
+        let (mut backoff, mut idle) = (Backoff::new(BACKOFF), 0);
+        // The inputs of the last update, if nothing was left to do.
+        let mut settled = None;
+        while let Some((states, settings)) = self.inputs() {
+            let versions: Vec<_> = states.iter().map(|(at, s)| (*at, s.version)).collect();
+            let (inputs, mut wait) = (Some((versions, settings)), self.interval());
+            idle += 1;
+            if inputs != settled || idle >= IDLE_INTERVALS {
+                let (is_deleted, now_ms) = (|id| self.is_deleted(id), self.host.clock.now_ms());
+                match table.update(&states, settings, is_deleted, now_ms).await {
+                    Ok(registered) => {
+                        settled = inputs.filter(|_| !registered.has_old_snapshots);
+                        (backoff, idle) = (Backoff::new(BACKOFF), 0);
+                        self.release(registered);
+                    }
+                    Err(error) => {
+                        (settled, wait) = (None, backoff.next_delay());
+                        self.report(&error, backoff.attempts()).await;
+                    }
+                }
+            }
+            self.host.clock.sleep(wait).await;
+        }
+        self.host.controller.has_newest_metadata().await;
+        if self.is_deleted(self.keys.topic_id) {
+            self.unregister(&table).await;
+        }
+    }
+
+    fn inputs(&self) -> Option<(BTreeMap<i32, Arc<TableState>>, IcebergSettings)> {
+        let mut exchange = self.exchange.lock();
+        exchange.is_served = !exchange.states.is_empty();
+        let settings = exchange.settings.filter(|_| exchange.is_served)?;
+        Some((exchange.states.clone(), settings))
+    }
+
+    fn release(&self, registered: Registered) {
+        self.exchange.lock().released_versions = registered.released_versions;
+    }
+
+    async fn unregister(&self, table: &IcebergTable) {
+        let mut backoff = Backoff::new(BACKOFF);
+        while let Err(error) = table.unregister().await {
+            if backoff.attempts() >= DROP_ATTEMPTS {
+                let topic = &self.keys.topic;
+                return tracing::warn!(topic, %error, "the deleted topic's Iceberg table is still in the catalogue: drop it there");
+            }
+            self.host.clock.sleep(backoff.next_delay()).await;
+        }
+    }
+
+    async fn report(&self, error: &LakeError, attempts: u32) {
+        let topic = &self.keys.topic;
+        if attempts <= QUIET_ATTEMPTS {
+            return tracing::debug!(topic, %error, "an update of the Iceberg table failed");
+        }
+        self.host.controller.has_newest_metadata().await;
+        // The series exists only while the topic has workers.
+        let errors = &self.lake.metrics.catalog_errors;
+        let count = errors
+            .get(&TopicLabel::of(topic))
+            .map(|errors| errors.inc());
+        if count.is_some() && attempts.is_power_of_two() && !self.is_deleted(self.keys.topic_id) {
+            tracing::warn!(topic, %error, attempts, "the Iceberg table cannot be updated, will try again");
+        }
+    }
+
+    fn is_deleted(&self, id: TopicId) -> bool {
+        let image = self.metadata.image();
+        image.topics().by_id(id).is_none() && image.topics().was_removed(id)
+    }
+
+    fn interval(&self) -> Duration {
+        let config = self.host.config.get();
+        Duration::from_millis(config.strandline.table_catalog_commit_interval_ms)
+    }
+}
