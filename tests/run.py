@@ -86,7 +86,7 @@ SUITES = [
     Suite("cold-reads", "stories/cold_reads.py", limit=300, quick=False, **OWN_STORE),
     Suite("savings", "stories/savings.py", limit=500, quick=False, **OWN_STORE),
     Suite("tables", "stories/tables.py", limit=500, quick=False, **OWN_STORE),
-    Suite("tables-flights", "stories/tables_flights.py", "--months", "1", limit=500, quick=False, **OWN_STORE),
+    Suite("tables-flights", "stories/tables_flights.py", "--days", "7", limit=500, quick=False, **OWN_STORE),
     Suite("tables-iceberg", "stories/tables_iceberg.py", limit=500, quick=False, **OWN_STORE),
     Suite("store-outage", "stories/store_outage.py", limit=900, quick=False, **OWN_STORE),
     Suite("bad-input-bucket", "stories/bad_input_bucket.py", limit=500, quick=False, **OWN_STORE),

@@ -107,6 +107,10 @@ class IcebergCatalog:
                 requirement.validate(self.tables[name])
         except CommitFailedException as error:
             raise Rejected(409, str(error)) from None
+        # Two brokers may expire the same snapshot. No requirement can prevent that, and pyiceberg treats it as an error.
+        removed = (each for update in request["updates"] for each in update.get("snapshot-ids", ()))
+        if not all(map(self.tables[name].snapshot_by_id, removed)):
+            raise Rejected(409, "the snapshot has already expired")
         self.tables[name] = update_table_metadata(self.tables[name], tuple(UPDATES.validate_python(request["updates"])))
         if self.lost_responses:
             self.lost_responses -= 1
