@@ -91,7 +91,8 @@ def faults(suite, topic, catalog):
         leader = topic.cluster.leader(topic.name)
         topic.cluster.kill(leader)
         topic.cluster.start(leader)
-        topic.send().await_rows()
+        topic.send().await_rows().send().await_rows()
+        wait_until(lambda: catalog.lost_responses == 0, "the loss of both responses", LIMIT_S)
     with suite.check("without the catalogue, tiering and the conversion continue"):
         catalog.is_down = True
         topic.send()

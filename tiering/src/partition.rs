@@ -53,6 +53,9 @@ pub struct RemotePartition {
     read_ahead: Arc<ReadAhead>,
     /// Uploads hold a read lock. `delete_all` takes the write lock to wait for them.
     uploads: RwLock<()>,
+    /// Work that starts again after any commit holds a read lock. A commit of the table takes the
+    /// write lock, so a busy table cannot make that work repeat forever.
+    table_commits: RwLock<()>,
     /// An uploaded object that is not committed yet. A retry reuses it instead of uploading again.
     written: Mutex<Option<Written>>,
     /// Whether the last attempt to write a segment object failed.
@@ -92,6 +95,7 @@ impl RemotePartition {
             _account: account,
             read_ahead,
             uploads: RwLock::default(),
+            table_commits: RwLock::default(),
             written: Mutex::default(),
             counted_bytes,
             has_failed_write: AtomicBool::new(false),

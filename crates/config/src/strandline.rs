@@ -105,7 +105,7 @@ settings! {
     table_catalog_oauth_scope: String = string("strandline.table.catalog.oauth.scope", "catalog").check("STRING, not empty", is_not_empty);
     "Bytes per second of history that the broker converts for all tables together. New records have no limit. 0 pauses the conversion of history."
     table_history_bytes_per_second: u64 = long("strandline.table.history.bytes.per.second", "20971520").at_least(0).dynamic();
-    "Number of partitions whose tables the broker works on at the same time. Each needs up to twice `strandline.table.file.bytes` plus 100 MiB of memory."
+    "Number of partitions whose tables the broker works on at the same time. Each needs up to twice `strandline.table.file.bytes` plus 100 MiB of memory. A batch that is larger after decompression needs several times its size, and may have up to 256 MiB."
     table_workers: usize = long("strandline.table.workers", "2").between(1, 64);
     "Disk usage above which the broker deletes local copies of tiered records. If that is not enough and the object store is down, `strandline.tier.outage.policy` applies. 100 disables both."
     disk_watermark_percent: u64 = long("strandline.disk.watermark.percent", "90").between(1, 100).dynamic();

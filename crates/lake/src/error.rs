@@ -26,9 +26,16 @@ pub enum LakeError {
     Transactions(String),
     /// More files would make the manifests too large.
     #[error(
-        "the partition's table has {0} files: raise strandline.table.file.bytes or lower the retention"
+        "the partition's table has too many files: {files} for {days} days, and {retired} that wait for the Iceberg catalogue. Lower the retention, or repair the catalogue"
     )]
-    TooManyFiles(usize),
+    TooManyFiles {
+        /// The files in the table.
+        files: usize,
+        /// The days that they cover.
+        days: usize,
+        /// The files that a snapshot may still need.
+        retired: usize,
+    },
     /// An Iceberg manifest cannot be compressed.
     #[error(transparent)]
     Compression(#[from] std::io::Error),

@@ -180,7 +180,8 @@ impl IcebergTable {
         Ok(table)
     }
 
-    /// Commits a snapshot if a state has other files than the table.
+    /// Commits a snapshot if a state has other files than the table. If the small files of a
+    /// partition cannot be copied, it commits the other partitions and then fails.
     async fn add_snapshot(
         &mut self,
         table: &TableMetadata,
@@ -193,6 +194,7 @@ impl IcebergTable {
         };
         let id = (strandline_env::random::<u64>() >> 1).cast_signed();
         let mut snapshot = NewSnapshot::new(table, &self.locations, manifests.clone(), id);
+        let mut copied = Ok(());
         for (&partition, state) in states {
             let entries = match manifests.get(&partition) {
                 Some((version, _)) if *version >= state.version => continue,
@@ -206,7 +208,12 @@ impl IcebergTable {
                 None => Vec::new(),
             };
             if let Some((manifest, added)) = snapshot.replace(partition, state, entries)? {
-                self.copy_small_files(partition, added).await?;
+                // A merge may have deleted a file since the worker provided this state.
+                if let Err(error) = self.copy_small_files(partition, added).await {
+                    snapshot.restore(partition, &manifests);
+                    copied = Err(error);
+                    continue;
+                }
                 self.put(manifest).await?;
             } else if let Some((_, listed)) = manifests.get(&partition) {
                 let compared = (listed.url.clone(), state.version);
@@ -214,7 +221,7 @@ impl IcebergTable {
             }
         }
         let Some((list, updates)) = snapshot.finish(now_ms)? else {
-            return Ok(None);
+            return copied.map(|()| None);
         };
         self.put(list).await?;
         let table = self.catalog.commit(&self.name, table, &updates).await?;
@@ -222,7 +229,7 @@ impl IcebergTable {
         if let Some(snapshots) = self.lake.metrics.snapshots.get(&label) {
             snapshots.inc();
         }
-        Ok(Some(table))
+        copied.map(|()| Some(table))
     }
 
     /// A merge deletes small files at once, but a snapshot must stay readable.

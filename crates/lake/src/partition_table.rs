@@ -3,6 +3,7 @@
 //! **Crash safety**: each step starts from the state in the manifest, and takes effect with one
 //! commit. **Cancellation**: as after a crash, staged files may remain. The next step removes them.
 
+use std::collections::HashSet;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -96,6 +97,11 @@ impl PartitionTable {
         self.is_swept = false;
     }
 
+    /// Records that no record is tiered yet. If the table is enabled by now, it has no history.
+    pub fn note_nothing_tiered(&mut self, is_converting: bool) {
+        self.has_no_history = is_converting;
+    }
+
     /// Does the most urgent piece of work. An idle step sends no request.
     pub async fn step(
         &mut self,
@@ -145,7 +151,7 @@ impl PartitionTable {
     ) -> Result<Progress, LakeError> {
         let is_converting = situation.settings.is_converting;
         let Some(end) = remote.view().end_offset().filter(|_| is_converting) else {
-            self.has_no_history = is_converting;
+            self.note_nothing_tiered(is_converting);
             return Ok(Progress {
                 is_idle: true,
                 ..Progress::default()
@@ -212,6 +218,11 @@ impl PartitionTable {
                 self.merge(turn, &state.files[parts], is_last).await?;
                 self.may_merge = true;
             }
+            Step::Close(positions) => {
+                self.may_merge = false;
+                self.close(turn, positions).await?;
+                self.may_merge = true;
+            }
             Step::Convert(offsets) => {
                 self.convert(turn, offsets, u64::MAX, transactions).await?;
             }
@@ -234,9 +245,13 @@ impl PartitionTable {
         source_bytes: u64,
         transactions: &impl Transactions,
     ) -> Result<u64, LakeError> {
-        let files = turn.state.files.len() + turn.state.retired.len();
-        if files >= MAX_FILES {
-            return Err(LakeError::TooManyFiles(files));
+        let (files, retired) = (&turn.state.files, turn.state.retired.len());
+        if files.len() + retired >= MAX_FILES {
+            return Err(LakeError::TooManyFiles {
+                files: files.len(),
+                days: files.chunk_by(|a, b| a.day == b.day).count(),
+                retired,
+            });
         }
         let limits = Limits {
             file_bytes: turn.situation.settings.file_bytes,
@@ -314,6 +329,24 @@ impl PartitionTable {
         let mut next = turn.state.successor();
         next.retire(|file| parts.contains(file));
         self.add_files(turn, next, vec![(file, content)]).await?;
+        self.lake.metrics.merges.get_or_create(&turn.label).inc();
+        Ok(())
+    }
+
+    /// The copies get new names, so the retirement of the originals also removes the objects that
+    /// snapshots have used.
+    async fn close(&self, turn: &Turn<'_>, positions: Vec<usize>) -> Result<(), LakeError> {
+        let (mut ids, mut copies) = (HashSet::new(), Vec::new());
+        for at in positions {
+            let mut file = turn.state.files[at].clone();
+            let content = turn.remote.read_table_file(&file).await?;
+            ids.insert(file.id);
+            (file.is_small, file.merges) = (false, file.merges.saturating_add(1));
+            copies.push((file, content));
+        }
+        let mut next = turn.state.successor();
+        next.retire(|file| ids.contains(&file.id));
+        self.add_files(turn, next, copies).await?;
         self.lake.metrics.merges.get_or_create(&turn.label).inc();
         Ok(())
     }

@@ -12,6 +12,8 @@ use crate::rows::day_of;
 const MERGE_FILES: usize = 8;
 /// Maximum number of files in one merge.
 const MAX_MERGE_FILES: usize = 64;
+/// Maximum number of files that one step closes.
+const MAX_CLOSED_FILES: usize = 100;
 /// The end of the history while the conversion is disabled.
 pub(crate) const PAUSED: Offset = Offset::MAX;
 
@@ -48,6 +50,8 @@ pub struct Situation {
     pub history_bytes: u64,
     /// No reader needs the files that the versions up to this one have retired.
     pub released_version: u64,
+    /// Whether the bucket has no room for new files. Files still expire.
+    pub is_store_full: bool,
 }
 
 /// A unit of work.
@@ -67,6 +71,9 @@ pub(crate) enum Step {
     Skip,
     /// Merge these files. After the last merge of its rows, a file never counts as small.
     Merge { parts: Range<usize>, is_last: bool },
+    /// Replace the small files at these positions, which have nothing to merge with, by copies
+    /// that do not count as small.
+    Close(Vec<usize>),
     /// Convert the first of these offsets.
     Convert(Range<Offset>),
     /// Convert the first or the last of these offsets, at a limited rate.
@@ -99,6 +106,9 @@ impl Situation {
         }
         if self.lost_offsets(state) > 0 {
             return Some(Step::Skip);
+        }
+        if self.is_store_full {
+            return None;
         }
         let start = self.log_start_offset;
         let new = state.missing(start.max(state.history_end)..self.stable_end);
@@ -139,16 +149,29 @@ impl Situation {
 
     fn next_merge(&self, files: &[TableFile], now_ms: i64) -> Option<Step> {
         let mut start = 0;
-        files
+        let mut merges = files
             .chunk_by(|a, b| a.day == b.day && a.is_small && b.is_small)
-            .find_map(|run| {
+            .filter_map(|run| {
                 let first = start;
                 start += run.len();
                 let run = run.iter().all(|file| file.is_small).then_some(run)?;
                 let (parts, is_last) = self.merge_in(run, now_ms)?;
-                let parts = first + parts.start..first + parts.end;
-                Some(Step::Merge { parts, is_last })
-            })
+                Some((first + parts.start..first + parts.end, is_last))
+            });
+        let (parts, is_last) = merges.next()?;
+        if parts.len() > 1 {
+            return Some(Step::Merge { parts, is_last });
+        }
+        // Scattered timestamps leave many lone files, which must not cost three commits each.
+        let (mut lone, mut bytes) = (vec![parts.start], files[parts.start].bytes);
+        for (parts, _) in merges.filter(|(parts, _)| parts.len() == 1) {
+            bytes += files[parts.start].bytes;
+            if bytes > self.settings.file_bytes || lone.len() == MAX_CLOSED_FILES {
+                break;
+            }
+            lone.push(parts.start);
+        }
+        Some(Step::Close(lone))
     }
 
     /// Chooses files from adjacent small files of one day.

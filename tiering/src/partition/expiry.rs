@@ -33,6 +33,7 @@ impl RemotePartition {
         self.chain.check_leader(epoch)?;
         let end_offset = self.view().end_offset();
         let deleted = self.delete_due(self.view().manifest(), due_by_ms).await;
+        let _table_waits = self.table_commits.read().await;
         loop {
             let view = self.view();
             if view.end_offset() != end_offset {

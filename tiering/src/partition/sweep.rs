@@ -72,6 +72,7 @@ impl RemotePartition {
         now_ms: i64,
     ) -> Result<Vec<ObjectInfo>, TieringError> {
         let due_ms = now_ms.saturating_add(self.shared.delete_grace_ms);
+        let _table_waits = self.table_commits.read().await;
         loop {
             let view = self.view();
             let number = view.manifest().number;
@@ -82,6 +83,8 @@ impl RemotePartition {
             if found.is_err() || listed.iter().any(is_newer) {
                 self.refresh().await?;
                 if self.chain.manifest().number != number {
+                    // The table of a later leader may never rest.
+                    self.chain.check_leader(epoch)?;
                     continue;
                 }
             }

@@ -43,6 +43,7 @@ impl RemotePartition {
         now_ms: i64,
     ) -> Result<(), TieringError> {
         let (field, key) = (next.encode(), self.keys.manifests());
+        let _alone = self.table_commits.write().await;
         self.commit(epoch, now_ms, |manifest| {
             let current = TableState::of(manifest, &key)?.unwrap_or_default();
             if current.version + 1 != next.version {

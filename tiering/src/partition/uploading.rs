@@ -173,6 +173,7 @@ impl RemotePartition {
         now_ms: i64,
     ) -> Result<Uploaded, TieringError> {
         let Written { entry, summary } = written;
+        let _table_waits = self.table_commits.read().await;
         loop {
             // T-13: if the chain advances after the verification, a sweep may have deleted the object.
             let verified_at = self.chain.manifest().number;

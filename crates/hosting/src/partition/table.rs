@@ -57,9 +57,9 @@ impl Partition {
         config.strandline_table_iceberg_enable.then_some(settings)
     }
 
-    /// Returns `false` while the bucket must not grow, or before the first record.
+    /// Returns `false` while another cluster writes to the chain, or before the first record.
     pub(crate) fn may_write_table(&self) -> bool {
-        !self.remote.is_contested() && !self.is_store_full() && self.log.log_end_offset() > 0
+        !self.remote.is_contested() && self.log.log_end_offset() > 0
     }
 
     /// Fails if the chain does not belong to this log, or has lost manifests that a commit would

@@ -129,10 +129,18 @@ impl Worker {
     async fn turn(&mut self) -> Result<Next, LakeError> {
         let (shared, partition) = (Arc::clone(&self.shared), Arc::clone(&self.partition));
         let (host, clock) = (&shared.host, &shared.host.clock);
+        let is_converting = partition.table_settings().is_converting;
+        if partition.log.log_end_offset() == 0 {
+            self.table.note_nothing_tiered(is_converting);
+        }
         if !partition.may_write_table() {
             return Ok(Next::Wait);
         }
         let remote = partition.remote.open().await?;
+        // The first upload may come while this worker waits for its turn.
+        if remote.view().end_offset().is_none() {
+            self.table.note_nothing_tiered(is_converting);
+        }
         if self.is_still_idle(&remote) {
             return Ok(Next::Wait);
         }
@@ -236,16 +244,17 @@ impl Worker {
         let converted = self.shared.history_bytes.load(Ordering::Relaxed);
         let may_convert_history = self.shared.pace.lock().allows(converted, rate, now_ms);
         let history_bytes = rate.saturating_mul(HISTORY_SECONDS);
+        // After a loss of the disks, new records may get the offsets after the tiered end again.
+        let local_start = partition.log.log_start_offset().min(tiered_end);
         let situation = Situation {
             settings: partition.table_settings(),
             epoch: self.epoch,
-            log_start_offset: view
-                .log_start_offset()
-                .max(partition.log.log_start_offset()),
+            log_start_offset: view.log_start_offset().max(local_start),
             // A new leader may not know yet how the tiered transactions have ended.
             stable_end: tiered_end.min(offsets.high_watermark.min(offsets.last_stable)),
             history_bytes: history_bytes * u64::from(may_convert_history),
             released_version: self.released_version(),
+            is_store_full: partition.is_store_full(),
         };
         (situation, view.manifest().number)
     }

@@ -76,6 +76,14 @@ impl<'a> NewSnapshot<'a> {
         Ok(Some((manifest, added)))
     }
 
+    /// Gives a partition the manifest that it has in `parent` again, or none.
+    pub(super) fn restore(&mut self, partition: i32, parent: &Manifests) {
+        match parent.get(&partition) {
+            Some(manifest) => self.manifests.insert(partition, manifest.clone()),
+            None => self.manifests.remove(&partition),
+        };
+    }
+
     fn entry(&self, partition: i32, file: &TableFile) -> Entry {
         let bounds = |offset: i64, timestamp_ms: i64| {
             let (index, micros) = (partition.to_le_bytes(), timestamp_ms.saturating_mul(1000));

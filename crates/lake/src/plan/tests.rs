@@ -15,6 +15,7 @@ const SITUATION: Situation = Situation {
     stable_end: 0,
     history_bytes: 1,
     released_version: u64::MAX,
+    is_store_full: false,
 };
 
 /// Returns a state with small files of day 0, given their sizes and their numbers of merges.
@@ -47,6 +48,37 @@ fn small_files_are_merged_when_they_are_many_large_enough_or_their_day_is_over()
     files.push((1, 0));
     assert_eq!(step(&files, 0), merge(1..9, false));
     assert_eq!(step(&[(600, 0); 3], 0), merge(0..2, true));
+}
+
+#[test]
+fn lone_files_of_past_days_are_closed_together_within_limits() {
+    let step = |files: &[(u64, u8)]| {
+        let mut state = state_with(files);
+        for (day, file) in (0..).zip(&mut state.files) {
+            file.day = day;
+        }
+        SITUATION.next_step(&state, true, 1000 * DAY_MS)
+    };
+    let close = |count| Some(Step::Close((0..count).collect()));
+    assert_eq!(step(&[(1, 0); 150]), close(MAX_CLOSED_FILES));
+    assert_eq!(step(&[(900, 0); 3]), close(2));
+}
+
+#[test]
+fn full_store_gets_no_files_but_loses_the_expired_ones() {
+    let mut situation = Situation {
+        stable_end: 9,
+        is_store_full: true,
+        ..SITUATION
+    };
+    let mut state = state_with(&[(600, 0); 3]);
+    state.mark_done(0..3);
+    assert_eq!(situation.next_step(&state, true, 0), None);
+    situation.log_start_offset = 3;
+    assert_eq!(situation.next_step(&state, true, 0), Some(Step::Expire));
+    state.retire(|_| true);
+    let step = situation.next_step(&state, true, 0);
+    assert_eq!(step, Some(Step::DeleteRetired));
 }
 
 #[test]

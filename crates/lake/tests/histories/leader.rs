@@ -38,7 +38,7 @@ impl World {
         1_000_000_000 + self.bucket.clock().monotonic_ms()
     }
 
-    fn table(&self) -> PartitionTable {
+    pub(crate) fn table(&self) -> PartitionTable {
         PartitionTable::new(Lake {
             bucket: Arc::clone(&self.bucket),
             cpu: Background::default(),
@@ -47,7 +47,7 @@ impl World {
     }
 
     /// Returns `true` if the table is idle.
-    async fn step(
+    pub(crate) async fn step(
         &self,
         table: &mut PartitionTable,
         remote: &RemotePartition,
@@ -60,6 +60,7 @@ impl World {
             stable_end: remote.view().end_offset().unwrap_or(0),
             history_bytes: 1000,
             released_version: u64::MAX,
+            is_store_full: false,
         };
         let progress = table.step(remote, self, &situation, self.now_ms()).await?;
         Ok(progress.is_idle)

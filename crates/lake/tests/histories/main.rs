@@ -11,6 +11,7 @@
 
 mod leader;
 mod log;
+mod races;
 mod store;
 
 use std::sync::Arc;
