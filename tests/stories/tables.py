@@ -17,12 +17,13 @@ from checks import Suite, equal, require, wait_until  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from confluent_kafka import TopicPartition  # noqa: E402
 from confluent_kafka.admin import AdminClient  # noqa: E402
+from mounts import SmallDisk  # noqa: E402
 from strandline import Strandline  # noqa: E402
 from table_readers import FAST_TIERING, LIMIT_S, PROMPT_TABLE, LocalTable  # noqa: E402
 
 DAY_MS = 86_400_000
 RATE = "strandline.table.history.bytes.per.second"
-INVALID_CONFIG = 40
+INVALID_CONFIG, STORAGE_ERROR = 40, 56
 
 
 def create(broker, topic, **configs):
@@ -162,6 +163,21 @@ def tools(suite, broker):
               [(kind, str(path.relative_to(copy))) for kind, path in expected.items()], "findings")
 
 
+def full_disk(suite):
+    with suite.check("files expire while the disk with the log and the bucket is full"), SmallDisk(48) as disk:
+        with Strandline(FAST_TIERING, data_dir=disk.path / "broker") as broker:
+            table = create(broker, "kept", strandline_table_retention_ms=-1)
+            send(broker, "kept", [b"v"])
+            table.await_offsets([0])
+            delete_records(broker, "kept", 1)
+            load.create(broker, "full", retention_ms=-1, remote_storage_enable="false")
+            records = wire.batch(wire.record(0, None, bytes(200_000)))
+            with wire.Connection(broker.bootstrap, timeout=LIMIT_S) as connection:
+                require(any(wire.produce(connection, "full", 0, records)[0] == STORAGE_ERROR for _ in range(600)), "the disk is not full")
+            configure(broker, "kept", "strandline.table.retention.ms", -2)
+            table.await_offsets([])
+
+
 def leader_changes(suite):
     with Cluster(settings={**FAST_TIERING, "transaction.state.log.num.partitions": "1"}) as cluster:
         with suite.check("after kills of the leader, the table has what a read_committed consumer reads"):
@@ -192,6 +208,7 @@ def main():
     with suite.story(), Strandline({**FAST_TIERING, "transaction.state.log.num.partitions": "1"}) as broker:
         for story in (columns, hostile_json, transactions, history, retention, tools):
             story(suite, broker)
+    full_disk(suite)
     with suite.story():
         leader_changes(suite)
     suite.finish()

@@ -129,7 +129,8 @@ def main():
     with suite.story(), contextlib.nullcontext() if url else IcebergCatalog() as catalog:
         settings = catalog.settings() if catalog else {"strandline.table.catalog.url": url, "strandline.table.catalog.commit.interval.ms": "200"}
         client, url = catalog.client() if catalog else RestCatalog("other", uri=url), url or catalog.url
-        with Cluster(settings={**FAST_TIERING, **settings}) as cluster:
+        # A producer's request for metadata must not create the deleted topic again.
+        with Cluster(settings={**FAST_TIERING, **settings, "auto.create.topics.enable": "false"}) as cluster:
             topic = Topic(cluster, client, "events.all")
             read_and_evolve(suite, topic, url)
             if catalog:

@@ -49,8 +49,8 @@ async fn table_that_never_rests_does_not_stall_tiering() {
         leader.delete_records(&mut StdRng::seed_from_u64(0)).await;
         remote.table().unwrap().unwrap().version
     };
-    let ((), commits_meanwhile) = tokio::join!(table, tiering);
-    assert!(commits_meanwhile < 50, "{commits_meanwhile}");
+    let ((), table_commits) = tokio::join!(table, tiering);
+    assert!(table_commits < 50, "{table_commits}");
 }
 
 #[tokio::test(start_paused = true)]
