@@ -19,6 +19,7 @@ use crate::error::TieringError;
 use crate::key::{self, SegmentName};
 use crate::manifest::chain::Verdict;
 use crate::manifest::{ManifestView, PendingDelete, SegmentEntry};
+use crate::table::staged_epoch;
 
 const PARALLEL_ABORTS: usize = 8;
 
@@ -71,6 +72,7 @@ impl RemotePartition {
         now_ms: i64,
     ) -> Result<Vec<ObjectInfo>, TieringError> {
         let due_ms = now_ms.saturating_add(self.shared.delete_grace_ms);
+        let _table_waits = self.table_commits.read().await;
         loop {
             let view = self.view();
             let number = view.manifest().number;
@@ -81,6 +83,8 @@ impl RemotePartition {
             if found.is_err() || listed.iter().any(is_newer) {
                 self.refresh().await?;
                 if self.chain.manifest().number != number {
+                    // The table of a later leader may never rest.
+                    self.chain.check_leader(epoch)?;
                     continue;
                 }
             }
@@ -182,10 +186,9 @@ impl RemotePartition {
         uploads.retain(|upload| match self.keys.parse_manifest(&upload.key) {
             // In a directory, the writers of the next manifest could mix up their temporary files.
             Some(number) => number <= head,
-            None => self
-                .keys
-                .relative(&upload.key)
-                .is_some_and(|name| may_sweep(name, epoch)),
+            None => self.keys.relative(&upload.key).is_some_and(|name| {
+                may_sweep(name, epoch) || staged_epoch(name).is_some_and(|e| e <= epoch)
+            }),
         });
         stream::iter(uploads)
             .map(|upload| async move {
@@ -199,7 +202,7 @@ impl RemotePartition {
     }
 }
 
-/// Returns `false` for manifests, foreign objects and the uploads of later leaders.
+/// Returns `false` for manifests, staged table files, foreign objects and the uploads of later leaders.
 fn may_sweep(name: &str, epoch: LeaderEpoch) -> bool {
     key::is_sealed_list(name)
         || SegmentName::parse(name).is_some_and(|segment| segment.leader_epoch <= epoch)

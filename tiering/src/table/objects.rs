@@ -1,0 +1,60 @@
+//! Reads a table's files and deletes whole tables.
+
+use strandline_bucket::{Bucket, PART_BYTES};
+
+use super::{TableFile, TableKeys};
+use crate::error::TieringError;
+
+impl TableFile {
+    /// Passes the object at `key` to `keep` in pieces. Fails afterwards if it is not this file.
+    pub(crate) async fn read(
+        &self,
+        bucket: &Bucket,
+        key: &str,
+        mut keep: impl FnMut(&[u8]),
+    ) -> Result<(), TieringError> {
+        let mut crc = 0;
+        for start in (0..self.bytes).step_by(PART_BYTES) {
+            let end = self.bytes.min(start + PART_BYTES as u64);
+            let piece = bucket.get_range(key, start..end).await?;
+            if piece.object_size != self.bytes {
+                return Err(TieringError::corrupt(key, "its size is wrong"));
+            }
+            crc = crc32c::crc32c_append(crc, &piece.bytes);
+            keep(&piece.bytes);
+        }
+        if crc != self.crc {
+            return Err(TieringError::corrupt(key, "its checksum is wrong"));
+        }
+        Ok(())
+    }
+}
+
+impl TableKeys {
+    /// Deletes the objects of a deleted topic's table. The files of an Iceberg catalogue stay,
+    /// because it needs them to drop the table.
+    pub async fn delete_own_objects(&self, bucket: &Bucket) -> Result<(), TieringError> {
+        for directory in ["data", "iceberg", "schema"] {
+            delete_below(bucket, &format!("{}/{directory}", self.prefix())).await?;
+        }
+        Ok(())
+    }
+
+    /// Deletes all objects of a deleted topic's table, after the catalogue has dropped it.
+    pub async fn delete_all(&self, bucket: &Bucket) -> Result<(), TieringError> {
+        delete_below(bucket, &self.prefix()).await
+    }
+}
+
+async fn delete_below(bucket: &Bucket, prefix: &str) -> Result<(), TieringError> {
+    let mut after = None;
+    loop {
+        let page = bucket.list_page(prefix, after.as_deref()).await?;
+        let keys: Vec<_> = page.objects.into_iter().map(|object| object.key).collect();
+        bucket.delete_many(&keys).await?;
+        if page.is_last {
+            return Ok(());
+        }
+        after = keys.into_iter().next_back();
+    }
+}
