@@ -62,6 +62,9 @@ def secret_settings(folder, closed):
         "sasl.oauthbearer.jwks.endpoint.url": f"http://MARK-user:MARK-jwks@{closed}/keys?sig=MARK-query",
         "strandline.cluster.secret": "MARK-cluster", "strandline.store.proxy.url": f"http://MARK-user:MARK-proxy@{closed}",
         "strandline.http.token": f"${{file:{file}:token}}", "strandline.http.password": "MARK-http",
+        "strandline.table.catalog.token": "MARK-catalog", "strandline.table.catalog.oauth.client.secret": "MARK-oauth",
+        "strandline.table.catalog.oauth.client.id": "id", "strandline.table.catalog.url": f"http://MARK-user:MARK-rest@{closed}/api",
+        "strandline.table.catalog.oauth.token.url": f"http://MARK-user:MARK-login@{closed}/token?sig=MARK-query",
         "sasl.oauthbearer.client.credentials.client.secret": "MARK-unsupported"}
 
 
