@@ -76,7 +76,7 @@ install_azurite() {
 
 install_go() {
   mkdir -p "$tools/bin"
-  (cd "$tests/clients/go" && go build -o "$tools/bin/franz-go-client" .)
+  (cd "$tests/clients/go" && go build -o "$tools/bin/franz-go-client" . && go build -o "$tools/bin/sarama-client" ./sarama)
 }
 
 install_bench() {
@@ -126,7 +126,7 @@ step node "$tests/clients/node/package-lock.json"
 step prometheus /etc/debian_version
 step bench "$tests"/bench/load/*
 step clock "$tests/stories/histories/clock.c"
-step go "$tests"/clients/go/*.go "$tests/clients/go/go.sum"
+step go "$tests"/clients/go/*.go "$tests"/clients/go/sarama/*.go "$tests/clients/go/go.sum"
 # Only the audit needs cargo-deny. Compiling it would take several minutes.
 if command -v micromamba >/dev/null && [ ! -x "$tools/deny/bin/cargo-deny" ]; then
   micromamba create -q -y -p "$tools/deny" -c conda-forge cargo-deny=0.19 >/dev/null || echo "install: cannot install cargo-deny" >&2

@@ -14,6 +14,8 @@ mod audit;
 mod authorized_operations;
 mod changes;
 mod committing;
+mod consumer_group_describe;
+mod consumer_group_heartbeat;
 mod context;
 mod create_acls;
 mod create_partitions;
@@ -43,10 +45,12 @@ mod init_producer_id;
 mod join_group;
 mod leader_hints;
 mod leave_group;
+mod list_config_resources;
 mod list_groups;
 mod list_offsets;
 mod list_partition_reassignments;
 mod list_transactions;
+mod loggers;
 mod metadata;
 mod mutations;
 mod offset_commit;
@@ -226,6 +230,7 @@ async fn start(
         Api::CreateAcls => serve!(create_acls::handle, audited),
         Api::DeleteAcls => serve!(delete_acls::handle, audited),
         Api::DescribeConfigs => serve!(describe_configs::handle),
+        Api::ListConfigResources => serve!(list_config_resources::handle),
         Api::AlterConfigs => serve!(alter_configs::handle_legacy, audited),
         Api::IncrementalAlterConfigs => serve!(alter_configs::handle_incremental, audited),
         Api::DescribeClientQuotas => serve!(describe_client_quotas::handle),
@@ -237,13 +242,15 @@ async fn start(
         Api::ElectLeaders => serve!(elect_leaders::handle, audited),
         Api::AlterPartitionReassignments => serve!(alter_partition_reassignments::handle, audited),
         Api::ListPartitionReassignments => serve!(list_partition_reassignments::handle),
-        Api::DescribeLogDirs => serve!(describe_log_dirs::handle),
+        Api::DescribeLogDirs => describe_log_dirs::start(context, body)?,
         Api::DescribeTopicPartitions => serve!(describe_topic_partitions::handle),
         Api::FindCoordinator => serve!(find_coordinator::handle),
         Api::JoinGroup => serve!(join_group::handle),
         Api::SyncGroup => serve!(sync_group::handle),
         Api::Heartbeat => serve!(heartbeat::handle),
         Api::LeaveGroup => serve!(leave_group::handle),
+        Api::ConsumerGroupHeartbeat => serve!(consumer_group_heartbeat::handle),
+        Api::ConsumerGroupDescribe => serve!(consumer_group_describe::handle),
         Api::OffsetCommit => serve!(offset_commit::handle),
         Api::OffsetFetch => serve!(offset_fetch::handle),
         Api::OffsetDelete => serve!(offset_delete::handle, audited),

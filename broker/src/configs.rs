@@ -5,9 +5,11 @@ use std::fmt;
 use std::sync::Arc;
 
 use strandline_config::{
-    ConfigEntry, ConfigErrors, ConfigType, DynamicConfigs, DynamicFor, LiveConfig, Overrides,
-    Scope, TopicConfig, TopicKind, settings_of, validate_broker_dynamic, validate_topic_overrides,
+    CLIENT_MATCH_KEYS, ConfigEntry, ConfigErrors, ConfigType, DynamicConfigs, DynamicFor,
+    LiveConfig, Overrides, Scope, TopicConfig, TopicKind, settings_of, validate_broker_dynamic,
+    validate_client_metrics, validate_topic_overrides,
 };
+use strandline_group_coordinator::TopicPattern;
 use strandline_metadata::{
     ConfigMap, ConfigResource, ConfigResourceType, ConfigValidator, ConfigsImage, Image,
     ReplicaRules, RequestError,
@@ -42,6 +44,24 @@ fn join_errors(errors: &ConfigErrors) -> String {
         .join("; ")
 }
 
+/// Checks that each item of `match` is a known key and a regular expression.
+fn check_client_match(overrides: &ConfigMap) -> Result<(), RequestError> {
+    const MAX_BYTES: usize = 4096;
+    let list = overrides.get("match").map_or("", |list| list.trim());
+    let is_valid = |item: &str| {
+        item.split_once('=').is_some_and(|(key, expression)| {
+            CLIENT_MATCH_KEYS.contains(&key.trim()) && TopicPattern::new(expression.trim()).is_ok()
+        })
+    };
+    if list.is_empty() || (list.len() <= MAX_BYTES && list.split(',').all(is_valid)) {
+        return Ok(());
+    }
+    Err(RequestError::InvalidConfig(format!(
+        "match must list up to {MAX_BYTES} bytes of KEY=REGULAR_EXPRESSION, where KEY is one of {}",
+        CLIENT_MATCH_KEYS.join(", ")
+    )))
+}
+
 fn kind(name: &str) -> TopicKind {
     TopicName::new(name).map_or(TopicKind::User, |name| TopicKind::of(&name))
 }
@@ -61,7 +81,24 @@ impl ConfigValidator for Validator {
                     .map(|_| overrides.clone())
                     .map_err(|e| RequestError::InvalidConfig(join_errors(&e)))
             }
-            _ => {
+            ConfigResourceType::Group => broker
+                .consumer_groups
+                .validate_group(overrides)
+                .map(|()| overrides.clone())
+                .map_err(|e| RequestError::InvalidConfig(join_errors(&e))),
+            ConfigResourceType::ClientMetrics => {
+                // Kafka has different codes for a value of the wrong type and for all other faults.
+                let interval = overrides.get("interval.ms");
+                if interval.is_some_and(|text| text.trim().parse::<i32>().is_err()) {
+                    return Err(RequestError::InvalidConfig(
+                        "interval.ms must be a number".into(),
+                    ));
+                }
+                validate_client_metrics(overrides)
+                    .map_err(|e| RequestError::InvalidRequest(join_errors(&e)))?;
+                check_client_match(overrides).map(|()| overrides.clone())
+            }
+            ConfigResourceType::Broker => {
                 let target = match resource.name.parse::<i32>() {
                     Ok(id) if id == broker.settings.node_id => DynamicFor::Broker,
                     Ok(_) => DynamicFor::OtherBroker,
@@ -85,7 +122,9 @@ impl ConfigValidator for Validator {
     fn list_default(&self, resource: &ConfigResource, name: &str) -> Option<String> {
         let scope = match resource.kind {
             ConfigResourceType::Topic => Scope::Topic,
-            _ => Scope::Broker,
+            ConfigResourceType::Broker => Scope::Broker,
+            // As in Kafka, the lists of a subscription can only be replaced.
+            ConfigResourceType::Group | ConfigResourceType::ClientMetrics => return None,
         };
         let setting = settings_of(scope).into_iter().find(|s| s.name == name)?;
         if setting.config_type != ConfigType::List {
@@ -132,6 +171,20 @@ pub(crate) fn describe_topic(
     keys: Option<&[String]>,
 ) -> Vec<ConfigEntry> {
     strandline_config::describe_topic(overrides, &broker.config.get(), kind(name), keys)
+}
+
+/// Describes the settings of a group or of a client metrics subscription.
+pub(crate) fn describe_named(
+    broker: &Broker,
+    resource: &ConfigResource,
+    keys: Option<&[String]>,
+) -> Vec<ConfigEntry> {
+    let describe = match resource.kind {
+        ConfigResourceType::Group => strandline_config::describe_group,
+        _ => strandline_config::describe_client_metrics,
+    };
+    let overrides = broker.metadata.image().configs().get(resource).cloned();
+    describe(&overrides.unwrap_or_default(), &broker.config.get(), keys)
 }
 
 /// Describes this broker's settings.

@@ -1,11 +1,23 @@
 //! The cluster features that this broker supports, and their levels in a new cluster. Rules: A-5,
 //! D-60, D-62.
 
-use strandline_metadata::{LATEST_METADATA_VERSION, METADATA_VERSION, SupportedFeature};
+use strandline_metadata::{Image, LATEST_METADATA_VERSION, METADATA_VERSION, SupportedFeature};
 
 /// The version of the transaction protocol. Level 1 introduces flexible records. With level
 /// 2, the broker can add partitions for clients, and each transaction gets a new producer epoch.
 pub(crate) const TRANSACTION_VERSION: &str = "transaction.version";
+
+/// Level 1 enables consumer groups (KIP-848), whose records older brokers ignore.
+const GROUP_VERSION: &str = "group.version";
+
+/// The explanation for a consumer that needs [`GROUP_VERSION`].
+pub(crate) const GROUPS_DISABLED: &str = "consumer groups are disabled: set group.protocol=classic, \
+    or run `kafka-features upgrade --feature group.version=1`";
+
+/// Returns true if the cluster has enabled consumer groups.
+pub(crate) fn has_consumer_groups(image: &Image) -> bool {
+    image.features().level(GROUP_VERSION) >= 1
+}
 
 /// A feature and its inclusive range of supported levels.
 #[derive(Debug, Clone, Copy)]
@@ -16,7 +28,12 @@ pub(crate) struct Supported {
 }
 
 /// All supported features, sorted by name.
-pub(crate) const SUPPORTED: [Supported; 2] = [
+pub(crate) const SUPPORTED: [Supported; 3] = [
+    Supported {
+        name: GROUP_VERSION,
+        min: 0,
+        max: 1,
+    },
     Supported {
         name: METADATA_VERSION,
         min: 0,

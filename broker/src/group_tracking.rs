@@ -101,7 +101,7 @@ async fn ask(broker: &Broker, peers: &Peers, coordinator: BrokerId, groups: Vec<
 }
 
 fn ask_locally(broker: &Broker, id: &str) {
-    match broker.groups.describe(id) {
+    match broker.groups.describe_any(id) {
         Ok(group) => {
             let members = group.members.iter();
             let members = members.map(|m| (&*m.client_id, &*m.client_host, &*m.assignment));

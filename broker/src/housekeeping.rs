@@ -62,7 +62,10 @@ pub(crate) async fn apply_image(
     broker.quotas.follow(&image, broker.config.get());
     let (replicas, offset) = (Arc::clone(&broker.replicas), image.offset());
     let followed = Arc::clone(&image);
+    let (tls, config) = (Arc::clone(&broker.network.tls), broker.config.get());
     let apply = move || {
+        // The first image has no changed settings, but may name other stores than the file does.
+        tls.follow(&config);
         if settings_changed {
             replicas.refresh_configs();
         }

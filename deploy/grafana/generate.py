@@ -160,7 +160,7 @@ def groups():
         "Overview": [
             stat("Groups", "Selected groups, with or without members.", f"count(strandline_group_members{IN_GROUP})"),
             stat("Members", "Consumers in the selected groups.", f"sum(strandline_group_members{IN_GROUP})"),
-            stat("Rebalancing", "Groups of the cluster that are rebalancing now.", 'sum(strandline_groups{state=~".*Rebalance"})', colors=ORANGE_ABOVE_0),
+            stat("Rebalancing", "Groups of the cluster that are rebalancing now.", 'sum(strandline_groups{state=~".*Rebalance|Assigning|Reconciling"})', colors=ORANGE_ABOVE_0),
             stat("Longest lag", "Age of the oldest unread record.", f"max(strandline_group_lag_seconds{IN_BOTH})", "s", ("green", 600, "orange")),
             stat("Unread records", "Sum over the selected groups and topics.", f"sum(strandline_group_lag_records{IN_BOTH})"),
             stat("Unknown lags", "Committed offsets whose partition leader did not report the lag in time.", "sum(strandline_group_unknown_lags)", colors=ORANGE_ABOVE_0),

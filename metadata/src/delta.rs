@@ -101,6 +101,8 @@ pub struct ImageChanges {
     pub cluster: bool,
     /// Whether any finalized feature level changed.
     pub features: bool,
+    /// Whether any ACL may have changed.
+    pub acls: bool,
 }
 
 impl ImageChanges {
@@ -110,6 +112,7 @@ impl ImageChanges {
         let mut changes = Self {
             cluster: !new.cluster.is_same(&old.cluster),
             features: !new.features.is_same(&old.features),
+            acls: !new.acls.is_same(&old.acls),
             ..Self::default()
         };
         for change in new.topics.changes_since(&old.topics) {

@@ -138,6 +138,14 @@ impl ConfigResource {
         }
     }
 
+    /// Returns the resource for a group's configs.
+    pub fn group(id: &str) -> Self {
+        Self {
+            kind: ConfigResourceType::Group,
+            name: id.to_owned(),
+        }
+    }
+
     /// Returns the resource for one broker's dynamic configs.
     pub fn broker(id: BrokerId) -> Self {
         Self {

@@ -27,6 +27,8 @@ COMMANDS = {
     "franz-go": [str(TOOLS / "bin/franz-go-client")],
     "kafkajs": ["node", str(HERE / "node/client.js")],
 }
+# This adapter has only the command `follow`.
+SARAMA = [str(TOOLS / "bin/sarama-client")]
 
 
 class Client:

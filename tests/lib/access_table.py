@@ -6,6 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import access
 import messages
+import raw_group
 import wire
 from checks import equal, wait_until
 
@@ -62,7 +63,7 @@ def rows(ids):
         return {"GroupId": "readers", "Topics": topics, "Groups": [{"GroupId": "readers", "Topics": topics}]}
 
     def settings(kind, name, setting, **more):
-        return {"Resources": [{"ResourceType": kind, "ResourceName": name, "Configs": [{"Name": setting, "Value": "86400001", **more}]}]}
+        return {"Resources": [{"ResourceType": kind, "ResourceName": name, "Configs": [{"Name": setting, "Value": "50000" if kind == 32 else "86400001", **more}]}]}
 
     return [
         Row("ApiVersions", {"ClientSoftwareName": "tests", "ClientSoftwareVersion": "1"}),
@@ -95,10 +96,13 @@ def rows(ids):
         Row("CreatePartitions", {"Topics": [{"Name": "doomed", "Count": 2, "Assignments": None}], "TimeoutMs": 30_000}, "Alter Topic doomed"),
         Row("DeleteTopics", {"Topics": [by_id], "TimeoutMs": 30_000}, "Delete Topic doomed|Delete Cluster", since=6),
         Row("DeleteTopics", {"Topics": [{"Name": "spare"}], "TopicNames": ["spare"], "TimeoutMs": 30_000}, "Delete Topic spare|Delete Cluster"),
-        *(row for kind, name, resource, setting in ((2, "orders", "Topic orders", "retention.ms"), (4, "", "Cluster", "log.retention.ms")) for row in (
+        *(row for kind, name, resource, setting in ((2, "orders", "Topic orders", "retention.ms"), (4, "", "Cluster", "log.retention.ms"),
+                                                       (32, "tuned", "Group tuned", "consumer.session.timeout.ms"), (16, "all", "Cluster", "metrics")) for row in (
             Row("DescribeConfigs", {"Resources": [{"ResourceType": kind, "ResourceName": name, "ConfigurationKeys": [setting]}]}, f"DescribeConfigs {resource}"),
             Row("AlterConfigs", settings(kind, name, setting), f"AlterConfigs {resource}"),
             Row("IncrementalAlterConfigs", settings(kind, name, setting, ConfigOperation=0), f"AlterConfigs {resource}"))),
+        Row("DescribeConfigs", {"Resources": [{"ResourceType": 8, "ResourceName": "1", "ConfigurationKeys": ["none"]}]}, "DescribeConfigs Cluster"),
+        Row("ListConfigResources", {"ResourceTypes": [4]}, "DescribeConfigs Cluster"),
 
         Row("FindCoordinator", {"Key": "readers", "CoordinatorKeys": ["readers"]}, "Describe Group readers"),
         Row("FindCoordinator", {"Key": "open", "CoordinatorKeys": ["open"], "KeyType": 1}, "Describe TransactionalId open", since=1),
@@ -110,6 +114,8 @@ def rows(ids):
         Row("OffsetFetch", offsets_of(None), "Describe Group readers", ("Describe Topic orders", "orders"), since=2),
         Row("OffsetCommit", {"GroupId": "readers", "Topics": offsets}, "Read Group readers", "Read Topic orders"),
         Row("DescribeGroups", {"Groups": ["readers"], "IncludeAuthorizedOperations": True}, "Describe Group readers"),
+        Row("ConsumerGroupHeartbeat", raw_group.joining("members", "one", SubscribedTopicNames=["orders"]), "Read Group members", "Describe Topic orders"),
+        Row("ConsumerGroupDescribe", {"GroupIds": ["members"], "IncludeAuthorizedOperations": True}, "Describe Group members", "Describe Topic orders"),
         Row("ListGroups", {}, ("Describe Group readers|Describe Cluster", "readers")),
         Row("OffsetDelete", {"GroupId": "readers", "Topics": [{"Name": "orders", "Partitions": [{}]}]}, "Delete Group readers", "Read Topic orders"),
         Row("DeleteGroups", {"GroupsNames": ["readers"]}, "Delete Group readers"),
@@ -153,7 +159,7 @@ USERS = [f"user{number}" for number in range(150)]
 
 
 def prepare(address):
-    """Creates the topics, a committed offset and an open transaction as a super user. Returns the ids of the topics."""
+    """Creates the topics, a committed offset, a consumer group and an open transaction as a super user. Returns the ids of the topics."""
     with wire.Connection(address, timeout=60) as admin:
         def succeed(api, version, request):
             return wait_until(lambda: not messages.errors(response := messages.call(admin, api, version, request)) and response, api, 60)
@@ -165,6 +171,9 @@ def prepare(address):
         for kind in (0, 1):
             succeed("FindCoordinator", 1, {"Key": "any", "KeyType": kind})
         succeed("OffsetCommit", 8, {"GroupId": "readers", "Topics": [{"Name": "orders", "Partitions": [{"CommittedOffset": 1}]}]})
+        succeed("IncrementalAlterConfigs", 1, {"Resources": [{"ResourceType": 32, "ResourceName": "members",
+                                                              "Configs": [{"Name": "consumer.session.timeout.ms", "Value": "60000"}]}]})
+        succeed("ConsumerGroupHeartbeat", 1, raw_group.joining("members", "one", SubscribedTopicNames=["orders"]))
         producer = succeed("InitProducerId", 1, {"TransactionalId": "open", "TransactionTimeoutMs": 900_000})
         succeed("AddPartitionsToTxn", 3, {"V3AndBelowTransactionalId": "open", "V3AndBelowProducerId": producer["ProducerId"],
                                           "V3AndBelowProducerEpoch": producer["ProducerEpoch"], "V3AndBelowTopics": [{"Name": "ledger", "Partitions": [0]}]})

@@ -34,11 +34,17 @@ def served(address):
             for key, (low, high) in wire.api_versions(address).items()}
 
 
+def send(connection, api, version, request):
+    """Sends a request. Returns a function that receives its response."""
+    asked, answered = (_Codec(schemas()[api + kind], version) for kind in ("Request", "Response"))
+    key = asked.schema["apiKey"]
+    correlation = connection.send(key, version, asked.write_struct(asked.schema["fields"], request))
+    return lambda: answered.read_struct(answered.schema["fields"], connection.answer(key, version, correlation))
+
+
 def call(connection, api, version, request):
     """Sends a request and returns its response."""
-    asked, answered = (_Codec(schemas()[api + kind], version) for kind in ("Request", "Response"))
-    reader = connection.ask(asked.schema["apiKey"], version, asked.write_struct(asked.schema["fields"], request))
-    return answered.read_struct(answered.schema["fields"], reader)
+    return send(connection, api, version, request)()
 
 
 def leaves(value, path=""):

@@ -3,9 +3,7 @@
 Run it by hand after a change to ACLs, SASL or quotas. It fails if a difference is not in `KNOWN`, or if an entry of `KNOWN` no longer applies.
 """
 
-import re
 import sys
-from collections import Counter
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "lib"))
@@ -16,15 +14,12 @@ import messages  # noqa: E402
 import wire  # noqa: E402
 from broker import free_ports  # noqa: E402
 from checks import wait_until  # noqa: E402
+from comparison import ask, compare  # noqa: E402
 from kafka_peer import Kafka  # noqa: E402
 from quota_steps import quota_steps  # noqa: E402
 from strandline import Strandline  # noqa: E402
 from tool_steps import tool_steps  # noqa: E402
 
-# Ids, times and addresses, which differ between any two clusters.
-IGNORED = re.compile(r"(TopicId|ClusterId|ProducerId|Port|Timestamp|TimeMs)$")
-# The field that identifies the items of a list. It becomes a part of their path, so that `KNOWN` can name single items.
-KEYS = {"Configs": "Name"}
 # Patterns of `step: field: values`, with the reason for the difference.
 KNOWN = {
     r"^allowed ApiVersions .*: \.ApiKeys\.(ApiKey|MinVersion|MaxVersion):": "the list of APIs",
@@ -39,15 +34,6 @@ KNOWN = {
     r"^allowed DescribeQuorum .*: \.Topics\.Partitions\.(HighWatermark|LeaderEpoch|CurrentVoters\.(LogEndOffset|ReplicaDirectoryId)):": "the metadata log",
     r"^allowed DescribeQuorum .*: \.Nodes\.(NodeId|Listeners\.(Name|Host)): Strandline None": "a single node has no controller listener",
 }
-
-
-def ask(connect, api, version, request):
-    """Sends a request on a new connection."""
-    with connect() as connection:
-        try:
-            return messages.call(connection, api, version, request)
-        except wire.Closed:
-            return {"Closed": True}
 
 
 def table_steps(table, admin):
@@ -158,47 +144,10 @@ def responses(kind, versions=None):
                      *login_steps(address), *tool_steps(broker, address), *quota_steps(broker)]), table.versions
 
 
-def keyed(value):
-    """Replaces each list in `KEYS` with one field per item."""
-    if isinstance(value, list):
-        return [keyed(each) for each in value]
-    if not isinstance(value, dict):
-        return value
-    items = {f"{name}[{each[key]}]": each for name, key in KEYS.items() for each in value.get(name) or []}
-    return {**{name: keyed(each) for name, each in value.items() if not (name in KEYS and each)}, **items}
-
-
-def fields(response):
-    """Returns the values of each field. Their order is not defined. An error message is null, empty or some text."""
-    found = {}
-    for path, value in messages.leaves(keyed(response)):
-        if not IGNORED.search(path):
-            found.setdefault(path, []).append(value and "text" if path.endswith("ErrorMessage") else value)
-    return {path: sorted(values, key=repr) for path, values in found.items()}
-
-
-def compare(ours, kafkas):
-    """Prints the differences, and returns whether they are exactly those in `KNOWN`."""
-    steps, unexplained, equal_steps = Counter(), 0, 0
-    for step in ours:
-        own, other = fields(ours[step]), fields(kafkas[step])
-        equal_steps += own == other
-        lines = [f"{step}: {path}: Strandline {own.get(path)}, Kafka {other.get(path)}" for path in sorted(own | other) if own.get(path) != other.get(path)]
-        steps.update(pattern for pattern in KNOWN if any(re.search(pattern, line) for line in lines))
-        for line in lines:
-            if not any(re.search(pattern, line) for pattern in KNOWN):
-                unexplained += 1
-                print(line[:2000])
-    for pattern, reason in KNOWN.items():
-        print(f"{steps[pattern]:3} steps differ: {reason}" if steps[pattern] else f"unused entry of KNOWN: {pattern}")
-    print(f"{len(ours)} steps, {equal_steps} equal, {unexplained} unexplained differences")
-    return not unexplained and len(steps) == len(KNOWN)
-
-
 def main():
     ours, versions = responses(Strandline)
     kafkas, _ = responses(Kafka, versions)
-    sys.exit(0 if compare(ours, kafkas) else 1)
+    sys.exit(0 if compare(ours, kafkas, KNOWN) else 1)
 
 
 if __name__ == "__main__":

@@ -48,8 +48,9 @@ def expect(cluster, name, values, **labels):
     wait_until(lambda: equal(sorted(samples(cluster.live(), name, **labels)), values, f"{name} {labels}") or True, name)
 
 
-def consumer(cluster, group):
-    return Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": group, "enable.auto.commit": False, "log_level": 0})
+def consumer(cluster, group, protocol="classic"):
+    return Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": group, "enable.auto.commit": False, "log_level": 0,
+                     "group.protocol": protocol})
 
 
 def commit(cluster, group, topic, offsets):
@@ -116,13 +117,17 @@ def lag(cluster):
 
 
 def members(cluster):
-    client = consumer(cluster, "busy")
-    client.subscribe(["hot"])
-    wait_until(lambda: client.poll(0.1) or client.assignment(), "an assignment", 60)
-    expect(cluster, "strandline_group_state", [1], group="busy", state="Stable")
-    expect(cluster, "kafka_consumergroup_members", [1], consumergroup="busy")
-    client.close()
-    expect(cluster, "strandline_group_members", [0], group="busy")
+    for protocol in ("classic", "consumer"):
+        client = consumer(cluster, "busy", protocol)
+        client.subscribe(["hot"])
+        wait_until(lambda: client.poll(0.1) or client.assignment(), "an assignment", 60)
+        expect(cluster, "strandline_group_state", [1], group="busy", state="Stable")
+        expect(cluster, "kafka_consumergroup_members", [1], consumergroup="busy")
+        if protocol == "consumer":
+            client.commit(offsets=[TopicPartition("hot", 0, 6)], asynchronous=False)
+            expect(cluster, "strandline_group_lag_records", [4], group="busy")
+        client.close()
+        expect(cluster, "strandline_group_members", [0], group="busy")
 
 
 def transactions(cluster):

@@ -23,6 +23,7 @@ sys.path[:0] = [str(TESTS / each) for each in ("lib", "clients", "clients/python
 import ledger  # noqa: E402
 import load  # noqa: E402
 import messages  # noqa: E402
+import raw_group  # noqa: E402
 import wire  # noqa: E402
 from adapter import librdkafka_security  # noqa: E402
 from broker import free_ports  # noqa: E402
@@ -324,6 +325,10 @@ def group_quota(cluster):
         polls_until(lambda: leader.metric(THROTTLED, quota="remote_request_rate"), "a deferred read")
         require(not has_records("member"), "the member got cold records")
         wait_until(lambda: has_records("other"), "a cold read outside the group", 60)
+        # A second member converts the group to a consumer group. It reads another topic, so the first member keeps its partition.
+        with wire.Connection(cluster.brokers[coordinator].bootstrap, 30) as connection:
+            raw_group.beat([raw_group.Member(connection, "replay", "new", SubscribedTopicNames=["none"])])
+        polls_until(lambda: cluster.metric(MEMBERS) == 6, "every broker to know the members of the consumer group")
         set_broker_config(leader, "strandline.remote.fetch.group.requests.per.second", "")
         wait_until(lambda: has_records("member"), "a cold read without the limit", 60)
 

@@ -105,6 +105,11 @@ def with_kafkas_tool(cluster):
         plan.flush()
         command = ("ReassignPartitionsCommand", "--bootstrap-server", cluster.bootstrap)
         planned = (*command, "--reassignment-json-file", plan.name)
+        with tempfile.NamedTemporaryFile("w", suffix=".json") as topics:
+            json.dump({"version": 1, "topics": [{"topic": "tool"}]}, topics)
+            topics.flush()
+            proposed = tool(*command, "--generate", "--topics-to-move-json-file", topics.name, "--broker-list", "4")
+        require('"replicas":[4]' in proposed, proposed)
         tool(*planned, "--execute", "--throttle", "1000")
         listed = tool(*command, "--list")
         require("tool-0: replicas: 3,4,1. adding: 3,4. removing: 1." in listed, listed)

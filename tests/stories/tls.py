@@ -263,6 +263,13 @@ class SingleBroker:
             require(broker.metric(EXPIRY, listener="SSL") > expiry, "the expiry did not change")
             producing.finish()
             responds(early)
+        setting = (broker.bootstrap, 4, "1", "listener.name.ssl.ssl.keystore.location")
+        equal(wire.set_config(*setting, self.stores.write("junk.pem", b"junk")), 42, "the error for an unusable key store")
+        equal(wire.set_config(broker.bootstrap, 4, "", setting[3], "any"), 42, "the error for a key store of all brokers")
+        equal(wire.set_config(*setting, self.stores.write("moved.pem", NODES.issue("CN=moved"))), 0, "the error for another key store")
+        wait_until(lambda: subject() == "moved", "the key store that kafka-configs has set")
+        broker.restart()
+        equal(subject(), "moved", "the certificate after a restart")
 
     def timeout(self):
         self.broker.settings["strandline.ssl.handshake.timeout.ms"] = "200"

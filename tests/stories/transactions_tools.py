@@ -102,6 +102,11 @@ def run(suite, broker):
         equal(rows(transactions("find-hanging", "--topic", "second", "--partition", 0)), [], "hanging transactions after the abort")
         if broker.kind == "strandline":
             equal(broker.metric("strandline_partitions_with_late_transactions"), 0.0, "partitions with late transactions")
+    with check("kafka-transactions forceTerminateTransaction"):
+        send(stuck := producer(broker, "stuck"), "second", b"e")
+        transactions("forceTerminateTransaction", "--transactionalId", "stuck")
+        wait_until(lambda: wire.list_offset(broker.bootstrap, "second", 0, wire.LATEST, isolation=1) == 4, "the abort")
+        del stuck
     with check("DumpLogSegments reads the state of the transactions, and everything else"):
         broker.terminate()
         dump_log_dir(broker.log_dir())

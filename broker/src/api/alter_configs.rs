@@ -1,12 +1,12 @@
-//! AlterConfigs (33) and IncrementalAlterConfigs (44). Rules: D-40 … D-45.
+//! AlterConfigs (33) and IncrementalAlterConfigs (44). Rules: D-40 … D-46.
 
 use std::sync::Arc;
 
 use strandline_metadata::{
-    AlterConfigs, ConfigAlteration, ConfigChange, ConfigOp, ConfigResource, ConfigResourceType,
-    RequestError, altered,
+    AlterConfigs, ConfigAlteration, ConfigChange, ConfigMap, ConfigOp, ConfigResource,
+    ConfigResourceType, RequestError, altered,
 };
-use strandline_types::{AclOperation, BrokerId};
+use strandline_types::AclOperation;
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::alter_configs_response::{
     AlterConfigsResourceResponse, AlterConfigsResponse,
@@ -18,10 +18,12 @@ use strandline_wire::messages::{AlterConfigsRequest, IncrementalAlterConfigsRequ
 
 use crate::api::access::{DENIED, message_of};
 use crate::api::context::RequestContext;
+use crate::api::loggers::{self, BROKER_LOGGER};
 use crate::configs::Validator;
 use crate::error_codes::{Failure, failure};
 
-type Change = Result<(ConfigResource, ConfigAlteration), Failure>;
+/// What the controller must store for a resource. `None` if the change is already complete.
+type Change = Result<Option<(ConfigResource, ConfigAlteration)>, Failure>;
 
 pub(super) async fn handle_legacy(
     context: &RequestContext,
@@ -35,7 +37,10 @@ pub(super) async fn handle_legacy(
             )
         });
         let resource = resource(context, r.resource_type, &r.resource_name)?;
-        Ok((resource, ConfigAlteration::Replace(values.collect())))
+        Ok(Some((
+            resource,
+            ConfigAlteration::Replace(values.collect()),
+        )))
     });
     let outcomes = alter(context, changes.collect(), request.validate_only).await;
     let responses = request
@@ -73,8 +78,13 @@ pub(super) async fn handle_incremental(
                 })
             })
             .collect();
+        if r.resource_type == BROKER_LOGGER {
+            authorize(context, BROKER_LOGGER, &r.resource_name)?;
+            loggers::alter(context, &r.resource_name, &changes?, request.validate_only)?;
+            return Ok(None);
+        }
         let resource = resource(context, r.resource_type, &r.resource_name)?;
-        Ok((resource, ConfigAlteration::Incremental(changes?)))
+        Ok(Some((resource, ConfigAlteration::Incremental(changes?))))
     });
     let outcomes = alter(context, changes.collect(), request.validate_only).await;
     let responses = request
@@ -91,20 +101,24 @@ pub(super) async fn handle_incremental(
     IncrementalAlterConfigsResponse::default().with_responses(responses.collect())
 }
 
-fn resource(context: &RequestContext, kind: i8, name: &str) -> Result<ConfigResource, Failure> {
+fn authorize(context: &RequestContext, kind: i8, name: &str) -> Result<(), Failure> {
     let access = context.require_for_settings(AclOperation::AlterConfigs, kind, name);
-    access.map_err(|code| (code, DENIED.to_owned()))?;
+    access.map_err(|code| (code, DENIED.to_owned()))
+}
+
+fn resource(context: &RequestContext, kind: i8, name: &str) -> Result<ConfigResource, Failure> {
+    authorize(context, kind, name)?;
     match ConfigResourceType::from_id(kind) {
-        Some(ConfigResourceType::Topic) => Ok(ConfigResource::topic(name)),
         Some(ConfigResourceType::Broker) if name.is_empty() => Ok(ConfigResource::default_broker()),
-        Some(ConfigResourceType::Broker) => match name.parse() {
-            Ok(id) if id == context.broker.node_id.0 => Ok(ConfigResource::broker(BrokerId(id))),
-            _ => {
-                let text = format!("this is broker {}, not '{name}'", context.broker.node_id);
-                Err((ErrorCode::InvalidRequest, text))
-            }
-        },
-        _ => Err((
+        Some(ConfigResourceType::Broker) => {
+            context.require_this_broker(name)?;
+            Ok(ConfigResource::broker(context.broker.node_id))
+        }
+        Some(kind) => Ok(ConfigResource {
+            kind,
+            name: name.to_owned(),
+        }),
+        None => Err((
             ErrorCode::InvalidRequest,
             format!("resource type {kind} is not supported"),
         )),
@@ -113,14 +127,17 @@ fn resource(context: &RequestContext, kind: i8, name: &str) -> Result<ConfigReso
 
 /// Validates a change to this broker's settings, whose current values the controller does not know.
 /// Drops entries that need not be stored because the value is already in effect (D-42).
-fn validate_locally(context: &RequestContext, change: Change) -> Change {
-    let (resource, mut alteration) = change?;
+async fn validate_locally(context: &RequestContext, change: Change) -> Change {
+    let Some((resource, mut alteration)) = change? else {
+        return Ok(None);
+    };
     if resource.kind != ConfigResourceType::Broker || resource.name.is_empty() {
-        return Ok((resource, alteration));
+        return Ok(Some((resource, alteration)));
     }
     let image = context.broker.metadata.image();
     let validator = Validator::new(Arc::clone(&context.broker.config));
     let stored = altered(&image, &resource, &alteration, &validator).map_err(|e| failure(&e))?;
+    check_stores(context, &stored).await?;
     match &mut alteration {
         ConfigAlteration::Replace(entries) => {
             entries.retain(|(name, _)| stored.contains_key(name));
@@ -130,7 +147,22 @@ fn validate_locally(context: &RequestContext, change: Change) -> Change {
                 .retain(|change| change.op != ConfigOp::Set || stored.contains_key(&change.name));
         }
     }
-    Ok((resource, alteration))
+    Ok(Some((resource, alteration)))
+}
+
+/// Checks that the listeners can load their TLS stores if this broker's overrides are `stored`.
+async fn check_stores(context: &RequestContext, stored: &ConfigMap) -> Result<(), Failure> {
+    let (config, tls) = (
+        context.broker.config.get(),
+        Arc::clone(&context.broker.network.tls),
+    );
+    let mut dynamic = config.dynamic().clone();
+    dynamic.broker.clone_from(stored);
+    let check = move || tls.check(&config.with_dynamic(&dynamic).0);
+    match context.broker.io.run(check).await {
+        Ok(checked) => checked.map_err(|error| (ErrorCode::InvalidRequest, error.to_string())),
+        Err(error) => Err((ErrorCode::UnknownServerError, error.to_string())),
+    }
 }
 
 /// Sends the valid changes to the controller. Returns the results in request order.
@@ -139,13 +171,14 @@ async fn alter(
     changes: Vec<Change>,
     validate_only: bool,
 ) -> Vec<(ErrorCode, Option<String>)> {
-    let changes = changes
-        .into_iter()
-        .map(|change| validate_locally(context, change));
-    let changes: Vec<Change> = changes.collect();
+    let mut validated = Vec::with_capacity(changes.len());
+    for change in changes {
+        validated.push(validate_locally(context, change).await);
+    }
+    let changes = validated;
     let resources: Vec<_> = changes
         .iter()
-        .filter_map(|c| c.as_ref().ok().cloned())
+        .filter_map(|c| c.as_ref().ok()?.clone())
         .collect();
     let command = AlterConfigs {
         resources: resources.clone(),
@@ -171,7 +204,8 @@ async fn alter(
     changes
         .into_iter()
         .map(|change| match change {
-            Ok(_) => to_outcome(
+            Ok(None) => to_outcome(Ok(())),
+            Ok(Some(_)) => to_outcome(
                 results
                     .next()
                     .unwrap_or(Err(RequestError::NotController))

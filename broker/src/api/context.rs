@@ -8,7 +8,9 @@ use parking_lot::Mutex;
 use strandline_metadata::{BrokerImage, TopicDecisions};
 use strandline_net::{ClientConnection, Outcome};
 use strandline_telemetry::Throttle;
-use strandline_wire::{RequestHeader, ResponseErrors, StrBytes, ThrottleTime, encode_response};
+use strandline_wire::{
+    ErrorCode, RequestHeader, ResponseErrors, StrBytes, ThrottleTime, WireError, encode_response,
+};
 
 use crate::broker::Broker;
 use crate::peers::{SENDER_TAG, Sender};
@@ -89,6 +91,18 @@ impl RequestContext {
         UnknownSender
     }
 
+    /// Checks the name of a resource that only its own broker can serve (D-31).
+    pub(super) fn require_this_broker(&self, name: &str) -> Result<(), (ErrorCode, String)> {
+        let id = self.broker.node_id;
+        if name.parse() == Ok(id.0) {
+            return Ok(());
+        }
+        Err((
+            ErrorCode::InvalidRequest,
+            format!("this is broker {id}, not '{name}'"),
+        ))
+    }
+
     /// Counts an error code of the response, unless it is 0.
     pub(super) fn count_error(&self, code: i16) {
         let requests = &self.broker.metrics.requests;
@@ -107,13 +121,22 @@ pub(super) struct UnknownSender;
 /// Encodes a response in the version of its request, with its throttle time (W-9).
 pub(super) fn respond(
     context: &RequestContext,
-    mut response: impl ThrottleTime + ResponseErrors,
+    response: impl ThrottleTime + ResponseErrors,
+) -> Outcome {
+    respond_with(context, response, |_, frame| Ok(frame))
+}
+
+/// Like [`respond`]. `complete` adds the fields that the codec lacks to the encoded frame.
+pub(super) fn respond_with<R: ThrottleTime + ResponseErrors>(
+    context: &RequestContext,
+    mut response: R,
+    complete: impl FnOnce(&R, Bytes) -> Result<Bytes, WireError>,
 ) -> Outcome {
     response.visit_errors(&mut |code| context.count_error(code));
     if let Some(meter) = &context.meter {
         response.set_throttle_time(meter.throttle_time_ms());
     }
-    match encode_response(&context.header, &response) {
+    match encode_response(&context.header, &response).and_then(|it| complete(&response, it)) {
         Ok(bytes) => Outcome::frame(bytes),
         Err(e) => {
             tracing::error!(error = %e, "cannot encode a response: closing the connection");

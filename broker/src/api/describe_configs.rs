@@ -1,7 +1,7 @@
-//! DescribeConfigs (32). Rules: D-30 … D-36.
+//! DescribeConfigs (32). Rules: D-30 … D-37.
 
-use strandline_config::ConfigEntry;
-use strandline_metadata::ConfigResourceType;
+use strandline_config::{ConfigEntry, ConfigSource, ConfigType};
+use strandline_metadata::{ConfigResource, ConfigResourceType};
 use strandline_types::AclOperation::DescribeConfigs;
 use strandline_types::TopicName;
 use strandline_wire::ErrorCode;
@@ -15,7 +15,9 @@ use strandline_wire::messages::describe_configs_response::{
 use super::once::once;
 use crate::api::access::DENIED;
 use crate::api::context::{RequestContext, some_text, text};
+use crate::api::loggers::{self, BROKER_LOGGER};
 use crate::configs;
+use crate::error_codes::Failure;
 
 pub(super) async fn handle(
     context: &RequestContext,
@@ -32,13 +34,8 @@ pub(super) async fn handle(
         let out = DescribeConfigsResult::default()
             .with_resource_type(resource.resource_type)
             .with_resource_name(resource.resource_name.clone());
-        match entries(context, resource) {
-            Ok(entries) => out.with_configs(
-                entries
-                    .into_iter()
-                    .map(|e| entry(context.version(), &request, e))
-                    .collect(),
-            ),
+        match describe(context, &request, resource) {
+            Ok(entries) => out.with_configs(entries),
             Err((code, message)) => out
                 .with_error_code(code.code())
                 .with_error_message(some_text(message)),
@@ -56,18 +53,56 @@ fn keys(resource: &DescribeConfigsResource) -> Option<Vec<String>> {
     Some(keys.iter().map(|k| k.as_str().to_owned()).collect())
 }
 
-type Rejection = (ErrorCode, String);
+fn describe(
+    context: &RequestContext,
+    request: &DescribeConfigsRequest,
+    resource: &DescribeConfigsResource,
+) -> Result<Vec<DescribeConfigsResourceResult>, Failure> {
+    let (kind, name, keys) = (
+        resource.resource_type,
+        &*resource.resource_name,
+        keys(resource),
+    );
+    let access = context.require_for_settings(DescribeConfigs, kind, name);
+    access.map_err(|code| (code, DENIED.to_owned()))?;
+    if kind == BROKER_LOGGER {
+        return loggers::describe(context, name, keys.as_deref());
+    }
+    let entries = entries(context, resource, keys.as_deref())?.into_iter();
+    let mut entries: Vec<_> = entries
+        .map(|e| entry(context.version(), request, e))
+        .collect();
+    if kind == ConfigResourceType::Broker.id() && !name.is_empty() {
+        entries.extend(listener_overrides(context, keys.as_deref()));
+    }
+    Ok(entries)
+}
+
+/// Describes the locations of TLS stores that were changed at runtime.
+fn listener_overrides(
+    context: &RequestContext,
+    keys: Option<&[String]>,
+) -> Vec<DescribeConfigsResourceResult> {
+    let config = context.broker.config.get();
+    let changed = config.dynamic().broker.iter().filter(|(name, _)| {
+        name.starts_with("listener.name.") && keys.is_none_or(|keys| keys.contains(name))
+    });
+    let entries = changed.map(|(name, value)| {
+        DescribeConfigsResourceResult::default()
+            .with_name(text(name))
+            .with_value(some_text(value))
+            .with_config_source(ConfigSource::DynamicBroker.wire())
+            .with_config_type(ConfigType::String.wire())
+    });
+    entries.collect()
+}
 
 fn entries(
     context: &RequestContext,
     resource: &DescribeConfigsResource,
-) -> Result<Vec<ConfigEntry>, Rejection> {
-    let broker = &context.broker;
-    let keys = keys(resource);
-    let keys = keys.as_deref();
-    let name = resource.resource_name.as_str();
-    let access = context.require_for_settings(DescribeConfigs, resource.resource_type, name);
-    access.map_err(|code| (code, DENIED.to_owned()))?;
+    keys: Option<&[String]>,
+) -> Result<Vec<ConfigEntry>, Failure> {
+    let (broker, name) = (&context.broker, resource.resource_name.as_str());
     match ConfigResourceType::from_id(resource.resource_type) {
         Some(ConfigResourceType::Topic) => {
             TopicName::new(name).map_err(|e| (ErrorCode::InvalidTopicException, e.to_string()))?;
@@ -87,14 +122,22 @@ fn entries(
             Ok(configs::describe_default_broker(broker, keys))
         }
         Some(ConfigResourceType::Broker) => {
-            // D-31
-            if name.parse() != Ok(broker.node_id.0) {
-                let text = format!("this is broker {}, not '{name}'", broker.node_id);
-                return Err((ErrorCode::InvalidRequest, text));
-            }
+            context.require_this_broker(name)?;
             Ok(configs::describe_broker(broker, keys))
         }
-        _ => {
+        Some(_) if name.is_empty() => Err((
+            ErrorCode::InvalidRequest,
+            "the resource has no name".to_owned(),
+        )),
+        Some(kind) => {
+            let name = name.to_owned();
+            Ok(configs::describe_named(
+                broker,
+                &ConfigResource { kind, name },
+                keys,
+            ))
+        }
+        None => {
             let text = format!("resource type {} is not supported", resource.resource_type);
             Err((ErrorCode::InvalidRequest, text))
         }

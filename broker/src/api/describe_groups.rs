@@ -45,11 +45,18 @@ pub(super) async fn handle(
             groups.push(out.with_error_code(code.code()));
             continue;
         }
-        let mut group = match context.broker.groups.describe(id) {
+        let description = match sender {
+            Ok(Some(_)) => context.broker.groups.describe_any(id),
+            _ => context.broker.groups.describe(id),
+        };
+        let mut group = match description {
             Ok(description) => described(version, out, description),
             Err(GroupError::GroupIdNotFound) if version >= 6 => out
                 .with_error_code(ErrorCode::GroupIdNotFound.code())
-                .with_error_message(some_text(format!("group {} not found", id.as_str())))
+                .with_error_message(some_text(format!(
+                    "there is no classic group {}",
+                    id.as_str()
+                )))
                 .with_group_state(DEAD),
             Err(GroupError::GroupIdNotFound) => out.with_group_state(DEAD),
             Err(e) => out.with_error_code(error_codes::for_group(e).code()),

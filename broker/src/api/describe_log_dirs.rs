@@ -1,20 +1,43 @@
-//! DescribeLogDirs (35).
+//! DescribeLogDirs (35). Tiered bytes appear in a directory of their own, which is not on a disk.
 
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
+use bytes::Bytes;
 use strandline_hosting::Partition;
 use strandline_log::LogDir;
-use strandline_wire::ErrorCode;
+use strandline_net::Slot;
 use strandline_wire::messages::DescribeLogDirsRequest;
 use strandline_wire::messages::describe_log_dirs_response::{
     DescribeLogDirsPartition, DescribeLogDirsResponse, DescribeLogDirsResult, DescribeLogDirsTopic,
 };
+use strandline_wire::{ErrorCode, WireError, add_cordoned, decode_request};
 
-use crate::api::context::{RequestContext, text};
+use crate::api::context::{RequestContext, respond_with, text};
+use crate::api::gates::Gate;
 use crate::balancer::messages::{self, BALANCER_TAG};
 
-pub(super) async fn handle(
+/// The name under which the tiered bytes are listed.
+const REMOTE_DIR: &str = "remote://bucket";
+
+pub(super) fn start(context: RequestContext, body: Bytes) -> Result<Slot, WireError> {
+    let request: DescribeLogDirsRequest = decode_request(&context.header, body)?;
+    Ok(Slot::pending(async move {
+        let response = match request.denial(&context) {
+            Some(denial) => denial,
+            None => handle(&context, request).await,
+        };
+        let broker = &context.broker;
+        let is_cordoned = broker.metadata.image().is_cordoned(broker.node_id);
+        respond_with(&context, response, |response, frame| {
+            add_cordoned(&context.header, response, frame, |dir| {
+                is_cordoned && dir != REMOTE_DIR
+            })
+        })
+    }))
+}
+
+async fn handle(
     context: &RequestContext,
     request: DescribeLogDirsRequest,
 ) -> DescribeLogDirsResponse {
@@ -39,7 +62,11 @@ pub(super) async fn handle(
         .iter()
         .map(|dir| {
             let inside = partitions.iter().filter(|p| p.log.log_dir() == dir.path());
-            let topics = describe(inside.filter(|p| is_requested(p)));
+            let topics = describe(
+                inside
+                    .filter(|p| is_requested(p))
+                    .map(|p| (p, p.log.size_in_bytes())),
+            );
             result(dir, topics, context.version())
         })
         .collect();
@@ -48,6 +75,16 @@ pub(super) async fn handle(
             .with_log_dir(text(path.display().to_string()))
             .with_error_code(ErrorCode::KafkaStorageError.code())
     }));
+    // Only the leader lists the tiered bytes, so that a sum over all brokers counts them once.
+    let led = context.broker.replicas.led();
+    let tiered = led.iter().filter(|p| is_requested(p));
+    let tiered =
+        describe(tiered.filter_map(|p| Some((p, p.tiered_bytes().filter(|bytes| *bytes > 0)?))));
+    let settings = &context.broker.config.get().strandline;
+    if settings.describe_log_dirs_remote_enable && !tiered.is_empty() {
+        let remote = DescribeLogDirsResult::default().with_log_dir(text(REMOTE_DIR));
+        results.push(remote.with_topics(tiered));
+    }
     DescribeLogDirsResponse::default().with_results(results)
 }
 
@@ -55,12 +92,14 @@ fn signed(n: u64) -> i64 {
     i64::try_from(n).unwrap_or(i64::MAX)
 }
 
-fn describe<'p>(partitions: impl Iterator<Item = &'p Arc<Partition>>) -> Vec<DescribeLogDirsTopic> {
+fn describe<'p>(
+    partitions: impl Iterator<Item = (&'p Arc<Partition>, u64)>,
+) -> Vec<DescribeLogDirsTopic> {
     let mut topics: BTreeMap<String, Vec<DescribeLogDirsPartition>> = BTreeMap::new();
-    for partition in partitions {
+    for (partition, bytes) in partitions {
         let out = DescribeLogDirsPartition::default()
             .with_partition_index(partition.id.partition)
-            .with_partition_size(signed(partition.log.size_in_bytes()))
+            .with_partition_size(signed(bytes))
             .with_offset_lag(0);
         let name = partition.id.topic.to_string();
         topics.entry(name).or_default().push(out);

@@ -54,6 +54,10 @@ pub(super) async fn handle(
             Some(c) if c.topic_name.as_str() == name => c.partition_index,
             _ => 0,
         };
+        if left == 0 {
+            response.next_cursor = Some(cursor(&name, first));
+            break;
+        }
         let operations = authorized_operations::of_topic(context, &name);
         let Some(topic) = image.topics().by_name(&name) else {
             response
@@ -61,10 +65,6 @@ pub(super) async fn handle(
                 .push(missing(&name).with_topic_authorized_operations(operations));
             continue;
         };
-        if left == 0 {
-            response.next_cursor = Some(cursor(&name, first));
-            break;
-        }
         let (described, next) = describe(&image, topic, first, left);
         left -= described.partitions.len();
         response

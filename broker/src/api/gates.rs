@@ -33,6 +33,7 @@ impl Gate for m::DescribeClusterRequest {}
 
 // The handlers of these check each resource, as do those of Produce and Fetch.
 impl Gate for m::AlterConfigsRequest {}
+impl Gate for m::ConsumerGroupDescribeRequest {}
 impl Gate for m::CreatePartitionsRequest {}
 impl Gate for m::CreateTopicsRequest {}
 impl Gate for m::DeleteGroupsRequest {}
@@ -72,6 +73,7 @@ gates! {
     SyncGroupRequest: context.require(Read, Resource::group(&request.group_id));
     HeartbeatRequest: context.require(Read, Resource::group(&request.group_id));
     LeaveGroupRequest: context.require(Read, Resource::group(&request.group_id));
+    ConsumerGroupHeartbeatRequest: context.require(Read, Resource::group(&request.group_id));
     OffsetCommitRequest: context.require(Read, Resource::group(&request.group_id));
     OffsetDeleteRequest: context.require(Delete, Resource::group(&request.group_id));
 
@@ -87,6 +89,7 @@ gates! {
     DeleteAclsRequest: context.require(Alter, CLUSTER);
     DescribeUserScramCredentialsRequest: context.require(Describe, CLUSTER);
     AlterUserScramCredentialsRequest: context.require(Alter, CLUSTER);
+    ListConfigResourcesRequest: context.require(DescribeConfigs, CLUSTER);
     DescribeClientQuotasRequest: context.require(DescribeConfigs, CLUSTER);
     AlterClientQuotasRequest: context.require(AlterConfigs, CLUSTER);
 

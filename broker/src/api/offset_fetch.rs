@@ -31,7 +31,15 @@ pub(super) async fn handle(
                 let list = list.iter().map(|t| (t.name.as_str(), &t.partition_indexes));
                 unseen(&mut seen, &g.group_id, list)
             });
-            group(context, &g.group_id, topics, request.require_stable)
+            let member_id = g.member_id.as_deref().unwrap_or_default();
+            let is_member = !member_id.is_empty() || g.member_epoch >= 0;
+            let query = OffsetFetchQuery {
+                group_id: g.group_id.as_str().to_owned(),
+                topics,
+                require_stable: request.require_stable,
+                member: is_member.then(|| (member_id.to_owned(), g.member_epoch)),
+            };
+            group(context, &query)
         });
         return OffsetFetchResponse::default().with_groups(groups.collect());
     }
@@ -43,6 +51,7 @@ pub(super) async fn handle(
         group_id: request.group_id.as_str().to_owned(),
         topics: topics.clone(),
         require_stable: context.version() >= 7 && request.require_stable,
+        member: None,
     };
     match fetch(context, &query) {
         Ok(fetched) => OffsetFetchResponse::default()
@@ -148,19 +157,9 @@ fn single_group_error(
     OffsetFetchResponse::default().with_topics(topics.collect())
 }
 
-fn group(
-    context: &RequestContext,
-    group_id: &str,
-    topics: Option<Vec<(String, Vec<i32>)>>,
-    require_stable: bool,
-) -> OffsetFetchResponseGroup {
-    let query = OffsetFetchQuery {
-        group_id: group_id.to_owned(),
-        topics,
-        require_stable,
-    };
-    let out = OffsetFetchResponseGroup::default().with_group_id(text(group_id).into());
-    let fetched = match fetch(context, &query) {
+fn group(context: &RequestContext, query: &OffsetFetchQuery) -> OffsetFetchResponseGroup {
+    let out = OffsetFetchResponseGroup::default().with_group_id(text(&query.group_id).into());
+    let fetched = match fetch(context, query) {
         Ok(fetched) => fetched,
         Err(code) => return out.with_error_code(code.code()),
     };

@@ -142,6 +142,7 @@ refusals! {
         part!(describe_configs_response::DescribeConfigsResult, resource_type: r.resource_type,
             resource_name: r.resource_name.clone(), error_code: code, error_message: some_text(why))
     }));
+    ListConfigResources ListConfigResourcesRequest => part!(ListConfigResourcesResponse, error_code: code);
     AlterConfigs AlterConfigsRequest => part!(AlterConfigsResponse, responses: each(&request.resources, |r| {
         part!(alter_configs_response::AlterConfigsResourceResponse, resource_type: r.resource_type,
             resource_name: r.resource_name.clone(), error_code: code, error_message: some_text(why))
@@ -164,6 +165,11 @@ refusals! {
     SyncGroup SyncGroupRequest => part!(SyncGroupResponse, error_code: code);
     Heartbeat HeartbeatRequest => part!(HeartbeatResponse, error_code: code);
     LeaveGroup LeaveGroupRequest => part!(LeaveGroupResponse, error_code: code);
+    ConsumerGroupHeartbeat ConsumerGroupHeartbeatRequest => part!(ConsumerGroupHeartbeatResponse, error_code: code);
+    ConsumerGroupDescribe ConsumerGroupDescribeRequest
+        => part!(ConsumerGroupDescribeResponse, groups: each(&request.group_ids, |id| {
+            part!(consumer_group_describe_response::DescribedGroup, group_id: id.clone(), error_code: code)
+        }));
     OffsetCommit OffsetCommitRequest => offset_commit::response(request, |_, _| error);
     OffsetFetch OffsetFetchRequest => match version {
         ..2 => part!(OffsetFetchResponse, topics: each(request.topics.iter().flatten(), |t| {

@@ -1,6 +1,7 @@
 //! UpdateFeatures (57). Rule: D-61.
 
 use strandline_metadata::FeatureUpdate;
+use strandline_wire::ErrorCode;
 use strandline_wire::messages::update_features_response::UpdatableFeatureResult;
 use strandline_wire::messages::{UpdateFeaturesRequest, UpdateFeaturesResponse};
 
@@ -18,6 +19,12 @@ pub(super) async fn handle(
     });
     let metadata = &context.broker.metadata;
     let response = UpdateFeaturesResponse::default().with_error_message(None);
+    let mut types = request.feature_updates.iter().map(|it| it.upgrade_type);
+    if let Some(unknown) = types.find(|it| !(1..=3).contains(it)) {
+        return response
+            .with_error_code(ErrorCode::InvalidUpdateVersion.code())
+            .with_error_message(some_text(format!("upgrade type {unknown} is unknown")));
+    }
     match metadata
         .update_features(updates.collect(), request.validate_only)
         .await

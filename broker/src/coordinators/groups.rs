@@ -1,21 +1,25 @@
 //! Starts and stops this broker's group coordinators and routes requests to them.
 
+mod cluster;
 mod load;
 
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
+use strandline_config::LiveConfig;
 use strandline_coordinator::{AppendError, TransactionEnd, partition_for_key};
 use strandline_env::random_uuid;
 use strandline_group_coordinator::{
-    FetchedTopic, GroupConfig, GroupDescription, GroupError, GroupShard, GroupSummary,
-    ListGroupsFilter, ListedGroup, Loader, OffsetFetchQuery, Reply, Request,
+    Cluster, ConsumerGroupDescription, ConsumerHeartbeatRequest, FetchedTopic, GroupConfig,
+    GroupDescription, GroupError, GroupShard, GroupSummary, ListGroupsFilter, ListedGroup, Loader,
+    OffsetFetchQuery, Reply, Request,
 };
 use strandline_hosting::Partition;
 use strandline_log::VerificationGuard;
 use strandline_metadata::{Image, Metadata};
 use strandline_types::{BrokerId, CONSUMER_OFFSETS_TOPIC, TopicName};
 
+use crate::coordinators::groups::cluster::ClusterView;
 use crate::coordinators::runtime::{Runtime, RuntimeContext};
 use crate::coordinators::shards::Shards;
 
@@ -31,6 +35,8 @@ pub(crate) struct GroupCoordinators {
     metadata: Metadata,
     /// The newest image whose topic deletions have been applied to the shards.
     applied: ArcSwap<Image>,
+    /// The view of the newest image that a request has needed.
+    cluster: ArcSwap<ClusterView>,
     shards: Shards<GroupShard>,
 }
 
@@ -38,12 +44,14 @@ impl GroupCoordinators {
     pub(crate) fn new(
         node_id: BrokerId,
         config: GroupConfig,
+        live: Arc<LiveConfig>,
         context: RuntimeContext,
         metadata: Metadata,
     ) -> Self {
         Self {
             node_id,
             config,
+            cluster: ArcSwap::from_pointee(ClusterView::new(metadata.image(), live)),
             context,
             applied: ArcSwap::new(metadata.image()),
             metadata,
@@ -61,14 +69,18 @@ impl GroupCoordinators {
     pub(crate) fn on_elected(&self, partition: &Arc<Partition>, partition_count: i32) {
         // Drop the loaded offsets of topics that are missing from this image, even if a topic is
         // recreated during the load (G-61). `on_topics_deleted` handles later deletions.
-        let image = self.metadata.image();
+        let cluster = self.cluster();
+        let image = Arc::clone(&cluster.image);
         let start = move |shard: &Arc<Shard>, mut loader: Loader| {
             loader.drop_replaced_topics(|name| Some(image.topics().by_name(name)?.id()));
             let mut gone = loader.topics_with_offsets();
             gone.retain(|topic| image.topics().by_name(topic).is_none());
             let gone: Vec<String> = gone.into_iter().collect();
             shard.call(|machine, now| machine.on_topics_deleted(&gone, now));
-            shard.call(|machine, now| machine.start(loader, now));
+            shard.call(|machine, now| {
+                machine.set_cluster(cluster);
+                machine.start(loader, now)
+            });
         };
         let index = partition.id.partition;
         self.shards.elected(index, partition_count, || {
@@ -109,6 +121,26 @@ impl GroupCoordinators {
         self.applied.store(image);
     }
 
+    /// Returns the view of the newest image.
+    pub(crate) fn cluster(&self) -> Arc<ClusterView> {
+        let image = self.metadata.image();
+        let is_current = |view: &ClusterView| view.version() >= image.offset();
+        if !is_current(&self.cluster.load()) {
+            self.cluster.rcu(|view| match is_current(view) {
+                true => Arc::clone(view),
+                false => Arc::new(view.next(Arc::clone(&image))),
+            });
+        }
+        self.cluster.load_full()
+    }
+
+    /// Returns the regular expression that the caller must match before it submits the heartbeat.
+    pub(crate) fn regex_to_match(&self, request: &ConsumerHeartbeatRequest) -> Option<String> {
+        let (version, now_ms) = (self.cluster().names_version(), self.context.clock.now_ms());
+        let shard = self.shard(&request.group_id).ok()?;
+        shard.read(|machine| machine.regex_to_match(request, version, now_ms))
+    }
+
     /// Returns the group's partition of `__consumer_offsets`, which any broker may lead. Returns
     /// `None` if the topic does not exist.
     pub(crate) fn partition_of(&self, group_id: &str) -> Option<i32> {
@@ -146,7 +178,11 @@ impl GroupCoordinators {
     /// broker.
     pub(crate) async fn submit(&self, request: Request) -> Result<Reply, GroupError> {
         let shard = self.shard(request.group_id())?;
-        let reply = shard.submit(None, |machine, id, now| machine.handle(id, request, now));
+        let cluster = self.cluster();
+        let reply = shard.submit(None, |machine, id, now| {
+            machine.set_cluster(cluster);
+            machine.handle(id, request, now)
+        });
         reply.await.ok_or(GroupError::NotCoordinator)
     }
 
@@ -211,10 +247,26 @@ impl GroupCoordinators {
             .read(|machine| machine.fetch_offsets(query))
     }
 
-    /// Describes a group. Fails if it does not exist or its coordinator is not on this broker.
+    /// Describes a classic group. Fails if it does not exist or its coordinator is not on this
+    /// broker.
     pub(crate) fn describe(&self, group_id: &str) -> Result<GroupDescription, GroupError> {
         self.shard(group_id)?
             .read(|machine| machine.describe_group(group_id))
+    }
+
+    /// Like `describe`, but also describes a consumer group in the classic form.
+    pub(crate) fn describe_any(&self, group_id: &str) -> Result<GroupDescription, GroupError> {
+        self.shard(group_id)?
+            .read(|machine| machine.describe_any_group(group_id))
+    }
+
+    /// Like `describe`, for a consumer group.
+    pub(crate) fn describe_consumer_group(
+        &self,
+        group_id: &str,
+    ) -> Result<ConsumerGroupDescription, GroupError> {
+        self.shard(group_id)?
+            .read(|machine| machine.describe_consumer_group(group_id))
     }
 
     /// Summarizes the groups that this broker coordinates, except those that it is still loading.

@@ -303,10 +303,13 @@ impl<M: Machine> Runtime<M> {
                 let _ = waiting.send(reply);
             }
         }
-        if state.next_deadline_ms != effects.next_deadline_ms {
-            state.next_deadline_ms = effects.next_deadline_ms;
+        // Most requests postpone a session timeout. The timer task need not wake up for that: it
+        // finds the later deadline when the earlier one has passed.
+        let or_never = |deadline_ms: Option<i64>| deadline_ms.unwrap_or(i64::MAX);
+        if or_never(effects.next_deadline_ms) < or_never(state.next_deadline_ms) {
             self.deadline_changed.notify_one();
         }
+        state.next_deadline_ms = effects.next_deadline_ms;
         let appends = effects.appends.into_iter();
         let in_flight = appends.map(|a| (a.token, self.append(&a, guard)));
         let in_flight: Vec<InFlight> = in_flight.collect();

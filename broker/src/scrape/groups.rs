@@ -5,6 +5,7 @@ use strandline_telemetry::{Labels, Page};
 
 use crate::scrape::lag::{Group, Position};
 
+/// The states of classic groups.
 const STATES: [GroupState; 5] = [
     GroupState::Empty,
     GroupState::PreparingRebalance,
@@ -12,6 +13,9 @@ const STATES: [GroupState; 5] = [
     GroupState::Stable,
     GroupState::Dead,
 ];
+
+/// The states that only consumer groups have.
+const CONSUMER_STATES: [GroupState; 2] = [GroupState::Assigning, GroupState::Reconciling];
 
 pub(super) fn write(page: &mut Page, groups: &[Group], now_ms: i64) {
     write_states(page, groups);
@@ -88,13 +92,20 @@ fn write_sums(page: &mut Page, groups: &[Group]) {
 fn write_states(page: &mut Page, groups: &[Group]) {
     let count = |state| groups.iter().filter(|group| group.state == state).count();
     let help = "Groups that this broker coordinates";
-    let counts = STATES.map(|state| (Labels::of("state", state.as_str()), count(state)));
+    let states = STATES.into_iter().chain(CONSUMER_STATES);
+    let counts = states.map(|state| (Labels::of("state", state.as_str()), count(state)));
     page.gauges(&["strandline_groups"], help, counts);
+    let (consumer, classic): (Vec<_>, Vec<_>) = groups.iter().partition(|it| it.is_consumer_group);
+    let kinds = [("classic", classic.len()), ("consumer", consumer.len())];
+    let kinds = kinds.map(|(kind, count)| (Labels::of("protocol", kind), count));
+    page.gauges(&["strandline_groups_by_protocol"], help, kinds);
+    // As in Kafka, these count only classic groups.
     let all = "kafka_coordinator_group_groupmetadatamanager_numgroups";
-    page.gauge(&[all], help, groups.len());
+    page.gauge(&[all], help, classic.len());
     for state in STATES {
         let name = format!("{all}{}", state.as_str().to_ascii_lowercase());
-        page.gauge(&[&name], "Groups in this state", count(state));
+        let count = classic.iter().filter(|it| it.state == state).count();
+        page.gauge(&[&name], "Groups in this state", count);
     }
     let state = |g: &Group| (Labels::of("group", &g.id).and("state", g.state.as_str()), 1);
     let help = "1 for the state that the group is in";

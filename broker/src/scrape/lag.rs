@@ -31,6 +31,7 @@ const MAX_AGE: Duration = Duration::from_secs(600);
 pub(super) struct Group {
     pub(super) id: Arc<str>,
     pub(super) state: GroupState,
+    pub(super) is_consumer_group: bool,
     pub(super) members: usize,
     /// Sorted by topic.
     pub(super) positions: Vec<Position>,
@@ -122,6 +123,7 @@ impl LagReader {
             Group {
                 id: group.id,
                 state: group.state,
+                is_consumer_group: group.is_consumer_group,
                 members: group.members,
                 omitted,
                 positions: offsets.filter_map(|at| self.position(&image, at)).collect(),

@@ -304,7 +304,8 @@ fn coordinators(
     let node_id = BrokerId(config.settings.node_id);
     let groups = Arc::new(GroupCoordinators::new(
         node_id,
-        settings::group_config(&config.settings),
+        settings::group_config(&config),
+        Arc::clone(&host.config),
         context.clone(),
         metadata.clone(),
     ));

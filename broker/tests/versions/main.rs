@@ -38,7 +38,7 @@ use strandline_wire::served_apis;
 
 fn versions(name: &str) -> std::ops::RangeInclusive<i16> {
     let api = served_apis().iter().find(|a| a.name == name).unwrap();
-    api.min..=api.max
+    api.min..=api.codec_max
 }
 
 const CODECS: [Compression; 5] = [
@@ -171,6 +171,7 @@ fn api_versions() {
             assert_eq!(
                 finalized,
                 [
+                    ("group.version", 1, 1),
                     ("strandline.metadata.version", 1, 1),
                     ("transaction.version", 2, 2)
                 ]
@@ -179,7 +180,7 @@ fn api_versions() {
             // A range that starts at 0 is only sent to clients that accept it.
             assert_eq!(
                 response.supported_features.len(),
-                2 * usize::from(version >= 4)
+                3 * usize::from(version >= 4)
             );
         }
     }
@@ -190,7 +191,7 @@ fn api_versions() {
         response
             .api_keys
             .iter()
-            .any(|k| k.api_key == 18 && k.max_version == 4)
+            .any(|k| k.api_key == 18 && k.max_version == 5)
     );
     // W-11: an invalid name returns an error but leaves the connection open.
     let mut connection = broker.connect();

@@ -10,6 +10,7 @@ use crate::def::{ConfigType, Setting};
 use crate::describe::{ConfigEntry, describe_broker, describe_topic};
 use crate::error::{ConfigError, ConfigErrors, Origin, quote};
 use crate::layers::{DynamicFor, setting_of, unknown_broker_name};
+use crate::listener_overrides::{is_dynamic_override, listener_override};
 use crate::rules::{check_change, check_default_policy, conflict};
 use crate::secrets;
 use crate::table::{Given, parse};
@@ -180,6 +181,8 @@ pub fn validate_broker_dynamic(
     let mut errors = ConfigErrors::default();
     for (name, value) in wanted {
         let own = PER_BROKER_ONLY.into_iter().find(|own| own == name);
+        let store = listener_override(name).filter(|_| is_dynamic_override(name));
+        let own = own.or(store.map(|(_, setting)| setting.name));
         if let Some(name) = own.filter(|_| target == DynamicFor::Cluster) {
             let reason = "can only be set per broker, not cluster-wide";
             errors.0.push(conflict(&[(name, value)], reason));
@@ -223,7 +226,7 @@ pub(crate) fn check_dynamic(
     if !setting.supported {
         return Err(cannot_be_set());
     }
-    if !setting.dynamic || setting.name != name {
+    if (!setting.dynamic || setting.name != name) && !is_dynamic_override(name) {
         return Err(ConfigError::ReadOnly { name: quote(name) });
     }
     let given = Given {

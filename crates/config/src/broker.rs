@@ -16,6 +16,7 @@ use crate::broker::settings::{BrokerSettings, KAFKA_SETTINGS};
 use crate::broker::topic_defaults::TOPIC_DEFAULTS;
 use crate::def::Setting;
 use crate::error::{ConfigError, ConfigErrors, ConfigWarning, quote};
+use crate::group::{CONSUMER_GROUP_SETTINGS, ConsumerGroupSettings};
 use crate::layers::{DynamicConfigs, Layers, Sources};
 use crate::listeners::{HostPort, Listener, ListenerSettings};
 use crate::quorum::{check_quorum, read_voters};
@@ -61,6 +62,8 @@ pub struct BrokerConfig {
     pub settings: BrokerSettings,
     /// Typed Strandline-specific settings.
     pub strandline: StrandlineSettings,
+    /// The settings for consumer groups.
+    pub consumer_groups: ConsumerGroupSettings,
     /// Client listeners. A broker has at least one, and a controller-only node has none.
     pub listeners: Vec<Listener>,
     /// Addresses advertised to clients: one per entry of `listeners`, in the same order. Port 0
@@ -106,6 +109,7 @@ pub struct Loaded {
 pub(crate) fn broker_settings() -> impl Iterator<Item = &'static Setting> {
     KAFKA_SETTINGS
         .iter()
+        .chain(CONSUMER_GROUP_SETTINGS)
         .chain(SSL_SETTINGS)
         .chain(SASL_SETTINGS)
         .chain(TOPIC_DEFAULTS)
@@ -124,7 +128,7 @@ impl BrokerConfig {
         let (mut layers, mut warnings, mut errors) =
             (merged.layers, merged.warnings, merged.errors);
         derive(&mut layers, machine);
-        let (settings, strandline, read_errors) = read(&layers);
+        let (settings, strandline, consumer_groups, read_errors) = read(&layers);
         errors.0.extend(read_errors.0);
         errors.0.extend(check_broker(&layers, &settings));
         errors.0.extend(storage_class::check(
@@ -163,6 +167,7 @@ impl BrokerConfig {
             host_name: machine.host_name.clone(),
             settings,
             strandline,
+            consumer_groups,
             layers: Arc::new(layers),
         };
         if config.has_https() && config.tls_listeners().any(|name| name == HTTP_LISTENER) {
@@ -185,11 +190,12 @@ impl BrokerConfig {
             has_three_brokers: dynamic.has_three_brokers,
         };
         derive_replication(&mut layers);
-        let (settings, strandline, read_errors) = read(&layers);
+        let (settings, strandline, consumer_groups, read_errors) = read(&layers);
         errors.0.extend(read_errors.0);
         let mut next = Self {
             settings,
             strandline,
+            consumer_groups,
             layers: Arc::new(layers),
             ..self.clone()
         };
@@ -304,13 +310,22 @@ fn usable(
     usable
 }
 
-fn read(layers: &Layers) -> (BrokerSettings, StrandlineSettings, ConfigErrors) {
+fn read(
+    layers: &Layers,
+) -> (
+    BrokerSettings,
+    StrandlineSettings,
+    ConsumerGroupSettings,
+    ConfigErrors,
+) {
     let lookup = |setting: &Setting| -> Option<Given> { layers.value(setting.name) };
     let derived = |name: &str| layers.derived.get(name).cloned();
     let mut reader = Reader::new(&lookup, &derived);
     let settings = BrokerSettings::read(&mut reader);
     let strandline = StrandlineSettings::read(&mut reader);
-    (settings, strandline, reader.errors)
+    let consumer_groups = ConsumerGroupSettings::read(&mut reader);
+    reader.errors.0.extend(consumer_groups.check());
+    (settings, strandline, consumer_groups, reader.errors)
 }
 
 /// Computes the defaults that depend on the size of the cluster.

@@ -1,9 +1,11 @@
 //! Describes settings for DescribeConfigs and CreateTopics responses.
 //!
-//! Rules: D-14, D-31, D-33, D-34, D-35, D-36.
+//! Rules: D-14, D-31, D-33, D-34, D-35, D-36, D-37.
 
 use crate::broker::{BrokerConfig, broker_setting, broker_settings, broker_synonyms};
+use crate::client_metrics::CLIENT_METRICS_SETTINGS;
 use crate::def::{ConfigType, Setting};
+use crate::group::GROUP_SETTINGS;
 use crate::layers::ConfigSource;
 use crate::secrets::hide_in_url;
 use crate::topic::{Overrides, TOPIC_SETTINGS, TopicConfig, TopicKind, given};
@@ -139,6 +141,61 @@ pub fn describe_broker_defaults(
                 Some(broker_entry(setting, Some(value.clone()), vec![synonym]))
             }),
     )
+}
+
+/// Describes the settings of a consumer group, which need not exist (D-37).
+pub fn describe_group(
+    overrides: &Overrides,
+    broker: &BrokerConfig,
+    keys: Option<&[String]>,
+) -> Vec<ConfigEntry> {
+    describe_resource(
+        &GROUP_SETTINGS,
+        (overrides, ConfigSource::Group),
+        broker,
+        keys,
+    )
+}
+
+/// Describes the settings of a client metrics subscription, which need not exist.
+pub fn describe_client_metrics(
+    overrides: &Overrides,
+    broker: &BrokerConfig,
+    keys: Option<&[String]>,
+) -> Vec<ConfigEntry> {
+    describe_resource(
+        &CLIENT_METRICS_SETTINGS,
+        (overrides, ConfigSource::ClientMetrics),
+        broker,
+        keys,
+    )
+}
+
+fn describe_resource(
+    settings: &'static [Setting],
+    (overrides, source): (&Overrides, ConfigSource),
+    broker: &BrokerConfig,
+    keys: Option<&[String]>,
+) -> Vec<ConfigEntry> {
+    let requested = settings.iter().filter(|it| is_requested(keys, it.name));
+    sorted(requested.map(|setting| {
+        let own = overrides.get(setting.name).map(|text| ConfigSynonym {
+            name: setting.name,
+            value: display_value(setting, Some(text.clone())),
+            source,
+        });
+        let inherited: Vec<_> = setting.synonyms.iter().map(|it| it.name).collect();
+        let synonyms: Vec<_> = own
+            .into_iter()
+            .chain(broker_layers(&inherited, broker))
+            .collect();
+        let value = synonyms.first().and_then(|first| first.value.clone());
+        let value = value.or_else(|| setting.default_text().map(Into::into));
+        ConfigEntry {
+            read_only: false,
+            ..broker_entry(setting, value, synonyms)
+        }
+    }))
 }
 
 fn broker_entry(

@@ -80,6 +80,10 @@ pub enum ConfigSource {
     StaticBroker,
     /// Built in.
     Default,
+    /// Set on the client metrics subscription.
+    ClientMetrics,
+    /// Set on the group.
+    Group,
 }
 
 impl ConfigSource {
@@ -91,6 +95,8 @@ impl ConfigSource {
             Self::DynamicDefaultBroker => 3,
             Self::StaticBroker => 4,
             Self::Default => 5,
+            Self::ClientMetrics => 7,
+            Self::Group => 8,
         }
     }
 }
@@ -123,7 +129,7 @@ impl Layers {
             origin: Origin::Request,
         };
         match source {
-            ConfigSource::Topic => None,
+            ConfigSource::Topic | ConfigSource::ClientMetrics | ConfigSource::Group => None,
             ConfigSource::DynamicBroker => self.dynamic.broker.get(name).map(request),
             ConfigSource::DynamicDefaultBroker => self.dynamic.cluster.get(name).map(request),
             ConfigSource::StaticBroker => self.given.get(name).cloned(),
@@ -152,7 +158,11 @@ impl Layers {
     /// Returns the value of `listener.name.<prefix>.<name>`.
     pub(crate) fn listener_value(&self, prefix: &str, name: &'static str) -> Option<Given> {
         let key = (prefix.to_ascii_uppercase(), name);
-        self.per_listener.get(&key).cloned()
+        let is_same = |it: (String, &Setting)| (it.0, it.1.name) == key;
+        let mut changed = self.dynamic.broker.keys();
+        let changed = changed.find(|full| listener_override(full).is_some_and(is_same));
+        let changed = changed.and_then(|full| self.layer(ConfigSource::DynamicBroker, full));
+        changed.or_else(|| self.per_listener.get(&key).cloned())
     }
 
     /// Returns the static value or the built-in default, or an empty string if there is neither.

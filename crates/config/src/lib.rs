@@ -13,10 +13,12 @@
 mod alter;
 mod broker;
 mod client;
+mod client_metrics;
 mod connection_limits;
 mod def;
 mod describe;
 mod error;
+mod group;
 mod lake;
 mod layers;
 mod listener_overrides;
@@ -46,12 +48,15 @@ pub use alter::{
 pub use broker::settings::BrokerSettings;
 pub use broker::{BrokerConfig, HTTP_LISTENER, Loaded, Machine};
 pub use client::ClientConfig;
+pub use client_metrics::{CLIENT_MATCH_KEYS, validate_client_metrics};
 pub use connection_limits::ConnectionLimits;
 pub use def::{Allowed, ConfigType, DefaultValue, Scope, Setting, Synonym};
 pub use describe::{
-    ConfigEntry, ConfigSynonym, describe_broker, describe_broker_defaults, describe_topic,
+    ConfigEntry, ConfigSynonym, describe_broker, describe_broker_defaults, describe_client_metrics,
+    describe_group, describe_topic,
 };
 pub use error::{ConfigError, ConfigErrors, ConfigWarning, Conflict, Origin};
+pub use group::ConsumerGroupSettings;
 pub use lake::{HistoryOrder, TableFormat, TableValue};
 pub use layers::{ConfigSource, DynamicConfigs, DynamicFor, Sources, environment_name};
 pub use listeners::{HostPort, Listener, SecurityProtocol};

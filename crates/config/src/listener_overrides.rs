@@ -18,6 +18,20 @@ pub(crate) fn listener_override(name: &str) -> Option<(String, &'static Setting)
     })
 }
 
+/// Returns true for the overrides that can change at runtime: the files of a listener's stores.
+/// Their passwords cannot, because the metadata would have to contain them.
+pub(crate) fn is_dynamic_override(name: &str) -> bool {
+    listener_override(name).is_some_and(|(_, setting)| {
+        matches!(
+            setting.name,
+            "ssl.keystore.location"
+                | "ssl.keystore.type"
+                | "ssl.truststore.location"
+                | "ssl.truststore.type"
+        )
+    })
+}
+
 /// Returns the name of the override that an environment variable sets.
 pub(crate) fn override_of_variable(variable: &str) -> Option<String> {
     let rest = variable.strip_prefix("STRANDLINE_LISTENER_NAME_")?;

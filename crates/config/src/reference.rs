@@ -4,7 +4,9 @@ use std::fmt::Write as _;
 
 use crate::broker::broker_settings;
 use crate::broker::known::{KNOWN_PREFIXES, KNOWN_TO_KAFKA};
+use crate::client_metrics::CLIENT_METRICS_SETTINGS;
 use crate::def::{DefaultValue, Setting};
+use crate::group::GROUP_SETTINGS;
 use crate::topic::TOPIC_SETTINGS;
 
 const HEAD: &str = "\
@@ -70,7 +72,14 @@ pub fn reference_markdown() -> String {
         .copied()
         .filter(|s| !s.is_strandline_only() && s.supported);
     section(&mut page, "Broker settings with Kafka's names", kafka);
-    topics(&mut page);
+    resources(&mut page, "Topic", TOPICS, TOPIC_SETTINGS);
+    resources(&mut page, "Group", GROUPS, &GROUP_SETTINGS);
+    resources(
+        &mut page,
+        "Client metrics",
+        CLIENT_METRICS,
+        &CLIENT_METRICS_SETTINGS,
+    );
     differences(&mut page, &broker);
     unsupported(&mut page, &broker);
     page
@@ -88,13 +97,18 @@ fn broker_row(page: &mut String, setting: &Setting) {
     );
 }
 
-fn topics(page: &mut String) {
-    page.push_str("\n## Topic settings\n\n");
-    page.push_str("By default, a topic inherits the broker setting in the *From* column. ");
-    page.push_str("If the column lists several, the first one with a value applies.\n\n");
+const TOPICS: &str = "By default, a topic inherits the broker setting in the *From* column. \
+If the column lists several, the first one with a value applies.";
+const GROUPS: &str = "Set these with `kafka-configs --entity-type groups`. They apply to \
+[consumer groups](../operations/consumer-groups.md), within the broker's `min` and `max` settings.";
+const CLIENT_METRICS: &str = "Set these with `kafka-client-metrics`. Like Kafka without a \
+telemetry plugin, the broker stores subscriptions but collects no metrics from clients.";
+
+fn resources(page: &mut String, kind: &str, introduction: &str, settings: &[Setting]) {
+    let _ = write!(page, "\n## {kind} settings\n\n{introduction}\n\n");
     page.push_str("| Setting | Type and bounds | Default | From | Description |\n");
     page.push_str("|---|---|---|---|---|\n");
-    for setting in TOPIC_SETTINGS {
+    for setting in settings {
         let names: Vec<_> = setting
             .synonyms
             .iter()

@@ -27,6 +27,8 @@ settings! {
     http_metrics_public: bool = boolean("strandline.http.metrics.public", "false");
     "How long a node delays its stop after SIGTERM while `/may-stop` refuses, in ms. A second signal ends the wait. Give the supervisor a longer timeout."
     stop_max_wait_ms: u64 = long("strandline.stop.max.wait.ms", "0").at_least(0);
+    "Whether DescribeLogDirs lists the tiered bytes of each partition, in a directory named `remote://bucket`. Only the leader lists a partition there. Disable it for a tool that takes every directory for a disk."
+    describe_log_dirs_remote_enable: bool = boolean("strandline.describe.log.dirs.remote.enable", "true").dynamic();
     "Cluster id to use at the first start. If not set, an id is generated and stored. The node refuses to start if this value differs from the stored id."
     cluster_id: Option<String> = optional("strandline.cluster.id", Text).check("STRING, 22 characters of URL-safe base64, not all zero", is_cluster_id);
     "Shared secret of the cluster. Nodes without the secret cannot join. If not set, only nodes with loopback or private addresses can join."

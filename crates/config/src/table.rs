@@ -1,8 +1,11 @@
 //! The `settings!` macro and `Reader`. The macro generates a table of settings and a struct with
 //! one typed field per setting. `Reader` fills in the fields.
 
+use std::collections::BTreeMap;
+
 use crate::def::{DefaultValue, Setting};
 use crate::error::{ConfigError, ConfigErrors, Origin, quote};
+use crate::nearest::nearest;
 use crate::secrets::{HIDDEN, hide_in_url};
 use crate::value::{Field, Value};
 
@@ -105,6 +108,27 @@ pub(crate) fn parse(setting: &Setting, given: &Given) -> Result<Value, ConfigErr
     setting
         .parse(&given.text)
         .map_err(|allowed| invalid(setting, &given.text, allowed, given.origin.clone()))
+}
+
+/// Validates the names and values that a request gives for a resource with these settings.
+pub(crate) fn parse_overrides(
+    settings: &[Setting],
+    overrides: &BTreeMap<String, String>,
+) -> ConfigErrors {
+    let check = |(name, text): (&String, &String)| {
+        let Some(setting) = settings.iter().find(|setting| setting.name == name) else {
+            let names = settings.iter().map(|setting| setting.name);
+            return Some(ConfigError::UnknownName {
+                name: quote(name),
+                origin: Origin::Request,
+                nearest: nearest(name, names).map(Into::into),
+            });
+        };
+        let allowed = setting.parse(text).err()?;
+        Some(invalid(setting, text, allowed, Origin::Request))
+    };
+    // A message shows no more errors than this, and each one needs a search for a similar name.
+    ConfigErrors(overrides.iter().filter_map(check).take(20).collect())
 }
 
 fn invalid(setting: &Setting, text: &str, allowed: String, origin: Origin) -> ConfigError {

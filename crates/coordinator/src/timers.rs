@@ -39,6 +39,11 @@ impl<K: Ord + Clone> Timers<K> {
         self.now_ms = self.now_ms.max(monotonic_ms);
     }
 
+    /// Returns the monotonic time of the current call.
+    pub fn now_ms(&self) -> i64 {
+        self.now_ms
+    }
+
     /// Sets or replaces the key's deadline, `delay_ms` from now. The delay is at least 1 ms, so a
     /// new timer is never due immediately. Otherwise a loop over due timers might never end.
     pub fn set(&mut self, key: K, delay_ms: i64) {

@@ -193,10 +193,20 @@ impl<'a> Reader<'a> {
 }
 
 /// Encodes fields into a buffer. It starts in the non-flexible encoding.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct Writer {
     out: Vec<u8>,
     is_flexible: bool,
+}
+
+impl Default for Writer {
+    fn default() -> Self {
+        Self {
+            // Most keys and values fit, so the buffer rarely grows.
+            out: Vec::with_capacity(96),
+            is_flexible: false,
+        }
+    }
 }
 
 #[expect(
@@ -208,6 +218,11 @@ impl Writer {
     /// end with tagged fields.
     pub fn set_flexible(&mut self, is_flexible: bool) {
         self.is_flexible = is_flexible;
+    }
+
+    /// Writes bytes without a length.
+    pub fn array<const N: usize>(&mut self, bytes: &[u8; N]) {
+        self.out.put_slice(bytes);
     }
 
     /// Writes an `i8`.

@@ -2,6 +2,8 @@
 //!
 //! Rules: G-4, G-5, G-60.
 
+use crate::consumer::Assignor;
+
 /// Settings of the group coordinator. Durations are in ms.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GroupConfig {
@@ -21,6 +23,16 @@ pub struct GroupConfig {
     pub offsets_retention_check_interval_ms: i64,
     /// Timeout of a member's first join (G-4). Kafka has no setting for it.
     pub new_member_join_timeout_ms: i64,
+    /// `group.consumer.max.size`.
+    pub consumer_max_size: usize,
+    /// `group.consumer.assignors`. The first one is the default.
+    pub assignors: Vec<Assignor>,
+    /// Whether `group.consumer.migration.policy` lets a classic group become a consumer group.
+    pub may_upgrade: bool,
+    /// Whether that policy lets a consumer group become a classic group.
+    pub may_downgrade: bool,
+    /// `group.consumer.regex.refresh.interval.ms`.
+    pub regex_refresh_interval_ms: i64,
 }
 
 impl Default for GroupConfig {
@@ -34,6 +46,11 @@ impl Default for GroupConfig {
             offsets_retention_ms: 10_080 * 60_000,
             offsets_retention_check_interval_ms: 600_000,
             new_member_join_timeout_ms: 300_000,
+            consumer_max_size: usize::MAX,
+            assignors: vec![Assignor::Uniform, Assignor::Range],
+            may_upgrade: true,
+            may_downgrade: true,
+            regex_refresh_interval_ms: 600_000,
         }
     }
 }

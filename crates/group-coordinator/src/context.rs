@@ -5,6 +5,7 @@
 use std::sync::Arc;
 
 use crate::classic::Member;
+use crate::cluster::Cluster;
 use crate::config::GroupConfig;
 use crate::error::GroupError;
 use crate::id_source::IdSource;
@@ -19,6 +20,7 @@ pub(crate) struct Context<'a> {
     /// Wall-clock time for stored timestamps. The timers use monotonic time instead.
     pub(crate) now_ms: i64,
     pub(crate) config: &'a GroupConfig,
+    pub(crate) cluster: &'a dyn Cluster,
     pub(crate) timers: &'a mut Timers,
     pub(crate) staged: &'a mut Staged,
     pub(crate) ids: &'a mut dyn IdSource,

@@ -76,6 +76,21 @@ pub enum GroupError {
     /// A transactional commit is not part of an ongoing transaction (T-22).
     #[error("the transaction is not ongoing")]
     InvalidTxnState,
+    /// The member must give up its partitions and rejoin (N-6).
+    #[error("the member epoch is fenced")]
+    FencedMemberEpoch,
+    /// A request about offsets has the wrong member epoch. The member retries with its new one.
+    #[error("the member epoch is stale")]
+    StaleMemberEpoch,
+    /// A running member has the group instance id (N-7).
+    #[error("another member still uses this group instance id")]
+    UnreleasedInstanceId,
+    /// The assignor is unknown or not enabled (N-2).
+    #[error("the assignor is not supported")]
+    UnsupportedAssignor,
+    /// A member of a consumer group committed offsets with a version before 9 (G-51).
+    #[error("the version of the request is too old for this group")]
+    UnsupportedVersion,
 }
 
 impl From<AppendError> for GroupError {

@@ -6,9 +6,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::classic::ClassicGroup;
+use crate::consumer::ConsumerGroup;
 use crate::offsets::{GroupOffsets, tombstones};
 use crate::query::GroupState;
 use crate::records::RecordKey;
+use crate::writer::GroupWriter;
 use strandline_coordinator::CoordinatorRecord;
 use strandline_coordinator::RecordError;
 
@@ -20,6 +22,8 @@ pub(crate) struct Group {
     pub(crate) id: Arc<str>,
     pub(crate) protocol: Protocol,
     pub(crate) offsets: GroupOffsets,
+    /// Stores the consumer group, or deletes its records after a classic group replaced it.
+    pub(crate) writer: GroupWriter,
     /// Offsets were removed. As in Kafka, the group then exists until the next scan for expired
     /// offsets, even if it has no record in the log (G-60).
     pub(crate) awaits_expiry: bool,
@@ -30,6 +34,8 @@ pub(crate) struct Group {
 pub(crate) enum Protocol {
     /// The group leader assigns the partitions.
     Classic(ClassicGroup),
+    /// The coordinator assigns the partitions.
+    Consumer(Box<ConsumerGroup>),
 }
 
 impl Group {
@@ -38,6 +44,7 @@ impl Group {
             id: Arc::clone(&id),
             protocol: Protocol::Classic(ClassicGroup::new(id)),
             offsets: GroupOffsets::default(),
+            writer: GroupWriter::default(),
             awaits_expiry: false,
         }
     }
@@ -46,32 +53,81 @@ impl Group {
     pub(crate) fn state(&self) -> GroupState {
         match &self.protocol {
             Protocol::Classic(classic) => classic.state(),
+            Protocol::Consumer(consumer) => consumer.state(),
         }
     }
 
-    pub(crate) fn classic(&self) -> &ClassicGroup {
-        let Protocol::Classic(classic) = &self.protocol;
-        classic
+    pub(crate) fn classic(&self) -> Option<&ClassicGroup> {
+        match &self.protocol {
+            Protocol::Classic(classic) => Some(classic),
+            Protocol::Consumer(_) => None,
+        }
     }
 
-    pub(crate) fn classic_mut(&mut self) -> &mut ClassicGroup {
-        let Protocol::Classic(classic) = &mut self.protocol;
-        classic
+    pub(crate) fn classic_mut(&mut self) -> Option<&mut ClassicGroup> {
+        match &mut self.protocol {
+            Protocol::Classic(classic) => Some(classic),
+            Protocol::Consumer(_) => None,
+        }
+    }
+
+    pub(crate) fn consumer(&self) -> Option<&ConsumerGroup> {
+        match &self.protocol {
+            Protocol::Classic(_) => None,
+            Protocol::Consumer(consumer) => Some(consumer),
+        }
+    }
+
+    pub(crate) fn member_count(&self) -> usize {
+        match &self.protocol {
+            Protocol::Classic(classic) => classic.members.len(),
+            Protocol::Consumer(consumer) => consumer.members.len(),
+        }
+    }
+
+    /// Returns true if a member may subscribe to the topic (G-59).
+    pub(crate) fn is_subscribed_to(&self, topic: &str) -> bool {
+        match &self.protocol {
+            Protocol::Classic(classic) => classic.is_subscribed_to(topic),
+            Protocol::Consumer(consumer) => consumer.is_subscribed_to(topic),
+        }
+    }
+
+    /// Faster than `state`, which may visit all members.
+    pub(crate) fn is_dead(&self) -> bool {
+        match &self.protocol {
+            Protocol::Classic(classic) => classic.state() == GroupState::Dead,
+            Protocol::Consumer(consumer) => consumer.is_dead,
+        }
+    }
+
+    /// Marks an empty group as Dead while its tombstones are being written.
+    pub(crate) fn set_dead(&mut self, is_dead: bool) {
+        match &mut self.protocol {
+            Protocol::Classic(classic) => classic.set_dead(is_dead),
+            Protocol::Consumer(consumer) => consumer.is_dead = is_dead,
+        }
     }
 
     /// Returns true if the group holds no state and can be removed from memory.
     pub(crate) fn is_vacant(&self) -> bool {
-        self.classic().is_vacant() && self.offsets.is_empty() && !self.awaits_expiry
+        self.classic().is_some_and(ClassicGroup::is_vacant)
+            && self.offsets.is_empty()
+            && self.writer.is_idle()
+            && !self.awaits_expiry
     }
 
-    /// Returns tombstones for the offsets in `keys` and for the group's metadata record, if it has
-    /// one.
+    /// Returns tombstones for the offsets in `keys` and for the group's own records.
     pub(crate) fn tombstones(
         &self,
         keys: &[(Arc<str>, i32)],
     ) -> Result<Vec<CoordinatorRecord>, RecordError> {
         let mut records = tombstones(&self.id, keys)?;
-        if self.classic().has_record {
+        for key in self.consumer().into_iter().flat_map(ConsumerGroup::keys) {
+            let key = key.encode(&self.id)?;
+            records.push(CoordinatorRecord { key, value: None });
+        }
+        if self.classic().is_some_and(|classic| classic.has_record) {
             let key = RecordKey::encode_group(&self.id)?;
             records.push(CoordinatorRecord { key, value: None });
         }

@@ -1,10 +1,13 @@
 //! The invariants of the group coordinator, which tests and simulators check between calls.
 //!
-//! Invariants: GC-1…GC-8.
+//! Invariants: GC-1…GC-11.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::classic::ClassicGroup;
+use crate::consumer::ConsumerGroup;
+use crate::group::{Group, Protocol};
 use crate::query::GroupState;
 use crate::shard::GroupShard;
 use crate::timers::{TimerKey, Timers};
@@ -21,13 +24,27 @@ pub struct BrokenInvariant {
     pub group: String,
 }
 
-type Rule = (
-    &'static str,
-    &'static str,
-    fn(&ClassicGroup, &Timers) -> bool,
-);
+type Rule<G> = (&'static str, &'static str, fn(&G, &Timers) -> bool);
 
-const RULES: [Rule; 7] = [
+const CONSUMER_RULES: [Rule<ConsumerGroup>; 3] = [
+    (
+        "GC-9",
+        "a partition has at most one owner, and the group knows the owned ones",
+        owners_are_unique,
+    ),
+    (
+        "GC-10",
+        "member epoch <= target epoch <= group epoch",
+        epochs_are_ordered,
+    ),
+    (
+        "GC-11",
+        "every member has a session, and a deadline for what it must revoke",
+        members_have_timers,
+    ),
+];
+
+const RULES: [Rule<ClassicGroup>; 7] = [
     (
         "GC-1",
         "the leader is a member, and every group with members has a leader",
@@ -73,22 +90,25 @@ impl GroupShard {
     pub fn check(&self) -> Result<(), BrokenInvariant> {
         let (groups, timers) = self.state();
         for group in groups.values() {
-            for (id, claim, holds) in RULES {
-                if !holds(group.classic(), timers) {
-                    let group = group.id.to_string();
-                    return Err(BrokenInvariant { id, claim, group });
-                }
+            let broken = match &group.protocol {
+                Protocol::Classic(classic) => first_broken(&RULES, classic, timers),
+                Protocol::Consumer(consumer) => first_broken(&CONSUMER_RULES, consumer, timers),
+            };
+            if let Some((id, claim)) = broken {
+                let group = group.id.to_string();
+                return Err(BrokenInvariant { id, claim, group });
             }
         }
         for key in timers.keys() {
             let (group_id, is_needed) = match key {
                 TimerKey::OffsetExpiry => continue,
-                TimerKey::Join(id) | TimerKey::Sync(id) | TimerKey::Member(id, _) => {
+                TimerKey::Join(id)
+                | TimerKey::Sync(id)
+                | TimerKey::Member(id, _)
+                | TimerKey::Step(id, _)
+                | TimerKey::Rewrite(id) => {
                     let group = groups.get(id);
-                    (
-                        id,
-                        group.is_some_and(|group| needs_timer(group.classic(), key)),
-                    )
+                    (id, group.is_some_and(|group| needs_timer(group, key)))
                 }
             };
             if !is_needed {
@@ -104,7 +124,49 @@ impl GroupShard {
     }
 }
 
-fn needs_timer(group: &ClassicGroup, key: &TimerKey) -> bool {
+fn first_broken<G>(
+    rules: &[Rule<G>],
+    group: &G,
+    timers: &Timers,
+) -> Option<(&'static str, &'static str)> {
+    let broken = rules.iter().find(|(_, _, holds)| !holds(group, timers));
+    broken.map(|(id, claim, _)| (*id, *claim))
+}
+
+fn owners_are_unique(group: &ConsumerGroup, _: &Timers) -> bool {
+    let mut owned = BTreeSet::new();
+    let mut partitions = group.members.values().flat_map(|it| it.current.owned());
+    partitions.all(|partition| owned.insert(*partition)) && owned == group.owned
+}
+
+fn epochs_are_ordered(group: &ConsumerGroup, _: &Timers) -> bool {
+    let mut epochs = group.members.values().map(|member| member.current.epoch);
+    epochs.all(|epoch| epoch <= group.target.epoch) && group.target.epoch <= group.epoch
+}
+
+fn members_have_timers(group: &ConsumerGroup, timers: &Timers) -> bool {
+    group.members.values().all(|member| {
+        // A classic member gets its deadline when a heartbeat tells it to rejoin.
+        let needs_no_deadline = member.is_classic() || member.current.revoking.is_empty();
+        timers.is_set(&TimerKey::Member(
+            Arc::clone(&group.id),
+            Arc::clone(&member.id),
+        )) && (needs_no_deadline || timers.is_set(&member.step_timer(&group.id)))
+    })
+}
+
+fn needs_timer(group: &Group, key: &TimerKey) -> bool {
+    match (&group.protocol, key) {
+        (_, TimerKey::Rewrite(_)) => group.writer.is_failing() && !group.writer.is_idle(),
+        (Protocol::Classic(classic), _) => classic_needs_timer(classic, key),
+        (Protocol::Consumer(consumer), TimerKey::Member(_, id) | TimerKey::Step(_, id)) => {
+            consumer.members.contains_key(id)
+        }
+        (Protocol::Consumer(_), _) => false,
+    }
+}
+
+fn classic_needs_timer(group: &ClassicGroup, key: &TimerKey) -> bool {
     match key {
         TimerKey::Join(_) => group.state() == GroupState::PreparingRebalance,
         TimerKey::Sync(_) => {
@@ -114,7 +176,7 @@ fn needs_timer(group: &ClassicGroup, key: &TimerKey) -> bool {
             )
         }
         TimerKey::Member(_, id) => group.members.contains_key(id) || group.pending.contains(id),
-        TimerKey::OffsetExpiry => true,
+        TimerKey::OffsetExpiry | TimerKey::Step(..) | TimerKey::Rewrite(_) => false,
     }
 }
 
@@ -133,6 +195,7 @@ fn members_match_state(group: &ClassicGroup, _: &Timers) -> bool {
             !group.members.is_empty() || group.initial_delay.is_some() || !group.pending.is_empty()
         }
         GroupState::CompletingRebalance | GroupState::Stable => !group.members.is_empty(),
+        GroupState::Assigning | GroupState::Reconciling => false,
     }
 }
 
@@ -144,7 +207,7 @@ fn parked_requests_match_state(group: &ClassicGroup, _: &Timers) -> bool {
         GroupState::Stable => {
             member.parked_sync.is_none() && (member.parked_join.is_none() || member.is_static())
         }
-        GroupState::Empty | GroupState::Dead => true,
+        _ => true,
     })
 }
 
@@ -160,7 +223,7 @@ fn required_timers_are_set(group: &ClassicGroup, timers: &Timers) -> bool {
             group.members.values().all(|member| member.has_synced)
                 || timers.is_set(&TimerKey::Sync(Arc::clone(&group.id)))
         }
-        GroupState::Empty | GroupState::Dead => true,
+        _ => true,
     }
 }
 
@@ -173,7 +236,7 @@ fn protocol_is_common(group: &ClassicGroup, _: &Timers) -> bool {
                 .values()
                 .all(|member| member.supports(protocol))
         }
-        GroupState::Empty | GroupState::PreparingRebalance | GroupState::Dead => true,
+        _ => true,
     }
 }
 

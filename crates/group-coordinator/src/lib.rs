@@ -1,4 +1,4 @@
-//! The group coordinator, which manages the classic groups and committed offsets of one partition
+//! The group coordinator, which manages the groups and committed offsets of one partition
 //! of `__consumer_offsets`. It is a state machine without I/O, clock or randomness.
 //!
 //! A [`GroupShard`] takes requests and the current time. It returns [`Effects`]: responses to send,
@@ -6,10 +6,12 @@
 //! with [`GroupShard::on_append_result`]. That call returns the responses that were waiting for the
 //! append. After a failover, a [`Loader`] rebuilds the state from the partition.
 //!
-//! Rules: G-1…G-82, T-20…T-23, T-43.
+//! Rules: G-1…G-82, N-1…N-30, T-20…T-23, T-43.
 
 mod classic;
+mod cluster;
 mod config;
+mod consumer;
 mod context;
 mod error;
 mod group;
@@ -26,8 +28,15 @@ mod shard;
 mod staged;
 mod subscription;
 mod timers;
+mod writer;
 
+pub use cluster::{Cluster, Timing};
 pub use config::GroupConfig;
+pub use consumer::{
+    Assignor, ConsumerGroupDescription, ConsumerHeartbeatReply, ConsumerHeartbeatRequest,
+    ConsumerMemberDescription, InvalidPattern, MatchedTopics, Rejection, TopicAssignment,
+    TopicPartitions, TopicPattern,
+};
 pub use error::GroupError;
 pub use id_source::IdSource;
 pub use invariants::BrokenInvariant;
@@ -36,7 +45,7 @@ pub use query::{
     FetchedOffset, FetchedTopic, GroupDescription, GroupState, GroupSummary, ListGroupsFilter,
     ListedGroup, MemberDescription, OffsetFetchQuery,
 };
-pub use records::{CommittedOffset, GroupMetadata, MemberMetadata, RecordKey};
+pub use records::{CommittedOffset, ConsumerKey, GroupMetadata, MemberMetadata, RecordKey};
 pub use reply::{
     Effects, JoinReply, JoinReplyMember, LeaveReply, LeaveReplyMember, OffsetCommitReply,
     OffsetDeleteReply, PartitionErrors, Reply, SyncReply,

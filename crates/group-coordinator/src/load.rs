@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
 use crate::classic::ClassicGroup;
+use crate::consumer::StoredGroup;
 use crate::group::{Group, Groups, Protocol};
 use crate::offsets::GroupOffsets;
 use crate::records::{CommittedOffset, GroupMetadata, RecordKey};
@@ -15,6 +16,7 @@ use strandline_types::{ProducerId, TopicId};
 #[derive(Debug, Default)]
 struct LoadedGroup {
     metadata: Option<GroupMetadata>,
+    consumer: StoredGroup,
     offsets: GroupOffsets,
 }
 
@@ -57,6 +59,10 @@ impl Loader {
             RecordKey::Group { group_id } => {
                 let metadata = value.map(GroupMetadata::decode).transpose()?;
                 self.groups.entry(group_id).or_default().metadata = metadata;
+            }
+            RecordKey::Consumer { group_id, key } => {
+                let group = self.groups.entry(group_id).or_default();
+                group.consumer.feed(key, value, self.position)?;
             }
             RecordKey::Other { version } => {
                 tracing::debug!(version, "ignored a group record of an unknown version");
@@ -158,9 +164,17 @@ impl Loader {
             let id: Arc<str> = group_id.into();
             let mut group = Group::new(Arc::clone(&id));
             group.offsets = loaded.offsets;
+            // Records of both kinds remain if the log ends within a conversion. The classic record
+            // is then complete, and no client has seen a newer state.
+            let consumer_keys = loaded.consumer.keys();
             if let Some(metadata) = loaded.metadata {
                 group.protocol =
                     Protocol::Classic(ClassicGroup::from_record(Arc::clone(&id), metadata));
+            } else if let Some(consumer) = loaded.consumer.restore(Arc::clone(&id)) {
+                group.protocol = Protocol::Consumer(Box::new(consumer));
+            }
+            if group.consumer().is_none() {
+                group.writer.write(consumer_keys);
             }
             if !group.is_vacant() {
                 groups.insert(id, group);

@@ -19,6 +19,8 @@ pub struct OffsetFetchQuery {
     pub topics: Option<Vec<(String, Vec<i32>)>>,
     /// Whether partitions with a pending commit return an error (v7+, G-56).
     pub require_stable: bool,
+    /// The id and the epoch of the member that asks (v9+). Only consumer groups check them (G-57).
+    pub member: Option<(String, i32)>,
 }
 
 /// Committed offsets of one topic.
@@ -80,6 +82,10 @@ pub enum GroupState {
     PreparingRebalance,
     /// Waiting for the leader's assignment.
     CompletingRebalance,
+    /// A consumer group waits for the assignor.
+    Assigning,
+    /// The members of a consumer group move to their targets.
+    Reconciling,
     /// Members have their assignments.
     Stable,
     /// Being deleted.
@@ -93,6 +99,8 @@ impl GroupState {
             Self::Empty => "Empty",
             Self::PreparingRebalance => "PreparingRebalance",
             Self::CompletingRebalance => "CompletingRebalance",
+            Self::Assigning => "Assigning",
+            Self::Reconciling => "Reconciling",
             Self::Stable => "Stable",
             Self::Dead => "Dead",
         }
@@ -148,7 +156,7 @@ pub struct ListedGroup {
     pub protocol_type: String,
     /// The group state (v4+).
     pub state: GroupState,
-    /// The group type, always `classic` (v5+).
+    /// The group type, `classic` or `consumer` (v5+).
     pub group_type: &'static str,
 }
 
@@ -159,6 +167,8 @@ pub struct GroupSummary {
     pub id: Arc<str>,
     /// The group state.
     pub state: GroupState,
+    /// True for a consumer group, and false for a classic group.
+    pub is_consumer_group: bool,
     /// The number of members.
     pub members: usize,
     /// Topic, partition and committed offset, sorted. Omits negative offsets, which mean "none".

@@ -1,16 +1,25 @@
 //! Keys and values of `__consumer_offsets`, byte for byte as Kafka writes them.
 //!
-//! The loader reads key versions 0 to 2 and ignores all others.
+//! The loader reads key versions 0 to 3, 5 to 8 and 16, and ignores all others.
 
+mod consumer_group;
 mod group_metadata;
 mod offset_commit;
 
 use bytes::Bytes;
 
+pub use consumer_group::ConsumerKey;
+pub(crate) use consumer_group::{
+    ClassicDetails, Current, Details, Epoch, Held, Matches, MemberState, PartitionId, Subscription,
+    Target, Value, by_topic,
+};
 pub use group_metadata::{GroupMetadata, MemberMetadata};
 pub use offset_commit::CommittedOffset;
 
 use strandline_coordinator::{Reader, RecordError, Writer};
+
+/// Maximum length of a string in the record formats, in bytes.
+pub(crate) const MAX_TEXT_BYTES: usize = i16::MAX as usize;
 
 const OFFSET_KEY_VERSION: i16 = 1;
 const GROUP_KEY_VERSION: i16 = 2;
@@ -32,7 +41,14 @@ pub enum RecordKey {
         /// Group id.
         group_id: String,
     },
-    /// Any other version: KIP-848 groups, share groups, streams groups and future record types.
+    /// Versions 3, 5 to 8 and 16: a part of a consumer group.
+    Consumer {
+        /// Group id.
+        group_id: String,
+        /// The part.
+        key: ConsumerKey,
+    },
+    /// Any other version: share groups, streams groups and future record types.
     Other {
         /// The key version.
         version: i16,
@@ -52,7 +68,10 @@ impl RecordKey {
             2 => Ok(Self::Group {
                 group_id: reader.string("group")?,
             }),
-            version => Ok(Self::Other { version }),
+            version => Ok(match ConsumerKey::decode(version, &mut reader)? {
+                Some((group_id, key)) => Self::Consumer { group_id, key },
+                None => Self::Other { version },
+            }),
         }
     }
 
@@ -120,7 +139,7 @@ mod tests {
     // Unknown key versions are ignored on load.
     #[test]
     fn unknown_keys_are_not_errors() {
-        for version in [3_i16, 8, 17, 23, -1, i16::MAX] {
+        for version in [4_i16, 9, 17, 23, -1, i16::MAX] {
             let bytes = version.to_be_bytes();
             assert_eq!(RecordKey::decode(&bytes), Ok(RecordKey::Other { version }));
         }

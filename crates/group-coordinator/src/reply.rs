@@ -5,6 +5,7 @@
 use bytes::Bytes;
 use strandline_coordinator::AppendError;
 
+use crate::consumer::{ConsumerHeartbeatReply, Rejection};
 use crate::error::GroupError;
 
 /// The effects of one call into a shard. The caller must carry out all of them.
@@ -21,6 +22,8 @@ pub enum Reply {
     Heartbeat(Result<(), GroupError>),
     /// LeaveGroup.
     Leave(LeaveReply),
+    /// ConsumerGroupHeartbeat.
+    ConsumerHeartbeat(Result<ConsumerHeartbeatReply, Rejection>),
     /// OffsetCommit.
     OffsetCommit(OffsetCommitReply),
     /// TxnOffsetCommit, which has the same response as OffsetCommit.
@@ -31,6 +34,22 @@ pub enum Reply {
     OffsetDelete(OffsetDeleteReply),
     /// One group of DeleteGroups.
     DeleteGroup(Result<(), GroupError>),
+}
+
+impl Reply {
+    /// Replaces the response to a member of a consumer group with an error.
+    pub(crate) fn into_failure(self, error: GroupError) -> Self {
+        match self {
+            Self::Join(reply) => Self::Join(JoinReply::failed(reply.member_id, error)),
+            Self::Sync(_) => Self::Sync(SyncReply::failed(error)),
+            Self::Heartbeat(_) => Self::Heartbeat(Err(error)),
+            Self::Leave(_) => Self::Leave(LeaveReply {
+                error: Some(error),
+                members: Vec::new(),
+            }),
+            _ => Self::ConsumerHeartbeat(Err(error.into())),
+        }
+    }
 }
 
 /// A JoinGroup response.

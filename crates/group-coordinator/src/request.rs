@@ -6,6 +6,7 @@ use bytes::Bytes;
 use strandline_coordinator::Producer;
 use strandline_types::{LeaderEpoch, Offset, TopicId};
 
+use crate::consumer::ConsumerHeartbeatRequest;
 use crate::error::GroupError;
 use crate::reply::{
     JoinReply, LeaveReply, OffsetCommitReply, OffsetDeleteReply, PartitionErrors, Reply, SyncReply,
@@ -23,6 +24,8 @@ pub enum Request {
     Heartbeat(HeartbeatRequest),
     /// LeaveGroup.
     Leave(LeaveRequest),
+    /// ConsumerGroupHeartbeat.
+    ConsumerHeartbeat(ConsumerHeartbeatRequest),
     /// OffsetCommit.
     OffsetCommit(OffsetCommitRequest),
     /// TxnOffsetCommit.
@@ -41,6 +44,7 @@ impl Request {
             Self::Sync(r) => &r.group_id,
             Self::Heartbeat(r) => &r.group_id,
             Self::Leave(r) => &r.group_id,
+            Self::ConsumerHeartbeat(r) => &r.group_id,
             Self::OffsetCommit(r) => &r.group_id,
             Self::TxnOffsetCommit(r) => &r.group_id,
             Self::OffsetDelete(r) => &r.group_id,
@@ -59,6 +63,7 @@ impl Request {
                 error: Some(error),
                 members: Vec::new(),
             }),
+            Self::ConsumerHeartbeat(_) => Reply::ConsumerHeartbeat(Err(error.into())),
             Self::OffsetCommit(request) => Reply::OffsetCommit(refusal(&request.topics, error)),
             Self::TxnOffsetCommit(request) => {
                 Reply::TxnOffsetCommit(refusal(&request.topics, error))
@@ -97,6 +102,16 @@ pub struct JoinRequest {
     pub require_known_member_id: bool,
     /// True from v9: the response has the `skip_assignment` field (G-20).
     pub supports_skip_assignment: bool,
+}
+
+impl JoinRequest {
+    /// Returns the rebalance timeout. Version 0 has none, and uses the session timeout (G-2).
+    pub(crate) fn effective_rebalance_timeout_ms(&self) -> i32 {
+        match self.rebalance_timeout_ms {
+            ..0 => self.session_timeout_ms,
+            timeout_ms => timeout_ms,
+        }
+    }
 }
 
 /// A SyncGroup request.
@@ -164,8 +179,8 @@ pub struct OffsetCommitRequest {
     /// Explicit retention time in ms. `None` if the client sent -1 or the request version is not 2
     /// to 4 (G-54).
     pub retention_time_ms: Option<i64>,
-    /// True from v9: an unknown group returns GROUP_ID_NOT_FOUND instead of ILLEGAL_GENERATION
-    /// (G-51).
+    /// True from v9: an unknown group returns GROUP_ID_NOT_FOUND instead of ILLEGAL_GENERATION, and
+    /// the generation may be a member epoch (G-51).
     pub supports_group_id_not_found: bool,
     /// The offsets to commit.
     pub topics: Vec<OffsetCommitTopic>,

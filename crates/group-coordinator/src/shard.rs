@@ -3,6 +3,7 @@
 //! Rules: G-1, G-40, G-71.
 
 mod apply;
+mod consumers;
 mod early;
 mod membership;
 mod offsets;
@@ -15,23 +16,25 @@ use std::sync::Arc;
 
 use strandline_types::ProducerId;
 
-use crate::classic::{on_join_timer, on_member_timer, on_sync_timer, prepare_if_too_large};
+use crate::classic::{
+    ClassicGroup, on_join_timer, on_member_timer, on_sync_timer, prepare_if_too_large,
+};
+use crate::cluster::{Cluster, EmptyCluster};
 use crate::config::GroupConfig;
+use crate::consumer;
 use crate::context::Context;
 use crate::error::GroupError;
-use crate::group::{Groups, remove_if_vacant};
+use crate::group::{Group, Groups, Protocol};
 use crate::id_source::IdSource;
 use crate::load::Loader;
 use crate::query::GroupState;
+use crate::records::MAX_TEXT_BYTES;
 use crate::reply::Effects;
 use crate::reply::Reply;
 use crate::request::Request;
 use crate::staged::Staged;
 use crate::timers::{TimerKey, Timers};
 use strandline_coordinator::{AppendError, AppendToken, Now, RequestId};
-
-/// Maximum length of a string in the record formats, in bytes.
-const MAX_TEXT_BYTES: usize = i16::MAX as usize;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Phase {
@@ -48,6 +51,7 @@ enum Phase {
 pub struct GroupShard {
     phase: Phase,
     config: GroupConfig,
+    cluster: Arc<dyn Cluster>,
     groups: Groups,
     timers: Timers,
     staged: Staged,
@@ -77,6 +81,7 @@ impl GroupShard {
         Self {
             phase: Phase::Loading,
             config,
+            cluster: Arc::new(EmptyCluster),
             groups: Groups::new(),
             timers: Timers::default(),
             staged: Staged::default(),
@@ -103,11 +108,16 @@ impl GroupShard {
         );
         let (groups, mut context) = self.split(now_ms, &mut effects);
         for group in groups.values_mut() {
-            let classic = group.classic_mut();
-            for member in classic.members.values() {
-                context.restart_session(&classic.id, member);
+            match &mut group.protocol {
+                Protocol::Classic(classic) => {
+                    for member in classic.members.values() {
+                        context.restart_session(&classic.id, member);
+                    }
+                    prepare_if_too_large(classic, &mut context);
+                }
+                Protocol::Consumer(consumer) => consumer.start(&mut context),
             }
-            prepare_if_too_large(classic, &mut context);
+            group.flush(&mut context);
         }
         self.remove_offsets_of(&deleted, now_ms, &mut effects);
         self.finish(effects)
@@ -124,11 +134,13 @@ impl GroupShard {
         effects.replies.extend(refused);
         let mut groups = std::mem::take(&mut self.groups);
         let (_, mut context) = self.split(0, &mut effects);
-        for member in groups
-            .values_mut()
-            .flat_map(|group| group.classic_mut().members.values_mut())
-        {
-            context.fail_parked(member, GroupError::NotCoordinator);
+        for group in groups.values_mut() {
+            let error = GroupError::NotCoordinator;
+            group.writer.fail_replies(error, &mut context);
+            let classic = group.classic_mut().into_iter();
+            for member in classic.flat_map(|classic| classic.members.values_mut()) {
+                context.fail_parked(member, error);
+            }
         }
         self.timers.clear();
         self.open_transactions.clear();
@@ -195,19 +207,24 @@ impl GroupShard {
         while let Some(key) = self.timers.pop_due() {
             match key {
                 TimerKey::Join(id) => {
-                    self.with_group(&id, now_ms, &mut effects, |group, context| {
-                        on_join_timer(group.classic_mut(), context);
-                    });
+                    self.with_classic(&id, now_ms, &mut effects, on_join_timer);
                 }
                 TimerKey::Sync(id) => {
+                    self.with_classic(&id, now_ms, &mut effects, on_sync_timer);
+                }
+                TimerKey::Member(id, member_id) | TimerKey::Step(id, member_id) => {
                     self.with_group(&id, now_ms, &mut effects, |group, context| {
-                        on_sync_timer(group.classic_mut(), context);
+                        match &mut group.protocol {
+                            Protocol::Classic(it) => on_member_timer(it, context, &member_id),
+                            Protocol::Consumer(consumer) => {
+                                tracing::info!(group = %id, member = %member_id, "removed a member that missed its session timeout or rebalance timeout");
+                                consumer.remove(&[member_id], context);
+                            }
+                        }
                     });
                 }
-                TimerKey::Member(id, member_id) => {
-                    self.with_group(&id, now_ms, &mut effects, |group, context| {
-                        on_member_timer(group.classic_mut(), context, &member_id);
-                    });
+                TimerKey::Rewrite(id) => {
+                    self.with_group(&id, now_ms, &mut effects, Group::start_round);
                 }
                 TimerKey::OffsetExpiry => self.expire_offsets(now_ms, &mut effects),
             }
@@ -234,8 +251,13 @@ impl GroupShard {
         (&self.groups, &self.timers)
     }
 
-    /// Returns a response if the group id is invalid or the shard is not active.
+    /// Returns a response if the request is invalid or the shard is not active.
     fn precheck(&self, request: &Request) -> Option<Reply> {
+        if let Request::ConsumerHeartbeat(request) = request
+            && let Err(rejection) = consumer::check_request(request, &self.config)
+        {
+            return Some(Reply::ConsumerHeartbeat(Err(rejection)));
+        }
         let group_id = request.group_id();
         // Old simple consumers commit offsets with an empty group id. DeleteGroups accepts the
         // empty id too, so that their group can be deleted.
@@ -244,7 +266,10 @@ impl GroupShard {
             return Some(request.refusal(GroupError::InvalidGroupId));
         }
         match self.phase {
-            Phase::Active => None,
+            Phase::Active => match request {
+                Request::Join(join) => self.check_join(join).err().map(|it| request.refusal(it)),
+                _ => None,
+            },
             Phase::Loading if matches!(request, Request::Heartbeat(_)) => {
                 Some(Reply::Heartbeat(Ok(())))
             }
@@ -254,7 +279,13 @@ impl GroupShard {
     }
 
     fn dispatch(&mut self, id: RequestId, request: Request, now_ms: i64, effects: &mut Effects) {
+        if self.is_for_consumer_group(&request) {
+            return self.serve_classic_member(id, &request, now_ms, effects);
+        }
         match request {
+            Request::ConsumerHeartbeat(request) => {
+                self.consumer_heartbeat(id, request, now_ms, effects);
+            }
             Request::Join(request) => self.join(id, request, now_ms, effects),
             Request::Sync(request) => self.sync(id, request, now_ms, effects),
             Request::Heartbeat(request) => self.heartbeat(id, &request, now_ms, effects),
@@ -282,6 +313,7 @@ impl GroupShard {
         let context = Context {
             now_ms,
             config: &self.config,
+            cluster: &*self.cluster,
             timers: &mut self.timers,
             staged: &mut self.staged,
             ids: &mut *self.ids,
@@ -290,20 +322,36 @@ impl GroupShard {
         (&mut self.groups, context)
     }
 
-    /// Calls `run` on the group if it exists. Removes the group if it holds no state afterwards.
+    /// Calls `run` on the group if it exists. Afterwards, stores the changes of a consumer group,
+    /// and removes a group that holds no state.
     fn with_group<T>(
         &mut self,
         group_id: &str,
         now_ms: i64,
         effects: &mut Effects,
-        run: impl FnOnce(&mut crate::group::Group, &mut Context<'_>) -> T,
+        run: impl FnOnce(&mut Group, &mut Context<'_>) -> T,
     ) -> Option<T> {
         let (groups, mut context) = self.split(now_ms, effects);
-        let outcome = groups
-            .get_mut(group_id)
-            .map(|group| run(group, &mut context));
-        remove_if_vacant(groups, group_id);
-        outcome
+        let group = groups.get_mut(group_id)?;
+        let outcome = run(group, &mut context);
+        group.flush(&mut context);
+        if group.is_vacant() {
+            groups.remove(group_id);
+        }
+        Some(outcome)
+    }
+
+    /// Like `with_group`, but only for a classic group.
+    fn with_classic<T>(
+        &mut self,
+        group_id: &str,
+        now_ms: i64,
+        effects: &mut Effects,
+        run: impl FnOnce(&mut ClassicGroup, &mut Context<'_>) -> T,
+    ) -> Option<T> {
+        self.with_group(group_id, now_ms, effects, |group, context| {
+            Some(run(group.classic_mut()?, context))
+        })?
     }
 
     /// Removes a group from memory after its tombstones were written.
@@ -311,7 +359,7 @@ impl GroupShard {
         let Some(group) = self.groups.remove(group_id) else {
             return;
         };
-        for member_id in &group.classic().pending {
+        for member_id in group.classic().into_iter().flat_map(|it| &it.pending) {
             self.timers.cancel(&TimerKey::Member(
                 Arc::clone(group_id),
                 Arc::clone(member_id),

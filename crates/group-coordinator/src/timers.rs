@@ -16,6 +16,10 @@ pub(crate) enum TimerKey {
     Sync(Arc<str>),
     /// Session timeout of a member, or expiry of a pending member id.
     Member(Arc<str>, Arc<str>),
+    /// Deadline for a member of a consumer group to revoke partitions, join or sync (N-25).
+    Step(Arc<str>, Arc<str>),
+    /// The next attempt to store a consumer group.
+    Rewrite(Arc<str>),
     /// Next scan for expired offsets.
     OffsetExpiry,
 }

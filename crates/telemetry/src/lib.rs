@@ -5,12 +5,14 @@
 //! events.
 
 mod latencies;
+mod loggers;
 mod page;
 mod registry;
 mod throttle;
 mod tracing;
 
 pub use self::latencies::{Latencies, LatencyCounts};
+pub use self::loggers::{LoggerError, logger_levels, set_logger_levels};
 pub use self::page::{Labels, Page};
 pub use self::registry::{LATENCY_BUCKETS, METRICS_CONTENT_TYPE, MetricsRegistry};
 pub use self::throttle::Throttle;

@@ -5,7 +5,9 @@ use std::io::IsTerminal as _;
 use tracing_subscriber::filter::{EnvFilter, ParseError};
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::{SubscriberInitExt as _, TryInitError};
-use tracing_subscriber::{Layer, fmt, registry};
+use tracing_subscriber::{Layer, fmt, registry, reload};
+
+use crate::loggers;
 
 /// Default log levels for noisy dependencies. The user's filter can override them by name.
 ///
@@ -45,7 +47,8 @@ pub enum InitError {
 ///
 /// `filter` is a level (`info`) or a list of levels by target (`info,strandline_tiering=debug`).
 pub fn init_tracing(format: LineFormat, filter: &str) -> Result<(), InitError> {
-    let filter = build_filter(filter)?;
+    let initial = directives(filter);
+    let (filter, handle) = reload::Layer::new(build_filter(filter)?);
     let lines = fmt::layer().with_writer(std::io::stderr);
     let lines = match format {
         LineFormat::Human => lines.with_ansi(std::io::stderr().is_terminal()).boxed(),
@@ -56,16 +59,23 @@ pub fn init_tracing(format: LineFormat, filter: &str) -> Result<(), InitError> {
             .boxed(),
     };
     registry().with(lines.with_filter(filter)).try_init()?;
+    let install = move |directives: &str| {
+        // This fails only if the subscriber is gone, and then nothing is logged anyway.
+        let _ = handle.reload(EnvFilter::new(directives));
+    };
+    loggers::register(initial, Box::new(install));
     Ok(())
 }
 
-fn build_filter(filter: &str) -> Result<EnvFilter, InitError> {
+fn directives(filter: &str) -> String {
     // The last directive for a target wins, so the defaults come first.
-    EnvFilter::try_new(format!("{DEPENDENCY_LEVELS},{}", filter.trim())).map_err(|source| {
-        InitError::Filter {
-            filter: filter.to_owned(),
-            source,
-        }
+    format!("{DEPENDENCY_LEVELS},{}", filter.trim())
+}
+
+fn build_filter(filter: &str) -> Result<EnvFilter, InitError> {
+    EnvFilter::try_new(directives(filter)).map_err(|source| InitError::Filter {
+        filter: filter.to_owned(),
+        source,
     })
 }
 

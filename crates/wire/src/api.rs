@@ -4,7 +4,7 @@ use kafka_protocol::messages as m;
 use kafka_protocol::protocol::Message;
 
 macro_rules! apis {
-    ($($name:ident = $key:literal, $request:ident, min $min:literal, flexible $flexible:literal;)*) => {
+    ($($name:ident = $key:literal, $request:ident, min $min:literal, flexible $flexible:literal $(, max $max:literal)?;)*) => {
         /// An API that the broker fully supports.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
         #[expect(missing_docs, reason = "the variants use Kafka's names")]
@@ -15,18 +15,19 @@ macro_rules! apis {
             name: stringify!($name),
             key: $key,
             min: $min,
-            max: <m::$request as Message>::VERSIONS.max,
+            max: [$($max,)? <m::$request as Message>::VERSIONS.max][0],
+            codec_max: <m::$request as Message>::VERSIONS.max,
             first_flexible: $flexible,
         },)*];
     };
 }
 
 // `min` is the oldest version that current clients need. The maximum is the newest version that
-// `kafka-protocol` supports.
+// `kafka-protocol` supports, unless `newer.rs` adds one.
 apis! {
     Produce = 0, ProduceRequest, min 3, flexible 9;
     Fetch = 1, FetchRequest, min 4, flexible 12;
-    ListOffsets = 2, ListOffsetsRequest, min 1, flexible 6;
+    ListOffsets = 2, ListOffsetsRequest, min 1, flexible 6, max 11;
     Metadata = 3, MetadataRequest, min 0, flexible 9;
     OffsetCommit = 8, OffsetCommitRequest, min 2, flexible 8;
     OffsetFetch = 9, OffsetFetchRequest, min 1, flexible 6;
@@ -38,7 +39,7 @@ apis! {
     DescribeGroups = 15, DescribeGroupsRequest, min 0, flexible 5;
     ListGroups = 16, ListGroupsRequest, min 0, flexible 3;
     SaslHandshake = 17, SaslHandshakeRequest, min 0, flexible 32767;
-    ApiVersions = 18, ApiVersionsRequest, min 0, flexible 3;
+    ApiVersions = 18, ApiVersionsRequest, min 0, flexible 3, max 5;
     CreateTopics = 19, CreateTopicsRequest, min 2, flexible 5;
     DeleteTopics = 20, DeleteTopicsRequest, min 1, flexible 4;
     DeleteRecords = 21, DeleteRecordsRequest, min 0, flexible 2;
@@ -54,7 +55,7 @@ apis! {
     DeleteAcls = 31, DeleteAclsRequest, min 1, flexible 2;
     DescribeConfigs = 32, DescribeConfigsRequest, min 1, flexible 4;
     AlterConfigs = 33, AlterConfigsRequest, min 0, flexible 2;
-    DescribeLogDirs = 35, DescribeLogDirsRequest, min 1, flexible 2;
+    DescribeLogDirs = 35, DescribeLogDirsRequest, min 1, flexible 2, max 5;
     SaslAuthenticate = 36, SaslAuthenticateRequest, min 0, flexible 2;
     CreatePartitions = 37, CreatePartitionsRequest, min 0, flexible 2;
     DeleteGroups = 42, DeleteGroupsRequest, min 0, flexible 2;
@@ -74,6 +75,9 @@ apis! {
     UnregisterBroker = 64, UnregisterBrokerRequest, min 0, flexible 0;
     DescribeTransactions = 65, DescribeTransactionsRequest, min 0, flexible 0;
     ListTransactions = 66, ListTransactionsRequest, min 0, flexible 0;
+    ConsumerGroupHeartbeat = 68, ConsumerGroupHeartbeatRequest, min 0, flexible 0;
+    ConsumerGroupDescribe = 69, ConsumerGroupDescribeRequest, min 0, flexible 0;
+    ListConfigResources = 74, ListConfigResourcesRequest, min 0, flexible 0;
     DescribeTopicPartitions = 75, DescribeTopicPartitionsRequest, min 0, flexible 0;
     RemoveRaftVoter = 81, RemoveRaftVoterRequest, min 0, flexible 0;
 }
@@ -91,6 +95,8 @@ pub struct ServedApi {
     pub min: i16,
     /// Newest supported version (inclusive).
     pub max: i16,
+    /// Newest version that `kafka-protocol` encodes and decodes (inclusive).
+    pub codec_max: i16,
     /// First version with the flexible encoding (W-4).
     pub first_flexible: i16,
 }
@@ -167,10 +173,6 @@ mod tests {
     fn advertised_ranges_suit_old_clients() {
         assert_eq!(served(0).unwrap().advertised_min(), 0);
         assert_eq!(served(11).unwrap().advertised_min(), 0);
-        assert!(
-            served(68).is_none(),
-            "the new group protocol is not supported"
-        );
         assert_eq!((served(8).unwrap().max, served(9).unwrap().max), (9, 9));
     }
 }

@@ -127,12 +127,15 @@ codes! {
     FetchSessionTopicIdError = 106, r;
     OffsetMovedToTieredStorage = 109;
     FencedMemberEpoch = 110;
+    UnreleasedInstanceId = 111;
+    UnsupportedAssignor = 112;
     StaleMemberEpoch = 113;
     MismatchedEndpointType = 114;
     UnsupportedEndpointType = 115;
     TransactionAbortable = 120;
     VoterNotFound = 127;
     InvalidRegularExpression = 128;
+    RebootstrapRequired = 129;
 }
 
 #[cfg(test)]

@@ -96,7 +96,7 @@ pub(crate) fn skip_tagged_fields(frame: &mut Bytes) -> Result<(), WireError> {
     Ok(())
 }
 
-fn take_varint(frame: &mut Bytes) -> Result<u32, WireError> {
+pub(crate) fn take_varint(frame: &mut Bytes) -> Result<u32, WireError> {
     let mut value = 0_u32;
     for shift in (0..35).step_by(7) {
         if frame.is_empty() {

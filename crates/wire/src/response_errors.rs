@@ -42,6 +42,9 @@ responses! {
     LeaveGroupResponse: error_code, members.error_code;
     SyncGroupResponse: error_code;
     DescribeGroupsResponse: groups.error_code;
+    ConsumerGroupHeartbeatResponse: error_code;
+    ConsumerGroupDescribeResponse: groups.error_code;
+    ListConfigResourcesResponse: error_code;
     ListGroupsResponse: error_code;
     ApiVersionsResponse: error_code;
     CreateTopicsResponse: topics.error_code;

@@ -36,6 +36,9 @@ responses! {
         LeaveGroupResponse
         SyncGroupResponse
         DescribeGroupsResponse
+        ConsumerGroupHeartbeatResponse
+        ConsumerGroupDescribeResponse
+        ListConfigResourcesResponse
         ListGroupsResponse
         ApiVersionsResponse
         CreateTopicsResponse

@@ -10,10 +10,11 @@ use crate::checks;
 use crate::run::{Failure, cargo_command, program, root, say, target_dir};
 
 /// The binaries of the `fuzz` crate.
-const TARGETS: [&str; 8] = [
+const TARGETS: [&str; 9] = [
     "batch",
     "controller_message",
     "frame",
+    "group",
     "manifest",
     "peer_server",
     "sasl",

@@ -50,6 +50,10 @@ pub(crate) fn update(
                 "feature '{name}' has level {current}, and the request does not allow a downgrade to {level}"
             ));
         }
+        let mut supported = image.cluster().brokers().flat_map(|it| it.features.iter());
+        if *level == 0 && current == 0 && !supported.any(|feature| feature.name == *name) {
+            return refuse(format!("feature '{name}' is unknown"));
+        }
         // Every broker must support the level.
         for broker in image.cluster().brokers() {
             let range = broker.features.iter().find(|feature| feature.name == *name);

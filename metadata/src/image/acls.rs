@@ -27,6 +27,10 @@ pub struct AclsImage(Arc<Tables>);
 pub(crate) struct AclGeneration(Weak<Tables>);
 
 impl AclsImage {
+    pub(crate) fn is_same(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+    }
+
     /// Returns every pattern with its entries, sorted.
     pub fn iter(&self) -> impl Iterator<Item = (Resource<'_>, PatternType, &[AclEntry])> {
         self.0.iter().flat_map(|(&(kind, pattern_type), names)| {

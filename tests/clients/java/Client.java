@@ -10,15 +10,19 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.Future;
+import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.clients.admin.NewTopic;
 import org.apache.kafka.clients.admin.OffsetSpec;
+import org.apache.kafka.clients.consumer.CommitFailedException;
+import org.apache.kafka.clients.consumer.ConsumerRebalanceListener;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.consumer.OffsetAndMetadata;
@@ -26,6 +30,7 @@ import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.clients.producer.RecordMetadata;
 import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.errors.RebalanceInProgressException;
 import org.apache.kafka.common.header.Header;
 import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 import org.apache.kafka.common.serialization.ByteArraySerializer;
@@ -44,6 +49,7 @@ public final class Client {
             case "create" -> create(rest[0], Integer.parseInt(rest[1]), Arrays.asList(rest).subList(2, rest.length));
             case "produce" -> produce(rest[0], rest[1], Path.of(rest[2]));
             case "consume" -> consume(rest[0], rest[1], Path.of(rest[2]), Integer.parseInt(rest[3]), rest[4], rest[5]);
+            case "follow" -> follow(rest[0], rest[1], Arrays.asList(rest).subList(2, rest.length));
             case "offsets" -> offsets(new TopicPartition(rest[0], Integer.parseInt(rest[1])), Arrays.asList(rest).subList(2, rest.length));
             default -> throw new IllegalArgumentException("unknown command " + args[1]);
         }
@@ -135,6 +141,34 @@ public final class Client {
                 }
             }
             consumer.commitSync(next);
+        }
+    }
+
+    private static void follow(String topic, String group, List<String> configs) throws Exception {
+        Map<String, Object> all = settings("group.id", group, "auto.offset.reset", "earliest", "enable.auto.commit", false);
+        configs.forEach(each -> all.put(each.split("=")[0], each.split("=")[1]));
+        var input = new FutureTask<>(System.in::readAllBytes);
+        Thread reader = new Thread(input);
+        reader.setDaemon(true);
+        reader.start();
+        try (var consumer = new KafkaConsumer<>(all, new ByteArrayDeserializer(), new ByteArrayDeserializer())) {
+            // With a listener, a revocation waits for the next poll.
+            consumer.subscribe(List.of(topic), new ConsumerRebalanceListener() {
+                @Override public void onPartitionsRevoked(Collection<TopicPartition> partitions) { }
+                @Override public void onPartitionsAssigned(Collection<TopicPartition> partitions) { }
+            });
+            while (!input.isDone()) {
+                var records = consumer.poll(Duration.ofMillis(200));
+                records.forEach(record -> System.out.println("read " + record.partition() + " " + record.offset()));
+                try {
+                    if (!records.isEmpty()) {
+                        consumer.commitSync(records.nextOffsets());
+                        records.forEach(record -> System.out.println("committed " + record.partition() + " " + record.offset()));
+                    }
+                } catch (CommitFailedException | RebalanceInProgressException error) {
+                    System.err.println(error);
+                }
+            }
         }
     }
 

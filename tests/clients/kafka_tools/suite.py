@@ -1,6 +1,7 @@
 """Checks that Kafka's unmodified command-line tools work with the broker."""
 
 import argparse
+import json
 import re
 import sys
 import tempfile
@@ -9,14 +10,18 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "lib"))
 
 import brokers  # noqa: E402
+import load  # noqa: E402
+import wire  # noqa: E402
 from checks import Suite, equal, require, wait_until  # noqa: E402
 from kafka_tools import tool  # noqa: E402
+from raw_group import Member, settle  # noqa: E402
 from remote import Remote  # noqa: E402
 
 
 class Tools:
     def __init__(self, suite, broker, folder):
         self.suite, self.server, self.folder = suite, ("--bootstrap-server", broker.bootstrap), folder
+        self.broker = broker
 
     def topics(self, *arguments, **options):
         return tool("TopicCommand", *self.server, *arguments, **options)
@@ -44,11 +49,16 @@ class Tools:
                 ("kafka-console-consumer: group, formatter properties", self.console_group),
                 ("kafka-get-offsets", self.offsets),
                 ("kafka-consumer-groups: list, describe", self.describe_groups),
+                ("kafka-consumer-groups: a consumer group", self.consumer_group),
+                ("kafka-consumer-groups: reset by offset and time, export, import", self.export_offsets),
                 ("kafka-consumer-groups: reset-offsets, delete-offsets, delete", self.reset_groups),
                 ("kafka-configs: topic", self.topic_configs),
                 ("kafka-configs: broker", self.broker_configs),
+                ("kafka-configs: group, client metrics, logger", self.other_configs),
+                ("kafka-features", self.features),
                 ("kafka-delete-records", self.delete_records),
                 ("kafka-log-dirs", self.log_dirs),
+                ("R24: kafka-log-dirs shows the tiered bytes", self.tiered_bytes),
                 ("kafka-broker-api-versions", self.api_versions)):
             with check(name):
                 body()
@@ -103,6 +113,7 @@ class Tools:
         equal(self.get_offsets("earliest-local"), [0, 0, 0], "earliest local")
         require(max(self.get_offsets("max-timestamp")) >= 0, "maximum timestamp")
         self.get_offsets("latest-tiered")
+        self.get_offsets("earliest-pending-upload")
 
     def describe_groups(self):
         require("shell" in self.groups("--list").split(), "the group in the list")
@@ -115,6 +126,35 @@ class Tools:
         self.groups("--describe", "--group", "shell", "--members")
         output = self.groups("--list", "--state")
         require(re.search(r"^shell\s+.*Empty", output, re.MULTILINE), output)
+
+    def consumer_group(self):
+        output = self.consume("--include", "too.s", "--group", "modern", "--from-beginning", "--max-messages", 300, "--command-property", "group.protocol=consumer")
+        equal(output.count("value "), 300, "records")
+        coordinator = re.search(r"^modern\s+(\S+:\d+) ", self.groups("--describe", "--group", "modern", "--state"), re.MULTILINE)[1]
+        with wire.Connection(coordinator, timeout=60) as connection:
+            member = Member(connection, "modern", "one", SubscribedTopicNames=["tools"])
+            settle([member], 3)
+            output = self.groups("--describe", "--group", "modern", "--members", "--verbose")
+            require(re.search(r"^modern\s+one\s.*tools:0,1,2\s.*tools:0,1,2", output, re.MULTILINE), output)
+            require(re.search(r"^modern\s+Consumer\s+Stable", output := self.groups("--list", "--type", "consumer", "--state"), re.MULTILINE), output)
+            require("inactive" in (output := self.groups("--reset-offsets", "--group", "modern", "--all-topics", "--to-earliest", "--execute", may_fail=True)), output)
+            member.leave()
+        require(re.search(r"^modern\s+Consumer\s+consumer", output := tool("GroupsCommand", *self.server, "--list"), re.MULTILINE), output)
+
+    def export_offsets(self):
+        def reset(*arguments):
+            rows = re.findall(r"^tools,(\d),(\d+)$", self.groups("--reset-offsets", "--group", "modern", "--export", *arguments), re.MULTILINE)
+            return [int(offset) for _, offset in sorted(rows)]
+
+        topic, ends, path = ("--topic", "tools"), self.get_offsets(-1), Path(self.folder) / "offsets.csv"
+        equal(reset(*topic, "--to-offset", 7, "--execute"), [7, 7, 7], "offsets")
+        equal(reset(*topic, "--shift-by", -2, "--dry-run"), [5, 5, 5], "shifted offsets")
+        equal(reset(*topic, "--by-duration", "PT1H", "--dry-run"), [0, 0, 0], "offsets of an hour ago")
+        equal(reset("--all-topics", "--to-latest", "--dry-run"), ends, "latest offsets")
+        path.write_text("tools,0,1\ntools,1,2\ntools,2,3\n")
+        reset("--from-file", path, "--execute")
+        equal(reset(*topic, "--to-current", "--dry-run"), [1, 2, 3], "imported offsets")
+        require("success" in (output := self.groups("--delete", "--group", "modern")), output)
 
     def reset_groups(self):
         self.groups("--reset-offsets", "--group", "shell", "--topic", "tools", "--to-earliest", "--execute")
@@ -143,6 +183,31 @@ class Tools:
         output = self.configs("--describe", "--all", "--entity-type", "brokers", "--entity-name", broker_id)
         require("num.partitions=4" in output and "STATIC_BROKER_CONFIG" in output, output[-3000:])
 
+    def other_configs(self):
+        broker_id = re.search(r"\(id: (\d+) ", tool("BrokerApiVersionsCommand", *self.server))[1]
+        for kind, name, setting in (("groups", "tuned", "consumer.session.timeout.ms=50000"), ("client-metrics", "all", "interval.ms=60000")):
+            self.configs("--alter", "--entity-type", kind, "--entity-name", name, "--add-config", setting)
+            # Without a name, the tool finds the resource with ListConfigResources.
+            wait_until(lambda: setting in self.configs("--describe", "--entity-type", kind), setting, 20)
+        tool("ClientMetricsCommand", *self.server, "--delete", "--name", "all")
+        logger = ("--broker-logger", broker_id)
+        self.configs("--alter", *logger, "--add-config", "root=INFO")
+        require("root=INFO" in (output := self.configs("--describe", *logger)), output)
+
+    def features(self):
+        def features(*arguments):
+            return tool("FeatureCommand", *self.server, *arguments)
+
+        def has_level(level):
+            wait_until(lambda: re.search(rf"Feature: group.version\s.*FinalizedVersionLevel: {level}", features("describe")), f"level {level}", 20)
+
+        require("can be downgraded" in (output := features("downgrade", "--feature", "group.version=0", "--dry-run")), output)
+        has_level(1)
+        features("disable", "--feature", "group.version")
+        has_level(0)
+        features("upgrade", "--feature", "group.version=1")
+        has_level(1)
+
     def delete_records(self):
         ends = self.get_offsets(-1)
         partition = max(range(3), key=lambda each: ends[each])
@@ -157,6 +222,17 @@ class Tools:
     def log_dirs(self):
         output = tool("LogDirsCommand", *self.server, "--describe", "--topic-list", "tools")
         require('"partition":"tools-0"' in output and '"error":null' in output, output)
+
+    def tiered_bytes(self):
+        if self.broker.kind not in ("strandline", "cluster"):
+            return
+        load.create(self.broker, "tiered", segment_bytes=1048576, local_retention_ms=1)
+        load.send(self.broker, "tiered", [{"partition": 0, "key": None, "value": "x" * 700_000, "headers": [], "timestamp": 0}] * 4)
+        self.broker.wait_cold("tiered")
+        output = tool("LogDirsCommand", *self.server, "--describe", "--topic-list", "tiered")
+        dirs = [each for broker in json.loads(output.splitlines()[-1])["brokers"] for each in broker["logDirs"]]
+        [size] = [partition["size"] for each in dirs if each["logDir"] == "remote://bucket" for partition in each["partitions"]]
+        require(700_000 < size < 2_900_000, output)
 
     def api_versions(self):
         output = tool("BrokerApiVersionsCommand", *self.server)

@@ -177,7 +177,16 @@ async function move(from, to, group, count) {
   await producer.disconnect()
 }
 
-const verbs = { create, produce, consume, offsets, move }
+async function follow(topic, groupId) {
+  const consumer = kafka.consumer({ groupId, heartbeatInterval: 500, maxWaitTimeInMs: 500 })
+  await consumer.connect()
+  await consumer.subscribe({ topic, fromBeginning: true })
+  await consumer.run({ eachMessage: async ({ partition, message }) => console.log(`read ${partition} ${message.offset}`) })
+  await new Promise((resolve) => process.stdin.on('end', resolve).resume())
+  await consumer.disconnect()
+}
+
+const verbs = { create, produce, consume, follow, offsets, move }
 verbs[verb](...rest).then(
   () => process.exit(0),
   (error) => {

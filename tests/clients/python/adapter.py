@@ -3,9 +3,12 @@
     ADAPTER BOOTSTRAP create TOPIC PARTITIONS [NAME=VALUE...]
     ADAPTER BOOTSTRAP produce TOPIC CODEC ROWS
     ADAPTER BOOTSTRAP consume TOPIC GROUP ROWS COUNT FETCH_BYTES PARTITION_BYTES   (0 = the client's default)
+    ADAPTER BOOTSTRAP follow TOPIC GROUP [NAME=VALUE...]
     ADAPTER BOOTSTRAP offsets TOPIC PARTITION TIMESTAMP...                         (prints a JSON list; null = none)
 
 `consume` starts at the group's committed offsets, or at the beginning. It writes COUNT records to ROWS, commits their offsets and exits.
+`follow` reads and commits until its standard input is closed, and then leaves the group. It prints `read PARTITION OFFSET` for each record.
+A library that cannot rebalance between a read and its commit also prints `committed PARTITION OFFSET` for each record of a successful commit.
 
 The variable CLIENT_SECURITY may hold security settings: a JSON object with the setting names of Kafka's Java client. Each adapter translates
 them for its library. Stores are PEM files, and the key store contains both the key and the certificates.
@@ -16,6 +19,7 @@ import json
 import os
 import ssl
 import sys
+import threading
 import time
 
 SECURITY = json.loads(os.environ.get("CLIENT_SECURITY", "{}"))
@@ -67,6 +71,12 @@ def main(client):
         with open(path, "w") as out:
             for row in rows:
                 out.write(json.dumps(row) + "\n")
+    elif verb == "follow":
+        topic, group, *settings = arguments
+        input_reader = threading.Thread(target=sys.stdin.read, daemon=True)
+        input_reader.start()
+        sys.stdout.reconfigure(line_buffering=True)
+        client.follow(topic, group, dict(each.split("=", 1) for each in settings), input_reader.is_alive)
     elif verb == "offsets":
         topic, partition, *timestamps = arguments
         print(json.dumps(client.offsets(topic, int(partition), [int(each) for each in timestamps])))

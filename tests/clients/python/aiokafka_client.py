@@ -27,6 +27,9 @@ class Client:
     def consume(self, *arguments):
         return asyncio.run(self._consume(*arguments))
 
+    def follow(self, *arguments):
+        return asyncio.run(self._follow(*arguments))
+
     def offsets(self, *arguments):
         return asyncio.run(self._offsets(*arguments))
 
@@ -66,6 +69,14 @@ class Client:
         await consumer.commit({TopicPartition(topic, p): o for p, o in next_offsets(rows).items()})
         await consumer.stop()
         return rows
+
+    async def _follow(self, topic, group, _, is_running):
+        async with AIOKafkaConsumer(topic, **self.connection(), group_id=group, auto_offset_reset="earliest", heartbeat_interval_ms=500,
+                                    session_timeout_ms=30_000, auto_commit_interval_ms=500) as consumer:
+            while is_running():
+                for batch in (await consumer.getmany(timeout_ms=200)).values():
+                    for message in batch:
+                        print("read", message.partition, message.offset)
 
     async def _offsets(self, topic, partition, timestamps):
         consumer = AIOKafkaConsumer(topic, **self.connection())

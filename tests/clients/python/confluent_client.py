@@ -2,7 +2,7 @@
 
 import re
 
-from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic, OffsetSpec
 
 from adapter import librdkafka_security, main, to_bytes, next_offsets, text
@@ -61,6 +61,24 @@ class Client:
         consumer.commit(offsets=[TopicPartition(topic, p, o) for p, o in next_offsets(rows).items()], asynchronous=False)
         consumer.close()
         return rows
+
+    def follow(self, topic, group, settings, is_running):
+        consumer = Consumer({**self.connection(), "group.id": group, "auto.offset.reset": "earliest", "enable.auto.commit": False, **settings})
+        # With a callback, a revocation waits for the next poll.
+        consumer.subscribe([topic], on_revoke=lambda *_: None)
+        while is_running():
+            # Unlike `consume`, `poll` never runs the callback after it has taken a record.
+            message = consumer.poll(0.2)
+            if message is None or message.error():
+                continue
+            print("read", message.partition(), message.offset())
+            if message.offset() % 10 == 9:
+                try:
+                    consumer.commit(message, asynchronous=False)
+                    print("committed", message.partition(), message.offset())
+                except KafkaException as error:
+                    print(error)
+        consumer.close()
 
     def offsets(self, topic, partition, timestamps):
         admin = AdminClient(self.connection())

@@ -65,6 +65,16 @@ class Client:
         consumer.close()
         return rows
 
+    def follow(self, topic, group, _, is_running):
+        consumer = KafkaConsumer(topic, **self.connection(), group_id=group, auto_offset_reset="earliest", heartbeat_interval_ms=500,
+                                 session_timeout_ms=45_000, auto_commit_interval_ms=500)
+        while is_running():
+            with contextlib.suppress(KafkaConnectionError):
+                for batch in consumer.poll(200).values():
+                    for message in batch:
+                        print("read", message.partition, message.offset)
+        consumer.close()
+
     def offsets(self, topic, partition, timestamps):
         consumer = KafkaConsumer(**self.connection())
         where = TopicPartition(topic, partition)

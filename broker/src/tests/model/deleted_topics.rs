@@ -85,6 +85,7 @@ async fn commit(world: &World, image: &Image, offset: i64) -> bool {
 
 fn committed(world: &World) -> i64 {
     let query = OffsetFetchQuery {
+        member: None,
         group_id: GROUP.to_owned(),
         topics: Some(vec![(TOPIC.to_owned(), vec![0])]),
         require_stable: false,

@@ -5,6 +5,7 @@
 mod alter;
 mod broker;
 mod connection_limits;
+mod group;
 mod kafka;
 mod reference;
 mod sasl;

@@ -217,6 +217,12 @@ impl ClassicGroup {
         }
     }
 
+    /// Returns true if `generation` is the current one for this member.
+    pub(crate) fn is_current(&self, member_id: &str, generation: i32) -> bool {
+        let former_epoch = || self.members.get(member_id)?.former_epoch;
+        generation == self.generation || former_epoch() == Some(generation)
+    }
+
     /// Returns the longest rebalance timeout of all members, in ms.
     pub(crate) fn rebalance_timeout_ms(&self) -> i64 {
         let timeouts = self
@@ -239,6 +245,9 @@ impl ClassicGroup {
     /// members.
     pub(crate) fn begin_generation(&mut self, now_ms: i64) {
         self.generation = self.generation.checked_add(1).unwrap_or(1);
+        for member in self.members.values_mut() {
+            member.former_epoch = None;
+        }
         self.protocol_name = self.select_protocol();
         self.subscribed = self.compute_subscribed();
         if self.members.is_empty() {

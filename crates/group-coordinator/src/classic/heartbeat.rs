@@ -19,7 +19,7 @@ pub(crate) fn heartbeat(
         return Err(GroupError::CoordinatorNotAvailable);
     }
     group.validate_member(&request.member_id, request.group_instance_id.as_deref())?;
-    if request.generation_id != group.generation {
+    if !group.is_current(&request.member_id, request.generation_id) {
         return Err(GroupError::IllegalGeneration);
     }
     if let Some(member) = group.members.get(&*request.member_id) {
@@ -28,6 +28,6 @@ pub(crate) fn heartbeat(
     match group.state() {
         GroupState::PreparingRebalance => Err(GroupError::RebalanceInProgress),
         GroupState::CompletingRebalance | GroupState::Stable => Ok(()),
-        GroupState::Empty | GroupState::Dead => Err(GroupError::UnknownMemberId),
+        _ => Err(GroupError::UnknownMemberId),
     }
 }

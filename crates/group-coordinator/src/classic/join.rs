@@ -66,9 +66,7 @@ fn has_room(group: &ClassicGroup, max_size: usize, request: &JoinRequest) -> boo
                     .count()
                     < max_size
         }
-        GroupState::CompletingRebalance | GroupState::Stable => {
-            known.is_some() || group.members.len() < max_size
-        }
+        _ => known.is_some() || group.members.len() < max_size,
     }
 }
 
@@ -143,7 +141,7 @@ fn rejoin(
         // G-12: an unchanged join is a retry only for a follower. The leader rejoins to request a
         // rebalance.
         GroupState::Stable => is_unchanged && !is_leader,
-        GroupState::Empty | GroupState::PreparingRebalance | GroupState::Dead => false,
+        _ => false,
     };
     if is_retry {
         context.restart_session(&group.id, member);

@@ -30,6 +30,9 @@ pub(crate) struct Member {
     pub(crate) is_new: bool,
     /// False from the end of a join phase until the member sends SyncGroup (G-32).
     pub(crate) has_synced: bool,
+    /// The member's epoch in the consumer group that this group replaced. It counts as the current
+    /// generation until the next one begins (N-30).
+    pub(crate) former_epoch: Option<i32>,
     pub(crate) parked_join: Option<RequestId>,
     pub(crate) parked_sync: Option<RequestId>,
 }
@@ -48,6 +51,7 @@ impl Member {
             joined_order: 0,
             is_new: true,
             has_synced: true,
+            former_epoch: None,
             parked_join: Some(parked_join),
             parked_sync: None,
         };
@@ -69,6 +73,7 @@ impl Member {
             joined_order,
             is_new: false,
             has_synced: true,
+            former_epoch: None,
             parked_join: None,
             parked_sync: None,
         }
@@ -76,12 +81,7 @@ impl Member {
 
     /// Updates the member's timeouts, client details and protocols from a JoinGroup (G-21).
     pub(crate) fn update_from_join(&mut self, request: JoinRequest) {
-        // G-2: version 0 has no rebalance timeout.
-        self.rebalance_timeout_ms = if request.rebalance_timeout_ms < 0 {
-            request.session_timeout_ms
-        } else {
-            request.rebalance_timeout_ms
-        };
+        self.rebalance_timeout_ms = request.effective_rebalance_timeout_ms();
         self.session_timeout_ms = request.session_timeout_ms;
         self.client_id = request.client_id;
         self.client_host = request.client_host;

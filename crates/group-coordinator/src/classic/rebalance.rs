@@ -18,13 +18,13 @@ const MIN_JOIN_EXTENSION_MS: i64 = 100;
 
 /// Starts a rebalance or advances the current one. Called after the membership or a member's
 /// metadata changed.
-pub(super) fn rebalance(group: &mut ClassicGroup, context: &mut Context<'_>) {
+pub(crate) fn rebalance(group: &mut ClassicGroup, context: &mut Context<'_>) {
     match group.state() {
         GroupState::Stable | GroupState::CompletingRebalance | GroupState::Empty => {
             prepare(group, context);
         }
         GroupState::PreparingRebalance => complete_if_all_joined(group, context),
-        GroupState::Dead => {}
+        GroupState::Dead | GroupState::Assigning | GroupState::Reconciling => {}
     }
 }
 
@@ -228,5 +228,18 @@ pub(super) fn evict(group: &mut ClassicGroup, context: &mut Context<'_>, member_
 pub(crate) fn prepare_if_too_large(group: &mut ClassicGroup, context: &mut Context<'_>) {
     if group.members.len() > context.config.max_size {
         prepare(group, context);
+    }
+}
+
+/// Cancels the timers of a group that a consumer group replaces. Waiting members rejoin (N-30).
+pub(crate) fn dissolve(group: &mut ClassicGroup, context: &mut Context<'_>) {
+    for timer in [TimerKey::Join, TimerKey::Sync] {
+        context.timers.cancel(&timer(Arc::clone(&group.id)));
+    }
+    for member_id in group.members.keys().chain(&group.pending) {
+        context.cancel_session(&group.id, member_id);
+    }
+    for member in group.members.values_mut() {
+        context.fail_parked(member, GroupError::RebalanceInProgress);
     }
 }

@@ -62,7 +62,7 @@ fn check(group: &ClassicGroup, request: &SyncRequest) -> Result<(), GroupError> 
         return Err(GroupError::CoordinatorNotAvailable);
     }
     group.validate_member(&request.member_id, request.group_instance_id.as_deref())?;
-    if request.generation_id != group.generation {
+    if !group.is_current(&request.member_id, request.generation_id) {
         return Err(GroupError::IllegalGeneration);
     }
     if differs(request.protocol_type.as_ref(), group.protocol_type.as_ref())
@@ -73,7 +73,7 @@ fn check(group: &ClassicGroup, request: &SyncRequest) -> Result<(), GroupError> 
     match state {
         GroupState::CompletingRebalance | GroupState::Stable => Ok(()),
         GroupState::PreparingRebalance => Err(GroupError::RebalanceInProgress),
-        GroupState::Empty | GroupState::Dead => Err(GroupError::UnknownMemberId),
+        _ => Err(GroupError::UnknownMemberId),
     }
 }
 

@@ -1,10 +1,11 @@
 //! Validates OffsetCommit and TxnOffsetCommit requests and builds their records.
 //!
-//! Rules: G-50, G-51, G-53, G-54, T-21.
+//! Rules: G-50, G-51…G-53, G-54, T-21.
 
-use crate::classic::ClassicGroup;
 use crate::config::GroupConfig;
+use crate::consumer::{ConsumerGroup, Member};
 use crate::error::GroupError;
+use crate::group::{Group, Protocol};
 use crate::query::GroupState;
 use crate::records::{CommittedOffset, RecordKey};
 use crate::reply::{OffsetCommitReply, PartitionErrors};
@@ -16,7 +17,7 @@ use strandline_coordinator::RecordError;
 
 /// Checks whether the sender may commit offsets (G-51).
 pub(crate) fn validate(
-    group: Option<&ClassicGroup>,
+    group: Option<&Group>,
     request: &OffsetCommitRequest,
 ) -> Result<(), GroupError> {
     let is_anonymous = request.generation_id < 0;
@@ -27,16 +28,26 @@ pub(crate) fn validate(
             (false, false) => Err(GroupError::IllegalGeneration),
         };
     };
-    match group.state() {
-        GroupState::Dead => return Err(GroupError::CoordinatorNotAvailable),
-        GroupState::Empty if is_anonymous => return Ok(()),
-        _ => {}
+    if group.is_dead() {
+        return Err(GroupError::CoordinatorNotAvailable);
+    } else if is_anonymous && group.state() == GroupState::Empty {
+        return Ok(());
     }
     if is_anonymous && request.member_id.is_empty() && request.group_instance_id.is_none() {
         return Err(GroupError::UnknownMemberId);
     }
+    let group = match &group.protocol {
+        Protocol::Classic(classic) => classic,
+        Protocol::Consumer(consumer) => {
+            let member = member_of(consumer, &request.member_id)?;
+            if !member.is_classic() && !request.supports_group_id_not_found {
+                return Err(GroupError::UnsupportedVersion);
+            }
+            return check_epoch(member, request.generation_id, &request.topics);
+        }
+    };
     group.validate_member(&request.member_id, request.group_instance_id.as_deref())?;
-    if request.generation_id != group.generation {
+    if !group.is_current(&request.member_id, request.generation_id) {
         return Err(GroupError::IllegalGeneration);
     }
     // In this state, a member with the current generation has its JoinGroup response but no
@@ -51,7 +62,7 @@ pub(crate) fn validate(
 /// CompletingRebalance. The membership check is skipped for old clients, which send neither member
 /// id nor generation.
 pub(crate) fn validate_transactional(
-    group: Option<&ClassicGroup>,
+    group: Option<&Group>,
     request: &TxnOffsetCommitRequest,
 ) -> Result<(), GroupError> {
     let is_anonymous = request.generation_id < 0;
@@ -59,22 +70,48 @@ pub(crate) fn validate_transactional(
         let unknown = GroupError::IllegalGeneration;
         return if is_anonymous { Ok(()) } else { Err(unknown) };
     };
-    match group.state() {
-        GroupState::Dead => return Err(GroupError::CoordinatorNotAvailable),
-        // An Empty group accepts any commit without a generation, even from an `assign()` consumer
-        // that sends a group instance id.
-        GroupState::Empty if is_anonymous => return Ok(()),
-        _ => {}
+    if group.is_dead() {
+        return Err(GroupError::CoordinatorNotAvailable);
+    }
+    // An Empty group accepts any commit without a generation, even from an `assign()` consumer
+    // that sends a group instance id.
+    if is_anonymous && group.state() == GroupState::Empty {
+        return Ok(());
     }
     if is_anonymous && request.member_id.is_empty() && request.group_instance_id.is_none() {
         return Ok(());
     }
-    group.validate_member(&request.member_id, request.group_instance_id.as_deref())?;
-    if request.generation_id == group.generation {
-        Ok(())
-    } else {
-        Err(GroupError::IllegalGeneration)
-    }
+    let is_current = match &group.protocol {
+        Protocol::Classic(classic) => {
+            classic.validate_member(&request.member_id, request.group_instance_id.as_deref())?;
+            classic.is_current(&request.member_id, request.generation_id)
+        }
+        // Producers do not know STALE_MEMBER_EPOCH.
+        Protocol::Consumer(consumer) => {
+            let member = member_of(consumer, &request.member_id)?;
+            check_epoch(member, request.generation_id, &request.topics).is_ok()
+        }
+    };
+    is_current
+        .then_some(())
+        .ok_or(GroupError::IllegalGeneration)
+}
+
+/// As in Kafka, a consumer group does not check the instance id of a commit.
+fn member_of<'g>(group: &'g ConsumerGroup, id: &str) -> Result<&'g Member, GroupError> {
+    group.members.get(id).ok_or(GroupError::UnknownMemberId)
+}
+
+fn check_epoch(
+    member: &Member,
+    epoch: i32,
+    topics: &[OffsetCommitTopic],
+) -> Result<(), GroupError> {
+    let partitions = topics.iter().flat_map(|topic| {
+        let id = topic.id.unwrap_or_default();
+        topic.partitions.iter().map(move |it| (id, it.partition))
+    });
+    member.check_offsets_epoch(epoch, Some(partitions))
 }
 
 /// The records, offsets and response for a commit request.

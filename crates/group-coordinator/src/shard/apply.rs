@@ -23,13 +23,13 @@ impl GroupShard {
     ) {
         match change {
             Change::Assignment { group, assignments } => {
-                self.with_group(&group, now_ms, effects, |group, context| {
-                    finish_assignment(group.classic_mut(), context, token, &assignments, result);
+                self.with_classic(&group, now_ms, effects, |group, context| {
+                    finish_assignment(group, context, token, &assignments, result);
                 });
             }
             Change::StaticRejoin { group, rejoin } => {
-                self.with_group(&group, now_ms, effects, |group, context| {
-                    finish_static_rejoin(group.classic_mut(), context, *rejoin, result);
+                self.with_classic(&group, now_ms, effects, |group, context| {
+                    finish_static_rejoin(group, context, *rejoin, result);
                 });
             }
             Change::EmptyGeneration { group } => {
@@ -42,6 +42,11 @@ impl GroupShard {
                     // a failover, those members would be loaded and would time out again.
                     tracing::warn!(group = %group, %error, "could not store an empty group");
                 }
+            }
+            Change::ConsumerGroup { group } => {
+                self.with_group(&group, now_ms, effects, |group, context| {
+                    group.continue_round(result, context);
+                });
             }
             Change::Commit { group, commit } => {
                 self.finish_commit(&group, token, *commit, result, now_ms, effects);
@@ -155,7 +160,7 @@ impl GroupShard {
             Ok(()) => self.remove_group(group_id),
             Err(error) => {
                 tracing::warn!(group = %group_id, %error, "could not delete a group");
-                group.classic_mut().set_dead(false);
+                group.set_dead(false);
             }
         }
         outcome

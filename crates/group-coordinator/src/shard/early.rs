@@ -41,14 +41,19 @@ impl GroupShard {
             // Start a new rebalance. Even if this assignment still reaches the log, the record of
             // the next generation replaces it (G-31).
             Change::Assignment { group, .. } => {
-                self.with_group(group, now_ms, effects, |group, context| {
+                self.with_classic(group, now_ms, effects, |group, context| {
                     let none = BTreeMap::new();
-                    finish_assignment(group.classic_mut(), context, token, &none, Err(error));
+                    finish_assignment(group, context, token, &none, Err(error));
                 });
             }
             Change::StaticRejoin { group, rejoin } => {
+                self.with_classic(group, now_ms, effects, |group, context| {
+                    fail_static_rejoin(group, context, rejoin, error);
+                });
+            }
+            Change::ConsumerGroup { group } => {
                 self.with_group(group, now_ms, effects, |group, context| {
-                    fail_static_rejoin(group.classic_mut(), context, rejoin, error);
+                    group.fail_round(error, context);
                 });
             }
             // Remove the offsets from memory now. A new topic with the same name must not inherit

@@ -2,12 +2,13 @@
 //!
 //! Rules: G-1, G-42.
 
-use super::{GroupShard, MAX_TEXT_BYTES};
+use super::GroupShard;
 use crate::classic;
 use crate::error::GroupError;
 use crate::group::get_or_insert;
+use crate::records::MAX_TEXT_BYTES;
 use crate::reply::Effects;
-use crate::reply::{JoinReply, LeaveReply, LeaveReplyMember, Reply, SyncReply};
+use crate::reply::{LeaveReply, LeaveReplyMember, Reply, SyncReply};
 use crate::request::{HeartbeatRequest, JoinRequest, LeaveRequest, SyncRequest};
 use strandline_coordinator::RequestId;
 
@@ -26,19 +27,15 @@ impl GroupShard {
         now_ms: i64,
         effects: &mut Effects,
     ) {
-        if let Err(error) = self.check_join(&request) {
-            effects.reply(id, Reply::Join(JoinReply::failed(request.member_id, error)));
-            return;
-        }
         let group_id = request.group_id.clone();
         get_or_insert(&mut self.groups, &group_id);
-        self.with_group(&group_id, now_ms, effects, |group, context| {
-            classic::join(group.classic_mut(), context, id, request);
+        self.with_classic(&group_id, now_ms, effects, |group, context| {
+            classic::join(group, context, id, request);
         });
     }
 
     /// Validates a JoinGroup before a group is created for it.
-    fn check_join(&self, request: &JoinRequest) -> Result<(), GroupError> {
+    pub(super) fn check_join(&self, request: &JoinRequest) -> Result<(), GroupError> {
         let range = self.config.min_session_timeout_ms..=self.config.max_session_timeout_ms;
         if !range.contains(&request.session_timeout_ms) {
             return Err(GroupError::InvalidSessionTimeout);
@@ -59,6 +56,7 @@ impl GroupShard {
             .chain(instance_id)
             .chain(names)
             .any(is_too_long)
+            || request.member_id.len() > MAX_TEXT_BYTES
         {
             return Err(GroupError::InvalidRequest);
         }
@@ -82,8 +80,8 @@ impl GroupShard {
         effects: &mut Effects,
     ) {
         let group_id = request.group_id.clone();
-        let found = self.with_group(&group_id, now_ms, effects, |group, context| {
-            classic::sync(group.classic_mut(), context, id, request);
+        let found = self.with_classic(&group_id, now_ms, effects, |group, context| {
+            classic::sync(group, context, id, request);
         });
         if found.is_none() {
             effects.reply(
@@ -100,8 +98,8 @@ impl GroupShard {
         now_ms: i64,
         effects: &mut Effects,
     ) {
-        let outcome = self.with_group(&request.group_id, now_ms, effects, |group, context| {
-            classic::heartbeat(group.classic(), context, request)
+        let outcome = self.with_classic(&request.group_id, now_ms, effects, |group, context| {
+            classic::heartbeat(group, context, request)
         });
         let outcome = outcome.unwrap_or(Err(GroupError::UnknownMemberId));
         effects.reply(id, Reply::Heartbeat(outcome));
@@ -116,8 +114,8 @@ impl GroupShard {
     ) {
         let group_id = request.group_id.clone();
         let reply = if self.groups.contains_key(&*group_id) {
-            self.with_group(&group_id, now_ms, effects, |group, context| {
-                classic::leave(group.classic_mut(), context, request)
+            self.with_classic(&group_id, now_ms, effects, |group, context| {
+                classic::leave(group, context, request)
             })
         } else {
             Some(leave_unknown_group(request))

@@ -6,7 +6,6 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use super::{GroupShard, Phase};
-use crate::classic::ClassicGroup;
 use crate::context::Context;
 use crate::error::GroupError;
 use crate::group::{Group, get_or_insert};
@@ -30,10 +29,7 @@ impl GroupShard {
         now_ms: i64,
         effects: &mut Effects,
     ) {
-        let group = self
-            .groups
-            .get(&*request.group_id)
-            .map(|group| group.classic());
+        let group = self.groups.get(&*request.group_id);
         if let Err(error) = offsets::validate(group, &request) {
             effects.reply(id, Request::OffsetCommit(request).refusal(error));
             return;
@@ -66,11 +62,11 @@ impl GroupShard {
             self.staged.push(effects, records, change);
             Some(group)
         };
-        // G-40: a commit renews the member's session.
+        // G-40: a commit renews the session of a classic group's member.
         let Some(group) = group else {
             return;
         };
-        if let Some(member) = group.classic().members.get(&*member_id) {
+        if let Some(member) = group.classic().and_then(|it| it.members.get(&*member_id)) {
             let timer = TimerKey::Member(Arc::clone(&group.id), Arc::clone(&member.id));
             self.timers.set(timer, member.session_ms(&self.config));
         }
@@ -84,7 +80,7 @@ impl GroupShard {
         effects: &mut Effects,
     ) {
         let group = self.groups.get(&*request.group_id);
-        let may_delete = may_delete_offsets(group.map(|group| group.classic()));
+        let may_delete = may_delete_offsets(group);
         let reply = |error, topics| Reply::OffsetDelete(OffsetDeleteReply { error, topics });
         let (Some(group), Ok(())) = (group, may_delete) else {
             let error = may_delete.err().unwrap_or(GroupError::GroupIdNotFound);
@@ -94,7 +90,7 @@ impl GroupShard {
         let mut keys = Vec::new();
         let mut topics = Vec::new();
         for (name, partitions) in request.topics {
-            let is_subscribed = group.classic().is_subscribed_to(&name);
+            let is_subscribed = group.is_subscribed_to(&name);
             let error = is_subscribed.then_some(GroupError::GroupSubscribedToTopic);
             // The shard is locked here, so use a hash set to find duplicate partitions in linear
             // time.
@@ -139,12 +135,14 @@ impl GroupShard {
         let error = match self
             .groups
             .get(&*request.group_id)
-            .map(|group| group.state())
+            .map(|group| (group.state(), group.writer.is_idle()))
         {
             None => Some(GroupError::GroupIdNotFound),
-            // The group's tombstones are being written, and that append may still fail.
-            Some(GroupState::Dead) => Some(GroupError::CoordinatorNotAvailable),
-            Some(GroupState::Empty) => None,
+            // The group's tombstones or last changes are being written, and that append may still fail.
+            Some((GroupState::Dead, _) | (GroupState::Empty, false)) => {
+                Some(GroupError::CoordinatorNotAvailable)
+            }
+            Some((GroupState::Empty, true)) => None,
             Some(_) => Some(GroupError::NonEmptyGroup),
         };
         if let Some(error) = error {
@@ -200,10 +198,11 @@ impl GroupShard {
         let (groups, mut context) = self.split(now_ms, effects);
         for group in groups.values_mut() {
             group.awaits_expiry = false;
-            let keys = offsets::expired(group.classic(), &group.offsets, retention_ms, now_ms);
+            let keys = offsets::expired(group, retention_ms, now_ms);
             let is_last = keys.len() == group.offsets.keys().count();
-            let is_unused =
-                group.state() == GroupState::Empty && group.classic().pending.is_empty();
+            let is_unused = group.state() == GroupState::Empty
+                && group.writer.is_idle()
+                && group.classic().is_none_or(|it| it.pending.is_empty());
             if is_last && is_unused {
                 stage_group_deletion(group, &mut context, None);
                 continue;
@@ -217,18 +216,13 @@ impl GroupShard {
 }
 
 /// Checks whether the group's state allows OffsetDelete (G-59).
-fn may_delete_offsets(group: Option<&ClassicGroup>) -> Result<(), GroupError> {
+fn may_delete_offsets(group: Option<&Group>) -> Result<(), GroupError> {
     let group = group.ok_or(GroupError::GroupIdNotFound)?;
     match group.state() {
         GroupState::Dead => Err(GroupError::GroupIdNotFound),
         GroupState::Empty => Ok(()),
-        GroupState::PreparingRebalance | GroupState::CompletingRebalance | GroupState::Stable => {
-            if group.is_consumer() {
-                Ok(())
-            } else {
-                Err(GroupError::NonEmptyGroup)
-            }
-        }
+        _ if group.classic().is_none_or(|classic| classic.is_consumer()) => Ok(()),
+        _ => Err(GroupError::NonEmptyGroup),
     }
 }
 
@@ -293,7 +287,7 @@ fn stage_group_deletion(
     if records.is_empty() {
         return false;
     }
-    group.classic_mut().set_dead(true);
+    group.set_dead(true);
     let change = Change::RemoveGroup {
         group: Arc::clone(&group.id),
         keys: last.to_vec(),

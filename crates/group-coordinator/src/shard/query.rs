@@ -6,12 +6,13 @@ use std::sync::Arc;
 
 use super::{GroupShard, Phase};
 use crate::error::GroupError;
+use crate::group::{Group, Protocol};
 use crate::offsets::GroupOffsets;
 use crate::query::{
     FetchedTopic, GroupDescription, GroupSummary, ListGroupsFilter, ListedGroup, OffsetFetchQuery,
 };
-
-const CLASSIC_GROUP_TYPE: &str = "classic";
+use crate::records::PartitionId;
+use crate::subscription::CONSUMER_PROTOCOL_TYPE;
 
 impl GroupShard {
     /// Returns committed offsets. An unknown group or partition is not an error (G-55). With
@@ -26,6 +27,12 @@ impl GroupShard {
         self.check_active()?;
         let none = GroupOffsets::default();
         let group = self.groups.get(&*query.group_id);
+        if let Some((group, (id, epoch))) =
+            group.and_then(Group::consumer).zip(query.member.as_ref())
+        {
+            let member = group.member(id, None).map_err(|it| it.error)?;
+            member.check_offsets_epoch(*epoch, None::<std::iter::Empty<PartitionId>>)?;
+        }
         let offsets = group.map_or(&none, |group| &group.offsets);
         let Some(topics) = &query.topics else {
             return Ok(fetch_all(offsets, query.require_stable));
@@ -44,15 +51,28 @@ impl GroupShard {
     ///
     /// # Errors
     /// Fails if the shard is loading or is not the coordinator. Returns GROUP_ID_NOT_FOUND for an
-    /// unknown group. Before v6, the caller must instead report that group as `Dead` without an
+    /// unknown group and for a consumer group. Before v6, the caller must instead report that group as `Dead` without an
     /// error (G-80).
     pub fn describe_group(&self, group_id: &str) -> Result<GroupDescription, GroupError> {
         self.check_active()?;
         let group = self
             .groups
             .get(group_id)
+            .and_then(Group::classic)
             .ok_or(GroupError::GroupIdNotFound)?;
-        Ok(group.classic().describe())
+        Ok(group.describe())
+    }
+
+    /// Like [`Self::describe_group`], but also describes a consumer group in the classic form.
+    /// Quotas need the members and their partitions of both kinds.
+    ///
+    /// # Errors
+    /// Fails if the shard is not active or the group is unknown.
+    pub fn describe_any_group(&self, group_id: &str) -> Result<GroupDescription, GroupError> {
+        match self.groups.get(group_id).and_then(Group::consumer) {
+            Some(group) => Ok(group.describe_as_classic(&*self.cluster)),
+            None => self.describe_group(group_id),
+        }
     }
 
     /// Returns the groups that match the filter, sorted by id (G-81).
@@ -62,16 +82,20 @@ impl GroupShard {
     /// returns NOT_COORDINATOR.
     pub fn list_groups(&self, filter: &ListGroupsFilter) -> Result<Vec<ListedGroup>, GroupError> {
         self.check_active()?;
-        if !matches_filter(&filter.types, CLASSIC_GROUP_TYPE) {
-            return Ok(Vec::new());
-        }
-        let groups = self.groups.iter().map(|(group_id, group)| ListedGroup {
-            group_id: group_id.to_string(),
-            protocol_type: group.classic().protocol_type.clone().unwrap_or_default(),
-            state: group.state(),
-            group_type: CLASSIC_GROUP_TYPE,
+        let groups = self.groups.iter().map(|(group_id, group)| {
+            let (group_type, protocol_type) = match &group.protocol {
+                Protocol::Classic(classic) => ("classic", classic.protocol_type.as_deref()),
+                Protocol::Consumer(_) => ("consumer", Some(CONSUMER_PROTOCOL_TYPE)),
+            };
+            ListedGroup {
+                group_id: group_id.to_string(),
+                protocol_type: protocol_type.unwrap_or_default().to_owned(),
+                state: group.state(),
+                group_type,
+            }
         });
         Ok(groups
+            .filter(|group| matches_filter(&filter.types, group.group_type))
             .filter(|group| matches_filter(&filter.states, group.state.as_str()))
             .collect())
     }
@@ -90,14 +114,15 @@ impl GroupShard {
             GroupSummary {
                 id: Arc::clone(id),
                 state: group.state(),
-                members: group.classic().members.len(),
+                is_consumer_group: group.consumer().is_some(),
+                members: group.member_count(),
                 offsets: offsets.collect(),
             }
         });
         groups.collect()
     }
 
-    fn check_active(&self) -> Result<(), GroupError> {
+    pub(super) fn check_active(&self) -> Result<(), GroupError> {
         match self.phase {
             Phase::Active => Ok(()),
             Phase::Loading => Err(GroupError::CoordinatorLoadInProgress),

@@ -27,7 +27,7 @@ impl GroupShard {
         effects: &mut Effects,
     ) {
         let group = self.groups.get(&*request.group_id);
-        let checked = offsets::validate_transactional(group.map(|g| g.classic()), &request);
+        let checked = offsets::validate_transactional(group, &request);
         if let Err(error) = checked {
             effects.reply(id, Request::TxnOffsetCommit(request).refusal(error));
             return;

@@ -17,6 +17,8 @@ use strandline_group_coordinator::{
 };
 use uuid::Uuid;
 
+use crate::cluster::TestCluster;
+
 pub(crate) const GROUP: &str = "g";
 pub(crate) const SESSION_MS: i64 = 10_000;
 pub(crate) const REBALANCE_MS: i64 = 60_000;
@@ -39,6 +41,7 @@ pub(crate) struct Harness {
     /// Whether appends commit immediately.
     pub(crate) commits_immediately: bool,
     config: GroupConfig,
+    pub(crate) cluster: TestCluster,
     last_id: u64,
     unanswered: BTreeSet<RequestId>,
     replies: BTreeMap<RequestId, Reply>,
@@ -69,6 +72,7 @@ impl Harness {
             appends: VecDeque::new(),
             commits_immediately: true,
             config,
+            cluster: TestCluster::default(),
             last_id: 0,
             unanswered: BTreeSet::new(),
             replies: BTreeMap::new(),
@@ -215,15 +219,21 @@ impl Harness {
             self.unanswered.is_empty(),
             "unload must fail all pending requests"
         );
-        self.shard = self.loaded();
-        self.deadline_ms = self.shard.next_deadline_ms();
-        self.shard.check().unwrap();
+        self.shard = self.next_shard();
+        let effects = self.shard.start(self.loader(), self.now());
+        self.carry_out(effects);
     }
 
     /// Returns a second shard that has loaded the log.
     pub(crate) fn loaded(&self) -> GroupShard {
-        let mut shard = new_shard(&self.config, u128::from(self.last_id + 1) << 32);
+        let mut shard = self.next_shard();
         shard.start(self.loader(), self.now());
+        shard
+    }
+
+    fn next_shard(&self) -> GroupShard {
+        let mut shard = new_shard(&self.config, u128::from(self.last_id + 1) << 32);
+        shard.set_cluster(std::sync::Arc::new(self.cluster.clone()));
         shard
     }
 
@@ -443,6 +453,7 @@ fn new_shard(config: &GroupConfig, first_id: u128) -> GroupShard {
 pub(crate) fn fetch_from(shard: &GroupShard, topic: &str, partition: i32) -> FetchedOffset {
     let topics = Some(vec![(topic.to_owned(), vec![partition])]);
     let query = OffsetFetchQuery {
+        member: None,
         group_id: GROUP.to_owned(),
         topics,
         require_stable: false,

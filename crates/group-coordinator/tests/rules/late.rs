@@ -24,6 +24,7 @@ fn commit_error(harness: &mut Harness, id: RequestId) -> Option<GroupError> {
 /// Fetches the offset with `require_stable`. Returns `None` if it is unstable.
 fn stable(harness: &Harness) -> Option<i64> {
     let query = OffsetFetchQuery {
+        member: None,
         group_id: GROUP.to_owned(),
         topics: Some(vec![("t".to_owned(), vec![0])]),
         require_stable: true,

@@ -51,6 +51,7 @@ fn assert_refuses(shard: &mut GroupShard, error: GroupError) {
         assert!(effects.appends.is_empty());
     }
     let query = OffsetFetchQuery {
+        member: None,
         group_id: GROUP.to_owned(),
         topics: None,
         require_stable: true,
@@ -194,7 +195,7 @@ fn last_record_of_a_key_wins() {
     loader.feed(&first.key, None).unwrap();
     feed(&mut loader, &first);
     feed(&mut loader, &last);
-    for version in [3_u8, 5, 9, 17, 99] {
+    for version in [4_u8, 9, 15, 17, 99] {
         loader
             .feed(&[0, version, 1, 2, 3], Some(b"whatever"))
             .unwrap();

@@ -2,17 +2,22 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+mod cluster;
 mod commit;
+mod consumer_storage;
+mod consumers;
 mod groups;
 mod harness;
 mod join;
 mod late;
 mod leave;
 mod loading;
+mod migration;
 mod model;
 mod offsets;
 mod rebalance;
 mod repeat;
+mod simulation;
 mod static_members;
 mod sync;
 mod transactions;

@@ -438,6 +438,7 @@ impl World {
             _ => {}
         }
         let query = OffsetFetchQuery {
+            member: None,
             group_id: GROUP.to_owned(),
             topics: None,
             require_stable: false,

@@ -51,6 +51,7 @@ fn last_offset_wins_for_a_duplicate_partition() {
 fn null_topic_list_fetches_all_offsets() {
     let mut harness = Harness::new();
     let query = OffsetFetchQuery {
+        member: None,
         group_id: GROUP.to_owned(),
         topics: None,
         require_stable: false,

@@ -46,6 +46,7 @@ fn end(harness: &mut Harness, producer: Producer, committed: bool) -> Result<(),
 /// Fetches the offset with `require_stable`. Returns `None` if it is unstable.
 fn stable(harness: &Harness) -> Option<i64> {
     let query = OffsetFetchQuery {
+        member: None,
         group_id: GROUP.to_owned(),
         topics: Some(vec![("t".to_owned(), vec![0])]),
         require_stable: true,

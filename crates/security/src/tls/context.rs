@@ -29,7 +29,6 @@ const FAILURE_LINE_INTERVAL_MS: i64 = 10_000;
 /// The TLS state of one listener, for both incoming and outgoing connections.
 pub struct TlsContext {
     listener: String,
-    ssl: SslSettings,
     rules: PrincipalRules,
     configs: ArcSwap<Configs>,
     renewal: Mutex<Renewal>,
@@ -39,6 +38,7 @@ pub struct TlsContext {
 }
 
 struct Renewal {
+    ssl: SslSettings,
     /// The stores that `configs` was built from.
     stores: Stores,
     /// The result of the previous check. Each problem is logged once.
@@ -68,10 +68,10 @@ impl TlsContext {
         }
         let this = Self {
             listener: listener.to_owned(),
-            ssl,
             rules,
             configs: ArcSwap::from_pointee(configs),
             renewal: Mutex::new(Renewal {
+                ssl,
                 stores,
                 error: None,
                 has_logged_expiry: false,
@@ -151,16 +151,45 @@ impl TlsContext {
         self.report(&mut renewal);
     }
 
-    fn renew(&self, renewal: &mut Renewal) -> Result<(), TlsError> {
-        let stores = Stores::read(&self.ssl)?;
-        if stores == renewal.stores {
+    /// Uses the stores that these settings name from now on. Blocks on the disk.
+    pub(super) fn follow(&self, ssl: SslSettings) {
+        let old = std::mem::replace(&mut self.renewal.lock().ssl, ssl.clone());
+        if old != ssl {
+            self.reload();
+        }
+    }
+
+    /// Checks that [`Self::follow`] could load the stores. Blocks on the disk.
+    pub(super) fn check(&self, ssl: &SslSettings) -> Result<(), TlsError> {
+        let renewal = self.renewal.lock();
+        if *ssl == renewal.ssl {
             return Ok(());
         }
-        let configs = Configs::build(&self.ssl, &stores)?;
+        self.read_changed(ssl, &renewal.stores).map(drop)
+    }
+
+    /// Returns `None` if the stores are equal to `old`.
+    fn read_changed(
+        &self,
+        ssl: &SslSettings,
+        old: &Stores,
+    ) -> Result<Option<(Stores, Configs)>, TlsError> {
+        let stores = Stores::read(ssl)?;
+        if stores == *old {
+            return Ok(None);
+        }
+        let configs = Configs::build(ssl, &stores)?;
         let is_valid = configs.validity.contains(&self.now_seconds());
-        if !is_valid && !stores.has_same_key_store(&renewal.stores) {
+        if !is_valid && !stores.has_same_key_store(old) {
             return Err(stores.key_store_error(StoreError::NotValidNow));
         }
+        Ok(Some((stores, configs)))
+    }
+
+    fn renew(&self, renewal: &mut Renewal) -> Result<(), TlsError> {
+        let Some((stores, configs)) = self.read_changed(&renewal.ssl, &renewal.stores)? else {
+            return Ok(());
+        };
         self.configs.store(Arc::new(configs));
         renewal.stores = stores;
         tracing::info!(

@@ -65,6 +65,24 @@ impl TlsContexts {
         self.all.lock().is_empty()
     }
 
+    /// Checks that each listener can load the stores that `config` names. Blocks on the disk.
+    ///
+    /// # Errors
+    /// Fails for the first store that is unusable.
+    pub fn check(&self, config: &BrokerConfig) -> Result<(), TlsError> {
+        let all: Vec<_> = self.all.lock().values().cloned().collect();
+        all.iter()
+            .try_for_each(|it| it.check(&config.ssl(it.listener())))
+    }
+
+    /// Loads the stores whose locations in `config` have changed. Blocks on the disk.
+    pub fn follow(&self, config: &BrokerConfig) {
+        let all: Vec<_> = self.all.lock().values().cloned().collect();
+        for context in all {
+            context.follow(config.ssl(context.listener()));
+        }
+    }
+
     /// Loads the stores that have changed. A listener keeps its previous stores if the new ones are
     /// unusable, and the problem is logged. Blocks on the disk.
     pub fn reload(&self) {

@@ -201,6 +201,7 @@ pub(super) const STRING: Kind = Kind::String(Null::Refused);
 pub(super) const NULLABLE_STRING: Kind = Kind::String(Null::Allowed);
 pub(super) const BYTES: Kind = Kind::Bytes(Null::Refused);
 pub(super) const NULLABLE_RECORDS: Kind = Kind::Bytes(Null::Allowed);
+pub(super) const INT8_ARRAY: Kind = Kind::Array(Element::Fixed(1), Null::Refused);
 pub(super) const INT32_ARRAY: Kind = Kind::Array(Element::Fixed(4), Null::Refused);
 pub(super) const NULLABLE_INT32_ARRAY: Kind = Kind::Array(Element::Fixed(4), Null::Allowed);
 pub(super) const STRING_ARRAY: Kind = Kind::Array(Element::String, Null::Refused);

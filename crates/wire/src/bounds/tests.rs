@@ -148,7 +148,7 @@ fn varint(mut value: u32) -> Vec<u8> {
 fn every_version() -> impl Iterator<Item = (&'static ServedApi, i16)> {
     served_apis()
         .iter()
-        .flat_map(|api| (api.min..=api.max).map(move |version| (api, version)))
+        .flat_map(|api| (api.min..=api.codec_max).map(move |version| (api, version)))
 }
 
 fn fault(api: &ServedApi, version: i16, body: &[u8]) -> Option<BodyFault> {

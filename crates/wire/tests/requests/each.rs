@@ -113,6 +113,9 @@ requests! {
     UnregisterBroker: UnregisterBrokerRequest, UnregisterBrokerResponse, unregister_broker;
     RemoveRaftVoter: RemoveRaftVoterRequest, RemoveRaftVoterResponse, remove_raft_voter;
     DescribeTopicPartitions: DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse, describe_topic_partitions;
+    ConsumerGroupHeartbeat: ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, consumer_heartbeat;
+    ConsumerGroupDescribe: ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, consumer_describe;
+    ListConfigResources: ListConfigResourcesRequest, ListConfigResourcesResponse, list_config_resources;
     UpdateFeatures: UpdateFeaturesRequest, UpdateFeaturesResponse, update_features;
     SaslHandshake: SaslHandshakeRequest, SaslHandshakeResponse, sasl_handshake;
     SaslAuthenticate: SaslAuthenticateRequest, SaslAuthenticateResponse, sasl_authenticate;
@@ -130,11 +133,11 @@ fn encode(message: &impl Encodable, version: i16) -> Bytes {
     out.freeze()
 }
 
-/// Returns every supported pair of API and version.
+/// Returns every pair of API and version that the codec can encode.
 pub(crate) fn every_version() -> impl Iterator<Item = (&'static ServedApi, i16)> {
     served_apis()
         .iter()
-        .flat_map(|api| (api.min..=api.max).map(move |version| (api, version)))
+        .flat_map(|api| (api.min..=api.codec_max).map(move |version| (api, version)))
 }
 
 /// Returns a request header without a client id.

@@ -31,11 +31,13 @@ macro_rules! fill {
     (@set $place:expr, $value:expr, $condition:expr) => { if $condition { $place = $value } };
 }
 
+mod consumer_groups;
 mod quorum;
 mod quotas;
 mod security;
 mod transactions;
 
+pub(crate) use consumer_groups::{consumer_describe, consumer_heartbeat, list_config_resources};
 pub(crate) use quorum::{
     describe_quorum, elect_leaders, list_reassignments, reassign, remove_raft_voter,
     unregister_broker, update_features,

@@ -94,7 +94,7 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 25] = [
         "fuzz",
         &[
             "types",
-            "config",
+            "coordinator", "group-coordinator", "config",
             "telemetry",
             "records",
             "wire",

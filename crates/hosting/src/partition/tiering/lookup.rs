@@ -49,6 +49,9 @@ impl Partition {
             ListOffsetsTimestamp::Earliest => Ok(self.at(visible.log_start_offset)),
             ListOffsetsTimestamp::EarliestLocal => Ok(self.at(self.log.local_log_start_offset())),
             ListOffsetsTimestamp::LatestTiered => self.latest_tiered().await,
+            ListOffsetsTimestamp::EarliestPendingUpload if self.tiered_bytes().is_none() => {
+                Ok(OffsetLookup::NONE)
+            }
             ListOffsetsTimestamp::EarliestPendingUpload => {
                 let tiered = self.latest_tiered().await?;
                 Ok(self.at((tiered.offset + 1).max(visible.log_start_offset)))

@@ -26,17 +26,23 @@ use kafka_protocol::messages::incremental_alter_configs_request::{
     AlterConfigsResource as IncrementalResource, AlterableConfig as IncrementalConfig,
     IncrementalAlterConfigsRequest,
 };
+use kafka_protocol::messages::list_config_resources_request::ListConfigResourcesRequest;
 use kafka_protocol::messages::metadata_request::{MetadataRequest, MetadataRequestTopic};
 
 use crate::bounds::schema::{
-    BOOL, INT8, INT16, INT32, INT32_ARRAY, Kind, NULLABLE_STRING, NULLABLE_STRING_ARRAY, STRING,
-    STRING_ARRAY, Struct, UUID, array, field, nullable_array,
+    BOOL, INT8, INT8_ARRAY, INT16, INT32, INT32_ARRAY, Kind, NULLABLE_STRING,
+    NULLABLE_STRING_ARRAY, STRING, STRING_ARRAY, Struct, UUID, array, field, nullable_array,
 };
 
 pub(super) static API_VERSIONS: Struct = Struct::of::<ApiVersionsRequest>(&[
     field("client_software_name", STRING).since(3),
     field("client_software_version", STRING).since(3),
+    field("cluster_id", NULLABLE_STRING).since(5),
+    field("node_id", INT32).since(5),
 ]);
+
+pub(super) static LIST_CONFIG_RESOURCES: Struct =
+    Struct::of::<ListConfigResourcesRequest>(&[field("resource_types", INT8_ARRAY).since(1)]);
 
 pub(super) static METADATA: Struct = Struct::of::<MetadataRequest>(&[
     field("topics", array(&METADATA_TOPIC)).until(0),

@@ -1,5 +1,10 @@
 //! Schemas of the group and committed-offset requests.
 
+use kafka_protocol::messages::consumer_group_describe_request::ConsumerGroupDescribeRequest;
+use kafka_protocol::messages::consumer_group_describe_response::DescribedGroup as DescribedConsumerGroup;
+use kafka_protocol::messages::consumer_group_heartbeat_request::{
+    ConsumerGroupHeartbeatRequest, TopicPartitions,
+};
 use kafka_protocol::messages::delete_groups_request::DeleteGroupsRequest;
 use kafka_protocol::messages::delete_groups_response::DeletableGroupResult;
 use kafka_protocol::messages::describe_groups_request::DescribeGroupsRequest;
@@ -27,8 +32,8 @@ use kafka_protocol::messages::offset_fetch_response::{
 use kafka_protocol::messages::sync_group_request::{SyncGroupRequest, SyncGroupRequestAssignment};
 
 use crate::bounds::schema::{
-    BOOL, BYTES, INT8, INT16, INT32, INT32_ARRAY, INT64, NULLABLE_STRING, STRING, STRING_ARRAY,
-    Struct, array, field, nullable_array,
+    BOOL, BYTES, INT8, INT16, INT32, INT32_ARRAY, INT64, NULLABLE_STRING, NULLABLE_STRING_ARRAY,
+    STRING, STRING_ARRAY, Struct, UUID, array, field, nullable_array,
 };
 
 pub(super) static OFFSET_COMMIT: Struct = Struct::of::<OffsetCommitRequest>(&[
@@ -155,6 +160,28 @@ static SYNC_GROUP_ASSIGNMENT: Struct = Struct::of::<SyncGroupRequestAssignment>(
 pub(super) static DESCRIBE_GROUPS: Struct = Struct::of::<DescribeGroupsRequest>(&[
     field("groups", STRING_ARRAY).with_response::<DescribedGroup>(),
     field("include_authorized_operations", BOOL).since(3),
+]);
+
+pub(super) static CONSUMER_GROUP_HEARTBEAT: Struct =
+    Struct::of::<ConsumerGroupHeartbeatRequest>(&[
+        field("group_id", STRING),
+        field("member_id", STRING),
+        field("member_epoch", INT32),
+        field("instance_id", NULLABLE_STRING),
+        field("rack_id", NULLABLE_STRING),
+        field("rebalance_timeout_ms", INT32),
+        field("subscribed_topic_names", NULLABLE_STRING_ARRAY),
+        field("subscribed_topic_regex", NULLABLE_STRING).since(1),
+        field("server_assignor", NULLABLE_STRING),
+        field("topic_partitions", nullable_array(&OWNED_PARTITIONS)),
+    ]);
+
+static OWNED_PARTITIONS: Struct =
+    Struct::of::<TopicPartitions>(&[field("topic_id", UUID), field("partitions", INT32_ARRAY)]);
+
+pub(super) static CONSUMER_GROUP_DESCRIBE: Struct = Struct::of::<ConsumerGroupDescribeRequest>(&[
+    field("group_ids", STRING_ARRAY).with_response::<DescribedConsumerGroup>(),
+    field("include_authorized_operations", BOOL),
 ]);
 
 pub(super) static LIST_GROUPS: Struct = Struct::of::<ListGroupsRequest>(&[

@@ -1,0 +1,139 @@
+//! The settings of consumer groups: the broker's, and those that a single group can override.
+//!
+//! Rules: D-37, N-25, N-30.
+
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
+
+use crate::def::{Setting, Synonym, int, list, one_of};
+use crate::error::{ConfigError, ConfigErrors};
+use crate::rules::conflict;
+use crate::table::{parse_overrides, settings};
+
+settings! {
+    /// The broker's settings for consumer groups. Field names omit the `group.consumer.` prefix.
+    pub struct ConsumerGroupSettings from CONSUMER_GROUP_SETTINGS;
+
+    "How long a member of a consumer group may send no heartbeat before it is removed, in ms."
+    session_timeout_ms: i32 = int("group.consumer.session.timeout.ms", "45000").at_least(1);
+    "Minimum session timeout of a consumer group, in ms."
+    min_session_timeout_ms: i32 = int("group.consumer.min.session.timeout.ms", "45000").at_least(1);
+    "Maximum session timeout of a consumer group, in ms."
+    max_session_timeout_ms: i32 = int("group.consumer.max.session.timeout.ms", "60000").at_least(1);
+    "Time between the heartbeats of a member of a consumer group, in ms. A member learns of a new assignment at its next heartbeat."
+    heartbeat_interval_ms: i32 = int("group.consumer.heartbeat.interval.ms", "5000").at_least(1);
+    "Minimum heartbeat interval of a consumer group, in ms."
+    min_heartbeat_interval_ms: i32 = int("group.consumer.min.heartbeat.interval.ms", "5000").at_least(1);
+    "Maximum heartbeat interval of a consumer group, in ms."
+    max_heartbeat_interval_ms: i32 = int("group.consumer.max.heartbeat.interval.ms", "15000").at_least(1);
+    "Minimum time between two assignments of a consumer group, in ms. Changes within that time share one assignment."
+    assignment_interval_ms: i32 = int("group.consumer.assignment.interval.ms", "1000").at_least(0).dynamic();
+    "Minimum assignment interval of a consumer group, in ms."
+    min_assignment_interval_ms: i32 = int("group.consumer.min.assignment.interval.ms", "0").at_least(0);
+    "Maximum assignment interval of a consumer group, in ms."
+    max_assignment_interval_ms: i32 = int("group.consumer.max.assignment.interval.ms", "15000").at_least(0);
+    "Maximum number of members in a consumer group."
+    max_size: i32 = int("group.consumer.max.size", "2147483647").at_least(1);
+    "The assignors that members can choose with `group.remote.assignor`. The first one is the default."
+    assignors: Vec<String> = list("group.consumer.assignors", "uniform,range").check("LIST of uniform, range, not empty", is_assignor_list);
+    "Which conversions are allowed while a group has members. `upgrade` turns a classic group into a consumer group, and `downgrade` turns it back."
+    migration_policy: String = one_of("group.consumer.migration.policy", "bidirectional", &["bidirectional", "upgrade", "downgrade", "disabled"]);
+    "How often the regular expression of a subscription is matched again without a reason, in ms. A new topic or a change of the ACLs always causes a new match."
+    regex_refresh_interval_ms: i32 = int("group.consumer.regex.refresh.interval.ms", "600000").at_least(10_000);
+}
+
+fn is_assignor_list(text: &str) -> bool {
+    let mut names = text.split(',');
+    names.all(|name| matches!(name.trim(), "uniform" | "range"))
+}
+
+const fn from(name: &'static str) -> [Synonym; 1] {
+    [Synonym {
+        name,
+        multiplier: 1,
+    }]
+}
+
+/// The settings of one group, in the order of [`ConsumerGroupSettings::bounded`].
+pub(crate) const GROUP_SETTINGS: [Setting; 3] = [
+    int("consumer.session.timeout.ms", "45000")
+        .at_least(1)
+        .inherits(&from("group.consumer.session.timeout.ms"))
+        .doc("Session timeout of the group's members, in ms."),
+    int("consumer.heartbeat.interval.ms", "5000")
+        .at_least(1)
+        .inherits(&from("group.consumer.heartbeat.interval.ms"))
+        .doc("Heartbeat interval of the group's members, in ms."),
+    int("consumer.assignment.interval.ms", "1000")
+        .at_least(0)
+        .inherits(&from("group.consumer.assignment.interval.ms"))
+        .doc("Minimum time between two assignments of the group, in ms."),
+];
+
+impl ConsumerGroupSettings {
+    /// Returns the session timeout, the heartbeat interval and the assignment interval of a group.
+    /// An override outside this broker's limits counts as the nearest limit.
+    pub fn of_group(&self, overrides: Option<&BTreeMap<String, String>>) -> [i32; 3] {
+        let mut settings = GROUP_SETTINGS.iter();
+        self.bounded().map(|(default, limits)| {
+            let text = settings.next().and_then(|it| overrides?.get(it.name));
+            let value = text.and_then(|text| text.trim().parse().ok());
+            value
+                .unwrap_or(default)
+                .min(*limits.end())
+                .max(*limits.start())
+        })
+    }
+
+    /// Validates the overrides of a group (D-43).
+    pub fn validate_group(&self, overrides: &BTreeMap<String, String>) -> Result<(), ConfigErrors> {
+        let mut settings = GROUP_SETTINGS;
+        for (setting, (_, limits)) in settings.iter_mut().zip(self.bounded()) {
+            *setting = setting.between((*limits.start()).into(), (*limits.end()).into());
+        }
+        let mut errors = parse_overrides(&settings, overrides);
+        let [session_ms, heartbeat_ms, _] = self.of_group(Some(overrides));
+        if errors.0.is_empty() && heartbeat_ms >= session_ms {
+            let values = [
+                (settings[1].name, &heartbeat_ms as _),
+                (settings[0].name, &session_ms as _),
+            ];
+            errors.0.push(conflict(&values, HEARTBEAT_RULE));
+        }
+        errors.into_result(())
+    }
+
+    /// Checks the broker's settings against each other.
+    pub(crate) fn check(&self) -> Vec<ConfigError> {
+        let mut errors = Vec::new();
+        let names = GROUP_SETTINGS.map(|setting| setting.synonyms[0].name);
+        for (name, (value, limits)) in names.into_iter().zip(self.bounded()) {
+            if !limits.contains(&value) {
+                let rule = "must be within the limits of its `min` and `max` settings";
+                errors.push(conflict(&[(name, &value)], rule));
+            }
+        }
+        if self.heartbeat_interval_ms >= self.session_timeout_ms {
+            let values = [
+                (names[1], &self.heartbeat_interval_ms as _),
+                (names[0], &self.session_timeout_ms as _),
+            ];
+            errors.push(conflict(&values, HEARTBEAT_RULE));
+        }
+        errors
+    }
+
+    /// Returns the default and the limits of each group setting.
+    fn bounded(&self) -> [(i32, RangeInclusive<i32>); 3] {
+        let session = self.min_session_timeout_ms..=self.max_session_timeout_ms;
+        let heartbeat = self.min_heartbeat_interval_ms..=self.max_heartbeat_interval_ms;
+        let assignment = self.min_assignment_interval_ms..=self.max_assignment_interval_ms;
+        [
+            (self.session_timeout_ms, session),
+            (self.heartbeat_interval_ms, heartbeat),
+            (self.assignment_interval_ms, assignment),
+        ]
+    }
+}
+
+const HEARTBEAT_RULE: &str = "the heartbeat interval must be shorter than the session timeout";

@@ -1,0 +1,62 @@
+//! What the coordinator knows about the cluster: its topics, and the settings of single groups.
+//!
+//! Rules: N-22, N-25, D-37.
+
+use std::fmt;
+
+use strandline_types::TopicId;
+
+/// An immutable view of the cluster's metadata.
+pub trait Cluster: fmt::Debug + Send + Sync {
+    /// Returns a number that grows with each change of the metadata.
+    fn version(&self) -> i64;
+    /// Returns a number that grows whenever a regular expression may match other topics.
+    fn names_version(&self) -> i64;
+    /// Returns the id and the partition count of a topic.
+    fn topic(&self, name: &str) -> Option<(TopicId, i32)>;
+    /// Returns the name of a topic.
+    fn topic_name(&self, id: TopicId) -> Option<&str>;
+    /// Returns the timing of a consumer group.
+    fn timing(&self, group_id: &str) -> Timing;
+}
+
+/// The settings that each consumer group can override. All are in ms.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Timing {
+    /// `consumer.session.timeout.ms`.
+    pub session_timeout_ms: i32,
+    /// `consumer.heartbeat.interval.ms`.
+    pub heartbeat_interval_ms: i32,
+    /// `consumer.assignment.interval.ms`: the minimum time between two runs of the assignor.
+    pub assignment_interval_ms: i32,
+}
+
+/// The view of a shard that has not received one yet.
+#[derive(Debug)]
+pub(crate) struct EmptyCluster;
+
+impl Cluster for EmptyCluster {
+    fn version(&self) -> i64 {
+        i64::MIN
+    }
+
+    fn names_version(&self) -> i64 {
+        i64::MIN
+    }
+
+    fn topic(&self, _: &str) -> Option<(TopicId, i32)> {
+        None
+    }
+
+    fn topic_name(&self, _: TopicId) -> Option<&str> {
+        None
+    }
+
+    fn timing(&self, _: &str) -> Timing {
+        Timing {
+            session_timeout_ms: 45_000,
+            heartbeat_interval_ms: 5_000,
+            assignment_interval_ms: 1_000,
+        }
+    }
+}

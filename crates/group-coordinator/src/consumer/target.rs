@@ -1,0 +1,163 @@
+//! Decides when a consumer group needs a new target assignment, and computes it.
+//!
+//! Rules: N-3, N-22, N-26.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::Arc;
+
+use super::assignor::{Assignor, Problem, Subscriber};
+use super::group::ConsumerGroup;
+use super::messages::MatchedTopics;
+use crate::cluster::Cluster;
+use crate::config::GroupConfig;
+use crate::context::Context;
+use crate::records::{ConsumerKey, Details, Epoch, Matches};
+
+impl ConsumerGroup {
+    /// Stores what a member has said, and bumps the group epoch if that can change the target.
+    /// Returns true if the member's subscription changed.
+    pub(super) fn update_member(
+        &mut self,
+        id: &Arc<str>,
+        details: Details,
+        matched: Option<MatchedTopics>,
+        context: &Context<'_>,
+    ) -> bool {
+        let old_vote = self.members.get(id).map(|member| &member.details.assignor);
+        let is_new_vote = old_vote != Some(&details.assignor);
+        let old_assignor = is_new_vote.then(|| self.assignor(context.config));
+        let has_new_subscription = self.set_details(id, details);
+        let has_new_matches = matched.is_some_and(|it| self.set_matches(it, context.now_ms));
+        if has_new_subscription
+            || has_new_matches
+            || old_assignor.is_some_and(|old| old != self.assignor(context.config))
+        {
+            self.bump_epoch();
+        }
+        has_new_subscription
+    }
+
+    /// Returns true if the expression has no matches yet, or if they may be out of date.
+    pub(crate) fn must_match(&self, regex: &str, names_version: i64, oldest_ms: i64) -> bool {
+        self.matches.get(regex).is_none_or(|matches| {
+            matches.names_version < names_version || matches.timestamp_ms < oldest_ms
+        })
+    }
+
+    /// Returns true if the expression now matches other topics.
+    fn set_matches(&mut self, matched: MatchedTopics, now_ms: i64) -> bool {
+        let old = self.matches.get(&*matched.regex);
+        // Two heartbeats may have searched different versions of the metadata at the same time.
+        let is_outdated = old.is_some_and(|old| old.names_version > matched.names_version);
+        if is_outdated || !self.uses_regex(&matched.regex) {
+            return false;
+        }
+        let is_changed = old.is_none_or(|old| old.topics != matched.topics);
+        let regex: Arc<str> = matched.regex.into();
+        if is_changed {
+            self.changed.insert(ConsumerKey::Regex(Arc::clone(&regex)));
+        }
+        let matches = Matches {
+            topics: matched.topics,
+            names_version: matched.names_version,
+            timestamp_ms: now_ms,
+        };
+        self.matches.insert(regex, matches);
+        is_changed
+    }
+
+    /// Returns the assignor with the most votes. In a tie, the order of the setting decides.
+    pub(super) fn assignor(&self, config: &GroupConfig) -> Assignor {
+        let votes = |assignor: &&Assignor| {
+            let members = self.members.values();
+            let voters = members.filter(|m| m.details.assignor.as_deref() == Some(assignor.name()));
+            Reverse(voters.count())
+        };
+        let winner = config.assignors.iter().min_by_key(votes);
+        winner.copied().unwrap_or(Assignor::Uniform)
+    }
+
+    /// Runs the assignor if the members or the subscribed topics have changed, and its interval
+    /// has passed.
+    pub(super) fn update_target(&mut self, context: &Context<'_>) {
+        let cluster = context.cluster;
+        if self.epoch == self.target.epoch && self.checked_version != Some(cluster.version()) {
+            self.checked_version = Some(cluster.version());
+            if self.hash_topics(cluster) != self.topics_hash {
+                self.bump_epoch();
+            }
+        }
+        if self.epoch == self.target.epoch {
+            return;
+        }
+        let interval_ms = i64::from(cluster.timing(&self.id).assignment_interval_ms);
+        let now_ms = context.timers.now_ms();
+        if (self.assigned_at_ms).is_some_and(|at_ms| now_ms - at_ms < interval_ms) {
+            return;
+        }
+        let targets = self.assignor(context.config).assign(&self.problem(cluster));
+        for (member, target) in self.members.values_mut().zip(targets) {
+            if member.target != target {
+                member.target = target;
+                self.changed
+                    .insert(ConsumerKey::Target(Arc::clone(&member.id)));
+            }
+        }
+        self.target = Epoch {
+            epoch: self.epoch,
+            stamp: context.now_ms,
+        };
+        self.assigned_at_ms = Some(now_ms);
+        self.topics_hash = self.hash_topics(cluster);
+        self.checked_version = Some(cluster.version());
+        self.changed
+            .extend([ConsumerKey::Epoch, ConsumerKey::TargetEpoch]);
+    }
+
+    fn subscribed_topics(&self) -> BTreeSet<&str> {
+        let subscriptions = self.subscriptions.keys();
+        subscriptions.flat_map(|it| self.topics_of(it)).collect()
+    }
+
+    /// Hashes the ids and partition counts with FNV-1a, which is the same on every broker.
+    fn hash_topics(&self, cluster: &dyn Cluster) -> i64 {
+        let mut hash = None;
+        let names = self.subscribed_topics();
+        for (id, count) in names.into_iter().filter_map(|name| cluster.topic(name)) {
+            let hash = hash.get_or_insert(0xcbf2_9ce4_8422_2325_u64);
+            for byte in id.0.into_bytes().into_iter().chain(count.to_be_bytes()) {
+                *hash = (*hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
+            }
+        }
+        hash.map_or(0, u64::cast_signed)
+    }
+
+    fn problem(&self, cluster: &dyn Cluster) -> Problem<'_> {
+        let (mut topics, mut positions) = (Vec::new(), BTreeMap::new());
+        for name in self.subscribed_topics() {
+            if let Some(topic) = cluster.topic(name) {
+                positions.insert(name, topics.len());
+                topics.push(topic);
+            }
+        }
+        let mut subscriptions = Vec::new();
+        // Members share their subscriptions, so the address identifies one.
+        let mut by_address = HashMap::new();
+        for subscription in self.subscriptions.keys() {
+            by_address.insert(Arc::as_ptr(subscription), subscriptions.len());
+            let names = self.topics_of(subscription);
+            subscriptions.push(names.filter_map(|it| positions.get(it).copied()).collect());
+        }
+        let members = self.members.values().map(|member| Subscriber {
+            subscription: by_address[&Arc::as_ptr(&member.details.subscription)],
+            instance_id: member.details.instance_id.as_deref(),
+            previous: &member.target,
+        });
+        Problem {
+            topics,
+            subscriptions,
+            members: members.collect(),
+        }
+    }
+}

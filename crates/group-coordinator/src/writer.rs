@@ -1,0 +1,204 @@
+//! Stores the changes of a consumer group, and holds responses until the log has those changes.
+//!
+//! The writer works in rounds. A round encodes the current value of every changed key, and appends
+//! the batches one after the other. Changes during a round share the next one.
+//!
+//! **Consistency**: a client learns only states that the log has completely. **Retries**: after a
+//! failed append, the keys of the round count as changed again, and a timer starts the next round.
+//! Until that succeeds, members get a retriable error. **Crash safety**: `consumer/restore.rs`
+//! repairs a log that ends within a round.
+//!
+//! Rules: G-70, N-24, N-30.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::sync::Arc;
+
+use strandline_coordinator::{AppendError, CoordinatorRecord, RecordError, RequestId};
+
+use crate::consumer::downgrade;
+use crate::context::Context;
+use crate::error::GroupError;
+use crate::group::{Group, Protocol};
+use crate::records::{ConsumerKey, RecordKey};
+use crate::reply::Reply;
+use crate::staged::Change;
+use crate::timers::TimerKey;
+
+/// A batch ends before it exceeds this size, unless it has only one record.
+const MAX_BATCH_BYTES: usize = 256 * 1024;
+/// The pause after a failed round.
+const RETRY_DELAY_MS: i64 = 500;
+
+#[derive(Debug, Default)]
+pub(crate) struct GroupWriter {
+    /// The work of the next round.
+    next: Work,
+    /// The round in progress, which always has one append in flight.
+    current: Option<(Work, VecDeque<Vec<CoordinatorRecord>>)>,
+    /// True from a failed or late append until a round succeeds.
+    is_failing: bool,
+}
+
+#[derive(Debug, Default)]
+struct Work {
+    keys: BTreeSet<ConsumerKey>,
+    /// Whether the log may have a record of the classic group that the consumer group replaced.
+    must_delete_classic: bool,
+    replies: Vec<(RequestId, Reply)>,
+}
+
+impl Work {
+    fn has_records(&self) -> bool {
+        !self.keys.is_empty() || self.must_delete_classic
+    }
+}
+
+impl GroupWriter {
+    /// Returns true if the log has every change.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.current.is_none() && !self.next.has_records()
+    }
+
+    pub(crate) fn is_failing(&self) -> bool {
+        self.is_failing
+    }
+
+    /// Queues keys. Those that the group does not have get tombstones.
+    pub(crate) fn write(&mut self, keys: BTreeSet<ConsumerKey>) {
+        self.next.keys.extend(keys);
+    }
+
+    pub(crate) fn delete_classic(&mut self) {
+        self.next.must_delete_classic = true;
+    }
+
+    /// Sends a response once the log has all changes up to now.
+    pub(crate) fn reply_when_written(&mut self, id: RequestId, reply: Reply) {
+        self.next.replies.push((id, reply));
+    }
+
+    /// Replaces all waiting responses with an error.
+    pub(crate) fn fail_replies(&mut self, error: GroupError, context: &mut Context<'_>) {
+        let current = self.current.iter_mut().map(|(work, _)| work);
+        for work in current.chain([&mut self.next]) {
+            for (id, reply) in work.replies.drain(..) {
+                context.effects.reply(id, reply.into_failure(error));
+            }
+        }
+    }
+}
+
+impl Group {
+    /// Starts a round if one is needed and possible. The shard calls this after each event.
+    pub(crate) fn flush(&mut self, context: &mut Context<'_>) {
+        let writer = &mut self.writer;
+        if let Protocol::Consumer(consumer) = &mut self.protocol {
+            writer.write(std::mem::take(&mut consumer.changed));
+        }
+        if writer.is_failing {
+            writer.fail_replies(GroupError::CoordinatorNotAvailable, context);
+        } else if writer.next.has_records() {
+            self.start_round(context);
+        } else if let Some((current, _)) = &mut writer.current {
+            current.replies.append(&mut writer.next.replies);
+        } else {
+            context.effects.replies.append(&mut writer.next.replies);
+        }
+    }
+
+    /// Does nothing during a round.
+    pub(crate) fn start_round(&mut self, context: &mut Context<'_>) {
+        if self.writer.current.is_some() {
+            return;
+        }
+        // The record of a downgrade comes first, before any append of the new classic group. If the
+        // log has records of both kinds, the loader prefers the classic one.
+        let mut records = Vec::new();
+        if let Protocol::Consumer(consumer) = &self.protocol
+            && let Some((classic, record)) = downgrade(consumer, context)
+        {
+            tracing::info!(group = %self.id, "converted a consumer group to a classic group");
+            self.writer.write(consumer.keys());
+            self.protocol = Protocol::Classic(classic);
+            records.push(record);
+        }
+        let work = std::mem::take(&mut self.writer.next);
+        let encoded = self.encode(&work, &mut records);
+        self.writer.current = Some((work, into_batches(records)));
+        let result = encoded.map_err(|error| {
+            tracing::error!(group = %self.id, %error, "cannot encode a record of a consumer group");
+            AppendError::Unknown
+        });
+        self.continue_round(result, context);
+    }
+
+    fn encode(&self, work: &Work, records: &mut Vec<CoordinatorRecord>) -> Result<(), RecordError> {
+        let consumer = self.consumer();
+        for key in &work.keys {
+            records.push(CoordinatorRecord {
+                key: key.encode(&self.id)?,
+                value: consumer.map_or(Ok(None), |consumer| consumer.value(key))?,
+            });
+        }
+        if work.must_delete_classic && consumer.is_some() {
+            let key = RecordKey::encode_group(&self.id)?;
+            records.push(CoordinatorRecord { key, value: None });
+        }
+        Ok(())
+    }
+
+    /// Handles the result of the round's previous step.
+    pub(crate) fn continue_round(
+        &mut self,
+        result: Result<(), AppendError>,
+        context: &mut Context<'_>,
+    ) {
+        if let Err(error) = result {
+            self.fail_round(error, context);
+        }
+        let writer = &mut self.writer;
+        let Some((mut work, mut batches)) = writer.current.take() else {
+            return;
+        };
+        if result.is_err() {
+            writer.write(work.keys);
+            writer.next.must_delete_classic |= work.must_delete_classic;
+            context.set_timer(TimerKey::Rewrite(Arc::clone(&self.id)), RETRY_DELAY_MS);
+        } else if let Some(batch) = batches.pop_front() {
+            let group = Arc::clone(&self.id);
+            context.stage(batch, Change::ConsumerGroup { group });
+            writer.current = Some((work, batches));
+        } else {
+            writer.is_failing = false;
+            context.effects.replies.append(&mut work.replies);
+        }
+    }
+
+    /// Fails the waiting requests after an append failed or timed out.
+    pub(crate) fn fail_round(&mut self, error: AppendError, context: &mut Context<'_>) {
+        if !self.writer.is_failing {
+            tracing::info!(group = %self.id, %error, "cannot store a consumer group: its members keep their partitions and retry");
+        }
+        self.writer.is_failing = true;
+        self.writer.fail_replies(error.into(), context);
+        if let Protocol::Consumer(consumer) = &mut self.protocol {
+            consumer.resend_assignments();
+        }
+    }
+}
+
+fn into_batches(records: Vec<CoordinatorRecord>) -> VecDeque<Vec<CoordinatorRecord>> {
+    let (mut batches, mut bytes) = (VecDeque::<Vec<_>>::new(), 0);
+    for record in records {
+        let size = record.key.len() + record.value.as_ref().map_or(0, |value| value.len());
+        bytes += size;
+        match batches.back_mut().filter(|_| bytes <= MAX_BATCH_BYTES) {
+            Some(batch) => batch.push(record),
+            None => {
+                bytes = size;
+                batches.push_back(vec![record]);
+            }
+        }
+    }
+    batches
+}

@@ -1,0 +1,319 @@
+//! A simulation of one group in simulated time. Members of both protocols join, leave, die, pause
+//! and revoke slowly. Topics change, responses are lost, appends fail and the coordinator moves.
+//!
+//! It checks that no partition has two owners, that no acknowledged commit is lost, that owners can
+//! commit, and that the group converges. `STRANDLINE_GROUP_SEEDS` sets the number of histories.
+
+mod member;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use strandline_coordinator::{AppendError, RequestId};
+use strandline_group_coordinator::{Cluster, GroupConfig, GroupError, Request};
+use strandline_types::TopicId;
+
+use crate::cluster::member_commit;
+use crate::harness::{GROUP, Harness, SESSION_MS, config};
+use member::{Kind, Member, Partition, REVOKE_TIMEOUT_MS};
+
+const STEP_MS: i64 = 100;
+const FAULTS_MS: i64 = 60_000;
+/// After the last fault, a dead member's session must expire, and a rebalance that waits for it must
+/// time out. The remaining moves take a few heartbeats.
+const CONVERGENCE_MS: i64 = SESSION_MS + REVOKE_TIMEOUT_MS + 10_000;
+const TOPICS: [&str; 3] = ["a", "b", "c"];
+
+struct World {
+    h: Harness,
+    random: u64,
+    members: Vec<Option<Member>>,
+    /// The chance of a member being classic, in quarters.
+    classic_share: u64,
+    started: u64,
+    /// The slot that each partition was given to in each member epoch.
+    owners: BTreeMap<(Partition, i32), usize>,
+    /// Each commit's request, partition and offset, and whether it must not be stale.
+    commits: Vec<(RequestId, Partition, i64, bool)>,
+    acknowledged: BTreeMap<Partition, i64>,
+    last_offset: i64,
+    /// What has happened, to show that the histories cover it.
+    seen: BTreeSet<String>,
+}
+
+impl World {
+    fn new(seed: u64) -> Self {
+        let mut h = Harness::with(GroupConfig {
+            may_downgrade: seed % 5 != 0,
+            initial_rebalance_delay_ms: 500,
+            new_member_join_timeout_ms: SESSION_MS,
+            ..config()
+        });
+        h.commits_immediately = false;
+        h.cluster.assignment_interval_ms = (seed % 2) as i32 * 1_000;
+        TOPICS.iter().for_each(|name| h.set_topic(name, 3));
+        Self {
+            h,
+            random: seed,
+            members: (0..5).map(|_| None).collect(),
+            classic_share: seed % 4,
+            started: 0,
+            owners: BTreeMap::new(),
+            commits: Vec::new(),
+            acknowledged: BTreeMap::new(),
+            last_offset: 0,
+            seen: BTreeSet::new(),
+        }
+    }
+
+    /// SplitMix64.
+    fn below(&mut self, end: u64) -> u64 {
+        self.random = self.random.wrapping_add(0x9e37_79b9_7f4a_7c15);
+        let mixed = (self.random ^ (self.random >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+        (mixed ^ (mixed >> 31)) % end
+    }
+
+    fn some_topics(&mut self) -> BTreeSet<String> {
+        let topics = TOPICS.into_iter().filter(|_| self.below(4) > 0);
+        topics.map(str::to_owned).collect()
+    }
+
+    fn fault(&mut self) {
+        let (slot, topics) = (self.below(5) as usize, self.some_topics());
+        let delay_ms = self.below(15_000) as i64;
+        let (choice, now_ms) = (self.below(120), self.h.monotonic_ms);
+        match (choice, &mut self.members[slot]) {
+            (0..30, None) => self.start_member(slot, topics),
+            (0..3, Some(member)) => {
+                member.leave(&mut self.h);
+                self.members[slot] = None;
+            }
+            (3, Some(_)) => self.members[slot] = None,
+            (4, Some(member)) => member.paused_until_ms = now_ms + delay_ms,
+            (5, Some(member)) => member.revokes_after_ms = now_ms + delay_ms,
+            (6..8, Some(member)) => member.subscribe(topics),
+            (8..18, Some(member)) => member.loses_response = true,
+            (30, _) => self.change_topic(TOPICS[slot % 3], delay_ms % 3 == 0),
+            (31, _) => self.fail_over(),
+            (32..36, _) => self.h.time_out_appends(),
+            (36..42, _) => self.h.fail_all(AppendError::NotEnoughReplicas),
+            _ => {}
+        }
+    }
+
+    fn start_member(&mut self, slot: usize, topics: BTreeSet<String>) {
+        let kind = match (self.below(4) < self.classic_share, self.below(4)) {
+            (true, 0 | 1) => Kind::Eager,
+            (true, _) => Kind::Cooperative,
+            (false, variant) => Kind::Consumer {
+                instance_id: (variant == 0).then(|| format!("instance-{slot}")),
+                uses_regex: variant == 1,
+                prefers_range: variant == 2,
+            },
+        };
+        self.started += 1;
+        self.members[slot] = Some(Member::new(
+            format!("member-{}", self.started),
+            kind,
+            topics,
+        ));
+    }
+
+    fn change_topic(&mut self, name: &str, must_delete: bool) {
+        let count = self.h.cluster.topic(name).map_or(0, |topic| topic.1);
+        self.h
+            .set_topic(name, if must_delete { 0 } else { count + 1 });
+        self.members
+            .iter_mut()
+            .flatten()
+            .for_each(Member::notice_topics);
+    }
+
+    /// The new leader may have any prefix of the appends in flight.
+    fn fail_over(&mut self) {
+        for _ in 0..self.below(self.h.appends.len() as u64 + 1) {
+            let append = self.h.appends.pop_front().unwrap();
+            self.h.write(append.batch);
+        }
+        self.h.fail_over();
+        self.check_commits();
+    }
+
+    fn step(&mut self, has_faults: bool) {
+        if has_faults {
+            self.fault();
+        }
+        if !has_faults || self.below(2) == 0 {
+            self.h.commit_all();
+        }
+        self.h.run_for(STEP_MS);
+        for slot in 0..self.members.len() {
+            self.observe();
+            let Some(member) = &mut self.members[slot] else {
+                continue;
+            };
+            if let Some(event) = member.step(&mut self.h) {
+                self.seen.insert(event);
+            }
+            self.check_owners(slot);
+            if self.below(10) == 0 {
+                self.commit(slot);
+            }
+        }
+        self.collect_commits();
+    }
+
+    /// A member that the coordinator has removed may still believe that it owns partitions.
+    fn observe(&mut self) {
+        let group = self.h.shard.describe_any_group(GROUP);
+        let known = group.map(|group| group.members).unwrap_or_default();
+        for member in self.members.iter_mut().flatten() {
+            member.is_removed |= !known.iter().any(|it| it.member_id == member.id);
+        }
+        let is_classic = self.h.shard.describe_group(GROUP).is_ok();
+        if is_classic && !self.owners.is_empty() {
+            // The epochs may start again.
+            self.owners.clear();
+            self.seen.insert("downgrade".to_owned());
+        }
+    }
+
+    fn check_owners(&mut self, slot: usize) {
+        let Some(member) = self.members[slot].as_ref().filter(|it| !it.is_removed) else {
+            return;
+        };
+        for other in self.members.iter().flatten() {
+            let is_fine =
+                other.id == member.id || other.is_removed || other.owned.is_disjoint(&member.owned);
+            assert!(is_fine, "two owners: {member:?} and {other:?}");
+        }
+        for partition in member.assigned.iter().filter(|_| !member.is_classic()) {
+            let owner = *self
+                .owners
+                .entry((*partition, member.epoch))
+                .or_insert(slot);
+            assert_eq!(
+                owner, slot,
+                "two owners of {partition:?} in epoch {}",
+                member.epoch
+            );
+        }
+    }
+
+    fn commit(&mut self, slot: usize) {
+        let pick = self.below(4) as usize;
+        let Some(member) = &self.members[slot] else {
+            return;
+        };
+        let Some(&(id, index)) = member.owned.iter().nth(pick) else {
+            return;
+        };
+        let Some(name) = self.h.cluster.topic_name(id) else {
+            return;
+        };
+        self.last_offset += 1;
+        let mut request = member_commit(&member.id, member.epoch, index);
+        let topic = &mut request.topics[0];
+        (topic.name, topic.id) = (name.to_owned(), Some(id));
+        topic.partitions[0].offset = self.last_offset;
+        let is_owner = !member.is_removed && !member.is_classic();
+        let request = self.h.send(Request::OffsetCommit(request));
+        self.commits
+            .push((request, (id, index), self.last_offset, is_owner));
+    }
+
+    fn collect_commits(&mut self) {
+        let done = self.commits.extract_if(.., |it| self.h.has_reply(it.0));
+        for (request, partition, offset, is_owner) in done.collect::<Vec<_>>() {
+            match self.h.commit_reply(request).topics[0].partitions[0].1 {
+                None => drop(self.acknowledged.insert(partition, offset)),
+                Some(GroupError::CoordinatorNotAvailable | GroupError::NotCoordinator) => {}
+                Some(error) => assert!(!is_owner, "an owner cannot commit: {error}"),
+            }
+        }
+    }
+
+    fn check_commits(&self) {
+        for ((id, index), offset) in &self.acknowledged {
+            if let Some(name) = self.h.cluster.topic_name(*id) {
+                assert!(
+                    self.h.fetch(name, *index).offset >= *offset,
+                    "a commit is lost"
+                );
+            }
+        }
+    }
+
+    fn check_convergence(&self) {
+        let members = || self.members.iter().flatten();
+        let (mut wanted, mut owned) = (BTreeSet::<(TopicId, i32)>::new(), Vec::new());
+        for member in members() {
+            let topics = member
+                .topics
+                .iter()
+                .filter_map(|it| self.h.cluster.topic(it));
+            let own: BTreeSet<_> = topics
+                .flat_map(|(id, n)| (0..n).map(move |it| (id, it)))
+                .collect();
+            assert!(member.owned.is_subset(&own), "{member:?}");
+            wanted.extend(own);
+            owned.extend(member.owned.iter().copied());
+        }
+        owned.sort_unstable();
+        assert_eq!(
+            owned,
+            Vec::from_iter(wanted),
+            "{:#?} {:#?}",
+            self.members,
+            self.h.shard
+        );
+    }
+}
+
+/// Names the seed if the history fails.
+struct Seed(u64);
+
+impl Drop for Seed {
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            let _ = std::io::Write::write_fmt(
+                &mut std::io::stderr(),
+                format_args!("seed {}\n", self.0),
+            );
+        }
+    }
+}
+
+fn run(seed: u64) -> World {
+    let (_seed, mut world) = (Seed(seed), World::new(seed));
+    (0..FAULTS_MS / STEP_MS).for_each(|_| world.step(true));
+    world.members.iter_mut().flatten().for_each(Member::recover);
+    (0..CONVERGENCE_MS / STEP_MS).for_each(|_| world.step(false));
+    world.check_convergence();
+    world.h.commit_all();
+    world.collect_commits();
+    let group = world.h.shard.describe_consumer_group(GROUP);
+    world.fail_over();
+    assert_eq!(world.h.shard.describe_consumer_group(GROUP), group);
+    world
+}
+
+#[test]
+fn random_histories_keep_the_promises() {
+    let seeds = std::env::var("STRANDLINE_GROUP_SEEDS").map_or(40, |it| it.parse().unwrap());
+    let seen: BTreeSet<_> = (0..seeds).flat_map(|seed| run(seed).seen).collect();
+    for event in [
+        "downgrade",
+        "UnknownMemberId",
+        "UnreleasedInstanceId",
+        "CoordinatorNotAvailable",
+        "RebalanceInProgress",
+    ] {
+        assert!(seen.contains(event), "no history has {event}: {seen:?}");
+    }
+}
+
+#[test]
+fn the_same_history_gives_the_same_bytes() {
+    assert!(run(2).h.transcript == run(2).h.transcript);
+}

@@ -1,0 +1,319 @@
+//! A simulated consumer of either protocol. It has at most one request in flight.
+
+use std::collections::BTreeSet;
+
+use bytes::Buf;
+use strandline_coordinator::RequestId;
+use strandline_group_coordinator::{
+    Cluster, ConsumerHeartbeatRequest, GroupError, HeartbeatRequest, JoinReply, JoinRequest,
+    LeaveRequest, LeavingMember, Reply, Request, SyncRequest, assigned_partitions,
+};
+use strandline_types::TopicId;
+
+use crate::cluster::{HEARTBEAT_MS, Named, beat, classic_assignment, classic_subscription};
+use crate::harness::{GROUP, Harness, join, sync};
+
+pub(super) const REVOKE_TIMEOUT_MS: i64 = 8_000;
+
+pub(super) type Partition = (TopicId, i32);
+
+#[derive(Debug, PartialEq)]
+pub(super) enum Kind {
+    Consumer {
+        instance_id: Option<String>,
+        uses_regex: bool,
+        prefers_range: bool,
+    },
+    /// A classic member that gives up all partitions before it rejoins.
+    Eager,
+    Cooperative,
+}
+
+#[derive(Debug)]
+pub(super) struct Member {
+    pub(super) id: String,
+    kind: Kind,
+    pub(super) topics: BTreeSet<String>,
+    /// The member epoch or the generation.
+    pub(super) epoch: i32,
+    /// What the coordinator last allowed.
+    pub(super) assigned: BTreeSet<Partition>,
+    /// What the member reads.
+    pub(super) owned: BTreeSet<Partition>,
+    /// The member must rejoin, or send a heartbeat with all fields.
+    must_send_all: bool,
+    must_acknowledge: bool,
+    /// The JoinGroup response that a SyncGroup must follow.
+    joined: Option<JoinReply>,
+    request: Option<RequestId>,
+    due_ms: i64,
+    pub(super) paused_until_ms: i64,
+    pub(super) revokes_after_ms: i64,
+    pub(super) loses_response: bool,
+    /// The coordinator has removed the member since it last owned nothing and sent a request.
+    pub(super) is_removed: bool,
+}
+
+impl Member {
+    pub(super) fn new(id: String, kind: Kind, topics: BTreeSet<String>) -> Self {
+        Self {
+            id: if matches!(kind, Kind::Consumer { .. }) {
+                id
+            } else {
+                String::new()
+            },
+            kind,
+            topics,
+            epoch: 0,
+            assigned: BTreeSet::new(),
+            owned: BTreeSet::new(),
+            must_send_all: true,
+            must_acknowledge: false,
+            joined: None,
+            request: None,
+            due_ms: 0,
+            paused_until_ms: 0,
+            revokes_after_ms: 0,
+            loses_response: false,
+            is_removed: false,
+        }
+    }
+
+    pub(super) fn is_classic(&self) -> bool {
+        !matches!(self.kind, Kind::Consumer { .. })
+    }
+
+    pub(super) fn subscribe(&mut self, topics: BTreeSet<String>) {
+        (self.topics, self.must_send_all) = (topics, true);
+    }
+
+    /// In a classic group, the members watch the metadata.
+    pub(super) fn notice_topics(&mut self) {
+        self.must_send_all |= self.is_classic();
+    }
+
+    pub(super) fn recover(&mut self) {
+        (self.paused_until_ms, self.revokes_after_ms) = (0, 0);
+    }
+
+    pub(super) fn leave(&self, h: &mut Harness) {
+        if let Kind::Consumer { instance_id, .. } = &self.kind {
+            let mut request = beat(&self.id, if instance_id.is_some() { -2 } else { -1 });
+            request.instance_id.clone_from(instance_id);
+            h.send_beat(request);
+        } else {
+            let members = vec![LeavingMember {
+                member_id: self.id.clone(),
+                group_instance_id: None,
+            }];
+            h.send(Request::Leave(LeaveRequest {
+                group_id: GROUP.to_owned(),
+                members,
+            }));
+        }
+    }
+
+    /// Returns the name of the error that the member received, if any.
+    pub(super) fn step(&mut self, h: &mut Harness) -> Option<String> {
+        if h.monotonic_ms < self.paused_until_ms {
+            return None;
+        }
+        if let Some(id) = self.request {
+            let reply = h.has_reply(id).then(|| h.reply(id))?;
+            self.request = None;
+            let error = match std::mem::take(&mut self.loses_response) {
+                true => GroupError::CoordinatorNotAvailable,
+                false => self.receive(reply, h).err()?,
+            };
+            self.handle_error(error);
+            return Some(format!("{error:?}"));
+        }
+        let is_eager = self.kind == Kind::Eager && self.must_send_all && self.joined.is_none();
+        if is_eager {
+            self.assigned.clear();
+        }
+        // A member revokes first, and only then starts on its new partitions.
+        let must_revoke = !self.owned.is_subset(&self.assigned);
+        if self.owned != self.assigned && !(must_revoke && h.monotonic_ms < self.revokes_after_ms) {
+            self.owned.clone_from(&self.assigned);
+            self.must_acknowledge = !self.is_classic();
+            self.must_send_all |= must_revoke && self.is_classic();
+        }
+        let may_join = self.must_send_all && self.owned == self.assigned;
+        let is_due = h.monotonic_ms >= self.due_ms;
+        if is_due || may_join || self.must_acknowledge || self.joined.is_some() {
+            self.due_ms = h.monotonic_ms + i64::from(HEARTBEAT_MS);
+            self.is_removed &= !(self.owned.is_empty() && self.assigned.is_empty());
+            self.request = Some(match self.is_classic() {
+                true => self.send_classic(h, may_join),
+                false => h.send_beat(self.heartbeat()),
+            });
+        }
+        None
+    }
+
+    fn heartbeat(&mut self) -> ConsumerHeartbeatRequest {
+        let mut request = beat(&self.id, self.epoch);
+        let Kind::Consumer {
+            instance_id,
+            uses_regex,
+            prefers_range,
+        } = &self.kind
+        else {
+            return request;
+        };
+        let is_full = std::mem::take(&mut self.must_send_all);
+        if std::mem::take(&mut self.must_acknowledge) || is_full {
+            request.owned = Some(self.owned.iter().map(|(id, it)| (*id, vec![*it])).collect());
+        }
+        request.instance_id.clone_from(instance_id);
+        if is_full {
+            request.rebalance_timeout_ms = Some(REVOKE_TIMEOUT_MS as i32);
+            request.server_assignor = prefers_range.then(|| "range".to_owned());
+            if *uses_regex {
+                request.topic_regex = Some(Vec::from_iter(self.topics.clone()).join("|"));
+            } else {
+                request.topic_names = Some(self.topics.clone());
+            }
+        }
+        request
+    }
+
+    fn send_classic(&mut self, h: &mut Harness, may_join: bool) -> RequestId {
+        let request = if let Some(joined) = self.joined.take() {
+            let assignments = assign(&joined, h).into_iter();
+            Request::Sync(SyncRequest {
+                assignments: assignments
+                    .map(|(id, it)| (id, classic_assignment(&it)))
+                    .collect(),
+                ..sync(self.epoch, &self.id, &[])
+            })
+        } else if may_join {
+            self.must_send_all = false;
+            let mut owned = Named::new();
+            for (id, index) in &self.owned {
+                if let Some(name) = h.cluster.topic_name(*id) {
+                    owned.entry(name.to_owned()).or_default().insert(*index);
+                }
+            }
+            Request::Join(JoinRequest {
+                protocols: vec![("p".to_owned(), classic_subscription(&self.topics, &owned))],
+                rebalance_timeout_ms: REVOKE_TIMEOUT_MS as i32,
+                require_known_member_id: true,
+                ..join(&self.id)
+            })
+        } else {
+            Request::Heartbeat(HeartbeatRequest {
+                group_id: GROUP.to_owned(),
+                generation_id: self.epoch,
+                member_id: self.id.clone(),
+                group_instance_id: None,
+            })
+        };
+        h.send(request)
+    }
+
+    fn receive(&mut self, reply: Reply, h: &Harness) -> Result<(), GroupError> {
+        match reply {
+            Reply::ConsumerHeartbeat(outcome) => {
+                let reply = outcome.map_err(|it| it.error)?;
+                self.epoch = reply.member_epoch;
+                if let Some(topics) = reply.assignment {
+                    let each =
+                        |(id, all): (TopicId, Vec<i32>)| all.into_iter().map(move |it| (id, it));
+                    self.assigned = topics.into_iter().flat_map(each).collect();
+                    self.must_acknowledge = true;
+                }
+            }
+            Reply::Join(reply) => {
+                self.id.clone_from(&reply.member_id);
+                reply.error.map_or(Ok(()), Err)?;
+                self.epoch = reply.generation_id;
+                self.joined = Some(reply);
+            }
+            Reply::Sync(reply) => {
+                reply.error.map_or(Ok(()), Err)?;
+                let topics = assigned_partitions(&reply.assignment).unwrap_or_default();
+                let topics = topics.into_iter().filter_map(|(name, indexes)| {
+                    let (id, count) = h.cluster.topic(&name)?;
+                    // The assignment may be for a deleted topic, which the member has noticed.
+                    let is_current = !self.must_send_all;
+                    Some(
+                        indexes
+                            .into_iter()
+                            .filter(move |it| is_current && *it < count)
+                            .map(move |it| (id, it)),
+                    )
+                });
+                self.assigned = topics.flatten().collect();
+            }
+            Reply::Heartbeat(outcome) => outcome?,
+            other => panic!("unexpected {other:?}"),
+        }
+        Ok(())
+    }
+
+    fn handle_error(&mut self, error: GroupError) {
+        use GroupError as E;
+        self.must_send_all = true;
+        match error {
+            E::UnknownMemberId
+            | E::FencedMemberEpoch
+            | E::IllegalGeneration
+            | E::GroupIdNotFound => {
+                (self.epoch, self.assigned, self.owned) = (0, BTreeSet::new(), BTreeSet::new());
+                if error == E::UnknownMemberId && self.is_classic() {
+                    self.id.clear();
+                }
+            }
+            // A real client would exit, and its supervisor would start it again.
+            E::UnreleasedInstanceId | E::FencedInstanceId => self.epoch = 0,
+            E::CoordinatorNotAvailable
+            | E::NotCoordinator
+            | E::RebalanceInProgress
+            | E::MemberIdRequired => {}
+            _ => panic!("unexpected {error:?}"),
+        }
+    }
+}
+
+/// Assigns the partitions as the leader of a classic group. A partition that another member still
+/// owns stays unassigned, until that member has rejoined without it.
+fn assign(joined: &JoinReply, h: &Harness) -> Vec<(String, Named)> {
+    let members: Vec<_> = joined
+        .members
+        .iter()
+        .map(|it| subscription_of(&it.metadata))
+        .collect();
+    let mut assignments = vec![Named::new(); members.len()];
+    for (name, (_, count)) in &h.cluster.topics {
+        let subscribers = (0..members.len()).filter(|at| members[*at].0.contains(name));
+        for (index, at) in (0..*count).zip(subscribers.cycle()) {
+            let owns = |other: usize| {
+                members[other]
+                    .1
+                    .get(name)
+                    .is_some_and(|it| it.contains(&index))
+            };
+            if !(0..members.len()).any(|other| other != at && owns(other)) {
+                assignments[at]
+                    .entry(name.clone())
+                    .or_default()
+                    .insert(index);
+            }
+        }
+    }
+    let ids = joined.members.iter().map(|it| it.member_id.clone());
+    ids.zip(assignments).collect()
+}
+
+/// Returns the topics and the owned partitions. Each name has one letter.
+fn subscription_of(mut metadata: &[u8]) -> (Vec<String>, Named) {
+    metadata.advance(2);
+    let count = metadata.get_u32();
+    let topics = (0..count).map(|_| char::from(metadata.get_uint(3) as u8).to_string());
+    let topics = topics.collect();
+    // The owned partitions have the format of an assignment, whose version takes two bytes.
+    let owned = [&[0, 0], &metadata[4..]].concat();
+    (topics, assigned_partitions(&owned).unwrap())
+}
