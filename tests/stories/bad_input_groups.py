@@ -69,7 +69,7 @@ class Story:
     def records(self):
         """Kafka's tool decodes the records with Kafka's own classes."""
         equal(self.join("a", SubscribedTopicRegex="ev.*")["ErrorCode"], 0, "the error of a join")
-        files = [path for paths in self.broker.log_files("__consumer_offsets").values() for path in paths if 0 < path.stat().st_size < 100_000]
+        files = [path for paths in self.broker.log_files("__consumer_offsets").values() for path in paths if path.stat().st_size]
         text = "\n".join(dump(files, "--offsets-decoder", gaps=True))
         for field in ("metadataHash", '"topics":["events"]', '"subscribedTopicRegex":"ev.*"', "assignmentTimestamp", "assignmentEpochs"):
             require(field in text, f"{field} is missing from\n{text[-2000:]}")
@@ -86,8 +86,8 @@ def main():
     with suite.story(), Strandline({"group.consumer.session.timeout.ms": "600000", "group.consumer.max.session.timeout.ms": "600000"}) as broker:
         story = Story(broker)
         for name, body in (("invalid, huge and exponential regular expressions", story.expressions), ("oversized subscriptions", story.oversized),
-                           (f"{MEMBERS} members join at once", story.crowd), ("the group survives kill -9", story.crash),
-                           ("DumpLogSegments decodes the records", story.records), ("the error for group.version=0 names the remedy", story.disabled)):
+                           ("DumpLogSegments decodes the records", story.records), (f"{MEMBERS} members join at once", story.crowd),
+                           ("the group survives kill -9", story.crash), ("the error for group.version=0 names the remedy", story.disabled)):
             with suite.check(name):
                 body()
         brokers.check_log(suite, broker)

@@ -123,15 +123,26 @@ class Story:
             wait_until(lambda: all_read() and is_stable(), "all members to read", self.timeout, 0.25)
         except Failed as error:
             group = stuck[0]
-            details = [self.ask("ConsumerGroupDescribe", 1, {"GroupIds": [group]}), *(self.running[group, slot].complaint() for slot in (0, 1))]
+            details = [self.ask("ConsumerGroupDescribe", 1, {"GroupIds": [group]}), self.ask("DescribeGroups", 5, {"Groups": [group]}),
+                       *(self.running[group, slot].complaint() for slot in (0, 1))]
             raise Failed("\n".join(map(str, (error, f"the last group that did not read, and its partitions: {stuck}", *details)))) from None
+
+    def committed(self):
+        topics = [{"Name": TOPIC, "PartitionIndexes": [*range(PARTITIONS)]}]
+        response = self.ask("OffsetFetch", 8, {"Groups": [{"GroupId": group, "Topics": topics} for group in self.groups]})
+        equal(messages.errors(response), set(), "errors of OffsetFetch")
+        return {(group["GroupId"], each["PartitionIndex"]): each["CommittedOffset"] for group in response["Groups"] for each in group["Topics"][0]["Partitions"]}
 
     def kill_coordinator(self, kind):
         self.cluster.await_in_sync()
         node = self.coordinator()
         self.cluster.kill(node)
-        self.settle(kind)
+        # Members keep reading without a coordinator. Only new commits show that they have found the next one.
+        before = wait_until(self.committed, "the next coordinator", self.timeout)
         self.cluster.start(node)
+        wait_until(lambda: equal([key for key, offset in self.committed().items() if offset <= before[key]], [], "partitions without a commit") or True,
+                   "commits", self.timeout, 0.25)
+        self.settle(kind)
 
     def epoch(self, group):
         return self.ask("ConsumerGroupDescribe", 1, {"GroupIds": [group]})["Groups"][0]["GroupEpoch"]

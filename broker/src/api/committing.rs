@@ -1,7 +1,7 @@
 //! Shared code for requests that commit or delete offsets: filters out unknown partitions (G-50)
 //! and topics that the client may not read, and computes each partition's error code.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
 use strandline_group_coordinator::{
@@ -15,7 +15,7 @@ use strandline_wire::ErrorCode;
 use crate::api::context::RequestContext;
 
 /// The coordinator's result for each partition that was passed to it.
-pub(super) type Errors = HashMap<(String, i32), Option<GroupError>>;
+pub(super) type Errors = BTreeMap<String, BTreeMap<i32, Option<GroupError>>>;
 
 /// A metadata snapshot, so that all steps of a request agree on which partitions exist.
 pub(super) struct ExistingPartitions {
@@ -77,7 +77,7 @@ impl ExistingPartitions {
         }
         match outcome {
             Err(code) => *code,
-            Ok(errors) => match errors.get(&(topic.to_owned(), partition)) {
+            Ok(errors) => match errors.get(topic).and_then(|errors| errors.get(&partition)) {
                 Some(error) => error.map_or(ErrorCode::None, to_code),
                 // The topic was deleted before the request reached the coordinator.
                 None => ErrorCode::UnknownTopicOrPartition,
@@ -103,11 +103,9 @@ pub(super) fn partition(
 
 /// Indexes the errors by topic and partition.
 pub(super) fn by_partition(topics: Vec<PartitionErrors>) -> Errors {
-    let mut out = HashMap::new();
+    let mut out = Errors::new();
     for topic in topics {
-        for (partition, error) in topic.partitions {
-            out.insert((topic.name.clone(), partition), error);
-        }
+        out.entry(topic.name).or_default().extend(topic.partitions);
     }
     out
 }

@@ -394,8 +394,14 @@ impl<M: Machine> Runtime<M> {
     /// Reports the result of an append, even after a timeout, so that the in-memory state matches
     /// the log (G-53, G-61). An unloaded state machine ignores the result.
     fn report(self: &Arc<Self>, token: AppendToken, result: Result<(), AppendError>) {
-        self.state.lock().in_flight.remove(&token);
-        self.call(|machine, now| machine.on_append_result(token, result, now));
+        let now = self.now();
+        let (in_flight, orders) = {
+            let mut state = self.state.lock();
+            state.in_flight.remove(&token);
+            let effects = state.machine.on_append_result(token, result, now);
+            self.apply_effects(&mut state, effects, None)
+        };
+        self.track_effects(in_flight, orders);
     }
 
     /// Starts the task that checks for append timeouts, unless it is already running.

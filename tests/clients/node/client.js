@@ -178,7 +178,7 @@ async function move(from, to, group, count) {
 }
 
 async function follow(topic, groupId) {
-  const consumer = kafka.consumer({ groupId, heartbeatInterval: 500, maxWaitTimeInMs: 500 })
+  const consumer = kafka.consumer({ groupId, heartbeatInterval: 500, sessionTimeout: 10000, maxWaitTimeInMs: 500 })
   await consumer.connect()
   await consumer.subscribe({ topic, fromBeginning: true })
   await consumer.run({ eachMessage: async ({ partition, message }) => console.log(`read ${partition} ${message.offset}`) })

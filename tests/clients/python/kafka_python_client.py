@@ -1,6 +1,7 @@
 """The kafka-python adapter."""
 
 import contextlib
+import logging
 
 from kafka import KafkaConsumer, KafkaProducer, TopicPartition
 from kafka.admin import KafkaAdminClient, NewTopic
@@ -66,6 +67,8 @@ class Client:
         return rows
 
     def follow(self, topic, group, _, is_running):
+        logging.basicConfig()
+        logging.getLogger("kafka.coordinator").setLevel(logging.INFO)
         consumer = KafkaConsumer(topic, **self.connection(), group_id=group, auto_offset_reset="earliest", heartbeat_interval_ms=500,
                                  session_timeout_ms=45_000, auto_commit_interval_ms=500)
         while is_running():

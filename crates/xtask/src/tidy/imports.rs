@@ -94,7 +94,9 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 25] = [
         "fuzz",
         &[
             "types",
-            "coordinator", "group-coordinator", "config",
+            "coordinator",
+            "group-coordinator",
+            "config",
             "telemetry",
             "records",
             "wire",
