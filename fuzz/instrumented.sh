@@ -4,8 +4,8 @@
 case "$CARGO_PKG_NAME" in
   # No target runs these crates. They are only dependencies of tiering.
   strandline-bucket | strandline-log | strandline-telemetry) exec clippy-driver "$@" ;;
-  # The decoders are a small part of this crate, and optimising all of it takes too long.
-  strandline-tiering) level=0 ;;
+  # The decoders are a small part of these crates, and optimising all of them takes too long.
+  strandline-tiering | strandline-lake) level=0 ;;
   *) level=1 ;;
 esac
 exec clippy-driver "$@" -Copt-level=$level --cfg fuzzing -Cpasses=sancov-module \

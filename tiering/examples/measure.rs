@@ -11,51 +11,20 @@ use std::io::{self, Write};
 use std::sync::Arc;
 use std::time::Instant;
 
-use bytes::{Bytes, BytesMut};
+use bytes::BytesMut;
 use futures::{StreamExt, TryStreamExt, stream};
 use prometheus_client::registry::Registry;
 use strandline_bucket::{Bucket, BucketOptions, S3Options};
 use strandline_records::{BatchBuilder, Compression};
+use strandline_tiering::testing::MemorySegment;
 use strandline_tiering::{
-    AbortedTransaction, EpochStart, Leadership, RemotePartition, RemotePartitionId, RemoteTier,
-    RemoteTierOptions, SegmentSource,
+    Leadership, RemotePartition, RemotePartitionId, RemoteTier, RemoteTierOptions,
 };
 use strandline_types::{BrokerId, Offset, TimestampType, TopicId};
 
 type Failure = Box<dyn std::error::Error + Send + Sync>;
 
-struct Segment {
-    base: Offset,
-    next: Offset,
-    bytes: Bytes,
-}
-
-impl SegmentSource for Segment {
-    fn base_offset(&self) -> Offset {
-        self.base
-    }
-    fn next_offset(&self) -> Offset {
-        self.next
-    }
-    fn size_in_bytes(&self) -> u64 {
-        self.bytes.len() as u64
-    }
-    fn leader_epochs(&self) -> Vec<EpochStart> {
-        Vec::new()
-    }
-    fn aborted_transactions(&self) -> io::Result<Vec<AbortedTransaction>> {
-        Ok(Vec::new())
-    }
-    fn producer_snapshot(&self) -> io::Result<Bytes> {
-        Ok(Bytes::new())
-    }
-    fn read_at(&self, position: u64, len: usize) -> io::Result<Bytes> {
-        let start = position as usize;
-        Ok(self.bytes.slice(start..start + len))
-    }
-}
-
-fn segment(base: Offset, size: usize) -> Result<Segment, Failure> {
+fn segment(base: Offset, size: usize) -> Result<MemorySegment, Failure> {
     let mut bytes = BytesMut::with_capacity(size + (1 << 20));
     let mut next = base;
     let value = vec![b'x'; 1000];
@@ -68,10 +37,11 @@ fn segment(base: Offset, size: usize) -> Result<Segment, Failure> {
         next = batch.header().next_offset();
         bytes.extend_from_slice(&batch.to_bytes());
     }
-    Ok(Segment {
+    Ok(MemorySegment {
         base,
         next,
         bytes: bytes.freeze(),
+        ..MemorySegment::default()
     })
 }
 

@@ -27,7 +27,7 @@ pub struct TableFile {
     pub id: u64,
     /// Epoch of the leader that wrote the file.
     pub leader_epoch: LeaderEpoch,
-    /// The version of the state that added the file.
+    /// The version of the state that added the file, or that reopened it.
     pub version: u64,
     /// Days since 1970-01-01, in UTC.
     pub day: i32,
@@ -51,6 +51,8 @@ pub struct TableFile {
     pub merges: u8,
     /// Whether a merge will replace the file.
     pub is_small: bool,
+    /// Whether the file has become small again. Older snapshots use it without a copy.
+    pub is_reopened: bool,
 }
 
 /// A file that has left the table, but may still have objects in the bucket.

@@ -1,14 +1,63 @@
-//! Lets the fuzzer decode manifests, sealed lists and segment objects without a bucket.
+//! A segment in memory for tests, and decoders that the fuzzer can use without a bucket.
 //!
 //! Each function also decodes its input with corrected checksums. Otherwise almost no mutation would
 //! reach the parser. The result is `None` if the input is invalid.
 
+use std::io;
+
 use bytes::{Bytes, BytesMut};
+use strandline_types::Offset;
 
 use crate::manifest::{Manifest, decode_sealed};
 use crate::segment_object::SegmentTail;
 use crate::segment_object::footer::{Footer, TRAILER_BYTES};
 use crate::wire::append_checksum;
+use crate::{AbortedTransaction, EpochStart, SegmentSource};
+
+/// A sealed segment in memory.
+#[derive(Debug, Clone, Default)]
+pub struct MemorySegment {
+    /// Offset of its first record.
+    pub base: Offset,
+    /// Offset after its last record.
+    pub next: Offset,
+    /// Its batches.
+    pub bytes: Bytes,
+    /// The leader epochs.
+    pub epochs: Vec<EpochStart>,
+    /// The aborted transactions.
+    pub aborted: Vec<AbortedTransaction>,
+    /// The producer snapshot.
+    pub snapshot: Bytes,
+}
+
+impl SegmentSource for MemorySegment {
+    fn base_offset(&self) -> Offset {
+        self.base
+    }
+    fn next_offset(&self) -> Offset {
+        self.next
+    }
+    fn size_in_bytes(&self) -> u64 {
+        self.bytes.len() as u64
+    }
+    fn leader_epochs(&self) -> Vec<EpochStart> {
+        self.epochs.clone()
+    }
+    fn aborted_transactions(&self) -> io::Result<Vec<AbortedTransaction>> {
+        Ok(self.aborted.clone())
+    }
+    fn producer_snapshot(&self) -> io::Result<Bytes> {
+        Ok(self.snapshot.clone())
+    }
+    fn read_at(&self, position: u64, len: usize) -> io::Result<Bytes> {
+        let start = position as usize;
+        if start + len > self.bytes.len() {
+            return Err(io::ErrorKind::UnexpectedEof.into());
+        }
+        Ok(self.bytes.slice(start..start + len))
+    }
+}
 
 /// Decodes a manifest. Panics if a valid manifest changes in a round trip.
 pub fn read_manifest(data: &[u8]) -> Option<()> {

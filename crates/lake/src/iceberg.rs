@@ -9,8 +9,9 @@
 mod avro;
 mod catalog;
 mod locations;
-mod manifest;
+pub(crate) mod manifest;
 mod metadata;
+mod rest;
 mod snapshot;
 
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -21,10 +22,11 @@ use serde_json::json;
 use strandline_tiering::{TableFile, TableKeys, TableState, TopicLabel};
 use strandline_types::TopicId;
 
-pub use catalog::{Catalog, CatalogLogin, CatalogOptions};
+pub use catalog::Catalog;
 use locations::{Locations, sequence_of, state_of};
 use manifest::{Entry, Listed, decode_list, decode_manifest};
 use metadata::{Snapshot, TableMetadata, partition_fields, to_iceberg};
+pub use rest::{CatalogLogin, CatalogOptions, CatalogServer};
 use snapshot::{Manifests, NewSnapshot, Object};
 
 use crate::error::LakeError;
@@ -74,7 +76,7 @@ impl IcebergTable {
             lake,
             // In SQL, a dot separates a table from its namespace.
             name: keys.topic.replace('.', "_"),
-            locations: Locations::new(keys, &catalog.options.bucket_url),
+            locations: Locations::new(keys, &catalog.bucket_url),
             catalog,
             unchanged: HashMap::new(),
             cleaned: Default::default(),

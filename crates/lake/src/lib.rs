@@ -21,12 +21,14 @@ mod partition_table;
 mod plan;
 mod rows;
 mod schema;
+#[cfg(feature = "testing")]
+pub mod testing;
 
 pub use committed::{Aborted, Transactions};
 pub use error::LakeError;
 pub use iceberg::{
-    Catalog, CatalogLogin, CatalogOptions, IcebergSettings, IcebergTable, Registered,
+    Catalog, CatalogLogin, CatalogOptions, CatalogServer, IcebergSettings, IcebergTable, Registered,
 };
 pub use metrics::LakeMetrics;
 pub use partition_table::{Lake, PartitionTable, Progress};
-pub use plan::{Situation, TableSettings};
+pub use plan::{Situation, TableSettings, lasting_log_start};

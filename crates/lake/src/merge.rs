@@ -49,6 +49,7 @@ fn join(earlier: TableFile, later: TableFile) -> TableFile {
         rows: earlier.rows + later.rows,
         converted_ms: earlier.converted_ms.max(later.converted_ms),
         merges: earlier.merges.max(later.merges),
+        is_reopened: false,
         ..earlier
     }
 }

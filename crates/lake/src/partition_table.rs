@@ -3,10 +3,11 @@
 //! **Crash safety**: each step starts from the state in the manifest, and takes effect with one
 //! commit. **Cancellation**: as after a crash, staged files may remain. The next step removes them.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::ops::Range;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use strandline_bucket::Bucket;
 use strandline_env::Background;
@@ -25,6 +26,8 @@ use crate::schema::{Schema, store};
 /// Every manifest lists the files, with about 50 bytes each.
 const MAX_FILES: usize = 50_000;
 const PARALLEL_PUTS: usize = 4;
+/// After this many, merges leave a file out. The first may mean that another leader has merged it.
+const MAX_BAD_READS: u32 = 2;
 
 /// What all tables of a broker share.
 #[derive(Debug, Clone)]
@@ -66,9 +69,11 @@ pub struct PartitionTable {
     is_swept: bool,
     /// Whether the table was enabled before any record was tiered.
     has_no_history: bool,
-    /// Cleared from a failed merge until all other work is done. A damaged file must not stop the
+    /// Cleared from a failed merge until all other work is done, so that it cannot stop the
     /// conversion.
     may_merge: bool,
+    /// How often a merge has found each file missing or damaged since the last periodic sweep.
+    bad_reads: HashMap<u64, u32>,
 }
 
 /// The arguments of one step.
@@ -89,12 +94,14 @@ impl PartitionTable {
             is_swept: false,
             has_no_history: false,
             may_merge: true,
+            bad_reads: HashMap::new(),
         }
     }
 
     /// Makes the next step look for staged files that a deposed leader has left.
     pub fn request_sweep(&mut self) {
         self.is_swept = false;
+        self.bad_reads.clear();
     }
 
     /// Records that no record is tiered yet. If the table is enabled by now, it has no history.
@@ -124,7 +131,10 @@ impl PartitionTable {
             self.is_swept = true;
             return Ok(progress);
         }
-        let Some(step) = situation.next_step(&state, self.may_merge, now_ms) else {
+        let may_merge = |file: &TableFile| {
+            self.may_merge && self.bad_reads.get(&file.id) < Some(&MAX_BAD_READS)
+        };
+        let Some(step) = situation.next_step(&state, may_merge, now_ms) else {
             progress.is_idle = std::mem::replace(&mut self.may_merge, true);
             return Ok(progress);
         };
@@ -223,6 +233,14 @@ impl PartitionTable {
                 self.close(turn, positions).await?;
                 self.may_merge = true;
             }
+            Step::Reopen(positions) => {
+                let mut next = state.successor();
+                for at in positions {
+                    let file = &mut next.files[at];
+                    (file.is_small, file.is_reopened, file.version) = (true, true, next.version);
+                }
+                turn.commit(&next).await?;
+            }
             Step::Convert(offsets) => {
                 self.convert(turn, offsets, u64::MAX, transactions).await?;
             }
@@ -313,14 +331,14 @@ impl PartitionTable {
     }
 
     async fn merge(
-        &self,
+        &mut self,
         turn: &Turn<'_>,
         parts: &[TableFile],
         is_last: bool,
     ) -> Result<(), LakeError> {
         let mut contents = Vec::new();
         for part in parts {
-            contents.push(turn.remote.read_table_file(part).await?);
+            contents.push(self.read(turn, part).await?);
         }
         let (described, file_bytes) = (parts.to_vec(), turn.situation.settings.file_bytes);
         let merging = move || merge(&described, contents, file_bytes);
@@ -335,13 +353,14 @@ impl PartitionTable {
 
     /// The copies get new names, so the retirement of the originals also removes the objects that
     /// snapshots have used.
-    async fn close(&self, turn: &Turn<'_>, positions: Vec<usize>) -> Result<(), LakeError> {
+    async fn close(&mut self, turn: &Turn<'_>, positions: Vec<usize>) -> Result<(), LakeError> {
         let (mut ids, mut copies) = (HashSet::new(), Vec::new());
         for at in positions {
             let mut file = turn.state.files[at].clone();
-            let content = turn.remote.read_table_file(&file).await?;
+            let content = self.read(turn, &file).await?;
             ids.insert(file.id);
-            (file.is_small, file.merges) = (false, file.merges.saturating_add(1));
+            (file.is_small, file.is_reopened) = (false, false);
+            file.merges = file.merges.saturating_add(1);
             copies.push((file, content));
         }
         let mut next = turn.state.successor();
@@ -349,6 +368,20 @@ impl PartitionTable {
         self.add_files(turn, next, copies).await?;
         self.lake.metrics.merges.get_or_create(&turn.label).inc();
         Ok(())
+    }
+
+    async fn read(&mut self, turn: &Turn<'_>, file: &TableFile) -> Result<Bytes, TieringError> {
+        let read = turn.remote.read_table_file(file).await;
+        let is_bad = |error: &&TieringError| error.is_gone() || error.is_corruption();
+        if let Some(error) = read.as_ref().err().filter(is_bad) {
+            let count = self.bad_reads.entry(file.id).or_default();
+            *count += 1;
+            if *count == MAX_BAD_READS {
+                let (topic, partition) = (&turn.remote.id().topic, turn.remote.id().partition);
+                tracing::warn!(topic, partition, %error, "a file of the table is missing or damaged, so merges leave it out");
+            }
+        }
+        read
     }
 
     /// Stages `files`, and commits `next` with them.

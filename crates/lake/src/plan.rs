@@ -14,6 +14,10 @@ const MERGE_FILES: usize = 8;
 const MAX_MERGE_FILES: usize = 64;
 /// Maximum number of files that one step closes.
 const MAX_CLOSED_FILES: usize = 100;
+/// With more retired files, the catalogue is far behind, and small files become less frequent.
+const USUAL_RETIRED_FILES: usize = 10_000;
+/// Each further retired file adds this much to the time between two small files.
+const DELAY_PER_RETIRED_FILE_MS: i64 = 100;
 /// The end of the history while the conversion is disabled.
 pub(crate) const PAUSED: Offset = Offset::MAX;
 
@@ -54,6 +58,15 @@ pub struct Situation {
     pub is_store_full: bool,
 }
 
+/// Returns the log start offset that a table may act on, given the start of the local log and the
+/// tiered offsets.
+///
+/// After a loss of all disks, new records get the offsets after the tiered end again. The table must
+/// not have skipped them.
+pub fn lasting_log_start(local_start: Offset, tiered: Range<Offset>) -> Offset {
+    local_start.min(tiered.end).max(tiered.start)
+}
+
 /// A unit of work.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Step {
@@ -74,6 +87,8 @@ pub(crate) enum Step {
     /// Replace the small files at these positions, which have nothing to merge with, by copies
     /// that do not count as small.
     Close(Vec<usize>),
+    /// Make the files at these positions small again, so that a later step merges them.
+    Reopen(Vec<usize>),
     /// Convert the first of these offsets.
     Convert(Range<Offset>),
     /// Convert the first or the last of these offsets, at a limited rate.
@@ -81,11 +96,11 @@ pub(crate) enum Step {
 }
 
 impl Situation {
-    /// Returns the most urgent step.
+    /// Returns the most urgent step. It reads only the files that `may_merge` accepts.
     pub(crate) fn next_step(
         &self,
         state: &TableState,
-        may_merge: bool,
+        may_merge: impl Fn(&TableFile) -> bool,
         now_ms: i64,
     ) -> Option<Step> {
         if state.is_publishing {
@@ -119,9 +134,10 @@ impl Situation {
             history.first()
         };
         let history = history.filter(|_| self.history_bytes > 0);
-        self.next_merge(&state.files, now_ms)
-            .filter(|_| may_merge)
-            .or_else(|| new.first().cloned().map(Step::Convert))
+        let new = new.first().filter(|_| !must_save_files(state, now_ms));
+        self.next_merge(state, may_merge, now_ms)
+            .or_else(|| self.next_reopening(state))
+            .or_else(|| new.cloned().map(Step::Convert))
             .or_else(|| history.cloned().map(Step::ConvertHistory))
     }
 
@@ -147,14 +163,26 @@ impl Situation {
         count(&missing) * u64::from(self.settings.is_converting)
     }
 
-    fn next_merge(&self, files: &[TableFile], now_ms: i64) -> Option<Step> {
+    fn next_merge(
+        &self,
+        state: &TableState,
+        may_merge: impl Fn(&TableFile) -> bool,
+        now_ms: i64,
+    ) -> Option<Step> {
+        let files = &state.files;
+        // A merge deletes its inputs at once, so all snapshots must list their copies.
+        let is_ready = |file: &TableFile| {
+            file.is_small
+                && may_merge(file)
+                && (!file.is_reopened || file.version <= self.released_version)
+        };
         let mut start = 0;
         let mut merges = files
-            .chunk_by(|a, b| a.day == b.day && a.is_small && b.is_small)
+            .chunk_by(|a, b| is_ready(a) && is_ready(b) && are_neighbours(state, a, b))
             .filter_map(|run| {
                 let first = start;
                 start += run.len();
-                let run = run.iter().all(|file| file.is_small).then_some(run)?;
+                let run = run.iter().all(is_ready).then_some(run)?;
                 let (parts, is_last) = self.merge_in(run, now_ms)?;
                 Some((first + parts.start..first + parts.end, is_last))
             });
@@ -172,6 +200,25 @@ impl Situation {
             lone.push(parts.start);
         }
         Some(Step::Close(lone))
+    }
+
+    /// Late rows add tiny files to days that have had their last merge.
+    fn next_reopening(&self, state: &TableState) -> Option<Step> {
+        let (mut positions, mut at) = (Vec::new(), 0);
+        while let Some(run) = state.files.get(at..at + MERGE_FILES) {
+            let is_closed = run.iter().all(|file| !file.is_small);
+            let bytes: u64 = run.iter().map(|file| file.bytes).sum();
+            if is_closed
+                && bytes < self.settings.file_bytes / 2
+                && are_neighbours(state, &run[0], &run[MERGE_FILES - 1])
+            {
+                positions.extend(at..at + MERGE_FILES);
+                at += MERGE_FILES;
+            } else {
+                at += 1;
+            }
+        }
+        (!positions.is_empty()).then_some(Step::Reopen(positions))
     }
 
     /// Chooses files from adjacent small files of one day.
@@ -195,6 +242,26 @@ impl Situation {
         let first = run.windows(MERGE_FILES).position(are_peers)?;
         Some((first..first + MERGE_FILES, false))
     }
+}
+
+/// Returns `true` if both files have the same day, and no new file can come between them. A merge
+/// across unconverted history would overlap with the history's files.
+fn are_neighbours(state: &TableState, earlier: &TableFile, later: &TableFile) -> bool {
+    earlier.day == later.day
+        && state
+            .missing(earlier.last_offset..later.first_offset)
+            .is_empty()
+}
+
+/// Returns `true` if new records must wait, so that they fill fewer files. Each small file ends as a
+/// retired one, and these stay in the manifest while the catalogue is down.
+fn must_save_files(state: &TableState, now_ms: i64) -> bool {
+    let excess = state.retired.len().saturating_sub(USUAL_RETIRED_FILES) as i64;
+    let newest = state.files.iter().max_by_key(|file| file.last_offset);
+    newest.is_some_and(|file| {
+        let age_ms = now_ms.saturating_sub(file.converted_ms);
+        file.is_small && (0..excess * DELAY_PER_RETIRED_FILE_MS).contains(&age_ms)
+    })
 }
 
 fn count(ranges: &[Range<Offset>]) -> u64 {

@@ -10,7 +10,7 @@ use crate::checks;
 use crate::run::{Failure, cargo_command, program, root, say, target_dir};
 
 /// The binaries of the `fuzz` crate.
-const TARGETS: [&str; 8] = [
+const TARGETS: [&str; 9] = [
     "batch",
     "controller_message",
     "frame",
@@ -19,6 +19,7 @@ const TARGETS: [&str; 8] = [
     "sasl",
     "sealed_list",
     "segment_object",
+    "table",
 ];
 
 /// Runs all targets in parallel for `seconds`. Fails if a target finds a bug. The failing input is

@@ -63,7 +63,7 @@ fn fields(file: &TableFile) -> [i64; 14] {
         file.crc.into(),
         file.converted_ms,
         file.merges.into(),
-        file.is_small.into(),
+        i64::from(file.is_small) | i64::from(file.is_reopened) << 1,
     ]
 }
 
@@ -85,7 +85,7 @@ impl Numbers<'_> {
     }
 
     fn file(&mut self) -> Result<TableFile, DecodeError> {
-        Ok(TableFile {
+        let mut file = TableFile {
             id: self.next::<i64>()?.cast_unsigned(),
             leader_epoch: self.next()?,
             version: self.next()?,
@@ -99,8 +99,11 @@ impl Numbers<'_> {
             crc: self.next()?,
             converted_ms: self.next()?,
             merges: self.next()?,
-            is_small: self.next::<u8>()? != 0,
-        })
+            ..TableFile::default()
+        };
+        let flags: u8 = self.next()?;
+        (file.is_small, file.is_reopened) = (flags & 1 != 0, flags & 2 != 0);
+        Ok(file)
     }
 }
 
@@ -113,10 +116,10 @@ mod tests {
     proptest! {
         #[test]
         fn state_round_trips_and_damage_does_not_panic(
-            id: u64, day: i32, at: prop::sample::Index, byte: u8,
+            id: u64, day: i32, is_reopened: bool, at: prop::sample::Index, byte: u8,
         ) {
             let mut state = TableState::default().successor();
-            let file = |id| TableFile { id, day, crc: u32::MAX, is_small: true, ..TableFile::default() };
+            let file = |id| TableFile { id, day, crc: u32::MAX, is_small: true, is_reopened, ..TableFile::default() };
             state.mark_done(3..9);
             state.add(vec![file(id), file(!id)]);
             state.retire(|file| file.id == id);

@@ -1,6 +1,5 @@
 //! Helpers for the cold tier tests: a model log to upload, and tiers on several kinds of store.
 
-use std::io;
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
@@ -8,52 +7,13 @@ use prometheus_client::registry::Registry;
 use strandline_bucket::testing::FaultyStore;
 use strandline_bucket::{Bucket, BucketOptions, RetryPolicies};
 use strandline_records::{Batch, BatchBuilder, Compression};
+pub(crate) use strandline_tiering::testing::MemorySegment;
 use strandline_tiering::{
-    AbortedTransaction, EpochStart, ExpireRequest, Expired, Leadership, MergeLimits,
-    RemotePartition, RemotePartitionId, RemoteTier, RemoteTierOptions, SegmentSource, TieringError,
-    Uploaded,
+    ExpireRequest, Expired, Leadership, MergeLimits, RemotePartition, RemotePartitionId,
+    RemoteTier, RemoteTierOptions, SegmentSource, TieringError, Uploaded,
 };
 use strandline_types::{BrokerId, Offset, TimestampType, TopicId};
 use uuid::Uuid;
-
-/// A sealed segment in memory.
-#[derive(Debug, Clone)]
-pub(crate) struct MemorySegment {
-    pub(crate) base: Offset,
-    pub(crate) next: Offset,
-    pub(crate) bytes: Bytes,
-    pub(crate) epochs: Vec<EpochStart>,
-    pub(crate) aborted: Vec<AbortedTransaction>,
-    pub(crate) snapshot: Bytes,
-}
-
-impl SegmentSource for MemorySegment {
-    fn base_offset(&self) -> Offset {
-        self.base
-    }
-    fn next_offset(&self) -> Offset {
-        self.next
-    }
-    fn size_in_bytes(&self) -> u64 {
-        self.bytes.len() as u64
-    }
-    fn leader_epochs(&self) -> Vec<EpochStart> {
-        self.epochs.clone()
-    }
-    fn aborted_transactions(&self) -> io::Result<Vec<AbortedTransaction>> {
-        Ok(self.aborted.clone())
-    }
-    fn producer_snapshot(&self) -> io::Result<Bytes> {
-        Ok(self.snapshot.clone())
-    }
-    fn read_at(&self, position: u64, len: usize) -> io::Result<Bytes> {
-        let start = position as usize;
-        if start + len > self.bytes.len() {
-            return Err(io::ErrorKind::UnexpectedEof.into());
-        }
-        Ok(self.bytes.slice(start..start + len))
-    }
-}
 
 /// Describes a batch to generate. `timestamp` applies to its first record.
 #[derive(Debug, Clone, Copy)]

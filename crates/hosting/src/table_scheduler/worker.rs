@@ -7,7 +7,9 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use prometheus_client::metrics::gauge::Gauge;
 use strandline_env::{Backoff, BackoffOptions, Shutdown};
-use strandline_lake::{Catalog, IcebergSettings, Lake, LakeError, PartitionTable, Situation};
+use strandline_lake::{
+    Catalog, IcebergSettings, Lake, LakeError, PartitionTable, Situation, lasting_log_start,
+};
 use strandline_metadata::Metadata;
 use strandline_tiering::{RemotePartition, TableState, TieringError, TopicLabel};
 use strandline_types::LeaderEpoch;
@@ -244,12 +246,11 @@ impl Worker {
         let converted = self.shared.history_bytes.load(Ordering::Relaxed);
         let may_convert_history = self.shared.pace.lock().allows(converted, rate, now_ms);
         let history_bytes = rate.saturating_mul(HISTORY_SECONDS);
-        // After a loss of the disks, new records may get the offsets after the tiered end again.
-        let local_start = partition.log.log_start_offset().min(tiered_end);
+        let tiered = view.log_start_offset()..tiered_end;
         let situation = Situation {
             settings: partition.table_settings(),
             epoch: self.epoch,
-            log_start_offset: view.log_start_offset().max(local_start),
+            log_start_offset: lasting_log_start(partition.log.log_start_offset(), tiered),
             // A new leader may not know yet how the tiered transactions have ended.
             stable_end: tiered_end.min(offsets.high_watermark.min(offsets.last_stable)),
             history_bytes: history_bytes * u64::from(may_convert_history),

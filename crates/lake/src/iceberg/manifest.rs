@@ -13,7 +13,7 @@ const BOUNDED: [i64; 3] = [1, 2, 3];
 
 /// What a snapshot has done to a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Status {
+pub(crate) enum Status {
     Existing = 0,
     Added = 1,
     Deleted = 2,
@@ -21,13 +21,13 @@ pub(super) enum Status {
 
 /// A data file in a manifest.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Entry {
+pub(crate) struct Entry {
     pub(super) status: Status,
     /// The snapshot that added the file, or that deleted it.
     pub(super) snapshot_id: i64,
     /// The sequence number of the snapshot that added the file.
     pub(super) sequence: i64,
-    pub(super) url: String,
+    pub(crate) url: String,
     pub(super) day: i32,
     pub(super) rows: i64,
     pub(super) bytes: i64,
@@ -38,9 +38,9 @@ pub(super) struct Entry {
 }
 
 /// A manifest in a manifest list.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Listed {
-    pub(super) url: String,
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub(crate) struct Listed {
+    pub(crate) url: String,
     pub(super) bytes: i64,
     pub(super) spec_id: i32,
     pub(super) sequence: i64,
@@ -82,7 +82,7 @@ pub(super) fn encode_manifest(entries: &[Entry], header: &[(&str, String)]) -> i
 }
 
 /// Returns the files that are not deleted, with their inherited row ids.
-pub(super) fn decode_manifest(file: &[u8], listed: &Listed) -> Option<Vec<Entry>> {
+pub(crate) fn decode_manifest(file: &[u8], listed: &Listed) -> Option<Vec<Entry>> {
     let mut entries = read_file(file, decode_entry)?;
     entries.retain(|entry| entry.status != Status::Deleted);
     let mut next_row_id = listed.first_row_id;
@@ -173,7 +173,7 @@ pub(super) fn encode_list(list: &[Listed], header: &[(&str, String)]) -> io::Res
     w.into_file(&record("manifest_file", &fields), list.len(), header)
 }
 
-pub(super) fn decode_list(file: &[u8]) -> Option<Vec<Listed>> {
+pub(crate) fn decode_list(file: &[u8]) -> Option<Vec<Listed>> {
     read_file(file, |r| {
         Some(Listed {
             url: r.text()?,

@@ -31,15 +31,18 @@ fn state_with(files: &[(u64, u8)]) -> TableState {
             converted_ms: DAY_MS - 50,
             ..TableFile::default()
         });
-    TableState {
+    let mut state = TableState {
         files: files.collect(),
         ..TableState::default()
-    }
+    };
+    state.mark_done(0..state.files.len() as Offset);
+    state
 }
 
 #[test]
 fn small_files_are_merged_when_they_are_many_large_enough_or_their_day_is_over() {
-    let step = |files: &[(u64, u8)], now_ms| SITUATION.next_step(&state_with(files), true, now_ms);
+    let step =
+        |files: &[(u64, u8)], now_ms| SITUATION.next_step(&state_with(files), |_| true, now_ms);
     let merge = |parts, is_last| Some(Step::Merge { parts, is_last });
     let mut files = vec![(10, 1)];
     files.extend([(1, 0); 7]);
@@ -57,7 +60,7 @@ fn lone_files_of_past_days_are_closed_together_within_limits() {
         for (day, file) in (0..).zip(&mut state.files) {
             file.day = day;
         }
-        SITUATION.next_step(&state, true, 1000 * DAY_MS)
+        SITUATION.next_step(&state, |_| true, 1000 * DAY_MS)
     };
     let close = |count| Some(Step::Close((0..count).collect()));
     assert_eq!(step(&[(1, 0); 150]), close(MAX_CLOSED_FILES));
@@ -72,12 +75,11 @@ fn full_store_gets_no_files_but_loses_the_expired_ones() {
         ..SITUATION
     };
     let mut state = state_with(&[(600, 0); 3]);
-    state.mark_done(0..3);
-    assert_eq!(situation.next_step(&state, true, 0), None);
+    assert_eq!(situation.next_step(&state, |_| true, 0), None);
     situation.log_start_offset = 3;
-    assert_eq!(situation.next_step(&state, true, 0), Some(Step::Expire));
+    assert_eq!(situation.next_step(&state, |_| true, 0), Some(Step::Expire));
     state.retire(|_| true);
-    let step = situation.next_step(&state, true, 0);
+    let step = situation.next_step(&state, |_| true, 0);
     assert_eq!(step, Some(Step::DeleteRetired));
 }
 
@@ -93,16 +95,16 @@ fn new_records_go_before_the_history_which_has_an_order_and_a_rate() {
         ..SITUATION
     };
     assert_eq!(
-        situation.next_step(&state, true, 0),
+        situation.next_step(&state, |_| true, 0),
         Some(Step::Convert(50..60))
     );
     state.mark_done(50..60);
     let history = |offsets| Some(Step::ConvertHistory(offsets));
-    assert_eq!(situation.next_step(&state, true, 0), history(0..20));
+    assert_eq!(situation.next_step(&state, |_| true, 0), history(0..20));
     situation.settings.is_newest_first = true;
-    assert_eq!(situation.next_step(&state, true, 0), history(30..50));
+    assert_eq!(situation.next_step(&state, |_| true, 0), history(30..50));
     situation.history_bytes = 0;
-    assert_eq!(situation.next_step(&state, true, 0), None);
+    assert_eq!(situation.next_step(&state, |_| true, 0), None);
 }
 
 #[test]
@@ -113,7 +115,7 @@ fn r23_records_that_retention_has_deleted_are_skipped() {
         ..SITUATION
     };
     let state = TableState::default();
-    assert_eq!(situation.next_step(&state, true, 0), Some(Step::Skip));
+    assert_eq!(situation.next_step(&state, |_| true, 0), Some(Step::Skip));
     assert_eq!(situation.lost_offsets(&state), 7);
 }
 
@@ -130,4 +132,59 @@ fn file_expires_with_its_records_or_later() {
     assert!(is_expired(1, None) && is_expired(1, Some(100)));
     assert!(!is_expired(0, None) && !is_expired(0, Some(0)));
     assert!(!is_expired(1, Some(101)) && !is_expired(1, Some(-1)));
+}
+
+#[test]
+fn table_skips_no_offset_that_could_be_used_again() {
+    assert_eq!(lasting_log_start(90, 10..50), 50);
+    assert_eq!(lasting_log_start(30, 10..50), 30);
+    assert_eq!(lasting_log_start(0, 10..50), 10);
+}
+
+#[test]
+fn tiny_files_of_late_rows_are_merged_once_no_snapshot_uses_them_directly() {
+    let step = |state: &TableState, released_version| {
+        let situation = Situation {
+            released_version,
+            ..SITUATION
+        };
+        situation.next_step(state, |_| true, 9 * DAY_MS)
+    };
+    let mut files = vec![(1000, 1)];
+    files.extend([(10, 1); 8]);
+    let mut state = state_with(&files);
+    for file in &mut state.files {
+        file.is_small = false;
+    }
+    assert_eq!(step(&state, 0), Some(Step::Reopen((1..9).collect())));
+    let mut two_days = state.clone();
+    two_days.files[8].day = 1;
+    assert_eq!(step(&two_days, 0), None);
+    for file in &mut state.files[1..] {
+        (file.is_small, file.is_reopened, file.version) = (true, true, 5);
+    }
+    assert_eq!(step(&state, 4), None);
+    let (parts, is_last) = (1..9, true);
+    assert_eq!(step(&state, 5), Some(Step::Merge { parts, is_last }));
+}
+
+#[test]
+fn long_outage_of_the_catalogue_spaces_small_files_but_not_large_ones() {
+    let situation = Situation {
+        stable_end: 20_000,
+        released_version: 0,
+        ..SITUATION
+    };
+    let converts = |retired: usize, is_small, age_ms: i64| {
+        let mut state = state_with(&vec![(1, 0); retired + 1]).successor();
+        state.retire(|file| file.first_offset > 0);
+        (state.files[0].is_small, state.files[0].converted_ms) = (is_small, 0);
+        matches!(
+            situation.next_step(&state, |_| true, age_ms),
+            Some(Step::Convert(_))
+        )
+    };
+    assert!(converts(10_000, true, 0));
+    assert!(!converts(10_600, true, 59_999) && converts(10_600, true, 60_000));
+    assert!(converts(10_600, false, 0));
 }

@@ -11,39 +11,101 @@ use rand::rngs::StdRng;
 use strandline_bucket::Bucket;
 use strandline_env::Background;
 use strandline_lake::{
-    Aborted, Lake, LakeError, LakeMetrics, PartitionTable, Situation, TableSettings, Transactions,
+    Aborted, IcebergSettings, IcebergTable, Lake, LakeError, LakeMetrics, PartitionTable,
+    Situation, TableSettings, Transactions,
 };
 use strandline_tiering::{
     ExpireRequest, Leadership, MergeLimits, RemotePartition, RemotePartitionId, RemoteTier,
-    RemoteTierOptions, TieringError,
+    RemoteTierOptions, TableState, TieringError,
 };
 use strandline_types::{BrokerId, Offset, TopicId};
 use tokio::task::AbortHandle;
 use tokio::time::sleep;
 use uuid::Uuid;
 
+use crate::catalog::ChaoticCatalog;
 use crate::log::Log;
+use crate::store::ChaoticStore;
+
+pub(crate) const PARTITION: i32 = 3;
+/// A leader updates the Iceberg table this often. That outlasts most leaderships.
+const REGISTRATIONS: usize = 50;
 
 /// What the leaders share.
 #[derive(Debug)]
 pub(crate) struct World {
+    pub(crate) store: ChaoticStore,
     pub(crate) bucket: Arc<Bucket>,
     pub(crate) log: Mutex<Log>,
     pub(crate) settings: Mutex<TableSettings>,
+    /// The history that one step may convert.
+    pub(crate) history_bytes: Mutex<u64>,
+    pub(crate) catalog: ChaoticCatalog,
+    /// `None` if the table is not registered in the catalogue.
+    pub(crate) iceberg: Option<IcebergSettings>,
+}
+
+/// What a leader's conversion and its registration in the catalogue tell each other.
+#[derive(Debug, Default)]
+pub(crate) struct Exchange {
+    published: Option<Arc<TableState>>,
+    released_version: u64,
 }
 
 impl World {
+    pub(crate) fn new(
+        store: &ChaoticStore,
+        settings: TableSettings,
+        iceberg: Option<IcebergSettings>,
+    ) -> Arc<Self> {
+        Arc::new(Self {
+            store: store.clone(),
+            bucket: store.bucket(),
+            log: Mutex::default(),
+            settings: Mutex::new(settings),
+            history_bytes: Mutex::new(1000),
+            catalog: ChaoticCatalog::new(store),
+            iceberg,
+        })
+    }
+
     /// The time starts in 1970, a few days after the newest record.
     fn now_ms(&self) -> i64 {
         1_000_000_000 + self.bucket.clock().monotonic_ms()
     }
 
-    pub(crate) fn table(&self) -> PartitionTable {
-        PartitionTable::new(Lake {
+    fn lake(&self) -> Lake {
+        Lake {
             bucket: Arc::clone(&self.bucket),
             cpu: Background::default(),
             metrics: LakeMetrics::default(),
-        })
+        }
+    }
+
+    pub(crate) fn table(&self) -> PartitionTable {
+        PartitionTable::new(self.lake())
+    }
+
+    pub(crate) fn iceberg_table(&self, remote: &RemotePartition) -> IcebergTable {
+        IcebergTable::new(self.lake(), self.catalog.client(), remote.table_keys())
+    }
+
+    /// Registers the last published state. Returns `true` if nothing is left to do.
+    async fn register(
+        &self,
+        table: &mut IcebergTable,
+        exchange: &Mutex<Exchange>,
+    ) -> Result<bool, LakeError> {
+        let (Some(settings), Some(state)) = (self.iceberg, exchange.lock().published.clone())
+        else {
+            return Ok(true);
+        };
+        let states = [(PARTITION, state)].into();
+        let update = table.update(&states, settings, |_| false, self.now_ms());
+        let registered = update.await?;
+        let released = *registered.released_versions.get(&PARTITION).unwrap_or(&0);
+        let before = std::mem::replace(&mut exchange.lock().released_version, released);
+        Ok(before == released && !registered.has_old_snapshots)
     }
 
     /// Returns `true` if the table is idle.
@@ -52,18 +114,23 @@ impl World {
         table: &mut PartitionTable,
         remote: &RemotePartition,
         epoch: i32,
+        exchange: &Mutex<Exchange>,
     ) -> Result<bool, LakeError> {
+        let released_version = exchange.lock().released_version;
         let situation = Situation {
             settings: *self.settings.lock(),
             epoch,
             log_start_offset: remote.view().log_start_offset(),
             stable_end: remote.view().end_offset().unwrap_or(0),
-            history_bytes: 1000,
-            released_version: u64::MAX,
+            history_bytes: *self.history_bytes.lock(),
+            released_version: self.iceberg.map_or(u64::MAX, |_| released_version),
             is_store_full: false,
         };
-        let progress = table.step(remote, self, &situation, self.now_ms()).await?;
-        Ok(progress.is_idle)
+        let progress = table.step(remote, self, &situation, self.now_ms()).await;
+        if let Some(state) = remote.table()?.filter(|state| !state.is_publishing) {
+            exchange.lock().published = Some(Arc::new(state));
+        }
+        Ok(progress?.is_idle)
     }
 }
 
@@ -91,7 +158,7 @@ impl Leader {
         let id = RemotePartitionId {
             topic_id: TopicId(Uuid::from_u128(7)),
             topic: "t".into(),
-            partition: 3,
+            partition: PARTITION,
         };
         let leadership = Leadership::default();
         leadership.begin(epoch);
@@ -101,16 +168,7 @@ impl Leader {
             }
         };
         let (shared, chain) = (Arc::clone(world), Arc::clone(&remote));
-        let worker = tokio::spawn(async move {
-            let mut table = shared.table();
-            loop {
-                match shared.step(&mut table, &chain, epoch).await {
-                    Ok(false) => {}
-                    Err(LakeError::Tiering(TieringError::Fenced { .. })) => return,
-                    _ => sleep(Duration::from_millis(200)).await,
-                }
-            }
-        });
+        let worker = tokio::spawn(async move { work(&shared, &chain, epoch).await });
         Self {
             world: Arc::clone(world),
             remote,
@@ -130,7 +188,7 @@ impl Leader {
             let Some(segment) = self.world.log.lock().segment(from) else {
                 return;
             };
-            let (limit, now_ms) = (segment.offsets.end, self.world.now_ms());
+            let (limit, now_ms) = (segment.next, self.world.now_ms());
             let upload = self
                 .remote
                 .upload(Arc::new(segment), limit, self.epoch, now_ms);
@@ -142,8 +200,11 @@ impl Leader {
 
     pub(crate) async fn delete_records(&self, rng: &mut StdRng) {
         let end = self.remote.view().end_offset().unwrap_or(0);
+        let log_start_offset = rng.random_range(0..=end);
+        let deleted_below = |below: &mut Offset| *below = log_start_offset.max(*below);
+        deleted_below(&mut self.world.catalog.table.lock().deleted_below);
         let request = ExpireRequest {
-            log_start_offset: rng.random_range(0..=end),
+            log_start_offset,
             retention_ms: -1,
             retention_bytes: -1,
             local_unuploaded_bytes: 0,
@@ -168,15 +229,41 @@ impl Leader {
     pub(crate) async fn finish(&self) {
         self.crash();
         let (world, mut table) = (&self.world, self.world.table());
-        while !world
-            .step(&mut table, &self.remote, self.epoch)
-            .await
-            .unwrap()
-        {}
+        let (mut iceberg, exchange) = (world.iceberg_table(&self.remote), Mutex::default());
+        loop {
+            let step = world.step(&mut table, &self.remote, self.epoch, &exchange);
+            if step.await.unwrap() && world.register(&mut iceberg, &exchange).await.unwrap() {
+                return;
+            }
+        }
     }
 
     pub(crate) async fn delete_topic(&self) {
-        let now_ms = self.world.now_ms();
+        let (now_ms, iceberg) = (self.world.now_ms(), self.world.iceberg_table(&self.remote));
+        iceberg.unregister().await.unwrap();
         self.remote.delete_all(self.epoch, now_ms).await.unwrap();
     }
+}
+
+/// Converts until the chain is fenced. The registration continues with the stale state.
+async fn work(world: &World, remote: &RemotePartition, epoch: i32) {
+    let exchange = Mutex::default();
+    let convert = async {
+        let mut table = world.table();
+        loop {
+            match world.step(&mut table, remote, epoch, &exchange).await {
+                Ok(false) => {}
+                Err(LakeError::Tiering(TieringError::Fenced { .. })) => return,
+                _ => sleep(Duration::from_millis(200)).await,
+            }
+        }
+    };
+    let register = async {
+        let mut table = world.iceberg_table(remote);
+        for _ in 0..REGISTRATIONS {
+            let _ = world.register(&mut table, &exchange).await;
+            sleep(Duration::from_millis(300)).await;
+        }
+    };
+    tokio::join!(biased; convert, register);
 }

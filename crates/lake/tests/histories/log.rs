@@ -1,7 +1,6 @@
 //! A partition's log with interleaved transactions, and the rows that its table must have.
 
 use std::collections::{BTreeMap, HashMap};
-use std::io;
 use std::ops::Range;
 
 use bytes::Bytes;
@@ -9,7 +8,7 @@ use rand::RngExt;
 use rand::rngs::StdRng;
 use strandline_lake::Aborted;
 use strandline_records::{Batch, BatchBuilder, Compression, EndTransactionMarker};
-use strandline_tiering::{AbortedTransaction, EpochStart, SegmentSource};
+use strandline_tiering::testing::MemorySegment;
 use strandline_types::{Offset, TimestampType};
 
 const DAY_MS: i64 = 86_400_000;
@@ -114,13 +113,18 @@ impl Log {
     }
 
     /// Returns the batches from `from` to the last stable offset.
-    pub(crate) fn segment(&self, from: Offset) -> Option<Segment> {
+    pub(crate) fn segment(&self, from: Offset) -> Option<MemorySegment> {
         let stable = self.open.values().map(|offsets| offsets[0]).min();
         let offsets = from..stable.unwrap_or(self.end);
         let batches = self.batches.iter();
         let batches = batches.filter(|batch| offsets.contains(&batch.header().base_offset));
         let bytes: Bytes = batches.flat_map(Batch::to_bytes).collect();
-        (!bytes.is_empty()).then_some(Segment { offsets, bytes })
+        (!bytes.is_empty()).then_some(MemorySegment {
+            base: from,
+            next: offsets.end,
+            bytes,
+            ..MemorySegment::default()
+        })
     }
 
     pub(crate) fn committed(&self, is_json: bool) -> BTreeMap<Offset, Row> {
@@ -154,35 +158,5 @@ impl Record {
             value,
         ];
         columns.map(|(name, text)| (name.to_owned(), text)).into()
-    }
-}
-
-#[derive(Debug)]
-pub(crate) struct Segment {
-    pub(crate) offsets: Range<Offset>,
-    bytes: Bytes,
-}
-
-impl SegmentSource for Segment {
-    fn base_offset(&self) -> Offset {
-        self.offsets.start
-    }
-    fn next_offset(&self) -> Offset {
-        self.offsets.end
-    }
-    fn size_in_bytes(&self) -> u64 {
-        self.bytes.len() as u64
-    }
-    fn leader_epochs(&self) -> Vec<EpochStart> {
-        Vec::new()
-    }
-    fn aborted_transactions(&self) -> io::Result<Vec<AbortedTransaction>> {
-        Ok(Vec::new())
-    }
-    fn producer_snapshot(&self) -> io::Result<Bytes> {
-        Ok(Bytes::new())
-    }
-    fn read_at(&self, position: u64, len: usize) -> io::Result<Bytes> {
-        Ok(self.bytes.slice(position as usize..position as usize + len))
     }
 }

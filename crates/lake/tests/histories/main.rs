@@ -2,30 +2,31 @@
 //! can fail, be slow, or take effect late. `STRANDLINE_SEEDS` sets the number of histories.
 //!
 //! The store checks after each change that no offset is visible twice (T-14). At the end, the rows
-//! must be the records that a `read_committed` consumer sees (T-15).
+//! must be the records that a `read_committed` consumer sees (T-15). In every second history,
+//! the leaders also register the table in a catalogue with the same faults and with outages.
 #![allow(
     clippy::unwrap_used,
     clippy::disallowed_methods,
     reason = "this is a test"
 )]
 
+mod catalog;
 mod leader;
 mod log;
 mod races;
 mod store;
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
-use strandline_lake::TableSettings;
-use strandline_tiering::{VerifyProgress, verify_bucket};
+use strandline_lake::{IcebergSettings, TableSettings};
+use strandline_tiering::{TableFile, VerifyProgress, verify_bucket};
 use tokio::time::sleep;
 
-use leader::{Leader, World};
-use store::ChaoticStore;
+use leader::{Leader, PARTITION, World};
+use log::Row;
+use store::{ChaoticStore, decode};
 
 const ROUNDS: usize = 40;
 
@@ -50,15 +51,15 @@ async fn history(seed: u64) -> usize {
         is_converting: rng.random(),
         is_json: rng.random(),
         is_newest_first: rng.random(),
-        file_bytes: rng.random_range(4_000..40_000),
-        merge_delay_ms: rng.random_range(0..3_000),
+        file_bytes: 4_000 << rng.random_range(0..6),
+        merge_delay_ms: [0, 300, 3_000][rng.random_range(0..3)],
         retention_ms: [None, Some(-1)][rng.random_range(0..2)],
     };
-    let world = Arc::new(World {
-        bucket: store.bucket(),
-        log: Mutex::default(),
-        settings: Mutex::new(settings),
-    });
+    let iceberg = IcebergSettings {
+        format_version: rng.random_range(2..=3),
+        snapshot_retention_ms: [0, 1_000][rng.random_range(0..2)],
+    };
+    let world = World::new(&store, settings, seed.is_multiple_of(2).then_some(iceberg));
     let mut leaders = vec![Leader::start(&world, 0).await];
     for _ in 0..ROUNDS {
         world.log.lock().append(&mut rng);
@@ -69,6 +70,8 @@ async fn history(seed: u64) -> usize {
             1 => world.settings.lock().is_converting = rng.random_bool(0.8),
             2 => world.settings.lock().is_newest_first ^= true,
             3 => leader.merge_segments().await,
+            4 => world.catalog.table.lock().is_down = rng.random_bool(0.4),
+            5..=7 => *world.history_bytes.lock() = [0, 1, 1000][rng.random_range(0..3)],
             _ => {}
         }
         sleep(Duration::from_millis(rng.random_range(0..400))).await;
@@ -81,17 +84,20 @@ async fn history(seed: u64) -> usize {
     }
     world.settings.lock().is_converting = true;
     world.log.lock().end_transactions(&mut rng);
+    *world.history_bytes.lock() = 1000;
     store.heal();
+    world.catalog.table.lock().is_down = false;
     let last = Leader::start(&world, leaders.len() as i32).await;
     last.upload().await;
     // The time is simulated. All late requests arrive within it.
     sleep(2 * store::LONGEST_DELAY).await;
     leaders.iter().for_each(Leader::crash);
     last.finish().await;
-    check(&world, &store, &last).await
+    check(&world, &last).await
 }
 
-async fn check(world: &World, store: &ChaoticStore, last: &Leader) -> usize {
+async fn check(world: &World, last: &Leader) -> usize {
+    let store = &world.store;
     let (rows, start) = (store.rows(), last.remote.view().log_start_offset());
     let expected = world.log.lock().committed(world.settings.lock().is_json);
     for (offset, row) in &expected {
@@ -105,6 +111,15 @@ async fn check(world: &World, store: &ChaoticStore, last: &Leader) -> usize {
     if world.settings.lock().retention_ms.is_none() {
         assert!(state.files.iter().all(|file| file.last_offset >= start));
     }
+    state
+        .files
+        .iter()
+        .for_each(|file| check_file(file, store, last));
+    if world.iceberg.is_some() {
+        assert_eq!(world.catalog.rows(), rows);
+        assert_eq!(state.retired, []);
+        check_copies(world, last).await;
+    }
     let progress = VerifyProgress::default();
     let report = verify_bucket(&world.bucket, 0, &progress).await.unwrap();
     assert_eq!(report.table_files, state.files.len() as u64);
@@ -114,5 +129,26 @@ async fn check(world: &World, store: &ChaoticStore, last: &Leader) -> usize {
 
     last.delete_topic().await;
     assert_eq!(world.bucket.list("", None).await.unwrap().len(), 1);
+    assert_eq!(store.rows().len(), 0);
     state.files.iter().filter(|file| file.merges > 0).count()
+}
+
+/// Checks that no copy of a small file outlives its snapshots.
+async fn check_copies(world: &World, last: &Leader) {
+    let prefix = format!("{}/iceberg/small", last.remote.table_keys().prefix());
+    let needed = world.catalog.needed();
+    for copy in world.bucket.list(&prefix, None).await.unwrap() {
+        assert!(needed.contains(&copy.key), "{} is unused", copy.key);
+    }
+}
+
+/// Retention and Iceberg's readers rely on the description of a file.
+fn check_file(file: &TableFile, store: &ChaoticStore, last: &Leader) {
+    let key = last.remote.table_keys().data(PARTITION, file);
+    let rows = decode(store.peek(&key).unwrap());
+    let ms = |row: &Row| row["timestamp"].parse::<i64>().unwrap() / 1000;
+    let times = || rows.values().map(ms);
+    assert_eq!(file.rows, rows.len() as u64);
+    assert_eq!(Some(file.min_timestamp), times().min());
+    assert_eq!(Some(file.max_timestamp), times().max());
 }

@@ -5,27 +5,24 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use rand::SeedableRng;
 use rand::rngs::StdRng;
-use strandline_lake::TableSettings;
+use strandline_lake::{IcebergSettings, PartitionTable, TableSettings};
 
-use crate::leader::{Leader, World};
+use crate::leader::{Leader, PARTITION, World};
 use crate::store::ChaoticStore;
 
 /// Returns a leader without a worker, whose log has records that are not tiered yet.
 async fn start() -> (Arc<World>, Leader) {
     let (store, mut rng) = (ChaoticStore::new(0), StdRng::seed_from_u64(0));
     store.heal();
-    let world = Arc::new(World {
-        bucket: store.bucket(),
-        log: Mutex::default(),
-        settings: Mutex::new(TableSettings {
-            is_converting: true,
-            is_json: false,
-            is_newest_first: false,
-            file_bytes: 4000,
-            merge_delay_ms: 0,
-            retention_ms: None,
-        }),
-    });
+    let settings = TableSettings {
+        is_converting: true,
+        is_json: false,
+        is_newest_first: false,
+        file_bytes: 40_000,
+        merge_delay_ms: i64::MAX,
+        retention_ms: None,
+    };
+    let world = World::new(&store, settings, None);
     world.log.lock().append(&mut rng);
     world.log.lock().end_transactions(&mut rng);
     let leader = Leader::start(&world, 0).await;
@@ -59,6 +56,77 @@ async fn records_that_are_tiered_before_the_first_step_are_not_history() {
     let mut table = world.table();
     table.note_nothing_tiered(true);
     leader.upload().await;
-    world.step(&mut table, &leader.remote, 0).await.unwrap();
+    let exchange = Mutex::default();
+    let step = world.step(&mut table, &leader.remote, 0, &exchange);
+    step.await.unwrap();
     assert_eq!(leader.remote.table().unwrap().unwrap().history_end, 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn missing_small_file_of_one_partition_does_not_delay_the_others() {
+    let (world, leader) = start().await;
+    leader.upload().await;
+    leader.finish().await;
+    let state = Arc::new(leader.remote.table().unwrap().unwrap());
+    // Partition 0 claims the same files, which do not exist under its names.
+    let states = [(0, Arc::clone(&state)), (PARTITION, state)].into();
+    let settings = IcebergSettings {
+        format_version: 2,
+        snapshot_retention_ms: 0,
+    };
+    let mut table = world.iceberg_table(&leader.remote);
+    assert!(table.update(&states, settings, |_| false, 0).await.is_err());
+    let expected = world.log.lock().committed(false);
+    assert!(!expected.is_empty());
+    assert_eq!(world.catalog.rows(), expected);
+}
+
+/// Adds some records, and lets the table work until it is idle.
+async fn convert(world: &World, leader: &Leader, table: &mut PartitionTable, rng: &mut StdRng) {
+    world.log.lock().append(rng);
+    world.log.lock().end_transactions(rng);
+    leader.upload().await;
+    let exchange = Mutex::default();
+    for _ in 0..50 {
+        if let Ok(true) = world.step(table, &leader.remote, 0, &exchange).await {
+            return;
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn lost_small_file_does_not_stop_the_merges_of_other_files() {
+    let (world, leader) = start().await;
+    let (mut table, mut rng) = (world.table(), StdRng::seed_from_u64(0));
+    let files = || leader.remote.table().unwrap().unwrap().files;
+    convert(&world, &leader, &mut table, &mut rng).await;
+    let lost = files().remove(0);
+    let key = leader.remote.table_keys().data(PARTITION, &lost);
+    world.bucket.delete_many(&[key]).await.unwrap();
+    for _ in 0..20 {
+        convert(&world, &leader, &mut table, &mut rng).await;
+    }
+    assert_eq!(files()[0], lost);
+    assert!(files().iter().any(|file| file.merges > 0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_merge_spans_history_that_is_not_converted_yet() {
+    let (world, leader) = start().await;
+    let (mut table, mut rng) = (world.table(), StdRng::seed_from_u64(0));
+    convert(&world, &leader, &mut table, &mut rng).await;
+    *world.history_bytes.lock() = 0;
+    for round in 1..12 {
+        world.settings.lock().is_converting = round != 1;
+        if round == 2 {
+            // The conversion resumes before the next upload.
+            leader.finish().await;
+        }
+        convert(&world, &leader, &mut table, &mut rng).await;
+    }
+    *world.history_bytes.lock() = 1;
+    leader.finish().await;
+    world.settings.lock().merge_delay_ms = 0;
+    leader.finish().await;
+    assert_eq!(world.store.rows(), world.log.lock().committed(false));
 }

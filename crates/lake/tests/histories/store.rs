@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
-use futures::{StreamExt, TryFutureExt, TryStreamExt};
+use futures::{FutureExt, StreamExt, TryFutureExt, TryStreamExt};
 use object_store::memory::InMemory;
 use object_store::path::Path;
 use object_store::{
@@ -29,10 +29,11 @@ use crate::log::Row;
 
 pub(crate) const LONGEST_DELAY: Duration = Duration::from_secs(10);
 
-#[derive(Debug, Clone)]
+type DeletionCheck = Box<dyn Fn(&ChaoticStore, &str) + Send + Sync>;
+
+#[derive(Clone)]
 pub(crate) struct ChaoticStore(Arc<Inner>);
 
-#[derive(Debug)]
 struct Inner {
     objects: InMemory,
     rng: Mutex<StdRng>,
@@ -40,6 +41,7 @@ struct Inner {
     /// The rows of each visible file.
     visible: Mutex<BTreeMap<Path, BTreeMap<Offset, Row>>>,
     violations: Mutex<Vec<String>>,
+    after_deletion: OnceLock<DeletionCheck>,
 }
 
 impl ChaoticStore {
@@ -50,6 +52,7 @@ impl ChaoticStore {
             is_healed: AtomicBool::new(false),
             visible: Mutex::default(),
             violations: Mutex::default(),
+            after_deletion: OnceLock::new(),
         }))
     }
 
@@ -70,7 +73,7 @@ impl ChaoticStore {
         self.0.is_healed.store(true, Ordering::Relaxed);
     }
 
-    /// Returns the visible rows. Panics if an offset has ever been visible twice.
+    /// Returns the visible rows. Panics if an invariant has ever been broken.
     pub(crate) fn rows(&self) -> BTreeMap<Offset, Row> {
         assert_eq!(*self.0.violations.lock(), [""; 0]);
         self.0
@@ -82,12 +85,36 @@ impl ChaoticStore {
             .collect()
     }
 
+    /// Returns an object without a delay or a fault.
+    pub(crate) fn peek(&self, key: &str) -> Option<Bytes> {
+        let path = Path::parse(key).unwrap();
+        let get = async { self.0.objects.get(&path).await?.bytes().await };
+        get.now_or_never().unwrap().ok()
+    }
+
+    /// Records that an invariant is broken. A panic would end only the task that found it.
+    pub(crate) fn report(&self, violation: String) {
+        self.0.violations.lock().push(violation);
+    }
+
+    /// Runs `check` after each deletion.
+    pub(crate) fn after_deletions(&self, check: impl Fn(&Self, &str) + Send + Sync + 'static) {
+        assert!(self.0.after_deletion.set(Box::new(check)).is_ok());
+    }
+
     fn request<T: Send + 'static, F: Future<Output = Result<T>> + Send + 'static>(
         &self,
         path: &Path,
         request: impl FnOnce(Arc<Inner>, Path) -> F,
     ) -> BoxFuture<'static, Result<T>> {
-        let effect = request(Arc::clone(&self.0), path.clone());
+        self.with_faults(request(Arc::clone(&self.0), path.clone()))
+    }
+
+    /// Delays `effect`, and sometimes reports an error before, after or instead of it.
+    pub(crate) fn with_faults<T: Send + 'static>(
+        &self,
+        effect: impl Future<Output = Result<T>> + Send + 'static,
+    ) -> BoxFuture<'static, Result<T>> {
         let mut rng = self.0.rng.lock();
         let short = Duration::from_millis(rng.random_range(1..8));
         let long = LONGEST_DELAY.mul_f64(rng.random::<f64>().powi(2));
@@ -122,6 +149,14 @@ impl Inner {
             return;
         };
         let rows = decode(object.bytes().await.unwrap());
+        let ends = [rows.keys().next(), rows.keys().last()].map(Option::unwrap);
+        if !path
+            .as_ref()
+            .contains(&format!("-{:020}-{:020}-", ends[0], ends[1]))
+        {
+            let violation = format!("{path} has the offsets {ends:?}");
+            self.violations.lock().push(violation);
+        }
         let mut visible = self.visible.lock();
         for (other, theirs) in visible.iter().filter(|(other, _)| **other != path) {
             if let Some(offset) = rows.keys().find(|offset| theirs.contains_key(offset)) {
@@ -133,12 +168,17 @@ impl Inner {
     }
 }
 
-fn decode(file: Bytes) -> BTreeMap<Offset, Row> {
+pub(crate) fn decode(file: Bytes) -> BTreeMap<Offset, Row> {
     let mut rows = BTreeMap::new();
     let reader = SerializedFileReader::new(file).unwrap();
     for row in reader.get_row_iter(None).unwrap() {
         let row: Row = columns(&row.unwrap()).collect();
-        assert!(rows.insert(row["offset"].parse().unwrap(), row).is_none());
+        let offset = row["offset"].parse().unwrap();
+        assert!(
+            rows.keys().last() < Some(&offset),
+            "{offset} is out of order"
+        );
+        rows.insert(offset, row);
     }
     rows
 }
@@ -157,6 +197,12 @@ fn text(field: &Field) -> String {
         Field::ListInternal(list) => join(list.elements().iter().map(text).collect(), ","),
         Field::Group(row) => join(columns(row).map(|(k, v)| format!("{k}={v}")).collect(), " "),
         other => other.to_string(),
+    }
+}
+
+impl fmt::Debug for ChaoticStore {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
     }
 }
 
@@ -200,6 +246,9 @@ impl ObjectStore for ChaoticStore {
         let delete = |inner: Arc<Inner>, path: Path| async move {
             inner.objects.delete(&path).await?;
             inner.observe(path.clone()).await;
+            if let Some(check) = inner.after_deletion.get() {
+                check(&Self(Arc::clone(&inner)), path.as_ref());
+            }
             Ok(path)
         };
         let requests = paths.and_then(move |path| store.request(&path, delete));

@@ -102,6 +102,7 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 25] = [
             "security",
             "metadata",
             "tiering",
+            "lake",
         ],
     ),
     // Only tests import it.
