@@ -104,6 +104,7 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 25] = [
             "security",
             "metadata",
             "tiering",
+            "lake",
         ],
     ),
     // Only tests import it.
