@@ -35,7 +35,7 @@ pub(crate) enum Protocol {
     /// The group leader assigns the partitions.
     Classic(ClassicGroup),
     /// The coordinator assigns the partitions.
-    Consumer(Box<ConsumerGroup>),
+    Consumer(ConsumerGroup),
 }
 
 impl Group {

@@ -171,7 +171,7 @@ impl Loader {
                 group.protocol =
                     Protocol::Classic(ClassicGroup::from_record(Arc::clone(&id), metadata));
             } else if let Some(consumer) = loaded.consumer.restore(Arc::clone(&id)) {
-                group.protocol = Protocol::Consumer(Box::new(consumer));
+                group.protocol = Protocol::Consumer(consumer);
             }
             if group.consumer().is_none() {
                 group.writer.write(consumer_keys);

@@ -46,6 +46,7 @@ mod tests {
 
     fn group(id: &str, offsets: i32) -> GroupSummary {
         GroupSummary {
+            is_consumer_group: false,
             id: id.into(),
             state: GroupState::Empty,
             members: 0,

@@ -152,7 +152,7 @@ fn heartbeat(
         if !consumer.members.is_empty() {
             tracing::info!(group = %group.id, "converted a classic group to a consumer group");
         }
-        group.protocol = Protocol::Consumer(Box::new(consumer));
+        group.protocol = Protocol::Consumer(consumer);
     }
     let member_id = (request.member_epoch >= 0).then_some(&*request.member_id);
     let consumer = available(group, context, member_id)?;
