@@ -103,10 +103,10 @@ def run(suite, broker):
         if broker.kind == "strandline":
             equal(broker.metric("strandline_partitions_with_late_transactions"), 0.0, "partitions with late transactions")
     with check("kafka-transactions forceTerminateTransaction"):
-        send(stuck := producer(broker, "stuck"), "second", b"e")
+        stuck = producer(broker, "stuck")
+        send(stuck, "second", b"e")
         transactions("forceTerminateTransaction", "--transactionalId", "stuck")
         wait_until(lambda: wire.list_offset(broker.bootstrap, "second", 0, wire.LATEST, isolation=1) == 4, "the abort")
-        del stuck
     with check("DumpLogSegments reads the state of the transactions, and everything else"):
         broker.terminate()
         dump_log_dir(broker.log_dir())
@@ -119,7 +119,7 @@ def run(suite, broker):
             if found:
                 last[found[1]] = found[2]
         require(last, "no line of a transaction in:\n" + "\n".join(lines[:10]))
-        equal(last, {**states, "ghost": "Empty"}, "the last state of each id")
+        equal(last, {**states, "ghost": "Empty", "stuck": "Empty"}, "the last state of each id")
     with check("the ongoing transaction continues after the stop"):
         broker.start()
         ongoing.commit_transaction(TIMEOUT)

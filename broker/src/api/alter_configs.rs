@@ -7,7 +7,6 @@ use strandline_metadata::{
     ConfigResourceType, RequestError, altered,
 };
 use strandline_types::AclOperation;
-use strandline_wire::ErrorCode;
 use strandline_wire::messages::alter_configs_response::{
     AlterConfigsResourceResponse, AlterConfigsResponse,
 };
@@ -15,9 +14,10 @@ use strandline_wire::messages::incremental_alter_configs_response::{
     AlterConfigsResourceResponse as IncrementalResourceResponse, IncrementalAlterConfigsResponse,
 };
 use strandline_wire::messages::{AlterConfigsRequest, IncrementalAlterConfigsRequest};
+use strandline_wire::{ErrorCode, StrBytes};
 
 use crate::api::access::{DENIED, message_of};
-use crate::api::context::RequestContext;
+use crate::api::context::{RequestContext, some_text};
 use crate::api::loggers::{self, BROKER_LOGGER};
 use crate::configs::Validator;
 use crate::error_codes::{Failure, failure};
@@ -50,7 +50,7 @@ pub(super) async fn handle_legacy(
         .map(|(r, (code, message))| {
             AlterConfigsResourceResponse::default()
                 .with_error_code(code.code())
-                .with_error_message(message.and_then(|why| message_of(code, &why)))
+                .with_error_message(message.and_then(|why| explain(r.resource_type, code, why)))
                 .with_resource_type(r.resource_type)
                 .with_resource_name(r.resource_name.clone())
         });
@@ -94,11 +94,19 @@ pub(super) async fn handle_incremental(
         .map(|(r, (code, message))| {
             IncrementalResourceResponse::default()
                 .with_error_code(code.code())
-                .with_error_message(message.and_then(|why| message_of(code, &why)))
+                .with_error_message(message.and_then(|why| explain(r.resource_type, code, why)))
                 .with_resource_type(r.resource_type)
                 .with_resource_name(r.resource_name.clone())
         });
     IncrementalAlterConfigsResponse::default().with_responses(responses.collect())
+}
+
+/// Kafka explains a denial on the cluster only for client metrics.
+fn explain(kind: i8, code: ErrorCode, why: String) -> Option<StrBytes> {
+    match ConfigResourceType::from_id(kind) {
+        Some(ConfigResourceType::ClientMetrics) => some_text(why),
+        _ => message_of(code, &why),
+    }
 }
 
 fn authorize(context: &RequestContext, kind: i8, name: &str) -> Result<(), Failure> {

@@ -12,7 +12,6 @@ use strandline_wire::messages::consumer_group_heartbeat_response::{Assignment, T
 use strandline_wire::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
 use strandline_wire::{ErrorCode, StrBytes};
 
-use crate::api::access::DENIED;
 use crate::api::context::{RequestContext, some_text, text};
 use crate::error_codes;
 use crate::features::{self, GROUPS_DISABLED};
@@ -57,7 +56,7 @@ async fn heartbeat(
     }
     for name in request.subscribed_topic_names.iter().flatten() {
         let access = context.require(Describe, Resource::topic(name));
-        access.map_err(|code| (code, Some(DENIED.into())))?;
+        access.map_err(|code| (code, None))?;
     }
     let mut request = convert(context, request);
     if let Some(regex) = groups.regex_to_match(&request) {

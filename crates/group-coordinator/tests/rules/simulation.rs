@@ -43,7 +43,7 @@ struct World {
 impl World {
     fn new(seed: u64) -> Self {
         let mut h = Harness::with(GroupConfig {
-            may_downgrade: seed % 5 != 0,
+            may_downgrade: !seed.is_multiple_of(5),
             initial_rebalance_delay_ms: 500,
             new_member_join_timeout_ms: SESSION_MS,
             ..config()
