@@ -73,7 +73,8 @@ class Client:
                                  session_timeout_ms=45_000, auto_commit_interval_ms=500)
         while is_running():
             with contextlib.suppress(KafkaConnectionError):
-                for batch in consumer.poll(200).values():
+                # kafka-python 3.0 loses an assignment that arrives after a poll has timed out.
+                for batch in consumer.poll(60_000).values():
                     for message in batch:
                         print("read", message.partition, message.offset)
         consumer.close()

@@ -25,9 +25,15 @@ impl ConsumerGroup {
         let Some(member) = self.members.get(id) else {
             return false;
         };
-        if (member.is_reconciled(self.target.epoch) && !has_new_subscription)
-            || may_own_any(owned, &member.current.revoking)
-        {
+        if may_own_any(owned, &member.current.revoking) {
+            // A member that used the classic protocol until now may have no deadline yet.
+            if !context.timers.is_set(&member.step_timer(&self.id)) {
+                member.restart_step(&self.id, context);
+            }
+            return false;
+        }
+        let is_done = member.is_reconciled(self.target.epoch) && member.current.revoking.is_empty();
+        if is_done && !has_new_subscription {
             return false;
         }
         let next = self.next_step(member, owned, context.cluster);

@@ -10,10 +10,10 @@ use std::sync::Arc;
 
 use strandline_coordinator::RecordError;
 
-use super::group::{ConsumerGroup, keys_of};
+use super::group::{ConsumerGroup, FIRST_EPOCH, keys_of};
 use super::member::Member;
 use crate::context::Context;
-use crate::records::{ConsumerKey, Current, Details, Epoch, Matches, MemberState, Target, Value};
+use crate::records::{ConsumerKey, Current, Details, Epoch, Matches, Target, Value};
 
 /// The last value of each key, with its position in the log where the order matters.
 #[derive(Debug, Default)]
@@ -64,12 +64,13 @@ impl StoredGroup {
         let mut group = ConsumerGroup::new(id);
         (group.epoch, group.topics_hash) = (epoch.epoch, epoch.stamp);
         group.target = self.target_epoch.unwrap_or(group.target);
+        group.target.epoch = group.target.epoch.max(FIRST_EPOCH);
         let mut repaired = BTreeSet::new();
         for member in self.take_members() {
             repaired.extend(restore_member(&mut group, member));
         }
         for (regex, (_, matches)) in self.matches {
-            if group.uses_regex(&regex) {
+            if !regex.is_empty() && group.uses_regex(&regex) {
                 // The version may be from another history of the metadata, so match again.
                 let matches = Matches {
                     names_version: i64::MIN,
@@ -114,6 +115,9 @@ fn restore_member(group: &mut ConsumerGroup, mut member: Member) -> Vec<Consumer
     }
     let mut repaired = Vec::new();
     let current = &mut member.current;
+    current
+        .revoking
+        .retain(|id, _| !current.assigned.contains_key(id));
     if current.owned().any(|id| group.owned.contains(id)) {
         current.assigned.retain(|id, _| !group.owned.contains(id));
         current.revoking.retain(|id, _| !group.owned.contains(id));
@@ -145,8 +149,7 @@ impl ConsumerGroup {
     pub(crate) fn start(&self, context: &mut Context<'_>) {
         for member in self.members.values() {
             member.restart_session(&self.id, context);
-            let current = &member.current;
-            if current.state == MemberState::Unrevoked && !current.revoking.is_empty() {
+            if !member.current.revoking.is_empty() {
                 member.restart_step(&self.id, context);
             }
         }
