@@ -47,6 +47,14 @@ impl RemoteTier {
         get_or_create(self.bucket(), self.cluster_id(), new).await
     }
 
+    /// Gives the bucket a new id for this cluster. Brokers whose metadata has the old id then
+    /// refuse the bucket.
+    pub async fn replace_identity(&self, id: Uuid) -> Result<(), TieringError> {
+        let originals = Vec::new();
+        let identity = BucketIdentity { id, originals }.encode();
+        Ok(self.bucket().put(&self.identity_key(), identity).await?)
+    }
+
     /// Returns the key of the id object.
     pub fn identity_key(&self) -> String {
         key::bucket_id(self.cluster_id())

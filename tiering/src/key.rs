@@ -16,7 +16,11 @@ use strandline_types::{BrokerId, LeaderEpoch, Offset, TopicId};
 use uuid::Uuid;
 
 use crate::error::TieringError;
+use crate::manifest::SegmentEntry;
 use crate::table::TABLES;
+
+/// The first part of the keys of the recovery catalogues. The cluster id follows it.
+pub const RECOVERY_PREFIX: &str = "recovery";
 
 /// The keys of one partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -45,7 +49,7 @@ pub(crate) fn last_run(cluster_id: &str, node_id: BrokerId) -> String {
 pub(crate) enum ObjectKind {
     /// A segment object, a sealed list or an object of a table. Manifests reference these.
     Data,
-    /// A manifest.
+    /// A manifest, or a cut of the recovery catalogue.
     Manifest,
     /// The record of a broker's last run.
     LastRun,
@@ -59,6 +63,13 @@ pub(crate) fn parse(key: &str) -> Option<(&str, ObjectKind)> {
     if let [TABLES, _, topic_id, cluster_id, _, ..] = parts.as_slice() {
         let is_ours = topic_id.parse::<TopicId>().is_ok();
         return is_ours.then_some((cluster_id, ObjectKind::Data));
+    }
+    if let [RECOVERY_PREFIX, cluster_id, folder, ..] = parts.as_slice() {
+        let kind = match *folder {
+            "cuts" => ObjectKind::Manifest,
+            _ => ObjectKind::Data,
+        };
+        return Some((cluster_id, kind));
     }
     let [hash, cluster_id, rest @ ..] = parts.as_slice() else {
         return None;
@@ -79,6 +90,12 @@ pub(crate) fn parse(key: &str) -> Option<(&str, ObjectKind)> {
 /// Returns the topic id in a key or prefix, if it has one.
 pub(crate) fn topic_id(key: &str) -> Option<TopicId> {
     key.split('/').nth(2)?.parse().ok()
+}
+
+/// Returns `true` if `name` can be the cluster id in a key.
+pub(crate) fn is_cluster_id(name: &str) -> bool {
+    let legal = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_' | b'.');
+    !name.is_empty() && !name.starts_with('.') && name.bytes().all(legal)
 }
 
 /// Returns `true` if `name` can be the first part of a key.
@@ -109,8 +126,7 @@ impl PartitionKeys {
     /// Creates the keys of a partition. Fails if the cluster id is empty, starts with `.`, or has
     /// characters other than letters, digits, `_`, `-` and `.`.
     pub fn new(cluster_id: &str, topic_id: TopicId, partition: i32) -> Result<Self, TieringError> {
-        let legal = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_' | b'.');
-        if cluster_id.is_empty() || cluster_id.starts_with('.') || !cluster_id.bytes().all(legal) {
+        if !is_cluster_id(cluster_id) {
             return Err(TieringError::Name(cluster_id.to_owned()));
         }
         let hash = crc32c::crc32c(topic_id.0.as_bytes());
@@ -161,6 +177,17 @@ impl PartitionKeys {
     /// Returns the key of a segment object.
     pub fn segment(&self, name: &SegmentName) -> String {
         self.absolute(&name.relative())
+    }
+
+    /// Returns the key at which to read a segment. It can belong to another cluster.
+    pub(crate) fn object(&self, entry: &SegmentEntry) -> String {
+        let key = self.segment(&entry.name());
+        let Some(lender) = entry.lender() else {
+            return key;
+        };
+        let parts = key.split('/').enumerate();
+        let parts = parts.map(|(at, part)| if at == 1 { lender } else { part });
+        parts.collect::<Vec<_>>().join("/")
     }
 }
 

@@ -27,12 +27,19 @@ pub struct LastRun {
     pub has_ended: bool,
 }
 
+impl LastRun {
+    /// Decodes the content of a `last-run` object.
+    pub fn decode(bytes: &[u8]) -> Option<Self> {
+        std::str::from_utf8(bytes).ok().and_then(parse)
+    }
+}
+
 impl RemoteTier {
     /// Returns the last run of this broker, if any.
     pub async fn last_run(&self) -> Result<Option<LastRun>, TieringError> {
         let found = self.bucket().get(&self.last_run_key()).await;
         match found {
-            Ok(text) => Ok(std::str::from_utf8(&text).ok().and_then(parse)),
+            Ok(text) => Ok(LastRun::decode(&text)),
             Err(error) if error.is_not_found() => Ok(None),
             Err(error) => Err(error.into()),
         }

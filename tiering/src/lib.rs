@@ -38,7 +38,7 @@ pub use inspect::{
     VerifyProgress, VerifyReport, describe_topic, verify_bucket,
 };
 pub use invariants::Violation;
-pub use key::{PartitionKeys, SegmentName};
+pub use key::{PartitionKeys, RECOVERY_PREFIX, SegmentName};
 pub use last_run::LastRun;
 pub use leadership::Leadership;
 pub use manifest::{

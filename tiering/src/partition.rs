@@ -1,5 +1,6 @@
 //! The broker's handle to the cold tier of one partition.
 
+mod borrowing;
 mod deletion;
 mod expiry;
 mod lookups;

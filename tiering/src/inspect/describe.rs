@@ -122,7 +122,7 @@ fn describe(found: &FoundPartition, snapshot: &Snapshot, is_per_segment: bool) -
     let mut ranges: Vec<StoredRange> = Vec::new();
     for entry in snapshot.segments.iter().filter(|e| e.last_offset >= start) {
         let location = if is_per_segment {
-            found.keys.segment(&entry.name())
+            found.keys.object(entry)
         } else {
             found.keys.absolute("")
         };

@@ -70,6 +70,8 @@ impl Discovered {
             match prefix.split('/').collect::<Vec<_>>()[..] {
                 // Brokers test the store here when they start.
                 ["probe"] => {}
+                // Another crate checks the recovery catalogues.
+                [key::RECOVERY_PREFIX] => {}
                 [TABLES] => self.has_tables = true,
                 [hash] | [hash, _] | [hash, _, _] if key::is_hash(hash) => next.push(prefix),
                 _ => match parse_partition(&prefix) {

@@ -106,7 +106,8 @@ pub struct Finding {
 }
 
 impl Finding {
-    pub(super) fn new(kind: FindingKind, key: &str, detail: impl Into<String>) -> Self {
+    /// Creates a finding that belongs to no partition.
+    pub fn new(kind: FindingKind, key: &str, detail: impl Into<String>) -> Self {
         Self {
             kind,
             partition: None,
@@ -159,7 +160,8 @@ pub struct Findings {
 }
 
 impl Findings {
-    pub(super) fn add(&mut self, finding: Finding) {
+    /// Adds a finding.
+    pub fn add(&mut self, finding: Finding) {
         self.problems += u64::from(finding.kind.is_problem());
         let count = self.counts.entry(finding.kind).or_default();
         *count += 1;

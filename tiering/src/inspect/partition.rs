@@ -195,8 +195,9 @@ impl PartitionCheck<'_> {
         }
         let findings = &mut self.result.findings;
         missing.retain(|lost| {
-            keys.relative(&lost.key)
-                .is_some_and(|name| live.contains(name))
+            // A borrowed object has another prefix.
+            let name = lost.key.rsplit('/').next();
+            name.is_some_and(|name| live.contains(name))
         });
         findings.extend(missing);
         for gap in snapshot.segments.iter().filter(|entry| entry.is_gap()) {

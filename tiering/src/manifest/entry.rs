@@ -4,12 +4,16 @@ use bytes::{BufMut, BytesMut};
 use strandline_types::{LeaderEpoch, NO_TIMESTAMP, Offset};
 use uuid::Uuid;
 
-use crate::key::SegmentName;
+use crate::key::{SegmentName, is_cluster_id};
 use crate::segment_object::EpochStart;
 use crate::wire::{DecodeError, FormatVersion, Reader, TaggedFields, put_string};
 
 const HAS_ABORTED: u8 = 1;
 const CONTIGUOUS: u8 = 2;
+/// The location of an object below the prefix of the same partition in another cluster.
+const BORROWED: u16 = 1;
+/// Tag of the field with that cluster's id.
+const LENDER_TAG: u16 = 3;
 
 /// How a segment's records are stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -71,8 +75,8 @@ pub struct SegmentEntry {
     pub logical_bytes: u64,
     /// Number of records. `None` for format version 1, which did not store the count.
     pub records: Option<u64>,
-    /// Location of the object. 0 is the partition's prefix in this bucket. Other values are
-    /// reserved for later versions.
+    /// Location of the object. 0 is the partition's prefix in this bucket. 1 is the prefix of
+    /// another cluster; see [`SegmentEntry::lender`].
     pub location: u16,
     pub(crate) tagged: TaggedFields,
 }
@@ -89,6 +93,18 @@ impl SegmentEntry {
     /// Returns `true` if the records of the range are lost and there is no object.
     pub fn is_gap(&self) -> bool {
         self.encoding == Encoding::Gap
+    }
+
+    /// Returns the id of the cluster that owns the object, if that is another cluster.
+    pub fn lender(&self) -> Option<&str> {
+        let field = self.tagged.get(LENDER_TAG);
+        let id = std::str::from_utf8(field.filter(|_| self.location == BORROWED)?).ok()?;
+        is_cluster_id(id).then_some(id)
+    }
+
+    pub(crate) fn set_lender(&mut self, cluster_id: &str) {
+        self.location = BORROWED;
+        self.tagged.set(LENDER_TAG, cluster_id.to_owned().into());
     }
 
     /// Creates a gap from `base_offset` to `last_offset` (both inclusive).
@@ -206,7 +222,7 @@ impl SegmentEntry {
             entry.location = r.u16(what)?;
             entry.tagged = TaggedFields::decode(r)?;
         }
-        if entry.location != 0 {
+        if entry.location != 0 && entry.lender().is_none() {
             let text = format!("location {} is unknown", entry.location);
             return Err(DecodeError::Invalid(text));
         }

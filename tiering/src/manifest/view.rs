@@ -113,8 +113,7 @@ impl ManifestView {
     pub fn references(&self, key: &str, last_offset: Offset) -> bool {
         let inline = first_ending_at(&self.manifest.inline, last_offset);
         let inline = inline.filter(|entry| entry.base_offset <= last_offset);
-        self.contains(last_offset)
-            && inline.is_none_or(|entry| self.keys.segment(&entry.name()) == key)
+        self.contains(last_offset) && inline.is_none_or(|entry| self.keys.object(entry) == key)
     }
 
     /// Estimates the timestamp of the record at `offset` without a request to the bucket. Assumes

@@ -54,20 +54,23 @@ impl MergeLimits {
     fn select<'m>(&self, manifest: &'m Manifest) -> Option<&'m [SegmentEntry]> {
         let first = manifest.inline.len().checked_sub(self.segments)?;
         let parts = manifest.inline.get(first..)?;
-        let is_small = |part: &SegmentEntry| {
-            !part.is_gap()
-                && part.object_bytes < SMALL_BYTES
-                && part.tagged.get(MERGED_TAG).is_none()
-        };
         let times = parts.iter().map(SegmentEntry::retention_timestamp);
         // Otherwise the merge would change how retention finds the age of some records.
         let with_time = parts.iter().filter(|part| part.max_timestamp >= 0).count();
-        let fits = parts.iter().all(is_small)
+        let fits = parts.iter().all(may_be_merged)
             && (with_time == 0 || with_time == parts.len())
             && parts.iter().map(|part| part.log_bytes).sum::<u64>() <= self.bytes
             && times.clone().max()?.saturating_sub(times.min()?) <= self.span_ms;
         fits.then_some(parts)
     }
+}
+
+/// Returns `true` if a merge may replace the segment while it is among the newest ones.
+pub(super) fn may_be_merged(entry: &SegmentEntry) -> bool {
+    !entry.is_gap()
+        && entry.object_bytes < SMALL_BYTES
+        && entry.tagged.get(MERGED_TAG).is_none()
+        && entry.lender().is_none()
 }
 
 impl RemotePartition {

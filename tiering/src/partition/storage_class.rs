@@ -41,7 +41,7 @@ impl RemotePartition {
             && let Some(entry) = view.segment_for_offset(end).await?
             && now_ms.saturating_sub(entry.created_ms) >= after_ms
         {
-            if entry.object_bytes >= MIN_OBJECT_BYTES {
+            if entry.object_bytes >= MIN_OBJECT_BYTES && entry.lender().is_none() {
                 let key = self.keys.segment(&entry.name());
                 self.bucket()
                     .set_storage_class(&key, entry.object_bytes, class)

@@ -125,7 +125,9 @@ impl RemotePartition {
         let mut visit = |entry: &SegmentEntry| {
             if entry.is_gap() {
                 uncovered.push(entry.base_offset..entry.next_offset());
-            } else if !unreferenced.remove(entry.name().relative().as_str()) {
+            } else if entry.lender().is_none()
+                && !unreferenced.remove(entry.name().relative().as_str())
+            {
                 return Err(TieringError::Missing {
                     key: self.keys.segment(&entry.name()),
                     last_offset: entry.last_offset,

@@ -67,7 +67,7 @@ pub(crate) struct SegmentRef {
 impl SegmentRef {
     pub(crate) fn new(keys: &PartitionKeys, entry: SegmentEntry, chunk_bytes: u64) -> Self {
         Self {
-            key: keys.segment(&entry.name()).into(),
+            key: keys.object(&entry).into(),
             layout: ChunkLayout::of(&entry, chunk_bytes),
             entry: Arc::new(entry),
         }
