@@ -83,6 +83,8 @@ SUITES = [
     Suite("cluster-flights-faulty", "stories/cluster_flights.py", "--faulty", "--small", limit=900, quick=False, **OWN_STORE),
     Suite("cluster-flights-moto", "stories/cluster_flights.py", "--store", "moto", "--small", limit=500, quick=False, **OWN_STORE),
     Suite("sweep", "stories/sweep.py", limit=500, quick=False, **OWN_STORE),
+    *(Suite(f"rebuild-{each}", "stories/rebuild.py", "--store", each, limit=600, quick=False, **OWN_STORE) for each in ("file", "s3")),
+    Suite("rebuild-edges", "stories/rebuild_edges.py", limit=600, quick=False, **OWN_STORE),
     Suite("cold-reads", "stories/cold_reads.py", limit=300, quick=False, **OWN_STORE),
     Suite("savings", "stories/savings.py", limit=500, quick=False, **OWN_STORE),
     Suite("tables", "stories/tables.py", limit=500, quick=False, **OWN_STORE),

@@ -16,6 +16,7 @@ use crate::authorization::Authorization;
 use crate::balancer::Balancer;
 use crate::coordinators::{GroupCoordinators, MarkerWriter, RetryPolicy, TransactionCoordinators};
 use crate::departures::Departures;
+use crate::export::Participant;
 use crate::fetch_session::FetchSessions;
 use crate::followed::Followed;
 use crate::metrics::BrokerMetrics;
@@ -50,6 +51,7 @@ pub(crate) struct Broker {
     pub(crate) markers: Arc<MarkerWriter>,
     pub(crate) producer_ids: Arc<ProducerIds>,
     pub(crate) balancer: Arc<Balancer>,
+    pub(crate) export: Arc<Participant>,
     pub(crate) followed: Followed,
     pub(crate) departures: Departures,
     pub(crate) sessions: FetchSessions,

@@ -14,7 +14,8 @@ use strandline_types::BrokerId;
 use crate::admin::{self, AdminError, BalanceOptions, DrainOptions, UndrainOptions};
 use crate::copy_bucket;
 use crate::format;
-use crate::inspect::{self, InspectFailure, Output, TierOptions, VerifyOptions};
+use crate::inspect::{self, Output, TierOptions, VerifyOptions};
+use crate::rebuild::{self, RebuildOptions};
 use crate::server;
 
 /// Exit code for an invalid setting or argument.
@@ -50,6 +51,12 @@ enum Command {
     /// and start the broker.
     #[command(name = "copy-bucket")]
     CopyBucket(CopyBucketArgs),
+    /// Brings a lost cluster back from its bucket, into the empty directories of this node.
+    ///
+    /// The command prints the recovery point of each partition and what is missing. It refuses if the
+    /// old cluster is still alive. If it is interrupted, run it again. Afterwards, start this node
+    /// with the same settings, and then the other nodes with empty directories.
+    Rebuild(RebuildArgs),
     /// Checks every manifest and object in a bucket: presence, checksums, gaps, overlaps and orphans.
     ///
     /// The command only reads, and brokers may use the bucket while it runs. It downloads all tiered
@@ -117,6 +124,14 @@ struct CopyBucketArgs {
 }
 
 #[derive(Debug, Args)]
+struct RebuildArgs {
+    #[command(flatten)]
+    options: RebuildOptions,
+    #[command(flatten)]
+    settings: ServerArgs,
+}
+
+#[derive(Debug, Args)]
 struct VerifyArgs {
     /// URL of the bucket, such as s3://bucket/prefix or file:///srv/data/bucket
     bucket: String,
@@ -160,10 +175,15 @@ pub fn run() -> ExitCode {
     match cli.command.unwrap_or(Command::Server(cli.server)) {
         Command::Server(args) => run_server(&args),
         Command::CopyBucket(args) => copy_bucket(&args),
-        Command::Verify(args) => inspect_bucket(args.settings, Some(args.bucket), |config| {
+        Command::Rebuild(RebuildArgs { options, settings }) => {
+            with_bucket(settings, Some(options.from.clone()), |config| {
+                rebuild::run(config.clone(), &options)
+            })
+        }
+        Command::Verify(args) => with_bucket(args.settings, Some(args.bucket), |config| {
             inspect::verify(config, &args.options)
         }),
-        Command::Tier(args) => inspect_bucket(args.settings, args.bucket, |config| {
+        Command::Tier(args) => with_bucket(args.settings, args.bucket, |config| {
             inspect::tier(config, &args.options)
         }),
         Command::Drain(options) => finish_admin(admin::drain(&options)),
@@ -290,11 +310,11 @@ fn copy_bucket(args: &CopyBucketArgs) -> ExitCode {
     }
 }
 
-/// Runs a command that reads a bucket. `url` overrides the bucket in the settings.
-fn inspect_bucket(
+/// Runs a command that uses a bucket. `url` overrides the bucket in the settings.
+fn with_bucket<E: std::error::Error>(
     mut settings: ServerArgs,
     url: Option<String>,
-    command: impl FnOnce(&BrokerConfig) -> Result<Output, InspectFailure>,
+    command: impl FnOnce(&BrokerConfig) -> Result<Output, E>,
 ) -> ExitCode {
     settings
         .set

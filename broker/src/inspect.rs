@@ -9,7 +9,10 @@ use prometheus_client::registry::Registry;
 use strandline_bucket::{Bucket, OpenBucketError};
 use strandline_config::BrokerConfig;
 use strandline_env::Clock;
-use strandline_tiering::{InspectError, VerifyProgress, describe_topic, verify_bucket};
+use strandline_recovery::verify_catalogues;
+use strandline_tiering::{
+    InspectError, VerifyProgress, VerifyReport, describe_topic, verify_bucket,
+};
 
 use crate::progress::ProgressDisplay;
 use crate::server;
@@ -67,7 +70,7 @@ pub(crate) fn verify(
         let orphan_before_ms = clock.now_ms() - i64::from(options.orphan_age_minutes) * 60_000;
         let (progress, display) = (VerifyProgress::default(), ProgressDisplay::new());
         let report = tokio::select! {
-            report = verify_bucket(bucket, orphan_before_ms, &progress) => report,
+            report = verify_all(bucket, orphan_before_ms, &progress) => report,
             never = display.show(|elapsed| text::progress(&progress, elapsed), clock) => never,
         };
         display.end();
@@ -80,6 +83,16 @@ pub(crate) fn verify(
     };
     let has_problems = report.findings.problems > 0;
     Ok(Output { text, has_problems })
+}
+
+async fn verify_all(
+    bucket: &Arc<Bucket>,
+    orphan_before_ms: i64,
+    progress: &VerifyProgress,
+) -> Result<VerifyReport, InspectError> {
+    let mut report = verify_bucket(bucket, orphan_before_ms, progress).await?;
+    verify_catalogues(bucket, &mut report.findings).await;
+    Ok(report)
 }
 
 /// Describes a topic in the configured bucket.

@@ -31,10 +31,11 @@ use tokio::net::TcpListener;
 use crate::broker::Broker;
 use crate::health::{Health, Node, Phase};
 use crate::http::{self, HttpState};
+use crate::peers::Peers;
 use crate::server::controller::ControllerNode;
 use crate::server::error::ServerError;
 use crate::server::stop::begin_stop;
-use crate::{followers, group_tracking, housekeeping};
+use crate::{export, followers, group_tracking, housekeeping};
 
 pub(crate) use open::{Sockets, open};
 pub(crate) use stop::stop_signal;
@@ -111,6 +112,7 @@ async fn serve(config: BrokerConfig) -> Result<(), ServerError> {
         never = become_ready(&broker, &node, &health) => never,
         why = failed(&broker) => Some(why),
         why = bucket_check::check_later(&broker) => Some(why),
+        why = export_until_rebuilt(&broker) => Some(why),
     };
     tracing::info!("stopping");
     begin_stop(
@@ -121,7 +123,10 @@ async fn serve(config: BrokerConfig) -> Result<(), ServerError> {
         &clock,
     )
     .await;
-    if !matches!(failure, Some(ServerError::Replaced(_))) {
+    if !matches!(
+        failure,
+        Some(ServerError::Replaced(_) | ServerError::Rebuilt)
+    ) {
         hand_over(&broker).await;
     }
     shutdown.cancel();
@@ -141,6 +146,7 @@ async fn become_ready<T>(broker: &Broker, node: &Node, health: &Health) -> T {
 }
 
 fn start_tasks(broker: &Arc<Broker>, registry: &MetricsRegistry, shutdown: &Shutdown) {
+    broker.host().expect_cut();
     tier::start_tiering(&broker.host(), &broker.metadata, registry, shutdown);
     bucket_survey::start(&broker.host(), &broker.metadata, shutdown);
     disk_watermark::start(&broker.host(), shutdown);
@@ -151,6 +157,25 @@ fn start_tasks(broker: &Arc<Broker>, registry: &MetricsRegistry, shutdown: &Shut
     broker.balancer.start(shutdown);
     isr::start(&broker.host(), shutdown);
     restore::start(&broker.host(), shutdown);
+}
+
+/// Exports the recovery catalogue. Returns only if the cluster was rebuilt on other nodes.
+async fn export_until_rebuilt(broker: &Broker) -> ServerError {
+    let Broker {
+        config,
+        controller,
+        metadata,
+        network,
+        clock,
+        ..
+    } = broker;
+    let peers = Peers::new(config, controller, metadata, &network.tls, clock);
+    export::run(&broker.export, metadata, peers).await;
+    // The end of this run must not replace the new cluster's record of its own.
+    if let Some(tier) = broker.replicas.tier() {
+        tier.set_locked(true);
+    }
+    ServerError::Rebuilt
 }
 
 /// Moves leadership to other nodes before this node stops.

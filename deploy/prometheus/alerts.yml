@@ -104,6 +104,13 @@ groups:
         annotations:
           summary: "The uploads of {{ $value }} partitions are overdue"
           runbook_url: docs/operations/alerts.md#strandlineuploadsoverdue
+      - alert: StrandlineRecoveryPointStale
+        expr: max by (job, namespace) (strandline_recovery_point_age_seconds{job="strandline"}) > 300
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A rebuild from the bucket would lose the last {{ $value | humanizeDuration }}"
+          runbook_url: docs/operations/alerts.md#strandlinerecoverypointstale
       - alert: StrandlineRecordsRefused
         expr: sum by (job, namespace) (strandline_refusing_partitions{job="strandline"}) > 0
         for: 1m

@@ -245,6 +245,19 @@ tests:
             exp_annotations:
               summary: Group crashed lags by 15m 0s in t
               runbook_url: docs/operations/alerts.md#strandlineconsumerlag
+  - name: "RecoveryPointStale: the export has stopped"
+    interval: 1m
+    input_series:
+      - {series: 'strandline_recovery_point_age_seconds{job="strandline",instance="a"}', values: 20 600x9}
+    alert_rule_test:
+      - {alertname: StrandlineRecoveryPointStale, eval_time: 5m}
+      - alertname: StrandlineRecoveryPointStale
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {job: strandline, severity: warning}
+            exp_annotations:
+              summary: A rebuild from the bucket would lose the last 10m 0s
+              runbook_url: docs/operations/alerts.md#strandlinerecoverypointstale
   - name: "HangingTransaction: a transaction stays open"
     interval: 1m
     input_series:

@@ -19,6 +19,7 @@ mod observer;
 mod peers;
 mod quorum;
 mod raft;
+mod rebuild;
 mod record;
 mod recover;
 mod requests;
@@ -54,6 +55,10 @@ pub use image::{
 pub use image::{AppliedQuota, QuotaValues, QuotasImage};
 pub use invariants::check as check_invariants;
 pub use raft::{QuorumState, QuorumVoter, Recovered};
+pub use rebuild::{
+    REBUILD_MARKER, create_from_image, decode_records, encode_records, has_unfinished_rebuild,
+    new_cluster_id,
+};
 pub use record::{BalanceRecord, BrokerDrainRecord};
 pub use record::{
     BrokerLeadershipsRecord, BrokerRegistrationChangeRecord, BucketRecord, ConfigRecord,
@@ -65,4 +70,5 @@ pub use record::{
 pub use record::{ClientQuotaRecord, EntityType, QuotaEntity, QuotaKey, QuotaValue};
 pub use recover::recover;
 pub use strandline_peer::{ClusterSecret, PeerEncryption, PeerStream, Secured};
+pub use strandline_replication::Reassignment;
 pub use strandline_types::BrokerList;

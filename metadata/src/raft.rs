@@ -22,7 +22,7 @@ pub(crate) use node::{Leadership, RaftNode, RaftNodeOptions};
 pub(crate) use pull::{ImageStore, KnownLeader, PULL_WAIT, apply_pull_response, pull_request};
 pub(crate) use receiver::refuse;
 pub use recover::Recovered;
-pub(crate) use recover::recover;
+pub(crate) use recover::{begin_with, recover};
 pub use state::{QuorumState, QuorumVoter};
 pub(crate) use state_machine::Published;
 pub(crate) use voters::LostEntries;

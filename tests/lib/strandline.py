@@ -34,7 +34,10 @@ DEFAULTS = {
     "remote.log.storage.system.enable": "true",
     # Tests must not depend on how full the machine's disk is.
     "strandline.disk.watermark.percent": "100",
+    "strandline.recovery.interval.ms": os.environ.get("STRANDLINE_TEST_EXPORT_MS", "0"),
 }
+# Exports the recovery catalogue often, so that it meets the faults of a suite.
+EXPORTING = {"strandline.recovery.interval.ms": "1000"}
 
 
 def binary():

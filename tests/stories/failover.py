@@ -38,6 +38,7 @@ from cluster import EXPECTED_AFTER_FAULTS, Cluster  # noqa: E402
 from confluent_kafka import OFFSET_INVALID, Consumer, KafkaException, Producer, TopicPartition  # noqa: E402
 from confluent_kafka.admin import AdminClient, NewTopic  # noqa: E402
 from hosts import Hosts  # noqa: E402
+from strandline import EXPORTING  # noqa: E402
 
 # With STRANDLINE_TEST_DEBUG=cgrp,topic,fetch the consumer in `Mover` prints librdkafka's debug log.
 DEBUG = {"debug": contexts, "log_level": 7} if (contexts := os.environ.get("STRANDLINE_TEST_DEBUG")) else {}
@@ -45,6 +46,7 @@ NODES = (1, 2, 3)
 SESSION_S = 3
 TOPIC, PARTITIONS = kill_loop.TOPIC, kill_loop.PARTITIONS
 SETTINGS = {
+    **EXPORTING,
     "broker.session.timeout.ms": str(1000 * SESSION_S), "broker.heartbeat.interval.ms": "500", "strandline.cluster.secret": "quiet",
     "offsets.topic.num.partitions": "3", "transaction.state.log.num.partitions": "3", "log.segment.bytes": "1048576",
     "log.retention.check.interval.ms": "500", "remote.log.manager.task.interval.ms": "500", "log.local.retention.ms": "2000",

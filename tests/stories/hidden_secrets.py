@@ -60,6 +60,7 @@ def secret_settings(folder, closed):
         "ssl.keystore.password": "MARK-keystore", "ssl.truststore.password": "MARK-truststore",
         "sasl.jaas.config": f'Plain required user_alice="${{file:{file}:alice}}";',
         "sasl.oauthbearer.jwks.endpoint.url": f"http://MARK-user:MARK-jwks@{closed}/keys?sig=MARK-query",
+        "strandline.recovery.secret": "MARK-recovery",
         "strandline.cluster.secret": "MARK-cluster", "strandline.store.proxy.url": f"http://MARK-user:MARK-proxy@{closed}",
         "strandline.http.token": f"${{file:{file}:token}}", "strandline.http.password": "MARK-http",
         "strandline.table.catalog.token": "MARK-catalog", "strandline.table.catalog.oauth.client.secret": "MARK-oauth",

@@ -29,9 +29,10 @@ from confluent_kafka import Consumer, TopicPartition  # noqa: E402
 from prometheus import ALERTS, Prometheus, promtool  # noqa: E402
 from reassignment import create  # noqa: E402
 from replica_repairs import configure  # noqa: E402
+from strandline import EXPORTING  # noqa: E402
 
 # Leaders stay where a test has put them, even if it freezes a broker.
-SETTINGS = {"offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1", "broker.session.timeout.ms": "60000",
+SETTINGS = {**EXPORTING, "offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1", "broker.session.timeout.ms": "60000",
             "replica.lag.time.max.ms": "60000", "log.retention.ms": "-1", "strandline.cache.memory.bytes": "16777216"}
 ODD_GROUP = 'a "b"} 1\n\\é'
 # Records are a minute apart and began a day ago, so the lag in time identifies a record.

@@ -22,10 +22,10 @@ from faulty_store import DENY, EXPECTED_WITHOUT_THE_STORE, HANG, FaultyStore  # 
 from flight_topic import LIMIT_S, RECORDS_PER_MIB, SWEEPING, FlightTopic  # noqa: E402
 from mounts import SmallDisk  # noqa: E402
 from seaweed import SeaweedFS  # noqa: E402
-from strandline import Strandline  # noqa: E402
+from strandline import EXPORTING, Strandline  # noqa: E402
 
 DISK_MIB, WATERMARK = 64, 40
-SETTINGS = {**SWEEPING, "strandline.disk.watermark.percent": str(WATERMARK), "broker.heartbeat.interval.ms": "500",
+SETTINGS = {**EXPORTING, **SWEEPING, "strandline.disk.watermark.percent": str(WATERMARK), "broker.heartbeat.interval.ms": "500",
             "offsets.topic.num.partitions": "1", "auto.leader.rebalance.enable": "false"}
 # Only the watermark frees disk space in a topic with these settings.
 KEEPS_LOCAL_COPIES = {"local_retention_bytes": -2, "file_delete_delay_ms": 60_000}

@@ -21,10 +21,12 @@ from broker import die_with_parent  # noqa: E402
 from checks import Failed, Suite, equal, require, wait_until  # noqa: E402
 from clients import JAVA  # noqa: E402
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition  # noqa: E402
+from strandline import EXPORTING  # noqa: E402
 
 PARTITIONS = 3
 WORDS = ["strand", "line", "tide", "shore", "wave", "moon", "sand", "shell", "foam", "gull"]
 SETTINGS = {
+    **EXPORTING,
     "transaction.abort.timed.out.transaction.cleanup.interval.ms": "500",
     "transaction.state.log.num.partitions": "4",
     "group.min.session.timeout.ms": "1000",

@@ -15,6 +15,7 @@ import load  # noqa: E402
 from checks import Failed, Suite, require, wait_until  # noqa: E402
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition  # noqa: E402
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource  # noqa: E402
+from strandline import EXPORTING  # noqa: E402
 
 TOPIC = "history"
 TIMEOUT = 30
@@ -202,7 +203,7 @@ def main():
     chosen = options.parse_args()
     suite = Suite("transactions-tiers")
     print(f"seed {chosen.seed}", flush=True)
-    broker = brokers.make({"offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "2"})
+    broker = brokers.make({**EXPORTING, "offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "2"})
     with suite.story(), broker:
         run(suite, broker, chosen.seed, chosen.places)
         brokers.check_log(suite, broker)

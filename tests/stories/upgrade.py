@@ -31,7 +31,8 @@ FEATURE, LEVEL = "strandline.metadata.version", 1
 SETTINGS = {"offsets.topic.num.partitions": "3", "transaction.state.log.num.partitions": "3", "strandline.cluster.secret": "quiet",
             "replica.selector.class": "org.apache.kafka.common.replica.RackAwareReplicaSelector"}
 # Only this version knows these settings. They make it sweep the bucket and delete merged objects during the test.
-NEW_SETTINGS = {"strandline.disk.watermark.percent": "100", "strandline.tier.sweep.interval.ms": "3000", "strandline.tier.delete.delay.ms": "5000"}
+NEW_SETTINGS = {"strandline.recovery.interval.ms": "1000",
+                "strandline.disk.watermark.percent": "100", "strandline.tier.sweep.interval.ms": "3000", "strandline.tier.delete.delay.ms": "5000"}
 # The number of small segments that the broker merges.
 MERGED = 24
 

@@ -13,6 +13,7 @@ use strandline_wire::messages::describe_log_dirs_response::{
 
 use crate::api::context::{RequestContext, text};
 use crate::balancer::messages::{self, BALANCER_TAG};
+use crate::export::messages::EXPORT_TAG;
 
 pub(super) async fn handle(
     context: &RequestContext,
@@ -22,6 +23,20 @@ pub(super) async fn handle(
         let usage = context.broker.balancer.own_usage().await;
         let fields = usage.as_ref().map(messages::tagged).unwrap_or_default();
         return DescribeLogDirsResponse::default().with_unknown_tagged_fields(fields);
+    }
+    if let Some(field) = request.unknown_tagged_fields.get(&EXPORT_TAG) {
+        let sender = context.sender(&request.unknown_tagged_fields);
+        let response = match serde_json::from_slice(field) {
+            _ if !matches!(sender, Ok(Some(_))) => {
+                Err("the sender is not a registered broker".to_owned())
+            }
+            Ok(request) => context.broker.export.handle(request).await,
+            Err(error) => Err(error.to_string()),
+        };
+        // These types always encode. The exporter would reject an empty field.
+        let field = serde_json::to_vec(&response).unwrap_or_default();
+        return DescribeLogDirsResponse::default()
+            .with_unknown_tagged_field(EXPORT_TAG, field.into());
     }
     let requested: Option<HashSet<(&str, i32)>> = request.topics.as_ref().map(|topics| {
         let of = topics.iter().map(|t| (t.topic.as_str(), &t.partitions));

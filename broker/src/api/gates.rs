@@ -15,6 +15,7 @@ use crate::api::access::DENIED;
 use crate::api::context::RequestContext;
 use crate::api::refusals::Refusal;
 use crate::balancer::messages::BALANCER_TAG;
+use crate::export::messages::EXPORT_TAG;
 
 const CLUSTER: Resource<'_> = Resource::CLUSTER;
 
@@ -128,12 +129,13 @@ fn add_offsets(context: &RequestContext, id: &str, group: &str) -> Result<(), Er
     context.require(Read, Resource::group(group))
 }
 
-/// Only brokers ask for the disk usage that the balancer needs.
+/// Only brokers ask for the disk usage that the balancer needs, or for a step of a cut.
 fn describe_log_dirs(
     context: &RequestContext,
     request: &m::DescribeLogDirsRequest,
 ) -> Result<(), ErrorCode> {
-    match request.unknown_tagged_fields.contains_key(&BALANCER_TAG) {
+    let has = |tag| request.unknown_tagged_fields.contains_key(tag);
+    match has(&BALANCER_TAG) || has(&EXPORT_TAG) {
         true => context.require(ClusterAction, CLUSTER),
         false => context.require(Describe, CLUSTER),
     }

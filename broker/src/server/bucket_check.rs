@@ -4,16 +4,19 @@
 //! its local records and checks again later. Until then the tier is locked, so nothing is uploaded
 //! and no leader deletes a local copy.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use strandline_bucket::StoreKind;
 use strandline_env::random_uuid;
 use strandline_hosting::vouching;
 use strandline_metadata::Metadata;
+use strandline_recovery::{Catalogue, RecoveryError};
 use strandline_telemetry::Throttle;
 use strandline_tiering::{BucketIdentity, LastRun, RemoteTier};
 
 use crate::broker::Broker;
+use crate::export;
 use crate::server::error::ServerError;
 
 /// How long startup waits for a remote store.
@@ -88,7 +91,7 @@ pub(super) async fn check_later(broker: &Broker) -> ServerError {
     while let Some(tier) = broker.replicas.tier().filter(|tier| tier.is_locked()) {
         match try_unlock(broker, tier, &url, &mut must_compare).await {
             Ok(()) => tracing::info!(%url, "the object store is reachable and passed its check"),
-            Err(ServerError::RolledBack) => return ServerError::RolledBack,
+            Err(fatal @ (ServerError::RolledBack | ServerError::Rebuilt)) => return fatal,
             Err(error) => {
                 if lines.pass(broker.clock.monotonic_ms()).is_some() {
                     let error = cause(&error);
@@ -130,6 +133,7 @@ fn is_outage(error: &ServerError) -> bool {
     match error {
         ServerError::Bucket { source, .. } => source.is_retriable(),
         ServerError::Tier(source) => source.is_retriable(),
+        ServerError::Catalogue(RecoveryError::Bucket(source)) => source.is_retriable(),
         _ => false,
     }
 }
@@ -152,6 +156,7 @@ async fn identify_bucket(
     // the metadata, so a concurrent initialization cannot cause a false `EmptyBucket` error.
     let image = metadata.image();
     if let Some(found) = tier.find_identity().await? {
+        check_catalogue(metadata, tier, url, &found).await?;
         return Ok(found);
     }
     match image.bucket() {
@@ -163,4 +168,25 @@ async fn identify_bucket(
         }),
         _ => Ok(tier.identity(random_uuid()).await?),
     }
+}
+
+/// Fails if this node's metadata must not continue the recovery catalogue in the bucket.
+async fn check_catalogue(
+    metadata: &Metadata,
+    tier: &RemoteTier,
+    url: &str,
+    found: &BucketIdentity,
+) -> Result<(), ServerError> {
+    let catalogue = Catalogue::new(Arc::clone(tier.bucket()), metadata.cluster_id());
+    if let Some(known) = metadata.image().bucket() {
+        return match known.url == url && export::was_rebuilt(&catalogue, known, found).await {
+            true => Err(ServerError::Rebuilt),
+            false => Ok(()),
+        };
+    }
+    // A new cluster with the old id would replace the catalogue with its own empty state.
+    if catalogue.numbers().await?.is_empty() || metadata.image().bucket().is_some() {
+        return Ok(());
+    }
+    Err(ServerError::NeedsRebuild(metadata.cluster_id().to_owned()))
 }

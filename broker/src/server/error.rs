@@ -69,6 +69,19 @@ pub(crate) enum ServerError {
          compares its logs with the bucket"
     )]
     RolledBack,
+    #[error(
+        "the cluster was rebuilt from the bucket, and this node belongs to the old one: start it with empty directories to join the rebuilt cluster"
+    )]
+    Rebuilt,
+    #[error("a rebuild has not finished in {}: run 'strandline rebuild' again", .0.display())]
+    UnfinishedRebuild(PathBuf),
+    #[error(
+        "the bucket holds a recovery catalogue of cluster {0}, but this node's metadata is new: empty the directories of all nodes and run \
+         'strandline rebuild', or give the new cluster another strandline.cluster.id"
+    )]
+    NeedsRebuild(String),
+    #[error("cannot read the recovery catalogue")]
+    Catalogue(#[from] strandline_recovery::RecoveryError),
     #[error("all log directories failed")]
     AllLogDirsFailed(#[source] LogError),
     #[error("the broker must stop")]

@@ -8,6 +8,7 @@ use strandline_env::{Clock, Shutdown, Tasks};
 use strandline_log::DiskReserve;
 use strandline_metadata::{
     ClusterOptions, ClusterSecret, Metadata, MetadataOptions, PeerEncryption,
+    has_unfinished_rebuild,
 };
 use strandline_types::BrokerId;
 use tokio::net::TcpListener;
@@ -28,6 +29,11 @@ pub(super) async fn open_metadata(
     (clock, tasks, shutdown): (&Clock, &Tasks, &Shutdown),
 ) -> Result<Metadata, ServerError> {
     let config = live.get();
+    if has_unfinished_rebuild(&config.metadata_log_dir) {
+        return Err(ServerError::UnfinishedRebuild(
+            config.metadata_log_dir.clone(),
+        ));
+    }
     check_sasl(&config, &security.sasl_metrics)?;
     let node_id = BrokerId(config.settings.node_id);
     let is_in_cluster = config.is_in_cluster();

@@ -26,6 +26,7 @@ use crate::coordinators::{
     TransactionCoordinators,
 };
 use crate::departures::Departures;
+use crate::export::Participant;
 use crate::features;
 use crate::fetch_session::FetchSessions;
 use crate::followed::Followed;
@@ -110,6 +111,7 @@ pub(crate) async fn open(
         started: host.clock.instant(),
         quotas: Quotas::new(registry, &host.clock),
         balancer: Balancer::new(&host, &metadata, &security.tls),
+        export: Participant::new(&host, &cluster_id, registry),
         cleaner: CleanerThreads::new(host.clone(), Arc::clone(&metrics.cleaner)),
         node_id,
         broker_epoch: run.broker_epoch,

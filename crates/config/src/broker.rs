@@ -202,6 +202,12 @@ impl BrokerConfig {
         (next, errors)
     }
 
+    /// Returns how long after a cut of the recovery catalogue the next one counts as late, in ms.
+    pub fn cut_timeout_ms(&self) -> i64 {
+        let interval_ms = self.strandline.recovery_interval_ms.cast_signed();
+        (2 * interval_ms).max(20_000)
+    }
+
     /// Returns `false` for a standalone node.
     pub fn is_in_cluster(&self) -> bool {
         let votes = |voter: &VoterAddress| voter.node_id.0 == self.settings.node_id;

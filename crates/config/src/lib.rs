@@ -61,6 +61,7 @@ pub use properties::{PropertiesError, Property, parse_properties};
 pub use providers::ReadFile;
 pub use reference::reference_markdown;
 pub use sasl::SaslSettings;
+pub use secrets::may_be_secret;
 pub use ssl::SslSettings;
 pub use strandline::StrandlineSettings;
 pub use throttled::lists_replica;

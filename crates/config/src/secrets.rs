@@ -2,6 +2,11 @@
 
 pub(crate) const HIDDEN: &str = "[hidden]";
 
+/// Returns `true` if a broker setting is a password, or if this version does not know it.
+pub fn may_be_secret(name: &str) -> bool {
+    crate::layers::setting_of(name).is_none_or(|it| it.config_type.is_sensitive())
+}
+
 /// Hides the user, the password and the query if the setting is a URL. The value may be invalid.
 pub(crate) fn hide_in_url(name: &str, value: &str) -> String {
     let is_url = name.ends_with(".url") || name.ends_with(".endpoint");

@@ -83,6 +83,12 @@ settings! {
     tier_sweep_interval_ms: i64 = long("strandline.tier.sweep.interval.ms", "86400000").at_least(0).dynamic();
     "How long an expired, merged or swept object stays in the bucket, in ms. Reads in progress can finish during this time."
     tier_delete_delay_ms: i64 = long("strandline.tier.delete.delay.ms", "600000").at_least(0);
+    "Time between two exports of the recovery catalogue, in ms. 0 stops the export. See `docs/operations/rebuild.md`."
+    recovery_interval_ms: u64 = long("strandline.recovery.interval.ms", "30000").between(0, 86_400_000).dynamic();
+    "Whether the recovery catalogue also holds the un-tiered records of tiered topics. These records are then uploaded twice. Without them, a rebuild loses up to `strandline.tier.max.delay.ms` of records, and transactions can lose a part."
+    recovery_untiered_enable: bool = boolean("strandline.recovery.untiered.enable", "true").dynamic();
+    "Passphrase that encrypts the metadata in the recovery catalogue. A rebuild needs it. If not set, the catalogue holds the salted SCRAM credentials without encryption."
+    recovery_secret: Option<Secret> = optional("strandline.recovery.secret", Password).check("PASSWORD, not empty", is_not_empty);
     "Base URL of the Iceberg REST catalogue, without `/v1`. See `docs/operations/iceberg.md`."
     table_catalog_url: Option<String> = optional("strandline.table.catalog.url", Text).check("`http://` or `https://` URL", is_http_url);
     "Warehouse to request from the catalogue."

@@ -85,6 +85,11 @@ impl Controller {
         self.await_applied(DEFAULT_TIMEOUT, altered).await
     }
 
+    /// Returns the cluster's bucket according to the metadata.
+    pub(crate) fn bucket(&self) -> Option<strandline_metadata::BucketRecord> {
+        self.metadata.image().bucket().cloned()
+    }
+
     /// Waits until this broker has applied the controller's current metadata. Returns `false` if
     /// the controller does not respond.
     pub async fn has_newest_metadata(&self) -> bool {

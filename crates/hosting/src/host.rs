@@ -1,6 +1,7 @@
 //! [`Host`], the shared context of the background tasks that work on a broker's partitions.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use strandline_config::LiveConfig;
 use strandline_env::{Clock, Pool, Tasks};
@@ -26,4 +27,29 @@ pub struct Host {
     pub io: Pool,
     /// Background tasks. If one panics, the broker exits with an error.
     pub tasks: Tasks,
+}
+
+impl Host {
+    /// Lets partitions with transactions wait for the next cut of the recovery catalogue before
+    /// they tier their records. Call this at startup, after each cut, and when the export stops.
+    pub fn expect_cut(&self) {
+        let config = self.config.get();
+        let ours = &config.strandline;
+        let by_ms = match ours.recovery_interval_ms > 0 && ours.recovery_untiered_enable {
+            true => self.clock.monotonic_ms() + config.cut_timeout_ms(),
+            false => i64::MIN,
+        };
+        let next_cut_by_ms = &self.replicas.neighbours().next_cut_by_ms;
+        next_cut_by_ms.store(by_ms, Ordering::Relaxed);
+    }
+
+    /// Returns `false` if a rebuild has given the bucket another id, or if the id cannot be read.
+    /// The broker must then not raise its leader epochs above those in the bucket.
+    pub(crate) async fn owns_bucket(&self) -> bool {
+        let (Some(tier), Some(known)) = (self.replicas.tier(), self.controller.bucket()) else {
+            return true;
+        };
+        let found = tier.find_identity().await;
+        found.is_ok_and(|found| found.is_none_or(|found| found.id == known.id))
+    }
 }

@@ -2,7 +2,7 @@
 //! task.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU32};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32};
 
 use arc_swap::ArcSwap;
 use strandline_config::LiveConfig;
@@ -28,6 +28,8 @@ pub(crate) struct Neighbours {
     pub(crate) client_load: ClientLoad,
     /// Whether a disk stays above its watermark without the local copies of tiered segments.
     pub(crate) is_above_watermark: AtomicBool,
+    /// The monotonic time until which partitions with transactions wait for the next cut.
+    pub(crate) next_cut_by_ms: AtomicI64,
 }
 
 impl Neighbours {
@@ -41,6 +43,7 @@ impl Neighbours {
             missing_epochs: AtomicU32::new(0),
             client_load: ClientLoad::default(),
             is_above_watermark: AtomicBool::new(false),
+            next_cut_by_ms: AtomicI64::new(i64::MIN),
         }
     }
 

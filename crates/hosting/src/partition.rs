@@ -7,6 +7,7 @@ pub(crate) mod aborted;
 mod commit;
 mod damage;
 mod error;
+pub(crate) mod export;
 pub(crate) mod first_unread;
 mod followed_leader;
 pub(crate) mod following;
@@ -21,8 +22,9 @@ mod transactions;
 mod waiters;
 pub(crate) mod watch;
 
+use std::ops::Range;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI32, AtomicU32, Ordering};
 
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
@@ -92,6 +94,10 @@ pub struct Partition {
     /// The leader epoch in which a successful fetch showed that this follower's log matches the
     /// leader's log, or -1.
     confirmed_in: AtomicI32,
+    /// The high watermark stands still while this is above zero.
+    commit_holds: AtomicU32,
+    /// The offsets in the newest cut of the recovery catalogue that this broker knows.
+    in_cut: Mutex<Range<Offset>>,
     neighbours: Arc<Neighbours>,
     waiters: Waiters,
     room: AppendRoom,
@@ -123,6 +129,8 @@ impl Partition {
             cannot_truncate: AtomicBool::new(false),
             following: Mutex::default(),
             confirmed_in: AtomicI32::new(-1),
+            commit_holds: AtomicU32::new(0),
+            in_cut: Mutex::default(),
             neighbours: Arc::clone(neighbours),
             clock: clock.clone(),
         });

@@ -78,7 +78,7 @@ pub async fn restore_waiting(
     // A newer epoch in the bucket can also mean that another broker leads by now. Catch up with the
     // controller, and keep only the partitions that this broker still leads.
     if !missing_epochs.is_empty() {
-        let is_current = host.controller.has_newest_metadata().await;
+        let is_current = host.owns_bucket().await && host.controller.has_newest_metadata().await;
         let still_here = host.replicas.to_restore();
         missing_epochs.retain(|(id, _)| is_current && still_here.contains(id));
         if !is_current {

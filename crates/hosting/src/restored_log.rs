@@ -6,7 +6,7 @@ use std::sync::Arc;
 use strandline_env::PoolError;
 use strandline_log::{Log, LogConfig, LogError, RemoteStart};
 use strandline_metadata::PartitionImage;
-use strandline_tiering::TieringError;
+use strandline_tiering::{RemotePartition, TieringError};
 use strandline_types::{LeaderEpoch, Offset, TopicId, TopicPartition};
 
 use crate::lineage::{epochs_of, has_tiered_records};
@@ -71,7 +71,13 @@ pub(crate) async fn take_over(
 pub(crate) async fn remote_start(
     remote: &RemoteState,
 ) -> Result<Option<RemoteStart>, RestoreError> {
-    let remote = remote.open().await?;
+    start_after_chain(&*remote.open().await?).await
+}
+
+/// Returns the state needed to start a log after the chain's records, or `None` if it has none.
+pub async fn start_after_chain(
+    remote: &RemotePartition,
+) -> Result<Option<RemoteStart>, RestoreError> {
     let (view, next_offset, state) = loop {
         let view = remote.view();
         // Even if all segments have expired, offsets below the log start must not be reused.

@@ -273,7 +273,7 @@ pub async fn on_fenced(host: &Host, partition: &Arc<Partition>, by_epoch: Leader
     let (id, epoch) = (&partition.id, partition.leader_epoch());
     let has_written = partition.remote.get().is_some_and(|r| r.has_written());
     // First rule out that the topic was deleted, or that another broker of this cluster has become leader.
-    let is_newest = host.controller.has_newest_metadata().await;
+    let is_newest = host.owns_bucket().await && host.controller.has_newest_metadata().await;
     if !is_newest
         || partition.log.is_deleted()
         || partition.remote.leadership.epoch() != Some(epoch)

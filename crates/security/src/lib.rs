@@ -12,6 +12,7 @@ mod audit;
 mod http_login;
 mod quota;
 mod sasl;
+mod sealing;
 mod tls;
 
 pub use audit::{Actor, AuditEvent, AuditLog, short_name};
@@ -28,6 +29,7 @@ pub use sasl::metrics::SaslMetrics;
 pub use sasl::scram::{credential_of_password, credential_of_salted};
 pub use sasl::scram_users::{NodeUsers, ScramUsers};
 pub use sasl::session::{Moment, SaslSession, Step};
+pub use sealing::{seal, unseal};
 pub use tls::configs::ClientTls;
 pub use tls::context::TlsContext;
 pub use tls::contexts::TlsContexts;

@@ -10,12 +10,13 @@ use crate::checks;
 use crate::run::{Failure, cargo_command, program, root, say, target_dir};
 
 /// The binaries of the `fuzz` crate.
-const TARGETS: [&str; 8] = [
+const TARGETS: [&str; 9] = [
     "batch",
     "controller_message",
     "frame",
     "manifest",
     "peer_server",
+    "recovery_cut",
     "sasl",
     "sealed_list",
     "segment_object",

@@ -60,16 +60,7 @@ pub(crate) async fn recover(
         },
         index: last.index + 1,
     };
-    let alone = BTreeMap::from([(raft_id, BasicNode::default())]);
-    let voters = vec![BTreeSet::from([raft_id])];
-    let membership =
-        Membership::new(voters, alone).map_err(|error| OpenError::Raft(error.to_string()))?;
-    let meta = SnapshotMeta {
-        last_log_id: Some(id),
-        last_membership: StoredMembership::new(Some(id), membership),
-    };
-    let written = store.put(&meta, &snapshot::encode(&meta, &image));
-    written.map_err(OpenError::io("write a snapshot in", &snapshots))?;
+    write_snapshot(&store, &snapshots, id, &image)?;
     let aside = dir.join(format!("replaced-generation-{}", generation - 1));
     fs::rename(&log, &aside).map_err(OpenError::io("set aside", &log))?;
     begin_log(&log, id.leader_id).await?;
@@ -78,6 +69,46 @@ pub(crate) async fn recover(
         topics: image.topics().len(),
         generation,
     })
+}
+
+/// Makes `raft_id` the only voter of a new quorum that starts with `image` at `index`.
+pub(crate) async fn begin_with(
+    dir: &Path,
+    image: &Image,
+    index: u64,
+    raft_id: u64,
+) -> Result<(), OpenError> {
+    let snapshots = dir.join("snapshots");
+    fs::create_dir_all(&snapshots).map_err(OpenError::io("create", &snapshots))?;
+    let (store, _) = SnapshotStore::open(&snapshots, image.cluster_id())?;
+    let leader_id = LeaderId {
+        term: 1,
+        node_id: raft_id,
+    };
+    let image = Delta::new(image).finish(index.cast_signed(), leader_id.term);
+    write_snapshot(&store, &snapshots, LogId { leader_id, index }, &image)?;
+    begin_log(&dir.join("log"), leader_id).await
+}
+
+/// Writes a snapshot whose only voter is the leader in `id`.
+fn write_snapshot(
+    store: &SnapshotStore,
+    folder: &Path,
+    id: LogId,
+    image: &Image,
+) -> Result<(), OpenError> {
+    let raft_id = id.leader_id.node_id;
+    let alone = BTreeMap::from([(raft_id, BasicNode::default())]);
+    let voters = vec![BTreeSet::from([raft_id])];
+    let membership =
+        Membership::new(voters, alone).map_err(|error| OpenError::Raft(error.to_string()))?;
+    let meta = SnapshotMeta {
+        last_log_id: Some(id),
+        last_membership: StoredMembership::new(Some(id), membership),
+    };
+    let written = store.put(&meta, &snapshot::encode(&meta, image));
+    written.map_err(OpenError::io("write a snapshot in", folder))?;
+    Ok(())
 }
 
 /// Creates an empty log with a vote for `leader_id`, so that the node's term is not older than the

@@ -16,8 +16,10 @@ from seaweed import SeaweedFS
 
 from .faults import KINDS, NODES, SESSION_S
 from .machine import Machine, run
+from strandline import EXPORTING
 
 SETTINGS = {
+    **EXPORTING,
     "broker.session.timeout.ms": str(1000 * SESSION_S), "broker.heartbeat.interval.ms": "400", "replica.lag.time.max.ms": "3000",
     "offsets.topic.num.partitions": "2", "transaction.state.log.num.partitions": "2", "leader.imbalance.check.interval.seconds": "5",
     "log.segment.delete.delay.ms": "1000", "strandline.cache.disk.bytes": "0", "strandline.cluster.secret": "quiet", **RACK_AWARE,

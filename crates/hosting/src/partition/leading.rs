@@ -1,6 +1,7 @@
 //! The leader's side of replication: tracks follower progress and the ISR. `strandline_replication`
 //! makes the decisions. Rules.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use strandline_metadata::{AlterPartition, PartitionImage};
@@ -106,7 +107,8 @@ impl Partition {
     /// proposed for the ISR.
     pub(super) fn raise_high_watermark(&self) -> bool {
         let leader = self.leader.lock();
-        let Some(leader) = leader.as_ref() else {
+        let is_held = self.commit_holds.load(Ordering::Acquire) > 0;
+        let Some(leader) = leader.as_ref().filter(|_| !is_held) else {
             return false;
         };
         let (written, current) = (self.log.written_end_offset(), self.log.high_watermark());

@@ -1,6 +1,7 @@
 //! The `Log` methods used by the cleaner (L-40, L-42, L-49).
 
 use std::collections::HashMap;
+use std::sync::{Arc, Weak};
 
 use strandline_types::{Offset, ProducerEpoch, ProducerId};
 
@@ -29,6 +30,15 @@ pub(crate) struct ProducerPosition {
 }
 
 impl Log {
+    /// Keeps compaction below the current last stable offset until the result is dropped.
+    pub fn limit_compaction(&self) -> Arc<Offset> {
+        let mut state = self.state.lock();
+        let limit = Arc::new(self.last_stable_offset());
+        state.cleaning.limits.retain(|it| it.strong_count() > 0);
+        state.cleaning.limits.push(Arc::downgrade(&limit));
+        limit
+    }
+
     /// Returns the inputs for planning a round. Returns `None` if the log is not compacted, is
     /// closed, or has a swap in progress.
     pub(crate) fn cleaner_view(&self) -> Option<LogFacts> {
@@ -47,13 +57,14 @@ impl Log {
                 first_timestamp: s.first_timestamp,
             })
         });
+        let limits = state.cleaning.limits.iter().filter_map(Weak::upgrade);
         Some(LogFacts {
             sealed: sealed.collect(),
             active_base,
             cleaned_to: state.cleaning.cleaned_to,
             log_start: offsets.log_start,
             log_end: offsets.log_end,
-            last_stable: offsets.last_stable,
+            last_stable: limits.map(|it| *it).fold(offsets.last_stable, Offset::min),
         })
     }
 

@@ -61,6 +61,8 @@ pub(crate) struct Cleaning {
     pub(crate) swaps: u32,
     /// A swap is in progress. No other segment may be removed until it completes.
     pub(crate) is_swapping: bool,
+    /// Offsets at which the cleaner stops, as long as their owners keep them.
+    pub(crate) limits: Vec<std::sync::Weak<Offset>>,
 }
 
 /// The pending writes of a log.

@@ -43,6 +43,13 @@ impl Log {
         state.producers.end_verification(producer_id, epoch);
     }
 
+    /// Returns true if a producer that has not expired has used a transaction on this partition.
+    pub fn has_transactions(&self) -> bool {
+        let state = self.state.lock();
+        let mut producers = state.producers.entries().values();
+        producers.any(|it| it.coordinator_epoch >= 0 || it.current_txn_first_offset >= 0)
+    }
+
     /// Returns a summary of the open transactions.
     pub fn open_transactions(&self) -> OpenTransactions {
         self.state.lock().producers.open_transactions()

@@ -46,6 +46,29 @@ impl LogDir {
         config: LogConfig,
         start: &RemoteStart,
     ) -> Result<Arc<Log>, LogError> {
+        self.create_at(partition, topic_id, config, start, true)
+    }
+
+    /// Like [`LogDir::create_log_at`], but flushes nothing. The caller must flush the file system,
+    /// and must keep brokers from using the directory until then.
+    pub fn create_unflushed_log_at(
+        &self,
+        partition: TopicPartition,
+        topic_id: TopicId,
+        config: LogConfig,
+        start: &RemoteStart,
+    ) -> Result<Arc<Log>, LogError> {
+        self.create_at(partition, topic_id, config, start, false)
+    }
+
+    fn create_at(
+        &self,
+        partition: TopicPartition,
+        topic_id: TopicId,
+        config: LogConfig,
+        start: &RemoteStart,
+        must_flush: bool,
+    ) -> Result<Arc<Log>, LogError> {
         self.shared.check_running()?;
         self.shared.write_stale_checkpoints()?;
         let folder: Arc<Path> = self.path().join(partition.to_string()).into();
@@ -55,7 +78,10 @@ impl LogDir {
             return Err(LogError::AlreadyExists(partition));
         }
         let draft = self.path().join(marked_name(&partition, "delete"));
-        let made = make_folder(&draft, &folder, topic_id, start);
+        let made = match must_flush {
+            true => make_folder(&draft, &folder, topic_id, start),
+            false => write_folder(&folder, topic_id, start, false),
+        };
         let loaded = made.and_then(|()| {
             loader::load(LoadRequest {
                 partition: partition.clone(),
@@ -93,18 +119,32 @@ fn make_folder(
     topic_id: TopicId,
     start: &RemoteStart,
 ) -> Result<(), LogError> {
-    sys::create_dir(draft).map_err(|e| LogError::io("create", draft, e))?;
-    write_files(draft, topic_id, start)?;
+    write_folder(draft, topic_id, start, true)?;
     sys::sync_folder(draft)?;
     sys::rename(draft, folder).map_err(|e| LogError::io("rename", draft, e))?;
     sys::sync_parent(folder)
 }
 
-fn write_files(folder: &Path, topic_id: TopicId, start: &RemoteStart) -> Result<(), LogError> {
+fn write_folder(
+    folder: &Path,
+    topic_id: TopicId,
+    start: &RemoteStart,
+    must_flush: bool,
+) -> Result<(), LogError> {
+    sys::create_dir(folder).map_err(|e| LogError::io("create", folder, e))?;
     partition_metadata::write(folder, topic_id)?;
-    sys::sync_path(&folder.join(partition_metadata::FILE_NAME))?;
+    if must_flush {
+        sys::sync_path(&folder.join(partition_metadata::FILE_NAME))?;
+    }
     let put = |path: std::path::PathBuf, bytes: &[u8]| {
-        let write = |file| sys::write_all_at(&file, bytes, 0).and_then(|()| sys::sync_data(&file));
+        let write = |file| {
+            sys::write_all_at(&file, bytes, 0)?;
+            if must_flush {
+                sys::sync_data(&file)
+            } else {
+                Ok(())
+            }
+        };
         let written = sys::create(&path).and_then(write);
         written.map_err(|e| LogError::io("write", path, e))
     };

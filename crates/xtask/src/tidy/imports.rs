@@ -11,7 +11,7 @@ use crate::run::Failure;
 use crate::tidy::Finding;
 
 /// The workspace crates, lowest layer first, each with the workspace crates that it may import.
-const ALLOWED_IMPORTS: [(&str, &[&str]); 25] = [
+const ALLOWED_IMPORTS: [(&str, &[&str]); 26] = [
     ("types", &[]),
     ("env", &[]),
     ("records", &["types"]),
@@ -30,6 +30,10 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 25] = [
         &["types", "env", "telemetry", "records", "bucket", "log"],
     ),
     ("lake", &["types", "env", "records", "bucket", "tiering"]),
+    (
+        "recovery",
+        &["types", "env", "records", "bucket", "tiering"],
+    ),
     ("replication", &["types"]),
     ("balancer", &["types", "replication"]),
     ("metadata", &["types", "env", "peer", "replication"]),
@@ -58,6 +62,7 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 25] = [
             "replication",
             "tiering",
             "lake",
+            "recovery",
             "metadata",
         ],
     ),
@@ -77,6 +82,7 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 25] = [
             "transaction-coordinator",
             "tiering",
             "lake",
+            "recovery",
             "metadata",
             "security",
             "net",
@@ -101,6 +107,7 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 25] = [
             "peer",
             "security",
             "metadata",
+            "recovery",
             "tiering",
         ],
     ),

@@ -100,8 +100,9 @@ impl Partition {
         }
         let config = self.config();
         let is_deleting = config.cleanup_policy.delete;
+        let log_start_offset = self.log.log_start_offset();
         let request = ExpireRequest {
-            log_start_offset: self.log.log_start_offset(),
+            log_start_offset: log_start_offset.min(self.limits_of_cut(remote).start),
             retention_ms: if is_deleting { config.retention_ms } else { -1 },
             retention_bytes: if is_deleting {
                 config.retention_bytes

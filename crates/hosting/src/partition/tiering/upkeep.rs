@@ -263,10 +263,18 @@ impl Partition {
         let from = end.unwrap_or(0).max(self.log.log_start_offset());
         let now_ms = clock.now_ms();
         let offsets = self.log.offsets();
-        let limit = offsets.high_watermark.min(offsets.last_stable);
+        let in_cut = self.limits_of_cut(remote);
+        let limit = offsets
+            .high_watermark
+            .min(offsets.last_stable)
+            .min(in_cut.end);
         let is_sealed = self.log.active_base_offset() > from;
         let is_late = self.has_waited_too_long(from, now_ms);
-        if limit <= from || !is_sealed && !is_late {
+        if limit <= from || offsets.log_start > in_cut.start || !is_sealed && !is_late {
+            return Ok(false);
+        }
+        // The chain may still end below the log start, if retention has waited for the same cut.
+        if end.is_some_and(|end| end < from) && in_cut.end != Offset::MAX {
             return Ok(false);
         }
         let Some(range) = self.range(from, limit, io).await? else {

@@ -1,0 +1,132 @@
+//! Captures all partitions of the cluster at one consistent moment.
+//!
+//! **Consistency**: no transaction changes its state while the partitions are captured, and the
+//! group offsets are captured before the records. The result is a state that a crash of all brokers
+//! could have left.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::join_all;
+use strandline_metadata::{Image, Metadata};
+use strandline_types::BrokerId;
+use strandline_wire::messages::DescribeLogDirsRequest;
+
+use crate::export::messages::{self, EXPORT_TAG, Reply, Request, Response, Step};
+use crate::export::participant::{MAX_ATTEMPT, Participant};
+use crate::peers::{Peers, SENDER_TAG};
+
+const DESCRIBE_LOG_DIRS_VERSION: i16 = 4;
+const STEP_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The exporter's connections to all brokers.
+#[derive(Debug)]
+pub(super) struct Brokers {
+    pub(super) node_id: BrokerId,
+    pub(super) own: Arc<Participant>,
+    pub(super) peers: Peers,
+    pub(super) metadata: Metadata,
+}
+
+/// One attempt to take a cut.
+#[derive(Debug)]
+pub(super) struct Attempt<'a> {
+    brokers: &'a Brokers,
+    id: u64,
+    pub(super) members: Vec<BrokerId>,
+}
+
+/// The result of a capture. The brokers keep the offsets.
+#[derive(Debug)]
+pub(super) struct Capture {
+    pub(super) taken_ms: i64,
+    /// The metadata, at least as new as all captured records.
+    pub(super) image: Arc<Image>,
+    /// Whether every partition was captured by its current leader.
+    pub(super) is_complete: bool,
+    /// Changes when any offset changes.
+    pub(super) state: u64,
+}
+
+impl Brokers {
+    pub(super) fn attempt(&self) -> Attempt<'_> {
+        let image = self.metadata.image();
+        Attempt {
+            brokers: self,
+            id: strandline_env::random(),
+            members: image.cluster().unfenced_brokers().map(|it| it.id).collect(),
+        }
+    }
+}
+
+impl Attempt<'_> {
+    pub(super) async fn capture(&self) -> Result<Capture, String> {
+        let host = &self.brokers.own.host;
+        // This step finds an unreachable broker before transactions have to wait for it.
+        self.on_all(|_| Step::Begin).await?;
+        let taken_ms = host.clock.now_ms();
+        for step in [Step::Hold, Step::Offsets, Step::Records] {
+            self.on_all(|_| step.clone()).await?;
+        }
+        let replies = self.on_all(|_| Step::Release).await?;
+        if !host.controller.has_newest_metadata().await {
+            return Err("the controller does not respond".to_owned());
+        }
+        let image = self.brokers.metadata.image();
+        let sum = |of: fn(&Reply) -> u64| replies.iter().map(of).fold(0, u64::wrapping_add);
+        Ok(Capture {
+            taken_ms,
+            is_complete: sum(|reply| reply.leaderships) == leaderships(&image),
+            state: sum(|reply| reply.state),
+            image,
+        })
+    }
+
+    /// Executes a step on all brokers, and waits for all of them.
+    pub(super) async fn on_all(
+        &self,
+        mut step: impl FnMut(BrokerId) -> Step,
+    ) -> Result<Vec<Reply>, String> {
+        let calls: Vec<_> = self
+            .members
+            .iter()
+            .map(|id| self.call(*id, step(*id)))
+            .collect();
+        let responses = self.members.iter().zip(join_all(calls).await);
+        let named = responses.map(|(id, it)| it.map_err(|why| format!("broker {id}: {why}")));
+        named.collect()
+    }
+
+    async fn call(&self, broker: BrokerId, step: Step) -> Response {
+        let is_long = matches!(step, Step::Write { .. });
+        let request = Request {
+            attempt: self.id,
+            step,
+        };
+        if broker == self.brokers.node_id {
+            return self.brokers.own.handle(request).await;
+        }
+        let field = serde_json::to_vec(&request).map_err(|error| error.to_string())?;
+        let request = DescribeLogDirsRequest::default()
+            .with_topics(Some(Vec::new()))
+            .with_unknown_tagged_field(SENDER_TAG, self.brokers.peers.stamp())
+            .with_unknown_tagged_field(EXPORT_TAG, field.into());
+        let timeout = if is_long { MAX_ATTEMPT } else { STEP_TIMEOUT };
+        let call = self
+            .brokers
+            .peers
+            .call(broker, DESCRIBE_LOG_DIRS_VERSION, &request, timeout);
+        let response = call.await.map_err(|error| error.to_string())?;
+        let field = response.unknown_tagged_fields.get(&EXPORT_TAG);
+        let field = field.ok_or("it is too old to export, or denies ClusterAction")?;
+        serde_json::from_slice(field).map_err(|error| error.to_string())?
+    }
+}
+
+fn leaderships(image: &Image) -> u64 {
+    let all = image.topics().iter().flat_map(|topic| {
+        let partitions = (0..).zip(topic.partitions());
+        partitions.map(|(index, it)| messages::leadership(topic.id(), index, it.leader_epoch))
+    });
+    all.fold(0, u64::wrapping_add)
+}

@@ -1,0 +1,110 @@
+//! The metadata object of the recovery catalogue: which records it has, and their encryption.
+
+use strandline_config::{BrokerConfig, Overrides, TopicConfig, TopicKind, may_be_secret};
+use strandline_metadata::{
+    ConfigResourceType, DecodeError, Image, Record, decode_records, encode_records,
+};
+use strandline_recovery::Retention;
+use strandline_security::{seal, unseal};
+
+const PLAIN: u8 = 0;
+const SEALED: u8 = 1;
+
+/// Why the metadata object cannot be decoded, although its checksum is right.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ImageError {
+    #[error("the catalogue's metadata is encrypted: set strandline.recovery.secret")]
+    NoSecret,
+    #[error("strandline.recovery.secret does not decrypt the catalogue's metadata")]
+    WrongSecret,
+    #[error("the catalogue's metadata is newer than this program ({0}): use a newer release")]
+    Newer(String),
+}
+
+/// Encodes the image's records. Without encryption, a password setting keeps only its name.
+pub(super) fn encode(image: &Image, is_encrypted: bool) -> Vec<u8> {
+    let mut records = image.records();
+    records.retain_mut(|record| match record {
+        // A registration holds the token with which a broker proves its identity.
+        Record::RegisterBroker(_)
+        | Record::BrokerRegistrationChange(_)
+        | Record::BrokerDrain(_)
+        | Record::Balance(_) => false,
+        Record::Config(it) if it.resource.kind == ConfigResourceType::Broker => {
+            it.value
+                .take_if(|_| !is_encrypted && may_be_secret(&it.name));
+            true
+        }
+        _ => true,
+    });
+    encode_records(&records)
+}
+
+/// Returns the content of the object.
+pub(super) fn wrap(records: Vec<u8>, secret: Option<&str>) -> Option<Vec<u8>> {
+    Some(match secret {
+        None => [&[PLAIN], &records[..]].concat(),
+        Some(secret) => [
+            &[SEALED],
+            &seal(secret, strandline_env::random(), records)?[..],
+        ]
+        .concat(),
+    })
+}
+
+/// Reverses [`encode`] and [`wrap`].
+pub(crate) fn decode(object: &[u8], secret: Option<&str>) -> Result<Vec<Record>, ImageError> {
+    let records = match object.split_first() {
+        Some((&PLAIN, records)) => decode_records(records),
+        Some((&SEALED, sealed)) => {
+            let records = unseal(secret.ok_or(ImageError::NoSecret)?, sealed);
+            decode_records(&records.ok_or(ImageError::WrongSecret)?)
+        }
+        _ => return Err(ImageError::Newer("its encoding is unknown".to_owned())),
+    };
+    records.map_err(|error: DecodeError| ImageError::Newer(error.to_string()))
+}
+
+/// Returns the retention of a topic without settings.
+pub(crate) fn default_retention(config: &BrokerConfig) -> Retention {
+    let (topic, _) = TopicConfig::resolve_stored(&Overrides::new(), config, TopicKind::User);
+    Retention {
+        ms: topic.retention_ms,
+        bytes: topic.retention_bytes,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use strandline_metadata::{ConfigRecord, ConfigResource};
+
+    use super::*;
+
+    #[test]
+    fn a_password_setting_is_exported_only_with_encryption() {
+        let setting = |name: &str, value: Option<&str>| {
+            Record::Config(ConfigRecord {
+                resource: ConfigResource::default_broker(),
+                name: name.to_owned(),
+                value: value.map(str::to_owned),
+            })
+        };
+        let (plain, password) = ("log.retention.ms", "ssl.key.password");
+        let all = [setting(plain, Some("1")), setting(password, Some("MARK"))];
+        let image = Image::empty("cluster").after(&all).unwrap();
+        let exported = |secret: Option<&str>| {
+            let object = wrap(encode(&image, secret.is_some()), secret).unwrap();
+            assert!(!object.windows(4).any(|it| it == b"MARK"));
+            decode(&object, secret).unwrap()
+        };
+        assert_eq!(exported(Some("secret")), all);
+        assert_eq!(
+            exported(None),
+            [setting(plain, Some("1")), setting(password, None)]
+        );
+        assert!(matches!(
+            decode(&[PLAIN, 120, 0, 0], None),
+            Err(ImageError::Newer(_))
+        ));
+    }
+}

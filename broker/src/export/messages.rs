@@ -1,0 +1,71 @@
+//! The exporter's requests to the brokers. They travel as JSON in a tagged field of DescribeLogDirs;
+//! see `docs/formats/broker-requests.md`.
+
+use serde::{Deserialize, Serialize};
+use strandline_recovery::{Resume, StoredObject, Update};
+use strandline_types::{LeaderEpoch, TopicId};
+
+/// The field's tag, in requests and in responses.
+pub(crate) const EXPORT_TAG: i32 = 21_360;
+
+/// One step of an attempt to take a cut.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Request {
+    /// Identifies the attempt.
+    pub(crate) attempt: u64,
+    pub(crate) step: Step,
+}
+
+/// The steps, in their order. A step begins when all brokers have finished the previous one.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Step {
+    /// Replaces any earlier attempt.
+    Begin,
+    /// Stops the commits of `__transaction_state`, and captures it.
+    Hold,
+    /// Captures `__consumer_offsets`.
+    Offsets,
+    /// Captures all other partitions.
+    Records,
+    /// Lets the commits continue. Fails if the hold has expired.
+    Release,
+    /// Uploads the new records of these partitions.
+    Write {
+        cut: u64,
+        logs: Vec<(TopicId, i32, Resume)>,
+    },
+    /// Ends the attempt. It has a recovery point if it succeeded.
+    End { recovery_point_ms: Option<i64> },
+}
+
+/// A broker's response. The error says why the step failed.
+pub(crate) type Response = Result<Reply, String>;
+
+/// The result of a step.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Reply {
+    /// After `Release`: the sum of [`leadership`] over the captured partitions.
+    pub(crate) leaderships: u64,
+    /// After `Release`: a hash of the captured offsets.
+    pub(crate) state: u64,
+    /// After `Write`: the exported partitions.
+    pub(crate) updates: Vec<(TopicId, i32, Update)>,
+    /// After `Write`: the new objects.
+    pub(crate) objects: Vec<StoredObject>,
+}
+
+/// Hashes a partition and its leader epoch. All versions must compute the same value.
+pub(crate) fn leadership(topic_id: TopicId, index: i32, epoch: LeaderEpoch) -> u64 {
+    let (high, low) = topic_id.0.as_u64_pair();
+    mix(high, [low.cast_signed(), index.into(), epoch.into()])
+}
+
+/// Adds numbers to a hash.
+pub(crate) fn mix<const N: usize>(hash: u64, numbers: [i64; N]) -> u64 {
+    numbers.into_iter().fold(hash, |hash, number| {
+        let product = (hash ^ number.cast_unsigned()).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        (product ^ (product >> 29)).wrapping_add(1)
+    })
+}

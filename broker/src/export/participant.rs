@@ -1,0 +1,209 @@
+//! A broker's part in a cut: it captures the partitions that it leads, and uploads their records.
+//!
+//! **Cancellation**: a hold and an attempt expire by themselves, in case the exporter dies.
+
+use std::collections::{HashMap, HashSet};
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use strandline_env::{Background, Task};
+use strandline_hosting::{Captured, CommitHold, ExportError, Host};
+use strandline_recovery::{Catalogue, Packer, Resume};
+use strandline_telemetry::MetricsRegistry;
+use strandline_types::{CONSUMER_OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC, TopicId};
+
+use crate::export::messages::{self, Reply, Request, Response, Step};
+use crate::export::metrics::ExportMetrics;
+
+/// The longest time that a cut may delay transactions.
+const MAX_HOLD: Duration = Duration::from_secs(1);
+/// The longest time that a cut may take, and delay compaction.
+pub(super) const MAX_ATTEMPT: Duration = Duration::from_secs(6 * 3600);
+
+/// Serves the exporter's requests.
+#[derive(Debug)]
+pub(crate) struct Participant {
+    pub(super) host: Host,
+    /// `None` without a cold tier.
+    pub(super) catalogue: Option<Catalogue>,
+    pub(super) background: Background,
+    pub(super) metrics: ExportMetrics,
+    attempt: Mutex<Option<Attempt>>,
+}
+
+#[derive(Debug, Default)]
+struct Attempt {
+    id: u64,
+    /// `None` before the hold and after it.
+    holds: Option<Vec<CommitHold>>,
+    captured: Arc<HashMap<(TopicId, i32), Captured>>,
+    failed: HashSet<(TopicId, i32)>,
+    timers: Vec<Task<()>>,
+}
+
+impl Drop for Attempt {
+    fn drop(&mut self) {
+        self.timers.iter().for_each(Task::abort);
+    }
+}
+
+impl Participant {
+    pub(crate) fn new(host: &Host, cluster_id: &str, registry: &MetricsRegistry) -> Arc<Self> {
+        let bucket = host.replicas.tier().map(|tier| Arc::clone(tier.bucket()));
+        Arc::new(Self {
+            host: host.clone(),
+            catalogue: bucket.map(|bucket| Catalogue::new(bucket, cluster_id)),
+            background: match host.clock.is_manual() {
+                true => Background::default(),
+                false => Background::threads("export"),
+            },
+            metrics: ExportMetrics::register(registry, &host.config, &host.clock),
+            attempt: Mutex::default(),
+        })
+    }
+
+    /// Executes a step.
+    pub(crate) async fn handle(
+        self: &Arc<Self>,
+        Request { attempt: id, step }: Request,
+    ) -> Response {
+        match step {
+            Step::Begin => self.begin(id),
+            Step::Hold => self.hold(id)?,
+            Step::Offsets => self.capture(id, |topic| topic == CONSUMER_OFFSETS_TOPIC)?,
+            Step::Records => {
+                let earlier = [CONSUMER_OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC];
+                self.capture(id, |topic| !earlier.contains(&topic))?;
+            }
+            Step::Release => return self.release(id),
+            Step::Write { cut, logs } => return self.write(id, cut, logs).await,
+            Step::End { recovery_point_ms } => self.end(id, recovery_point_ms),
+        }
+        Ok(Reply::default())
+    }
+
+    fn with<T>(&self, id: u64, step: impl FnOnce(&mut Attempt) -> T) -> Result<T, String> {
+        let mut attempt = self.attempt.lock();
+        let current = attempt.as_mut().filter(|attempt| attempt.id == id);
+        let error = || "another attempt has replaced this one".to_owned();
+        current.map(step).ok_or_else(error)
+    }
+
+    fn after(
+        self: &Arc<Self>,
+        delay: Duration,
+        action: impl FnOnce(&Self) + Send + 'static,
+    ) -> Task<()> {
+        let (this, sleep) = (Arc::downgrade(self), self.host.clock.sleep(delay));
+        strandline_env::spawn("expire a cut", async move {
+            sleep.await;
+            if let Some(this) = Weak::upgrade(&this) {
+                action(&this);
+            }
+        })
+    }
+
+    fn begin(self: &Arc<Self>, id: u64) {
+        let mut attempt = Attempt::default();
+        attempt.id = id;
+        attempt
+            .timers
+            .push(self.after(MAX_ATTEMPT, move |this| this.end(id, None)));
+        let replaced = self.attempt.lock().replace(attempt);
+        drop(replaced);
+    }
+
+    fn hold(self: &Arc<Self>, id: u64) -> Result<(), String> {
+        let mut led = self.host.replicas.led();
+        led.retain(|partition| partition.id.topic.as_str() == TRANSACTION_STATE_TOPIC);
+        self.with(id, |attempt| {
+            attempt.holds = Some(led.iter().map(|it| it.hold_commits()).collect());
+            let expire = move |this: &Self| drop(this.with(id, |it| it.holds.take()));
+            attempt.timers.push(self.after(MAX_HOLD, expire));
+            let captured = led.iter().filter_map(|partition| partition.capture());
+            attempt.add(captured.collect());
+        })
+    }
+
+    fn capture(&self, id: u64, is_wanted: impl Fn(&str) -> bool) -> Result<(), String> {
+        let led = self.host.replicas.led();
+        let wanted = led.iter().filter(|it| is_wanted(it.id.topic.as_str()));
+        let captured = wanted.filter_map(|it| it.capture()).collect();
+        self.with(id, |attempt| attempt.add(captured))
+    }
+
+    fn release(&self, id: u64) -> Response {
+        let (holds, captured) = self.with(id, |it| (it.holds.take(), Arc::clone(&it.captured)))?;
+        drop(holds.ok_or("the hold on the transactions has expired")?);
+        let with_untiered = self.host.config.get().strandline.recovery_untiered_enable;
+        let mut reply = Reply::default();
+        for ((topic_id, index), it) in captured.iter() {
+            let leadership = messages::leadership(*topic_id, *index, it.leader_epoch);
+            let content = it.content(with_untiered) as i64;
+            let numbers = [it.offsets.start, it.offsets.end, it.tiered_end(), content];
+            reply.leaderships = reply.leaderships.wrapping_add(leadership);
+            reply.state = reply.state.wrapping_add(messages::mix(leadership, numbers));
+        }
+        Ok(reply)
+    }
+
+    async fn write(&self, id: u64, cut: u64, logs: Vec<(TopicId, i32, Resume)>) -> Response {
+        let is_locked = self.host.replicas.tier().is_none_or(|it| it.is_locked());
+        let catalogue = self.catalogue.as_ref().filter(|_| !is_locked);
+        let catalogue = catalogue.ok_or("the broker cannot use the bucket")?;
+        let captured = self.with(id, |attempt| Arc::clone(&attempt.captured))?;
+        let mut packer = Packer::new(catalogue, cut, &self.background);
+        let (mut reply, mut failed) = (Reply::default(), HashSet::new());
+        for (topic_id, index, resume) in logs {
+            let Some(it) = captured.get(&(topic_id, index)) else {
+                continue;
+            };
+            match it.export(&resume, &mut packer, &self.host).await {
+                Ok(update) => reply.updates.push((topic_id, index, update)),
+                Err(ExportError::Upload(error)) => return Err(error.to_string()),
+                Err(ExportError::Chain(error)) if error.is_retriable() => {
+                    return Err(error.to_string());
+                }
+                Err(error) => {
+                    tracing::debug!(partition = %it.partition.id, %error, "the cut keeps an older state of this partition");
+                    failed.insert((topic_id, index));
+                }
+            }
+            tokio::task::coop::consume_budget().await;
+        }
+        reply.objects = packer.finish().await.map_err(|error| error.to_string())?;
+        self.metrics
+            .bytes
+            .inc_by(reply.objects.iter().map(|it| it.bytes).sum());
+        self.with(id, |attempt| attempt.failed = failed)?;
+        Ok(reply)
+    }
+
+    fn end(&self, id: u64, recovery_point_ms: Option<i64>) {
+        let attempt = self.attempt.lock().take_if(|attempt| attempt.id == id);
+        let Some((attempt, recovery_point_ms)) = attempt.zip(recovery_point_ms) else {
+            return;
+        };
+        for (key, captured) in attempt.captured.iter() {
+            captured.note_cut(!attempt.failed.contains(key));
+        }
+        self.host.expect_cut();
+        // 0 means that a partition was never exported. The age then keeps growing.
+        if recovery_point_ms > 0 {
+            self.metrics
+                .recovery_point_ms
+                .store(recovery_point_ms, Ordering::Relaxed);
+        }
+    }
+}
+
+impl Attempt {
+    fn add(&mut self, captured: Vec<Captured>) {
+        let keyed = captured
+            .into_iter()
+            .map(|it| (it.partition.remote.identity(), it));
+        Arc::make_mut(&mut self.captured).extend(keyed);
+    }
+}

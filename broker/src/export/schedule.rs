@@ -1,0 +1,196 @@
+//! Decides when this broker takes a cut and writes a heartbeat, and notices a rebuild of the cluster.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use strandline_config::BrokerConfig;
+use strandline_metadata::{BucketRecord, Metadata};
+use strandline_recovery::{Catalogue, Heartbeat};
+use strandline_telemetry::Throttle;
+use strandline_tiering::{BucketIdentity, RemoteTier};
+use strandline_types::BrokerId;
+
+use crate::export::capture::Brokers;
+use crate::export::exporter::{ExportFailure, Exporter, Newest};
+use crate::export::participant::Participant;
+use crate::peers::Peers;
+
+/// The interval of the heartbeats while the export is disabled.
+const DISABLED_INTERVAL: Duration = Duration::from_secs(30);
+const MAX_RETRY_DELAY: Duration = Duration::from_secs(3);
+/// A broker warns when the recovery point is older than this, and than two intervals.
+const WARN_AFTER_MS: i64 = 600_000;
+
+/// Returns `true` if a rebuild has replaced the bucket id `known` with `found`.
+pub(crate) async fn was_rebuilt(
+    catalogue: &Catalogue,
+    known: &BucketRecord,
+    found: &BucketIdentity,
+) -> bool {
+    found.id != known.id
+        && found.originals.is_empty()
+        && catalogue.numbers().await.is_ok_and(|it| !it.is_empty())
+}
+
+/// Exports while this broker is the exporter. Returns only if the cluster was rebuilt elsewhere.
+pub(crate) async fn run(own: &Arc<Participant>, metadata: &Metadata, peers: Peers) {
+    let (Some(tier), Some(catalogue)) = (own.host.replicas.tier(), &own.catalogue) else {
+        return std::future::pending().await;
+    };
+    let brokers = Brokers {
+        node_id: BrokerId(own.host.config.get().settings.node_id),
+        own: own.clone(),
+        peers,
+        metadata: metadata.clone(),
+    };
+    let mut schedule = Schedule {
+        brokers: &brokers,
+        tier,
+        catalogue,
+        newest: None,
+        has_catalogue: None,
+        warnings: Throttle::new(WARN_AFTER_MS),
+    };
+    let clock = &own.host.clock;
+    let (mut began, mut longest) = (clock.instant(), Duration::MAX);
+    loop {
+        let delay = interval(&own.host.config.get()).min(longest);
+        let remaining = delay.saturating_sub(clock.since(began));
+        // A long interval may be shortened in the meantime.
+        clock.sleep(remaining.min(DISABLED_INTERVAL)).await;
+        if remaining > DISABLED_INTERVAL {
+            continue;
+        }
+        began = clock.instant();
+        (began, longest) = match schedule.tick().await {
+            Tick::Done => (began, Duration::MAX),
+            Tick::Failed => (clock.instant(), MAX_RETRY_DELAY),
+            Tick::Rebuilt => return,
+        };
+    }
+}
+
+fn interval(config: &BrokerConfig) -> Duration {
+    match config.strandline.recovery_interval_ms {
+        0 => DISABLED_INTERVAL,
+        ms => Duration::from_millis(ms),
+    }
+}
+
+enum Tick {
+    Done,
+    Failed,
+    Rebuilt,
+}
+
+struct Schedule<'a> {
+    brokers: &'a Brokers,
+    tier: &'a RemoteTier,
+    catalogue: &'a Catalogue,
+    newest: Option<Newest>,
+    /// `None` until it is known. A catalogue needs heartbeats even after its export was disabled.
+    has_catalogue: Option<bool>,
+    warnings: Throttle,
+}
+
+impl Schedule<'_> {
+    async fn tick(&mut self) -> Tick {
+        let (host, image) = (&self.brokers.own.host, self.brokers.metadata.image());
+        let is_enabled = host.config.get().strandline.recovery_interval_ms > 0;
+        let Some(known) = image.bucket().filter(|_| !self.tier.is_locked()) else {
+            return Tick::Done;
+        };
+        if is_enabled {
+            self.has_catalogue = Some(true);
+        } else if self.has_catalogue.is_none() {
+            self.has_catalogue = self.catalogue.numbers().await.ok().map(|it| !it.is_empty());
+        }
+        if self.has_catalogue != Some(true) {
+            return Tick::Done;
+        }
+        let identity = match self.tier.find_identity().await {
+            Ok(Some(found)) if found.id == known.id => found,
+            Ok(Some(found)) if was_rebuilt(self.catalogue, known, &found).await => {
+                return Tick::Rebuilt;
+            }
+            Ok(_) => return self.failed(&"the bucket's id is missing or wrong", Tick::Done),
+            Err(error) => return self.failed(&error, Tick::Done),
+        };
+        if image.cluster().alive_ids().into_iter().min() != Some(self.brokers.node_id) {
+            self.newest = None;
+            return Tick::Done;
+        }
+        let result = match is_enabled {
+            true => self.export(&identity).await,
+            false => Ok(()),
+        };
+        // A rebuild that was interrupted must not be kept from its second attempt by a cluster that it has fenced.
+        if !matches!(result, Err(ExportFailure::TakenOver)) {
+            beat(self.brokers, self.catalogue, self.newest.as_ref()).await;
+        }
+        let Err(error) = result else {
+            return Tick::Done;
+        };
+        self.brokers.own.metrics.failures.inc();
+        self.failed(&error, Tick::Failed)
+    }
+
+    async fn export(&mut self, identity: &BucketIdentity) -> Result<(), ExportFailure> {
+        let (brokers, catalogue) = (self.brokers, self.catalogue);
+        let (config, clock) = (brokers.own.host.config.get(), &brokers.own.host.clock);
+        // An older cut with all partitions is better than a newer one without some, for a while.
+        let may_be_incomplete = self.age_ms() > config.cut_timeout_ms();
+        let exporter = Exporter {
+            brokers,
+            catalogue,
+            identity,
+        };
+        let keep_beating = async {
+            loop {
+                clock.sleep(interval(&config)).await;
+                beat(brokers, catalogue, None).await;
+            }
+        };
+        tokio::select! {
+            result = exporter.export(&mut self.newest, may_be_incomplete) => result,
+            never = keep_beating => never,
+        }
+    }
+
+    fn age_ms(&self) -> i64 {
+        let own = &self.brokers.own;
+        own.host.clock.now_ms() - own.metrics.recovery_point_ms.load(Ordering::Relaxed)
+    }
+
+    fn failed(&self, error: &dyn std::fmt::Display, next: Tick) -> Tick {
+        let (host, age_ms) = (&self.brokers.own.host, self.age_ms());
+        let config = host.config.get();
+        let is_late = config.strandline.recovery_interval_ms > 0
+            && age_ms > WARN_AFTER_MS.max(config.cut_timeout_ms());
+        if is_late && self.warnings.pass(host.clock.monotonic_ms()).is_some() {
+            tracing::warn!(%error, age_ms, "cannot export the recovery catalogue: a rebuild from the bucket would restore an old state");
+        } else {
+            tracing::debug!(%error, "cannot export the recovery catalogue, will try again");
+        }
+        next
+    }
+}
+
+async fn beat(brokers: &Brokers, catalogue: &Catalogue, newest: Option<&Newest>) {
+    let config = brokers.own.host.config.get();
+    // Another broker continues once the controller has fenced this one.
+    let failover_ms = match config.is_in_cluster() {
+        true => config.settings.broker_session_timeout_ms.into(),
+        false => 0,
+    };
+    let heartbeat = Heartbeat {
+        // Some stores report times in whole seconds.
+        timeout_ms: 2 * interval(&config).as_millis() as i64 + failover_ms + 2000,
+        cut: newest.map_or(0, |it| it.cut.number),
+        confirmed_ms: newest.map_or(0, |it| it.confirmed_ms),
+    };
+    if let Err(error) = catalogue.beat(heartbeat).await {
+        tracing::debug!(%error, "cannot write the heartbeat of the recovery catalogue");
+    }
+}

@@ -1,0 +1,388 @@
+//! The options of `strandline rebuild`, and the order of its steps.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+
+use clap::Args;
+use parking_lot::{Mutex, RwLock};
+use prometheus_client::registry::Registry;
+use strandline_bucket::Bucket;
+use strandline_config::{BrokerConfig, LiveConfig};
+use strandline_env::{Clock, random_uuid};
+use strandline_hosting::LogDirs;
+use strandline_log::{LogDirOptions, TailBudget};
+use strandline_metadata::{BucketRecord, create_from_image, new_cluster_id};
+use strandline_recovery::{Catalogue, Cut, ObjectId, RecoveryError, Traces};
+use strandline_tiering::{LastRun, RemoteTier, RemoteTierOptions};
+use strandline_types::BrokerId;
+use uuid::Uuid;
+
+use crate::export::image::default_retention;
+use crate::inspect::Output;
+use crate::progress::ProgressDisplay;
+use crate::rebuild::error::RebuildError;
+use crate::rebuild::liveness;
+use crate::rebuild::logs::LogWriter;
+use crate::rebuild::metadata::Changes;
+use crate::rebuild::plan::{Plan, Planner};
+use crate::rebuild::report::{Progress, print};
+use crate::rebuild::source::{self, Source};
+use crate::rebuild::steps;
+use crate::rebuild::summary;
+use crate::rebuild::target::Target;
+use crate::rebuild::transactions::Transactions;
+use crate::{configs, server};
+
+const TAIL_BYTES: usize = 16 << 20;
+
+#[derive(Debug, Args)]
+pub(crate) struct RebuildOptions {
+    /// URL of the bucket, such as s3://bucket/prefix or file:///srv/bucket
+    #[arg(long, value_name = "URL")]
+    pub(crate) from: String,
+    /// Creates a cluster with a new id, which reads the original's objects and writes its own.
+    /// The original may keep running.
+    #[arg(long)]
+    as_copy: bool,
+    /// The cluster to rebuild, if the bucket holds several.
+    #[arg(long, value_name = "ID", allow_hyphen_values = true)]
+    cluster: Option<String>,
+    /// The ids of the brokers that will hold the replicas. The default is the old brokers, or this
+    /// node if it runs alone.
+    #[arg(long, value_name = "IDS", value_delimiter = ',')]
+    brokers: Vec<i32>,
+    /// Continues although objects or chains are damaged or missing.
+    #[arg(long)]
+    accept_loss: bool,
+}
+
+/// Rebuilds a cluster on this node. Prints the plan first, and returns the rest of the report.
+pub(crate) fn run(config: BrokerConfig, options: &RebuildOptions) -> Result<Output, RebuildError> {
+    check_node(&config)?;
+    let mut target = Target::open(&config)?;
+    let runtime = tokio::runtime::Runtime::new().map_err(RebuildError::Runtime)?;
+    let text = runtime.block_on(async {
+        let clock = Clock::system();
+        let settings = server::bucket_options(&config, &clock);
+        let rebuild = Rebuild {
+            bucket: Bucket::open_existing(&config.store_url, settings, &mut Registry::default())?,
+            node_id: BrokerId(config.settings.node_id),
+            live: LiveConfig::new(config),
+            progress: Progress::default(),
+            options,
+            clock,
+        };
+        let display = ProgressDisplay::new();
+        let result = tokio::select! {
+            result = rebuild.run(&mut target) => result,
+            never = display.show(|_| rebuild.progress.line(), &rebuild.clock) => never,
+        };
+        display.end();
+        result
+    })?;
+    Ok(Output {
+        text,
+        has_problems: false,
+    })
+}
+
+fn check_node(config: &BrokerConfig) -> Result<(), RebuildError> {
+    let is_voter = config
+        .voters
+        .iter()
+        .any(|it| it.node_id.0 == config.settings.node_id);
+    let why = if !config.settings.is_broker() || config.is_in_cluster() && !is_voter {
+        "the node gets both the records and the metadata, so it must be a broker and one of controller.quorum.voters"
+    } else if !config.settings.remote_log_storage_system_enable {
+        "the node needs the bucket: set remote.log.storage.system.enable=true"
+    } else {
+        return Ok(());
+    };
+    Err(RebuildError::Refused(why.to_owned()))
+}
+
+struct Rebuild<'a> {
+    options: &'a RebuildOptions,
+    bucket: Arc<Bucket>,
+    live: LiveConfig,
+    node_id: BrokerId,
+    clock: Clock,
+    progress: Progress,
+}
+
+impl Rebuild<'_> {
+    async fn run(&self, target: &mut Target) -> Result<String, RebuildError> {
+        self.progress.begin("listing the bucket", 0);
+        let own_id = self.live.get().strandline.cluster_id.clone();
+        let wanted = self
+            .options
+            .cluster
+            .as_deref()
+            .or(own_id.as_deref().filter(|_| !self.options.as_copy));
+        let old_id = source::choose_cluster(&self.bucket, wanted).await?;
+        let (catalogue, old_tier) = (
+            Catalogue::new(Arc::clone(&self.bucket), &old_id),
+            self.tier(&old_id)?,
+        );
+        // This fails for an unfinished copy of a bucket.
+        old_tier.find_identity().await?;
+        let new_id = self.new_id(&old_id, own_id, target).await?;
+        self.bucket.probe().await?;
+        let traces = catalogue.traces().await?;
+        if !self.options.as_copy {
+            self.progress.begin("waiting for a sign of life", 0);
+            liveness::wait_until_lost(&catalogue, &traces.runs, &self.clock).await?;
+        }
+        let source = source::read(&catalogue, &old_id, &self.live.get()).await?;
+        configs::follow(&self.live, &source.image, self.node_id);
+        let (mut plan, mut lost) = self.plan(&catalogue, &source, &old_tier, &traces).await?;
+        target.begin(self.options.as_copy.then_some(&new_id))?;
+        let damaged = steps::download(
+            &catalogue,
+            &source.cut,
+            &plan,
+            target.spool(),
+            &self.progress,
+        )
+        .await?;
+        if !damaged.is_empty() {
+            lost.extend(damaged);
+            plan.partitions.iter_mut().for_each(|it| it.lay_out(&lost));
+            print(&summary::partitions(
+                &source,
+                plan.partitions.iter().filter(|it| it.layout.is_damaged),
+            ));
+            self.check_damage(&source, &plan)?;
+        }
+
+        let (tier, bucket_id) = (self.tier(&new_id)?, random_uuid());
+        if !self.options.as_copy {
+            claim(&catalogue, &source, bucket_id).await?;
+        }
+        tier.replace_identity(bucket_id).await?;
+        let copy = self.options.as_copy.then_some(&tier);
+        steps::take_chains(&mut plan, copy, &lost, self.clock.now_ms(), &self.progress).await?;
+        let brokers = self.brokers();
+        let epochs = traces
+            .runs
+            .iter()
+            .filter_map(|it| Some(it.run?.broker_epoch));
+        let changes = Changes {
+            cluster_id: &new_id,
+            bucket: BucketRecord {
+                id: bucket_id,
+                url: self.live.get().store_url.clone(),
+            },
+            node_id: self.node_id,
+            brokers: &brokers,
+            rebuilds: source.cut.rebuilds.saturating_add(1),
+            seen_offset: epochs.fold(source.cut.metadata_offset, i64::max),
+            epochs: plan
+                .partitions
+                .iter()
+                .map(|it| ((it.topic_id, it.id.partition), it.epoch))
+                .collect(),
+        };
+        let text = self.write_node(&source, &plan, &changes, target).await?;
+        if tier
+            .find_identity()
+            .await?
+            .is_none_or(|it| it.id != bucket_id)
+        {
+            return Err(RebuildError::Refused("another rebuild of this cluster has started in the meantime, and replaces this one".to_owned()));
+        }
+        tier.note_run(LastRun {
+            broker_epoch: changes.offset(),
+            has_ended: true,
+        })
+        .await?;
+        target.finish()?;
+        Ok(text)
+    }
+
+    fn tier(&self, cluster_id: &str) -> Result<RemoteTier, RebuildError> {
+        let (bucket, cache_dir) = (Arc::clone(&self.bucket), self.live.get().cache_dir.clone());
+        let mut options = RemoteTierOptions::new(bucket, cluster_id, self.node_id, cache_dir);
+        options.cache_disk_bytes = Some(0);
+        Ok(RemoteTier::open(options, &mut Registry::default())?)
+    }
+
+    /// Returns the id of the rebuilt cluster. `own_id` is `strandline.cluster.id`.
+    async fn new_id(
+        &self,
+        old_id: &str,
+        own_id: Option<String>,
+        target: &Target,
+    ) -> Result<String, RebuildError> {
+        let refuse = |text: String| Err(RebuildError::Refused(text));
+        if !self.options.as_copy {
+            return match own_id.filter(|id| id != old_id) {
+                Some(id) => refuse(format!(
+                    "strandline.cluster.id is {id}, but the cluster is {old_id}"
+                )),
+                None => Ok(old_id.to_owned()),
+            };
+        }
+        let id = own_id
+            .or(target.copy_id().map(str::to_owned))
+            .unwrap_or_else(new_cluster_id);
+        let has_run = !Catalogue::new(Arc::clone(&self.bucket), &id)
+            .numbers()
+            .await?
+            .is_empty();
+        if has_run
+            || target.copy_id() != Some(&id) && self.tier(&id)?.find_identity().await?.is_some()
+        {
+            return refuse(format!(
+                "the bucket already holds cluster {id}: give the copy another strandline.cluster.id, or none"
+            ));
+        }
+        Ok(id)
+    }
+
+    /// Makes and prints the plan. Also returns the catalogue's missing objects.
+    async fn plan(
+        &self,
+        catalogue: &Catalogue,
+        source: &Source,
+        tier: &RemoteTier,
+        traces: &Traces,
+    ) -> Result<(Plan, HashSet<ObjectId>), RebuildError> {
+        let config = self.live.get();
+        let (own, old) = (default_retention(&config), source.cut.retention);
+        if own.is_shorter_than(old) {
+            return Err(RebuildError::Refused(format!(
+                "this node's default retention is shorter than the cluster's, and would delete its records: set log.retention.ms={} and \
+                 log.retention.bytes={} on all nodes",
+                old.ms, old.bytes
+            )));
+        }
+        let mut lost: HashSet<_> = source.cut.objects.keys().copied().collect();
+        for id in catalogue.list_objects().await? {
+            lost.remove(&id);
+        }
+        let planner = Planner {
+            source,
+            tier,
+            config: &config,
+            progress: &self.progress,
+        };
+        let mut plan = planner.plan(&traces.partitions, &lost).await?;
+        plan.notes.extend(
+            lost.iter()
+                .map(|id| format!("'{}' is missing", catalogue.object_key(*id))),
+        );
+        print(&summary::plan(source, &plan));
+        self.check_damage(source, &plan)?;
+        Ok((plan, lost))
+    }
+
+    fn check_damage(&self, source: &Source, plan: &Plan) -> Result<(), RebuildError> {
+        let is_damaged =
+            !source.damage.is_empty() || plan.partitions.iter().any(|it| it.layout.is_damaged);
+        if is_damaged && !self.options.accept_loss {
+            return Err(RebuildError::Refused(
+                "objects are damaged or missing, as listed above: the bucket was not changed. Restore them, or add --accept-loss to continue \
+                 without them".to_owned(),
+            ));
+        }
+        Ok(())
+    }
+
+    fn brokers(&self) -> Vec<BrokerId> {
+        let mut ids: Vec<_> = self.options.brokers.iter().copied().map(BrokerId).collect();
+        ids.sort();
+        ids.dedup();
+        if self.live.get().is_in_cluster() {
+            ids
+        } else {
+            vec![self.node_id]
+        }
+    }
+
+    /// Writes the logs and the metadata. Returns the rest of the report.
+    async fn write_node(
+        &self,
+        source: &Source,
+        plan: &Plan,
+        changes: &Changes<'_>,
+        target: &Target,
+    ) -> Result<String, RebuildError> {
+        let config = self.live.get();
+        let options = LogDirOptions::new(
+            changes.cluster_id,
+            self.node_id,
+            TailBudget::new(TAIL_BYTES),
+        );
+        let dirs = LogDirs::open(&config.log_dirs, &options)?;
+        if let Some(path) = dirs.lost().next() {
+            return Err(RebuildError::Refused(format!(
+                "cannot open the log directory {}",
+                path.display()
+            )));
+        }
+        let incomplete = plan.partitions.iter().filter(|it| it.is_incomplete());
+        let incomplete =
+            incomplete.map(|it| (it.id.clone(), it.recovery_point_ms(source.cut.taken_ms)));
+        let writer = Arc::new(LogWriter {
+            dirs,
+            spool: target.spool().to_owned(),
+            clock: self.clock.clone(),
+            transactions: RwLock::new(Transactions::new(source.cut.taken_ms, incomplete.collect())),
+            ends: Mutex::default(),
+            notes: Mutex::default(),
+        });
+        steps::write_logs(plan, &writer, &self.live, &self.progress).await?;
+        self.progress.begin("flushing the logs", 0);
+        for dir in writer.dirs.all() {
+            // The node vouches for these logs, so that it can lead without waiting for other replicas.
+            dir.begin_run(changes.offset(), true)?;
+            dir.close()?;
+        }
+        let (image, offset) = (
+            changes.apply(&plan.image)?,
+            changes.offset().cast_unsigned(),
+        );
+        create_from_image(&config.metadata_log_dir, self.node_id, &image, offset).await?;
+        let mut text = summary::transactions(&writer.transactions.read());
+        text.extend(
+            writer
+                .notes
+                .lock()
+                .iter()
+                .map(|note| format!("Note: {note}\n")),
+        );
+        let others = if config.is_in_cluster() {
+            " When it is ready, start the other nodes with empty directories."
+        } else {
+            ""
+        };
+        Ok(format!(
+            "{text}Node {} now holds cluster {}, with {} partition(s). Start it with strandline.store.url={}.{others}",
+            self.node_id,
+            changes.cluster_id,
+            plan.partitions.len(),
+            config.store_url
+        ))
+    }
+}
+
+/// Continues the catalogue under a new bucket id, which stops the old cluster's exporter.
+async fn claim(
+    catalogue: &Catalogue,
+    source: &Source,
+    bucket_id: Uuid,
+) -> Result<(), RebuildError> {
+    let cut = Cut {
+        number: source.newest + 1,
+        rebuilds: source.cut.rebuilds.saturating_add(1),
+        bucket_id,
+        ..source.cut.clone()
+    };
+    match catalogue.commit(&cut).await {
+        Err(RecoveryError::Outpaced(_)) => Err(RebuildError::Refused(
+            "the cluster is still alive, or another rebuild has begun: the recovery catalogue has changed".to_owned(),
+        )),
+        committed => Ok(committed?),
+    }
+}

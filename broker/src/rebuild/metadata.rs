@@ -1,0 +1,236 @@
+//! Derives the metadata of the rebuilt cluster from that of the old one. This module does no I/O.
+
+use std::collections::{BTreeSet, HashMap};
+
+use strandline_metadata::{
+    BucketRecord, ConfigRecord, ConfigResource, ConfigResourceType, GenerationRecord, Image,
+    PartitionRecord, ProducerIdsRecord, Reassignment, Record, ReplayError,
+};
+use strandline_types::{BrokerId, BrokerList, LeaderEpoch, TopicId, TopicName};
+
+/// The old cluster has written fewer metadata entries than this after its last sign in the bucket.
+const OFFSET_MARGIN: i64 = 100_000;
+/// A broker can skip to its epoch times this number when it allocates producer ids.
+const PRODUCER_IDS_PER_EPOCH: i64 = 1 << 32;
+
+/// How the rebuilt cluster differs from the old one.
+#[derive(Debug)]
+pub(super) struct Changes<'a> {
+    pub(super) cluster_id: &'a str,
+    pub(super) bucket: BucketRecord,
+    /// The node that has all records.
+    pub(super) node_id: BrokerId,
+    /// The brokers that may get replicas. If empty, the partitions keep their brokers.
+    pub(super) brokers: &'a [BrokerId],
+    /// The number of this rebuild since the cut, starting at 1.
+    pub(super) rebuilds: u32,
+    /// The highest metadata offset or broker epoch of the old cluster that is known.
+    pub(super) seen_offset: i64,
+    /// The leader epoch of each partition.
+    pub(super) epochs: HashMap<(TopicId, i32), LeaderEpoch>,
+}
+
+impl Changes<'_> {
+    /// Returns the offset at which the new metadata starts. New broker epochs are above it.
+    pub(super) fn offset(&self) -> i64 {
+        self.seen_offset
+            .saturating_add(OFFSET_MARGIN * i64::from(self.rebuilds))
+    }
+
+    pub(super) fn apply(&self, old: &Image) -> Result<Image, ReplayError> {
+        let is_copy = self.cluster_id != old.cluster_id();
+        let mut records = old.records();
+        records.retain_mut(|record| match record {
+            Record::Partition(partition) => {
+                self.place(partition);
+                true
+            }
+            // The addresses of the original's brokers would send the copy's clients there.
+            Record::Config(it) if is_copy && it.resource.kind == ConfigResourceType::Broker => {
+                it.resource.name.is_empty()
+            }
+            _ => true,
+        });
+        let next = old.producer_ids().next_producer_id();
+        let skipped = PRODUCER_IDS_PER_EPOCH.saturating_mul(self.rebuilds.into());
+        let floor = self.offset().saturating_mul(PRODUCER_IDS_PER_EPOCH);
+        records.extend([
+            Record::Bucket(self.bucket.clone()),
+            // Voters of older generations give up their metadata when they meet this one.
+            Record::Generation(GenerationRecord {
+                generation: old.generation() + u64::from(self.rebuilds),
+            }),
+            Record::ProducerIds(ProducerIdsRecord {
+                broker_id: self.node_id,
+                broker_epoch: self.offset(),
+                next_producer_id: next.saturating_add(skipped).max(floor),
+            }),
+        ]);
+        Image::empty(self.cluster_id).after(&records)
+    }
+
+    /// Makes the node the leader and the only in-sync replica. If it is not one of the partition's
+    /// brokers, a reassignment moves the partition to them when they have joined.
+    fn place(&self, partition: &mut PartitionRecord) {
+        let moving = partition.reassignment.take();
+        let old = moving.as_ref().map_or(&partition.replicas, |it| &it.target);
+        let target = self.target(old, partition.partition);
+        partition.replicas = target.clone();
+        if !target.contains(&self.node_id) {
+            // The replication factor stays the same, so `min.insync.replicas` keeps its meaning.
+            let others = target.iter().skip(1).copied();
+            let original = std::iter::once(self.node_id).chain(others).collect();
+            partition.replicas = target.iter().copied().chain([self.node_id]).collect();
+            partition.reassignment = Some(Box::new(Reassignment { original, target }));
+        }
+        let epoch = self.epochs.get(&(partition.topic_id, partition.partition));
+        partition.leader_epoch = epoch.map_or(partition.leader_epoch, |it| it.saturating_add(1));
+        partition.leader = Some(self.node_id);
+        partition.isr = vec![self.node_id].into();
+        (partition.eligible, partition.former) = Default::default();
+        partition.unclean_epoch = None;
+    }
+
+    fn target(&self, old: &BrokerList, index: i32) -> BrokerList {
+        if self.brokers.is_empty() {
+            return old.clone();
+        }
+        let first = usize::try_from(index).unwrap_or(0) % self.brokers.len();
+        let rotated = self
+            .brokers
+            .iter()
+            .cycle()
+            .skip(first)
+            .take(self.brokers.len());
+        let mut spare = rotated.filter(|id| !old.contains(id));
+        let kept = |id| {
+            self.brokers
+                .contains(id)
+                .then_some(id)
+                .or_else(|| spare.next())
+        };
+        old.iter().filter_map(kept).copied().collect()
+    }
+}
+
+/// Returns the record that sets a setting of a topic.
+pub(super) fn topic_setting(topic: &TopicName, name: &str, value: &str) -> Record {
+    Record::Config(ConfigRecord {
+        resource: ConfigResource::topic(topic),
+        name: name.to_owned(),
+        value: Some(value.to_owned()),
+    })
+}
+
+/// Returns the brokers that have a replica.
+pub(super) fn brokers_of(image: &Image) -> Vec<BrokerId> {
+    let partitions = image.topics().iter().flat_map(|topic| topic.partitions());
+    let ids: BTreeSet<_> = partitions
+        .flat_map(|it| it.replicas.iter().copied())
+        .collect();
+    ids.into_iter().collect()
+}
+
+/// Returns the record of a partition that only the chains know. It gets up to three of `brokers`.
+pub(super) fn new_partition(brokers: &[BrokerId], topic_id: TopicId, partition: i32) -> Record {
+    let first = usize::try_from(partition).unwrap_or(0) % brokers.len().max(1);
+    let replicas: BrokerList = brokers
+        .iter()
+        .cycle()
+        .skip(first)
+        .take(brokers.len().min(3))
+        .copied()
+        .collect();
+    Record::Partition(PartitionRecord {
+        topic_id,
+        partition,
+        leader: replicas.first().copied(),
+        isr: replicas.clone(),
+        replicas,
+        leader_epoch: 0,
+        partition_epoch: 0,
+        eligible: BrokerList::default(),
+        reassignment: None,
+        former: BrokerList::default(),
+        unclean_epoch: None,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use strandline_metadata::{TopicRecord, check_invariants};
+    use uuid::Uuid;
+
+    use super::*;
+
+    const TOPIC: TopicId = TopicId(Uuid::from_u128(7));
+
+    fn rebuilt(brokers: &[i32], rebuilds: u32) -> Image {
+        let name = TopicName::new("t").unwrap();
+        let mut records = vec![Record::Topic(TopicRecord {
+            name,
+            topic_id: TOPIC,
+        })];
+        records
+            .extend((0..2).map(|index| new_partition(&[1, 2, 3, 4].map(BrokerId), TOPIC, index)));
+        let old = Image::empty("old").after(&records).unwrap();
+        let changes = Changes {
+            cluster_id: "old",
+            bucket: BucketRecord {
+                id: Uuid::nil(),
+                url: String::new(),
+            },
+            node_id: BrokerId(1),
+            brokers: &brokers.iter().copied().map(BrokerId).collect::<Vec<_>>(),
+            rebuilds,
+            seen_offset: 50,
+            epochs: HashMap::from([((TOPIC, 0), 70), ((TOPIC, 1), 80)]),
+        };
+        let image = changes.apply(&old).unwrap();
+        check_invariants(&image).unwrap();
+        image
+    }
+
+    fn replicas(image: &Image) -> Vec<(Vec<i32>, usize)> {
+        let partitions = image.topics().by_id(TOPIC).unwrap().partitions().iter();
+        partitions
+            .map(|it| {
+                (
+                    it.replicas.iter().map(|id| id.0).collect(),
+                    it.replication_factor(),
+                )
+            })
+            .collect()
+    }
+
+    #[test]
+    fn the_node_leads_everything_and_the_replication_factor_stays() {
+        let image = rebuilt(&[], 1);
+        assert_eq!(
+            replicas(&image),
+            [(vec![1, 2, 3], 3), (vec![2, 3, 4, 1], 3)]
+        );
+        let partition = image.topics().by_id(TOPIC).unwrap().partition(1).unwrap();
+        assert_eq!(
+            (partition.leader, partition.leader_epoch),
+            (Some(BrokerId(1)), 81)
+        );
+        assert_eq!(*partition.isr, [BrokerId(1)]);
+    }
+
+    #[test]
+    fn other_brokers_replace_the_absent_ones() {
+        assert_eq!(replicas(&rebuilt(&[1], 1)), [(vec![1], 1), (vec![1], 1)]);
+        assert_eq!(
+            replicas(&rebuilt(&[1, 2, 9], 1)),
+            [(vec![1, 2, 9], 3), (vec![2, 9, 1], 3)]
+        );
+    }
+
+    #[test]
+    fn each_rebuild_skips_the_producer_ids_of_the_earlier_ones() {
+        let next = |rebuilds| rebuilt(&[], rebuilds).producer_ids().next_producer_id();
+        assert!(next(1) > 51 * PRODUCER_IDS_PER_EPOCH); // T-5
+        assert!(next(2) > next(1) + 1000 * PRODUCER_IDS_PER_EPOCH);
+    }
+}

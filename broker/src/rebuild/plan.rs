@@ -1,0 +1,343 @@
+//! Compares the cut with the manifest chains, and decides what each partition will hold.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::sync::Arc;
+
+use futures::{StreamExt, TryStreamExt, stream};
+use strandline_config::{BrokerConfig, Overrides, TopicConfig, TopicKind};
+use strandline_metadata::{Image, Record, RemoveTopicRecord, TopicRecord};
+use strandline_recovery::{ChainRange, Content, ExportedLog, Layout, ObjectId};
+use strandline_tiering::{Leadership, RemotePartition, RemotePartitionId, RemoteTier};
+use strandline_types::{BrokerId, LeaderEpoch, TopicId, TopicName, TopicPartition};
+
+use crate::rebuild::error::RebuildError;
+use crate::rebuild::metadata::{brokers_of, new_partition, topic_setting};
+use crate::rebuild::report::Progress;
+use crate::rebuild::source::Source;
+
+pub(super) const PARALLEL_PARTITIONS: usize = 64;
+/// The old cluster has used fewer leader epochs than this after its last sign in the bucket.
+const EPOCH_MARGIN: i32 = 10_000;
+/// A tombstone that is this much older than the cut is not a deletion of the cut's topic.
+const CLOCK_MARGIN_MS: i64 = 60_000;
+
+/// An opened manifest chain.
+#[derive(Debug, Clone)]
+pub(super) struct Chain {
+    pub(super) remote: Arc<RemotePartition>,
+    pub(super) leadership: Leadership,
+}
+
+/// One partition of the rebuilt cluster.
+#[derive(Debug, Clone)]
+pub(super) struct Planned {
+    pub(super) id: TopicPartition,
+    pub(super) topic_id: TopicId,
+    /// `None` if the partition is newer than the cut.
+    pub(super) exported: Option<ExportedLog>,
+    /// `None` if the partition is not tiered.
+    pub(super) chain: Option<Chain>,
+    /// The epoch of the rebuild's own writes. It is above all epochs of the old cluster.
+    pub(super) epoch: LeaderEpoch,
+    pub(super) layout: Layout,
+}
+
+/// The rebuilt cluster.
+#[derive(Debug)]
+pub(super) struct Plan {
+    /// The old metadata, with the changes that the chains show.
+    pub(super) image: Image,
+    pub(super) partitions: Vec<Planned>,
+    /// Descriptions of those changes.
+    pub(super) notes: Vec<String>,
+}
+
+type Chains = BTreeMap<(TopicId, i32), Chain>;
+
+impl Chain {
+    pub(super) async fn open(
+        tier: &RemoteTier,
+        id: RemotePartitionId,
+    ) -> Result<Self, RebuildError> {
+        let leadership = Leadership::default();
+        let remote = tier.open_partition(id, leadership.clone()).await?;
+        Ok(Self { remote, leadership })
+    }
+
+    pub(super) fn range(&self) -> ChainRange {
+        let view = self.remote.view();
+        ChainRange {
+            log_start_offset: view.log_start_offset(),
+            end_offset: view.end_offset(),
+        }
+    }
+}
+
+impl Planned {
+    /// Computes the layout from the chain as it is known now.
+    pub(super) fn lay_out(&mut self, lost: &HashSet<ObjectId>) {
+        self.layout = layout(self.exported.as_ref(), self.chain.as_ref(), lost);
+    }
+
+    /// Returns `true` if the partition lacks records that were committed before the recovery point.
+    pub(super) fn is_incomplete(&self) -> bool {
+        let is_stale = self
+            .exported
+            .as_ref()
+            .is_some_and(|it| it.stale_since_ms.is_some());
+        is_stale || self.layout.missing().next().is_some()
+    }
+
+    /// Returns the time before which the partition has all its records, or 0 if it is unknown.
+    pub(super) fn recovery_point_ms(&self, of_cluster_ms: i64) -> i64 {
+        let last_upload_ms = || {
+            Some(
+                self.chain
+                    .as_ref()?
+                    .remote
+                    .view()
+                    .manifest()
+                    .inline
+                    .last()?
+                    .max_timestamp,
+            )
+        };
+        match &self.exported {
+            _ if self.layout.is_damaged => 0,
+            Some(log) if self.layout.missing_at_end.is_none() => {
+                log.stale_since_ms.unwrap_or(of_cluster_ms)
+            }
+            Some(_) => last_upload_ms().unwrap_or(0).clamp(0, of_cluster_ms),
+            None => of_cluster_ms,
+        }
+    }
+}
+
+fn layout(log: Option<&ExportedLog>, chain: Option<&Chain>, lost: &HashSet<ObjectId>) -> Layout {
+    let chain = chain.map(Chain::range).unwrap_or_default();
+    Layout::of(log.unwrap_or(&ExportedLog::default()), chain, |id| {
+        lost.contains(&id)
+    })
+}
+
+/// Returns a topic's settings on this node.
+pub(super) fn topic_config(image: &Image, name: &TopicName, config: &BrokerConfig) -> TopicConfig {
+    let none = Overrides::new();
+    let overrides = image.configs().topic(name).map_or(&none, |map| map);
+    TopicConfig::resolve_stored(overrides, config, TopicKind::of(name)).0
+}
+
+/// Makes a plan.
+#[derive(Debug)]
+pub(super) struct Planner<'a> {
+    pub(super) source: &'a Source,
+    pub(super) tier: &'a RemoteTier,
+    pub(super) config: &'a BrokerConfig,
+    pub(super) progress: &'a Progress,
+}
+
+impl Planner<'_> {
+    /// `stored` are the partitions that have a prefix in the bucket. Only reads.
+    pub(super) async fn plan(
+        &self,
+        stored: &BTreeSet<(TopicId, i32)>,
+        lost: &HashSet<ObjectId>,
+    ) -> Result<Plan, RebuildError> {
+        let old = &self.source.image;
+        let mut wanted = stored.clone();
+        wanted.retain(|(id, _)| !old.topics().was_removed(*id));
+        let mut chains = self.open(wanted, old).await?;
+        let mut notes = Vec::new();
+        let image = self.follow_chains(&chains, &mut notes)?;
+        let image = image.after(&self.keep_compacted(&image))?;
+        let tiered = self.tiered(&image, &chains);
+        let others = tiered.iter().filter(|key| !chains.contains_key(key));
+        chains.extend(self.open(others.copied().collect(), &image).await?);
+        let rebuilds = i32::try_from(self.source.cut.rebuilds).unwrap_or(i32::MAX);
+        let margin = EPOCH_MARGIN.saturating_mul(rebuilds.saturating_add(1));
+        let (mut partitions, mut settings) = (Vec::new(), Vec::new());
+        for topic in image.topics().iter() {
+            if tiered.contains(&(topic.id(), 0))
+                && !topic_config(&image, topic.name(), self.config).remote_storage_enable
+            {
+                settings.push(topic_setting(topic.name(), "remote.storage.enable", "true"));
+            }
+            for (index, partition) in (0..).zip(topic.partitions()) {
+                let key = (topic.id(), index);
+                let chain = chains.remove(&key);
+                let seen = chain
+                    .as_ref()
+                    .map_or(0, |it| it.remote.view().manifest().leader_epoch);
+                let chain = chain.filter(|_| tiered.contains(&key));
+                let exported = self.source.cut.log(topic.id(), index).cloned();
+                partitions.push(Planned {
+                    id: TopicPartition::new(topic.name().clone(), index),
+                    topic_id: topic.id(),
+                    epoch: seen.max(partition.leader_epoch).saturating_add(margin),
+                    layout: layout(exported.as_ref(), chain.as_ref(), lost),
+                    exported,
+                    chain,
+                });
+            }
+        }
+        Ok(Plan {
+            image: image.after(&settings)?,
+            partitions,
+            notes,
+        })
+    }
+
+    async fn open(
+        &self,
+        keys: BTreeSet<(TopicId, i32)>,
+        image: &Image,
+    ) -> Result<Chains, RebuildError> {
+        self.progress.begin("reading the chains", keys.len());
+        let open = |(topic_id, partition): (TopicId, i32)| async move {
+            let known = image.topics().by_id(topic_id);
+            let topic = known.map_or_else(|| topic_id.to_string(), |it| it.name().to_string());
+            let chain = match Chain::open(
+                self.tier,
+                RemotePartitionId {
+                    topic_id,
+                    topic,
+                    partition,
+                },
+            )
+            .await
+            {
+                Err(RebuildError::Tiering(error)) if error.is_corruption() => {
+                    Err(RebuildError::Refused(format!(
+                        "{error}. Nothing was changed. Restore this manifest, or delete it to continue with the previous one"
+                    )))
+                }
+                opened => opened,
+            };
+            self.progress.advance();
+            Ok(((topic_id, partition), chain?))
+        };
+        stream::iter(keys)
+            .map(open)
+            .buffer_unordered(PARALLEL_PARTITIONS)
+            .try_collect()
+            .await
+    }
+
+    /// Returns the settings for topics that were compacted by a default that this node lacks.
+    /// Retention would otherwise delete their records.
+    fn keep_compacted(&self, image: &Image) -> Vec<Record> {
+        let topics = image.topics().iter().filter(|topic| {
+            let overrides = image.configs().topic(topic.name());
+            self.source
+                .cut
+                .log(topic.id(), 0)
+                .is_some_and(|it| it.content == Content::Compacted)
+                && overrides.is_none_or(|it| !it.contains_key("cleanup.policy"))
+                && !topic_config(image, topic.name(), self.config)
+                    .cleanup_policy
+                    .compact
+        });
+        topics
+            .map(|it| topic_setting(it.name(), "cleanup.policy", "compact"))
+            .collect()
+    }
+
+    /// Returns the partitions of the topics that were tiered, or will be on this node.
+    fn tiered(&self, image: &Image, chains: &Chains) -> BTreeSet<(TopicId, i32)> {
+        let mut tiered = BTreeSet::new();
+        for topic in image.topics().iter() {
+            let keys = (0..)
+                .take(topic.partitions().len())
+                .map(|index| (topic.id(), index));
+            let content = |(id, index)| self.source.cut.log(id, index).map(|it| it.content);
+            let config = topic_config(image, topic.name(), self.config);
+            let has_segments = |key| {
+                chains
+                    .get(&key)
+                    .is_some_and(|it| it.range().end_offset.is_some())
+            };
+            let was_tiered = keys
+                .clone()
+                .any(|key| content(key).map_or(has_segments(key), Content::is_tiered));
+            if !config.cleanup_policy.compact && (was_tiered || config.remote_storage_enable) {
+                tiered.extend(keys);
+            }
+        }
+        tiered
+    }
+
+    /// Applies the deletions, the new topics and the new partitions that happened after the cut.
+    fn follow_chains(
+        &self,
+        chains: &Chains,
+        notes: &mut Vec<String>,
+    ) -> Result<Image, RebuildError> {
+        let mut found: BTreeMap<TopicId, (String, i32)> = BTreeMap::new();
+        let mut deleted_ms = HashMap::new();
+        for ((topic_id, index), chain) in chains {
+            let view = chain.remote.view();
+            if view.manifest().deleted {
+                deleted_ms.insert(*topic_id, view.manifest().created_ms);
+            } else if view.end_offset().is_some() {
+                found.insert(*topic_id, (view.manifest().topic.clone(), index + 1));
+            }
+        }
+        let (old, mut records) = (&self.source.image, Vec::new());
+        for topic in old.topics().iter() {
+            if deleted_ms
+                .get(&topic.id())
+                .is_some_and(|ms| *ms > self.source.cut.taken_ms - CLOCK_MARGIN_MS)
+            {
+                notes.push(format!(
+                    "topic {} was deleted after the recovery point, and stays deleted",
+                    topic.name()
+                ));
+                records.push(Record::RemoveTopic(RemoveTopicRecord {
+                    topic_id: topic.id(),
+                }));
+            }
+        }
+        let mut image = old.after(&records)?;
+        let mut brokers = brokers_of(old);
+        if brokers.is_empty() {
+            brokers.push(BrokerId(self.config.settings.node_id));
+        }
+        found.retain(|id, _| !deleted_ms.contains_key(id));
+        for (topic_id, (name, count)) in found {
+            let known = image
+                .topics()
+                .by_id(topic_id)
+                .map(|it| it.partitions().len() as i32);
+            let mut records = Vec::new();
+            if known.is_none() {
+                let free = TopicName::new(&name).ok().filter(|it| {
+                    image.topics().by_name(it).is_none() && image.topics().colliding(it).is_none()
+                });
+                let Some(name) = free else {
+                    notes.push(format!("the chains of topic {name} with the id {topic_id} are left out, because another topic has its name"));
+                    continue;
+                };
+                notes.push(format!(
+                    "topic {name} is newer than the catalogue: it returns with its tiered records, {count} partitions and unlimited retention. Set its settings again"
+                ));
+                records.push(Record::Topic(TopicRecord {
+                    name: name.clone(),
+                    topic_id,
+                }));
+                records.extend(
+                    ["retention.ms", "retention.bytes"].map(|it| topic_setting(&name, it, "-1")),
+                );
+                records.push(topic_setting(&name, "cleanup.policy", "delete"));
+            } else if known < Some(count) {
+                notes.push(format!(
+                    "topic {name} has grown to at least {count} partitions after the recovery point"
+                ));
+            }
+            records.extend(
+                (known.unwrap_or(0)..count).map(|index| new_partition(&brokers, topic_id, index)),
+            );
+            image = image.after(&records)?;
+        }
+        Ok(image)
+    }
+}

@@ -1,0 +1,113 @@
+//! Chooses the cluster in the bucket, and reads its newest usable cut with the metadata.
+
+use std::sync::Arc;
+
+use strandline_bucket::Bucket;
+use strandline_config::{BrokerConfig, Secret};
+use strandline_metadata::{Image, Record};
+use strandline_recovery::{Catalogue, Cut, RecoveryError};
+
+use crate::export::image::{self, ImageError};
+use crate::features;
+use crate::rebuild::error::RebuildError;
+
+/// The state to rebuild.
+#[derive(Debug)]
+pub(super) struct Source {
+    pub(super) cut: Cut,
+    /// The number of the newest cut, which is higher than that of `cut` if it is damaged.
+    pub(super) newest: u64,
+    pub(super) image: Image,
+    /// Everything that was acknowledged before this time is in the cut.
+    pub(super) recovery_point_ms: i64,
+    /// Why newer cuts were skipped.
+    pub(super) damage: Vec<String>,
+    /// The password settings that the catalogue lacks.
+    pub(super) omitted: Vec<String>,
+}
+
+/// Returns the id of the cluster to rebuild.
+pub(super) async fn choose_cluster(
+    bucket: &Arc<Bucket>,
+    wanted: Option<&str>,
+) -> Result<String, RebuildError> {
+    let found = Catalogue::clusters(bucket).await?;
+    let (url, list) = (bucket.url(), found.join(", "));
+    Err(RebuildError::Refused(match (wanted, found.as_slice()) {
+        (_, []) => format!(
+            "{url} has no recovery catalogue: check the URL. A cluster exports one unless strandline.recovery.interval.ms is 0"
+        ),
+        (Some(id), _) if found.iter().any(|it| it == id) => return Ok(id.to_owned()),
+        (Some(id), _) => format!("{url} has no recovery catalogue of cluster {id}, only of {list}"),
+        (None, [id]) => return Ok(id.clone()),
+        (None, _) => format!("{url} holds the clusters {list}: choose one with --cluster"),
+    }))
+}
+
+/// Reads the newest cut whose metadata is intact.
+pub(super) async fn read(
+    catalogue: &Catalogue,
+    cluster_id: &str,
+    config: &BrokerConfig,
+) -> Result<Source, RebuildError> {
+    let (numbers, mut damage) = (catalogue.numbers().await?, Vec::new());
+    for number in numbers.iter().rev() {
+        let read = async {
+            let cut = catalogue.read(*number).await?;
+            Ok::<_, RecoveryError>((catalogue.get(&cut.metadata).await?, cut))
+        };
+        let (object, mut cut) = match read.await {
+            Err(error) if error.is_loss() => {
+                damage.push(format!("cut {number} cannot be used: {error}"));
+                continue;
+            }
+            read => read?,
+        };
+        // A skipped cut may have been the start of a rebuild.
+        cut.rebuilds = cut.rebuilds.saturating_add(damage.len() as u32);
+        let secret = config.strandline.recovery_secret.as_ref();
+        let records = image::decode(&object, secret.map(Secret::expose))?;
+        let image = Image::empty(cluster_id).after(&records)?;
+        check_features(&image)?;
+        let heartbeat = catalogue.heartbeat().await?.and_then(|it| it.0);
+        let confirmed = heartbeat.filter(|it| it.cut == cut.number);
+        return Ok(Source {
+            recovery_point_ms: confirmed.map_or(0, |it| it.confirmed_ms).max(cut.taken_ms),
+            newest: numbers.last().copied().unwrap_or(cut.number),
+            omitted: records.iter().filter_map(omitted).collect(),
+            cut,
+            image,
+            damage,
+        });
+    }
+    damage.dedup();
+    Err(RebuildError::Refused(format!(
+        "the recovery catalogue has no intact cut: {}",
+        damage.join("; ")
+    )))
+}
+
+fn check_features(image: &Image) -> Result<(), ImageError> {
+    for (name, level) in image.features().iter() {
+        let mut supported = features::SUPPORTED.iter();
+        if !supported.any(|it| it.name == name && level <= it.max) {
+            return Err(ImageError::Newer(format!(
+                "it uses level {level} of {name}"
+            )));
+        }
+    }
+    Ok(())
+}
+
+fn omitted(record: &Record) -> Option<String> {
+    let Record::Config(it) = record else {
+        return None;
+    };
+    let owner = match it.resource.name.as_str() {
+        "" => "all brokers".to_owned(),
+        id => format!("broker {id}"),
+    };
+    it.value
+        .is_none()
+        .then(|| format!("{} of {owner}", it.name))
+}

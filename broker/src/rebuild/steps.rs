@@ -1,0 +1,183 @@
+//! The steps of a rebuild that work on all objects or all partitions.
+
+use std::collections::{BTreeSet, HashSet};
+use std::path::Path;
+use std::sync::Arc;
+
+use futures::{StreamExt, TryStreamExt, stream};
+use strandline_config::{BrokerConfig, LiveConfig};
+use strandline_hosting::{log_config, start_after_chain};
+use strandline_log::{LeaderEpochs, RemoteStart};
+use strandline_recovery::{Catalogue, Cut, ObjectId, RecoveryError};
+use strandline_tiering::{RemotePartitionId, RemoteTier, TieringError};
+use tokio::task::spawn_blocking;
+
+use crate::rebuild::error::RebuildError;
+use crate::rebuild::logs::{LogWriter, spooled, stage};
+use crate::rebuild::plan::{Chain, PARALLEL_PARTITIONS, Plan, Planned, topic_config};
+use crate::rebuild::report::{Progress, print};
+
+const PARALLEL_OBJECTS: usize = 16;
+
+/// Downloads the objects that the plan needs. Returns those that are missing or damaged.
+pub(super) async fn download(
+    catalogue: &Catalogue,
+    cut: &Cut,
+    plan: &Plan,
+    spool: &Path,
+    progress: &Progress,
+) -> Result<HashSet<ObjectId>, RebuildError> {
+    let pieces = plan.partitions.iter().flat_map(|it| &it.layout.pieces);
+    let needed: BTreeSet<_> = pieces.map(|piece| piece.object).collect();
+    progress.begin("downloading the catalogue", needed.len());
+    let downloads =
+        stream::iter(needed.iter().filter_map(|id| cut.objects.get(id))).map(|object| async move {
+            let bytes = match catalogue.get(object).await {
+                Err(error) if error.is_loss() => {
+                    print(&format!("Note: {error}"));
+                    return Ok(Some(object.id));
+                }
+                read => read?,
+            };
+            let path = spooled(spool, object.id);
+            blocking(move || std::fs::write(&path, bytes).map_err(RebuildError::io(&path))).await?;
+            progress.advance();
+            Ok::<_, RebuildError>(None)
+        });
+    let lost: Vec<_> = downloads
+        .buffer_unordered(PARALLEL_OBJECTS)
+        .try_collect()
+        .await?;
+    Ok(lost.into_iter().flatten().collect())
+}
+
+/// Takes over each chain, which fences its old leader. With `copy`, starts the copy's own chains instead.
+pub(super) async fn take_chains(
+    plan: &mut Plan,
+    copy: Option<&RemoteTier>,
+    lost: &HashSet<ObjectId>,
+    now_ms: i64,
+    progress: &Progress,
+) -> Result<(), RebuildError> {
+    let step = if copy.is_some() {
+        "writing the copy's chains"
+    } else {
+        "taking over the chains"
+    };
+    progress.begin(step, plan.partitions.len());
+    let taken = stream::iter(&mut plan.partitions).map(|partition| async move {
+        let taken = take_chain(partition, copy, lost, now_ms).await;
+        progress.advance();
+        taken.map_err(|error| error.of(&partition.id))
+    });
+    taken
+        .buffer_unordered(PARALLEL_PARTITIONS)
+        .try_collect()
+        .await
+}
+
+async fn take_chain(
+    partition: &mut Planned,
+    copy: Option<&RemoteTier>,
+    lost: &HashSet<ObjectId>,
+    now_ms: i64,
+) -> Result<(), RebuildError> {
+    let Some(mut chain) = partition.chain.clone() else {
+        return Ok(());
+    };
+    if let Some(tier) = copy {
+        let id = RemotePartitionId {
+            topic: partition.id.topic.to_string(),
+            ..chain.remote.id().clone()
+        };
+        let own = Chain::open(tier, id).await?;
+        // An interrupted run may have written the chain already.
+        let earlier = own.remote.view().manifest().leader_epoch;
+        partition.epoch = partition.epoch.max(earlier.saturating_add(1));
+        own.leadership.begin(partition.epoch);
+        own.remote
+            .borrow(&chain.remote, partition.epoch, now_ms)
+            .await?;
+        chain = own;
+    } else {
+        chain.leadership.begin(partition.epoch);
+        match chain.remote.take_over(partition.epoch, now_ms).await {
+            // A tombstone already stops all writers.
+            Err(TieringError::Deleted) => {}
+            taken => taken?,
+        }
+    }
+    partition.chain = Some(chain.clone());
+    // The old leader may have committed more before it was fenced.
+    partition.lay_out(lost);
+    let layout = &partition.layout;
+    if let Some(gap) = layout
+        .missing_in_chain
+        .clone()
+        .filter(|gap| gap.start > layout.log_start_offset)
+    {
+        chain
+            .remote
+            .record_gap(gap, Vec::new(), partition.epoch, now_ms)
+            .await?;
+    }
+    Ok(())
+}
+
+/// Writes the local log of each partition.
+pub(super) async fn write_logs(
+    plan: &Plan,
+    writer: &Arc<LogWriter>,
+    live: &LiveConfig,
+    progress: &Progress,
+) -> Result<(), RebuildError> {
+    let config: &BrokerConfig = &live.get();
+    progress.begin("writing the logs", plan.partitions.len());
+    for number in 0..=2 {
+        let partitions = plan.partitions.iter().filter(|it| stage(it) == number);
+        let written = stream::iter(partitions).map(|partition| async move {
+            let topic = topic_config(&plan.image, &partition.id.topic, config);
+            let settings = log_config(&topic, live.producer_id_expiration_ms());
+            let write = async {
+                let start = start_of(partition).await?;
+                let (writer, partition) = (Arc::clone(writer), partition.clone());
+                blocking(move || writer.write(&partition, &start, settings)).await
+            };
+            let written = write.await.map_err(|error| error.of(&partition.id));
+            progress.advance();
+            written
+        });
+        written
+            .buffer_unordered(PARALLEL_OBJECTS)
+            .try_collect::<()>()
+            .await?;
+    }
+    Ok(())
+}
+
+async fn start_of(partition: &Planned) -> Result<RemoteStart, RebuildError> {
+    let next_offset = partition.layout.local_start_offset;
+    let tiered = match &partition.chain {
+        Some(chain) => start_after_chain(&chain.remote).await?,
+        None => None,
+    };
+    let tiered = tiered.filter(|it| it.next_offset == next_offset);
+    let (leader_epochs, producer_snapshot) = match tiered {
+        Some(tiered) => (tiered.leader_epochs, tiered.producer_snapshot),
+        None => (LeaderEpochs::default(), Default::default()),
+    };
+    Ok(RemoteStart {
+        next_offset,
+        log_start_offset: partition.layout.log_start_offset.min(next_offset),
+        leader_epochs,
+        producer_snapshot,
+    })
+}
+
+async fn blocking(
+    work: impl FnOnce() -> Result<(), RebuildError> + Send + 'static,
+) -> Result<(), RebuildError> {
+    spawn_blocking(work)
+        .await
+        .map_err(|_| RecoveryError::Cancelled)?
+}

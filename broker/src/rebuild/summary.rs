@@ -1,0 +1,108 @@
+//! Describes the plan of a rebuild, and its result.
+
+use std::fmt::Write as _;
+
+use strandline_recovery::Content;
+
+use crate::rebuild::plan::{Plan, Planned};
+use crate::rebuild::report::{table, time};
+use crate::rebuild::source::Source;
+use crate::rebuild::transactions::{Fate, Transactions};
+
+/// Describes the recovery point of each partition, and what is missing.
+pub(super) fn plan(source: &Source, plan: &Plan) -> String {
+    let (id, point) = (source.image.cluster_id(), time(source.recovery_point_ms));
+    let mut text = format!(
+        "Cluster {id}, cut {}, recovery point {point}\n\n",
+        source.cut.number
+    );
+    text += &partitions(source, plan.partitions.iter());
+    let omitted = source
+        .omitted
+        .iter()
+        .map(|name| format!("the password setting {name} was not exported: set it again"));
+    for note in source
+        .damage
+        .iter()
+        .chain(&plan.notes)
+        .cloned()
+        .chain(omitted)
+    {
+        let _ = write!(text, "\nNote: {note}");
+    }
+    text
+}
+
+/// Returns a table with one line for each partition.
+pub(super) fn partitions<'a>(
+    source: &Source,
+    partitions: impl Iterator<Item = &'a Planned>,
+) -> String {
+    let head = ["PARTITION", "START", "END", "RECOVERY POINT", "MISSING"].map(str::to_owned);
+    let row = |it: &Planned| {
+        [
+            it.id.to_string(),
+            it.layout.log_start_offset.to_string(),
+            it.layout.end_offset.to_string(),
+            time(it.recovery_point_ms(source.recovery_point_ms)),
+            missing(it),
+        ]
+    };
+    table(
+        &std::iter::once(head)
+            .chain(partitions.map(row))
+            .collect::<Vec<_>>(),
+    )
+}
+
+fn missing(partition: &Planned) -> String {
+    let (layout, mut parts) = (&partition.layout, Vec::new());
+    let Some(log) = &partition.exported else {
+        return "un-tiered records (the partition is newer than the catalogue)".to_owned();
+    };
+    if let Some(range) = &layout.missing_in_chain {
+        parts.push(format!(
+            "{} to {} (its chain is missing or too short)",
+            range.start,
+            range.end - 1
+        ));
+    }
+    if let Some(range) = &layout.missing_at_end {
+        let why = match log.content {
+            Content::Nothing => "the topic is neither tiered nor compacted",
+            Content::OnlyTiered => "un-tiered records were not exported",
+            Content::Compacted | Content::Untiered => {
+                "an object of the catalogue is missing or damaged"
+            }
+        };
+        parts.push(format!("{} to {} ({why})", range.start, range.end - 1));
+    }
+    if log.stale_since_ms.is_some() {
+        parts.push("later records (its last export failed)".to_owned());
+    }
+    if parts.is_empty() {
+        "-".to_owned()
+    } else {
+        parts.join(", ")
+    }
+}
+
+/// Lists the transactions that the rebuild has ended, and those that may have lost a part.
+pub(super) fn transactions(transactions: &Transactions) -> String {
+    let mut text = String::new();
+    for ((fate, id), partitions) in &transactions.fates {
+        let what = match fate {
+            Fate::LostPart => "may have lost a part",
+            Fate::Aborted => "was open, and is aborted",
+            Fate::Committed => "was decided, and is committed",
+        };
+        let name = transactions.name(*id).unwrap_or("an unknown id");
+        let partitions: Vec<_> = partitions.iter().map(ToString::to_string).collect();
+        let _ = writeln!(
+            text,
+            "A transaction of {name} (producer {id}) {what}: {}",
+            partitions.join(", ")
+        );
+    }
+    text
+}

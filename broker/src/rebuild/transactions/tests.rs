@@ -1,0 +1,81 @@
+//! Tests of how a rebuild ends transactions.
+
+use strandline_coordinator::Producer;
+use strandline_transaction_coordinator::{TransactionVersion, encode_key, encode_value};
+use strandline_types::TopicName;
+
+use super::*;
+
+const PRODUCER: ProducerId = 7;
+
+fn partition(name: &str) -> TopicPartition {
+    TopicPartition::new(TopicName::new(name).unwrap(), 0)
+}
+
+/// Returns the state after one record at 5 s, about a transaction in the partitions `a` and `b`.
+fn replayed(state: TransactionState, incomplete: &[(&str, i64)]) -> Transactions {
+    let transaction = Transaction {
+        producer: Producer {
+            id: PRODUCER,
+            epoch: 1,
+        },
+        last_producer_epoch: -1,
+        previous_producer_id: -1,
+        next_producer_id: -1,
+        timeout_ms: 1,
+        state,
+        partitions: ["a", "b"].map(partition).into(),
+        start_ms: 0,
+        last_update_ms: 5000,
+        client_version: TransactionVersion::V2,
+    };
+    let incomplete = incomplete.iter().map(|(name, ms)| (partition(name), *ms));
+    let mut all = Transactions::new(10_000, incomplete.collect());
+    let (key, value) = (
+        encode_key("id").unwrap(),
+        encode_value(&transaction, 1).unwrap(),
+    );
+    assert_eq!(
+        all.replay(&partition("shard"), key.clone(), Some(value)),
+        Some(key)
+    );
+    all
+}
+
+#[test]
+fn only_a_decided_transaction_with_all_its_records_is_committed() {
+    let fate = |all: &Transactions, name, first, end| {
+        let id = &partition(name);
+        all.fate(
+            &Rebuilt {
+                id,
+                cut_end: 10,
+                end,
+                is_short: end < 10,
+            },
+            PRODUCER,
+            first,
+        )
+    };
+    let decided = replayed(TransactionState::PrepareCommit, &[]);
+    assert_eq!(fate(&decided, "a", 5, 10), Fate::Committed); // T-32
+    assert_eq!(fate(&decided, "a", 5, 12), Fate::Committed);
+    assert_eq!(fate(&decided, "a", 11, 12), Fate::LostPart);
+    assert_eq!(fate(&decided, "a", 5, 8), Fate::LostPart);
+    assert_eq!(fate(&decided, "c", 5, 10), Fate::Aborted);
+    let outdated = replayed(TransactionState::PrepareCommit, &[("shard", 0)]);
+    assert_eq!(fate(&outdated, "a", 5, 10), Fate::LostPart);
+    for state in [TransactionState::Ongoing, TransactionState::PrepareAbort] {
+        assert_eq!(fate(&replayed(state, &[]), "a", 5, 10), Fate::Aborted);
+    }
+}
+
+#[test]
+fn a_commit_after_the_recovery_point_of_one_of_its_partitions_is_listed() {
+    let listed = |ms| replayed(TransactionState::PrepareCommit, &[("b", ms)]).fates;
+    assert_eq!(
+        listed(4000),
+        [((Fate::LostPart, PRODUCER), [partition("b")].into())].into()
+    );
+    assert!(listed(9000).is_empty());
+}

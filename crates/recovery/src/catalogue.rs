@@ -1,0 +1,206 @@
+//! Reads and writes the objects of one cluster's recovery catalogue.
+//!
+//! **Consistency**: cut n+1 is written with put-if-absent, and counts only if a listing then shows
+//! that it is the newest. **Crash safety**: objects are written before the cut that names them.
+//! **Retries**: the bucket's policies apply. Damaged data is fetched once more.
+
+use std::fmt::Write as _;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures::{StreamExt, TryStreamExt, stream};
+use strandline_bucket::{Bucket, ObjectInfo, PutNew};
+use strandline_tiering::{PartitionKeys, RECOVERY_PREFIX};
+use strandline_types::{TopicId, TopicName};
+
+use crate::cut::{Cut, ObjectId, StoredObject};
+use crate::error::RecoveryError;
+
+pub(crate) const PARALLEL_REQUESTS: usize = 32;
+
+/// The recovery catalogue of one cluster. Cheap to clone.
+#[derive(Debug, Clone)]
+pub struct Catalogue {
+    pub(crate) bucket: Arc<Bucket>,
+    pub(crate) cluster_id: Arc<str>,
+}
+
+impl Catalogue {
+    /// Creates the handle without sending a request.
+    pub fn new(bucket: Arc<Bucket>, cluster_id: &str) -> Self {
+        let cluster_id = cluster_id.into();
+        Self { bucket, cluster_id }
+    }
+
+    /// Returns the ids of the clusters that have a cut in the bucket.
+    pub async fn clusters(bucket: &Arc<Bucket>) -> Result<Vec<String>, RecoveryError> {
+        let mut found = Vec::new();
+        for prefix in bucket.list_children(RECOVERY_PREFIX).await?.prefixes {
+            let id = prefix.rsplit('/').next().unwrap_or_default();
+            if !Self::new(Arc::clone(bucket), id)
+                .numbers()
+                .await?
+                .is_empty()
+            {
+                found.push(id.to_owned());
+            }
+        }
+        Ok(found)
+    }
+
+    /// Returns the numbers of the cuts, oldest first.
+    pub async fn numbers(&self) -> Result<Vec<u64>, RecoveryError> {
+        Ok(self.list_cuts().await?.iter().map(|it| it.0).collect())
+    }
+
+    /// Reads a cut.
+    pub async fn read(&self, number: u64) -> Result<Cut, RecoveryError> {
+        let key = self.cut_key(number);
+        self.get_checked(&key, |bytes| match Cut::decode(&key, &bytes)? {
+            cut if cut.number == number => Ok(cut),
+            _ => Err(damaged(&key, "its number does not match its key")),
+        })
+        .await
+    }
+
+    /// Makes `cut` the newest cut. Fails with [`RecoveryError::Outpaced`] if its number is taken.
+    /// After another error, the cut may still be committed.
+    pub async fn commit(&self, cut: &Cut) -> Result<(), RecoveryError> {
+        let (key, bytes) = (self.cut_key(cut.number), cut.encode());
+        // An unreadable cut would let the sweep delete the last readable one.
+        Cut::decode(&key, &bytes)?;
+        let put = self.bucket.put_new(&key, bytes).await?;
+        // The number may be free only because the sweep has deleted an old cut.
+        if matches!(put, PutNew::Theirs(_)) || self.numbers().await?.last() != Some(&cut.number) {
+            return Err(RecoveryError::Outpaced(cut.number));
+        }
+        Ok(())
+    }
+
+    /// Writes an object.
+    pub async fn put(
+        &self,
+        id: ObjectId,
+        content: Vec<Bytes>,
+    ) -> Result<StoredObject, RecoveryError> {
+        let crc = |crc, part: &Bytes| crc32c::crc32c_append(crc, part);
+        let object = StoredObject {
+            id,
+            bytes: content.iter().map(|part| part.len() as u64).sum(),
+            crc: content.iter().fold(0, crc),
+            created_ms: self.bucket.clock().now_ms(),
+        };
+        self.bucket.put(&self.object_key(id), content).await?;
+        Ok(object)
+    }
+
+    /// Reads and verifies an object.
+    pub async fn get(&self, object: &StoredObject) -> Result<Bytes, RecoveryError> {
+        let key = self.object_key(object.id);
+        self.get_checked(&key, |bytes| {
+            let is_intact =
+                bytes.len() as u64 == object.bytes && crc32c::crc32c(&bytes) == object.crc;
+            let error = || damaged(&key, "its size or its checksum is wrong");
+            is_intact.then_some(bytes).ok_or_else(error)
+        })
+        .await
+    }
+
+    /// Writes the index of each topic that is new in `cut`, or has more partitions than in `previous`.
+    pub async fn index_topics(&self, previous: &Cut, cut: &Cut) -> Result<(), RecoveryError> {
+        let mut changed = Vec::new();
+        for (id, topic) in &cut.topics {
+            let known = previous.topics.get(id).map(|it| it.partitions.len());
+            if known != Some(topic.partitions.len()) {
+                changed.push((
+                    self.index_key(&topic.name, *id),
+                    *id,
+                    topic.partitions.len(),
+                ));
+            }
+        }
+        stream::iter(changed)
+            .map(|(key, id, count)| async move {
+                let mut text = String::new();
+                for index in (0..).take(count) {
+                    if let Ok(keys) = PartitionKeys::new(&self.cluster_id, id, index) {
+                        let _ = writeln!(text, "{}/", keys.prefix());
+                    }
+                }
+                Ok(self.bucket.put(&key, Bytes::from(text)).await?)
+            })
+            .buffer_unordered(PARALLEL_REQUESTS)
+            .try_collect()
+            .await
+    }
+
+    /// Returns the key of an object.
+    pub fn object_key(&self, ObjectId { cut, random }: ObjectId) -> String {
+        self.key(&format!("objects/{cut:020}-{random:016x}"))
+    }
+
+    pub(crate) fn index_key(&self, name: &TopicName, id: TopicId) -> String {
+        self.key(&format!("topics/{name}/{id}"))
+    }
+
+    pub(crate) fn cut_key(&self, number: u64) -> String {
+        self.key(&format!("cuts/{number:020}"))
+    }
+
+    pub(crate) fn key(&self, name: &str) -> String {
+        format!("{RECOVERY_PREFIX}/{}/{name}", self.cluster_id)
+    }
+
+    pub(crate) async fn list_cuts(&self) -> Result<Vec<(u64, ObjectInfo)>, RecoveryError> {
+        let parse = |object: ObjectInfo| {
+            let number = object.key.rsplit('/').next()?.parse().ok()?;
+            (self.cut_key(number) == object.key).then_some((number, object))
+        };
+        let listed = self.bucket.list(&self.key("cuts"), None).await?;
+        Ok(listed.into_iter().filter_map(parse).collect())
+    }
+
+    /// Returns the objects in the bucket, whether or not a cut names them.
+    pub async fn list_objects(&self) -> Result<Vec<ObjectId>, RecoveryError> {
+        let listed = self.bucket.list(&self.key("objects"), None).await?;
+        let ids = listed
+            .iter()
+            .filter_map(|it| self.parse_object_key(&it.key));
+        Ok(ids.collect())
+    }
+
+    pub(crate) fn parse_object_key(&self, key: &str) -> Option<ObjectId> {
+        let (cut, random) = key.rsplit('/').next()?.split_once('-')?;
+        let id = ObjectId {
+            cut: cut.parse().ok()?,
+            random: u64::from_str_radix(random, 16).ok()?,
+        };
+        (self.object_key(id) == key).then_some(id)
+    }
+
+    async fn get_checked<T>(
+        &self,
+        key: &str,
+        check: impl Fn(Bytes) -> Result<T, RecoveryError>,
+    ) -> Result<T, RecoveryError> {
+        let get = || async {
+            match self.bucket.get(key).await {
+                Err(error) if error.is_not_found() => Err(RecoveryError::Missing {
+                    key: key.to_owned(),
+                }),
+                found => Ok(found?),
+            }
+        };
+        if let Ok(checked) = check(get().await?) {
+            return Ok(checked);
+        }
+        check(get().await?)
+    }
+}
+
+fn damaged(key: &str, why: &str) -> RecoveryError {
+    RecoveryError::Damaged {
+        key: key.to_owned(),
+        why: why.to_owned(),
+    }
+}

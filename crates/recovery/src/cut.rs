@@ -1,0 +1,210 @@
+//! A cut: the state of the whole cluster at one moment. This module does no I/O.
+
+use std::collections::{BTreeMap, HashMap, HashSet};
+
+use serde::{Deserialize, Serialize};
+use strandline_types::{LeaderEpoch, Offset, TopicId, TopicName};
+use uuid::Uuid;
+
+/// The name of an object. Names are never reused.
+#[derive(
+    Debug, Clone, Copy, Default, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize,
+)]
+pub struct ObjectId {
+    /// The only cut that may add the object to the catalogue.
+    pub cut: u64,
+    /// Distinguishes the objects of one cut.
+    pub random: u64,
+}
+
+/// An object with metadata or record batches.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StoredObject {
+    /// Its name.
+    pub id: ObjectId,
+    /// Its size.
+    pub bytes: u64,
+    /// CRC-32C of its content.
+    pub crc: u32,
+    /// When it was written, in ms since the Unix epoch.
+    pub created_ms: i64,
+}
+
+/// Consecutive whole batches of one partition, in one object.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Piece {
+    /// The object.
+    pub object: ObjectId,
+    /// Where the batches begin in the object.
+    pub position: u64,
+    /// Their size.
+    pub bytes: u64,
+    /// First offset of the range. In a compacted log, the first batch may begin later.
+    pub base_offset: Offset,
+    /// Offset after the last batch.
+    pub next_offset: Offset,
+}
+
+/// Which records of a partition the catalogue holds.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub enum Content {
+    /// None, because the topic is neither tiered nor compacted.
+    #[default]
+    Nothing,
+    /// The whole log.
+    Compacted,
+    /// The records after the tiered end.
+    Untiered,
+    /// None. The partition has a chain, and its un-tiered records are not exported.
+    OnlyTiered,
+}
+
+impl Content {
+    /// Returns `true` if the partition's older records are in a manifest chain.
+    pub fn is_tiered(self) -> bool {
+        matches!(self, Self::Untiered | Self::OnlyTiered)
+    }
+}
+
+/// One partition in a cut.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ExportedLog {
+    /// Which records the pieces hold.
+    pub content: Content,
+    /// The log start offset.
+    pub log_start_offset: Offset,
+    /// The offset after the tiered records, or 0.
+    pub tiered_end: Offset,
+    /// The high watermark.
+    pub end_offset: Offset,
+    /// The leader epoch of the last record in the pieces.
+    pub last_epoch: LeaderEpoch,
+    /// Set if the export of this partition failed: the time of the last cut that has all its records.
+    pub stale_since_ms: Option<i64>,
+    /// The records, oldest first.
+    pub pieces: Vec<Piece>,
+}
+
+impl ExportedLog {
+    /// Adds a piece. Joins it with the previous piece if they are adjacent in one object.
+    pub fn push(&mut self, piece: Piece) {
+        match self.pieces.last_mut() {
+            Some(last)
+                if last.object == piece.object
+                    && last.position + last.bytes == piece.position
+                    && last.next_offset == piece.base_offset =>
+            {
+                last.bytes += piece.bytes;
+                last.next_offset = piece.next_offset;
+            }
+            _ => self.pieces.push(piece),
+        }
+    }
+
+    /// Returns the size of the pieces.
+    pub fn bytes(&self) -> u64 {
+        self.pieces.iter().map(|piece| piece.bytes).sum()
+    }
+}
+
+/// One topic in a cut.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ExportedTopic {
+    /// Its name.
+    pub name: TopicName,
+    /// Its partitions, by index.
+    pub partitions: Vec<ExportedLog>,
+}
+
+/// The retention of topics that do not set their own. -1 means no limit.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Retention {
+    /// `retention.ms`.
+    pub ms: i64,
+    /// `retention.bytes`.
+    pub bytes: i64,
+}
+
+impl Retention {
+    /// Returns `true` if this retention can delete records that `other` keeps.
+    pub fn is_shorter_than(self, other: Self) -> bool {
+        let is_lower = |own: i64, other: i64| own >= 0 && (other < 0 || own < other);
+        is_lower(self.ms, other.ms) || is_lower(self.bytes, other.bytes)
+    }
+}
+
+/// The state of the whole cluster at one moment.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Cut {
+    /// Position in the chain, starting at 1.
+    pub number: u64,
+    /// The bucket id of the cluster that may continue the chain.
+    pub bucket_id: Uuid,
+    /// Everything that was acknowledged before this time is in the cut. In ms since the Unix epoch.
+    pub taken_ms: i64,
+    /// How many rebuilds have started from this state.
+    pub rebuilds: u32,
+    /// The exporting broker's default retention, which is not part of the metadata.
+    pub retention: Retention,
+    /// The offset of the metadata image in its log.
+    pub metadata_offset: i64,
+    /// The metadata image.
+    pub metadata: StoredObject,
+    /// The objects of the pieces.
+    pub objects: BTreeMap<ObjectId, StoredObject>,
+    /// The topics.
+    pub topics: BTreeMap<TopicId, ExportedTopic>,
+}
+
+impl Cut {
+    /// Returns a partition.
+    pub fn log(&self, topic_id: TopicId, index: i32) -> Option<&ExportedLog> {
+        let topic = self.topics.get(&topic_id)?;
+        topic.partitions.get(usize::try_from(index).ok()?)
+    }
+
+    /// Returns the time of the partition with the oldest state, if any export has failed.
+    pub fn stale_since_ms(&self) -> Option<i64> {
+        self.logs().filter_map(|log| log.stale_since_ms).min()
+    }
+
+    /// Removes the objects that no piece uses.
+    pub fn drop_unused_objects(&mut self) {
+        let used = self.used_bytes();
+        self.objects.retain(|id, _| used.contains_key(id));
+    }
+
+    /// Removes all pieces of the partitions that use a lost object, so that their leaders export
+    /// them again.
+    pub fn forget(&mut self, lost: &HashSet<ObjectId>) {
+        let taken_ms = self.taken_ms;
+        for log in self.logs_mut() {
+            if log.pieces.iter().any(|piece| lost.contains(&piece.object)) {
+                log.pieces.clear();
+                log.stale_since_ms.get_or_insert(taken_ms);
+            }
+        }
+        self.drop_unused_objects();
+    }
+
+    /// Returns the metadata's object and the objects of the pieces.
+    pub fn all_objects(&self) -> impl Iterator<Item = &StoredObject> {
+        std::iter::once(&self.metadata).chain(self.objects.values())
+    }
+
+    pub(crate) fn used_bytes(&self) -> HashMap<ObjectId, u64> {
+        let mut used = HashMap::new();
+        for piece in self.logs().flat_map(|log| &log.pieces) {
+            *used.entry(piece.object).or_default() += piece.bytes;
+        }
+        used
+    }
+
+    fn logs(&self) -> impl Iterator<Item = &ExportedLog> {
+        self.topics.values().flat_map(|topic| &topic.partitions)
+    }
+
+    pub(crate) fn logs_mut(&mut self) -> impl Iterator<Item = &mut ExportedLog> {
+        self.topics.values_mut().flat_map(|it| &mut it.partitions)
+    }
+}

@@ -1,0 +1,55 @@
+//! The heartbeat, which shows a rebuild that the cluster is still alive.
+
+use bytes::Bytes;
+
+use crate::catalogue::Catalogue;
+use crate::error::RecoveryError;
+
+const NAME: &str = "heartbeat";
+
+/// The last sign of life of the exporting broker.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Heartbeat {
+    /// The cluster counts as lost if the next heartbeat takes longer than this.
+    pub timeout_ms: i64,
+    /// The newest cut, or 0 if the broker does not know it.
+    pub cut: u64,
+    /// Nothing had changed between that cut and this time, in ms since the Unix epoch.
+    pub confirmed_ms: i64,
+}
+
+impl Catalogue {
+    /// Replaces the heartbeat.
+    pub async fn beat(&self, beat: Heartbeat) -> Result<(), RecoveryError> {
+        let text = format!("{} {} {}", beat.timeout_ms, beat.cut, beat.confirmed_ms);
+        Ok(self.bucket.put(&self.key(NAME), Bytes::from(text)).await?)
+    }
+
+    /// Returns the heartbeat and when it was written, by the store's clock. The heartbeat is `None`
+    /// if it is damaged.
+    pub async fn heartbeat(&self) -> Result<Option<(Option<Heartbeat>, i64)>, RecoveryError> {
+        match self.bucket.get_with_info(&self.key(NAME)).await {
+            Ok((bytes, info)) => Ok(Some((parse(&bytes), info.last_modified_ms))),
+            Err(error) if error.is_not_found() => Ok(None),
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// Returns the time by the store's clock, in ms since the Unix epoch. Writes a temporary object.
+    pub async fn store_time_ms(&self) -> Result<i64, RecoveryError> {
+        let key = format!("probe/clock-{}", strandline_env::random_uuid());
+        self.bucket.put(&key, Bytes::new()).await?;
+        let written = self.bucket.head(&key).await?;
+        self.bucket.delete_many(&[key]).await?;
+        Ok(written.last_modified_ms)
+    }
+}
+
+fn parse(bytes: &[u8]) -> Option<Heartbeat> {
+    let mut numbers = std::str::from_utf8(bytes).ok()?.split(' ');
+    Some(Heartbeat {
+        timeout_ms: numbers.next()?.parse().ok()?,
+        cut: numbers.next()?.parse().ok()?,
+        confirmed_ms: numbers.next()?.parse().ok()?,
+    })
+}

@@ -1,0 +1,91 @@
+//! Decides how a rebuild assembles one partition from its chain and its pieces. This module does no
+//! I/O.
+
+use std::ops::Range;
+
+use strandline_types::Offset;
+
+use crate::cut::{Content, ExportedLog, ObjectId, Piece};
+
+/// The offsets of a partition's manifest chain. The default describes a partition without a chain.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct ChainRange {
+    /// The log start offset in the newest manifest.
+    pub log_start_offset: Offset,
+    /// The offset after the last segment, if there is one.
+    pub end_offset: Option<Offset>,
+}
+
+/// The offsets of a rebuilt partition.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Layout {
+    /// The first readable offset.
+    pub log_start_offset: Offset,
+    /// Where the local log starts.
+    pub local_start_offset: Offset,
+    /// The offset after the last record.
+    pub end_offset: Offset,
+    /// The pieces of the local log. The first one may begin before it.
+    pub pieces: Vec<Piece>,
+    /// Records that the chain should have, but lacks.
+    pub missing_in_chain: Option<Range<Offset>>,
+    /// Records that existed at the cut, and come after all records that remain.
+    pub missing_at_end: Option<Range<Offset>>,
+    /// Whether records are missing because an object or a chain is lost. Otherwise they were never
+    /// exported.
+    pub is_damaged: bool,
+}
+
+impl Layout {
+    /// Combines a partition's state in the cut with its chain.
+    pub fn of(log: &ExportedLog, chain: ChainRange, is_lost: impl Fn(ObjectId) -> bool) -> Self {
+        let mut log_start_offset = log.log_start_offset.max(chain.log_start_offset);
+        let tiered_end = chain.end_offset.unwrap_or(0);
+        let covered = tiered_end.max(log_start_offset);
+        let needed = log.pieces.iter().filter(|it| it.next_offset > covered);
+        let resume = needed
+            .clone()
+            .next()
+            .map_or(log.tiered_end, |it| it.base_offset);
+        let missing_in_chain = non_empty(covered..resume);
+        let (mut pieces, mut next) = (Vec::new(), resume);
+        for piece in needed.clone() {
+            let has_hole = log.content != Content::Compacted && piece.base_offset > next;
+            if has_hole || is_lost(piece.object) {
+                break;
+            }
+            next = piece.next_offset;
+            pieces.push(*piece);
+        }
+        if missing_in_chain.is_some() && tiered_end <= log_start_offset {
+            log_start_offset = resume;
+        }
+        let mut end_offset = next.max(covered);
+        let missing_at_end = non_empty(end_offset..log.end_offset);
+        if end_offset == log_start_offset {
+            // No record remains, so the log can skip the lost offsets instead of reusing them.
+            end_offset = end_offset.max(log.end_offset);
+            log_start_offset = end_offset;
+        }
+        Self {
+            log_start_offset,
+            local_start_offset: pieces
+                .first()
+                .map_or(end_offset, |it| it.base_offset.max(tiered_end)),
+            end_offset,
+            is_damaged: missing_in_chain.is_some() || pieces.len() < needed.count(),
+            pieces,
+            missing_in_chain,
+            missing_at_end,
+        }
+    }
+
+    /// Returns the ranges of lost offsets.
+    pub fn missing(&self) -> impl Iterator<Item = &Range<Offset>> {
+        self.missing_in_chain.iter().chain(&self.missing_at_end)
+    }
+}
+
+fn non_empty(range: Range<Offset>) -> Option<Range<Offset>> {
+    (!range.is_empty()).then_some(range)
+}

@@ -1,0 +1,35 @@
+//! The recovery catalogue: everything beside the tiered records that a rebuild of the cluster needs.
+//!
+//! The catalogue is a chain of [`Cut`]s. A cut describes the whole cluster at one moment. It names
+//! an object with the metadata, and the objects with the records that are not tiered. This crate
+//! treats both as opaque bytes. `docs/formats/recovery-catalogue.md` describes the format and the
+//! protocol.
+#![cfg_attr(
+    test,
+    allow(clippy::disallowed_methods, reason = "tests may use the real time")
+)]
+
+mod catalogue;
+mod codec;
+mod cut;
+mod error;
+mod heartbeat;
+mod layout;
+mod packer;
+mod repack;
+mod sweep;
+#[cfg(test)]
+mod tests;
+mod traces;
+mod update;
+mod verify;
+
+pub use catalogue::Catalogue;
+pub use cut::{Content, Cut, ExportedLog, ExportedTopic, ObjectId, Piece, Retention, StoredObject};
+pub use error::RecoveryError;
+pub use heartbeat::Heartbeat;
+pub use layout::{ChainRange, Layout};
+pub use packer::Packer;
+pub use traces::{BrokerRun, Traces};
+pub use update::{Resume, Update};
+pub use verify::verify_catalogues;

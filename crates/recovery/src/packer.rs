@@ -1,0 +1,106 @@
+//! Packs the batches of many partitions into few objects.
+//!
+//! **Cancellation**: uploads in progress finish in the background. The sweep deletes their objects.
+
+use std::collections::VecDeque;
+use std::ops::Range;
+
+use bytes::Bytes;
+use strandline_env::{Background, Task, random};
+use strandline_types::Offset;
+
+use crate::catalogue::Catalogue;
+use crate::cut::{ObjectId, Piece, StoredObject};
+use crate::error::RecoveryError;
+
+/// An object is uploaded once it has this size.
+const OBJECT_BYTES: u64 = 16 << 20;
+const PARALLEL_UPLOADS: usize = 4;
+
+/// Writes the new objects of one cut.
+#[derive(Debug)]
+pub struct Packer {
+    catalogue: Catalogue,
+    background: Background,
+    open: ObjectId,
+    parts: Vec<Bytes>,
+    bytes: u64,
+    uploads: VecDeque<Task<Result<StoredObject, RecoveryError>>>,
+    written: Vec<StoredObject>,
+}
+
+impl Packer {
+    /// Creates a packer for the cut with this number. The uploads run on `background`.
+    pub fn new(catalogue: &Catalogue, cut: u64, background: &Background) -> Self {
+        let random = random();
+        Self {
+            catalogue: catalogue.clone(),
+            background: background.clone(),
+            open: ObjectId { cut, random },
+            parts: Vec::new(),
+            bytes: 0,
+            uploads: VecDeque::new(),
+            written: Vec::new(),
+        }
+    }
+
+    /// Adds whole batches. The piece is valid only if [`Packer::finish`] succeeds. After an error,
+    /// discard the packer.
+    pub async fn add(
+        &mut self,
+        batches: Bytes,
+        offsets: Range<Offset>,
+    ) -> Result<Piece, RecoveryError> {
+        let piece = Piece {
+            object: self.open,
+            position: self.bytes,
+            bytes: batches.len() as u64,
+            base_offset: offsets.start,
+            next_offset: offsets.end,
+        };
+        self.bytes += piece.bytes;
+        self.parts.push(batches);
+        if self.bytes >= OBJECT_BYTES {
+            self.upload();
+            self.wait(PARALLEL_UPLOADS - 1).await?;
+        }
+        Ok(piece)
+    }
+
+    /// Waits for all uploads, and returns their objects.
+    pub async fn finish(mut self) -> Result<Vec<StoredObject>, RecoveryError> {
+        if !self.parts.is_empty() {
+            self.upload();
+        }
+        self.wait(0).await?;
+        Ok(self.written)
+    }
+
+    fn upload(&mut self) {
+        let (catalogue, id) = (self.catalogue.clone(), self.open);
+        let parts = std::mem::take(&mut self.parts);
+        let put = async move {
+            // Thousands of tiny parts would cost a system call each.
+            let is_tiny = parts.len() > 64;
+            let parts = if is_tiny {
+                vec![parts.concat().into()]
+            } else {
+                parts
+            };
+            catalogue.put(id, parts).await
+        };
+        self.uploads
+            .push_back(self.background.spawn("export records", put));
+        (self.open.random, self.bytes) = (random(), 0);
+    }
+
+    async fn wait(&mut self, remaining: usize) -> Result<(), RecoveryError> {
+        while self.uploads.len() > remaining
+            && let Some(upload) = self.uploads.pop_front()
+        {
+            let joined = upload.join().await.and_then(Result::ok);
+            self.written.push(joined.ok_or(RecoveryError::Cancelled)??);
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,92 @@
+//! Replaces small objects, and objects with few pieces left, by new ones. This bounds the size of a
+//! cut, and removes deleted records from the bucket.
+
+use std::collections::{BTreeMap, HashMap, HashSet};
+
+use bytes::Bytes;
+use futures::{StreamExt, stream};
+use strandline_env::Background;
+
+use crate::catalogue::{Catalogue, PARALLEL_REQUESTS};
+use crate::cut::{Cut, StoredObject};
+use crate::error::RecoveryError;
+use crate::packer::Packer;
+
+/// This many objects of a similar size are joined, so a byte is copied only a few times.
+const FAN_IN: usize = 8;
+const SMALL_BYTES: u64 = 2 << 20;
+/// Un-tiered records soon become unused by themselves, so young objects are not worth copying.
+const SPARSE_AFTER_MS: i64 = 2 * 3_600_000;
+/// Unused bytes stay no longer than this.
+const UNUSED_FOR_MS: i64 = 24 * 3_600_000;
+/// The size of the objects that one cut downloads.
+const MAX_BYTES: u64 = 128 << 20;
+
+impl Catalogue {
+    /// Moves pieces of `cut`, which is not committed yet, into new objects. Partitions with a lost
+    /// object lose their pieces; the errors about these objects are returned. After a failure,
+    /// discard `cut`.
+    pub async fn repack(
+        &self,
+        cut: &mut Cut,
+        background: &Background,
+    ) -> Result<Vec<RecoveryError>, RecoveryError> {
+        let downloads = stream::iter(select(cut))
+            .map(|object| async move { (object.id, self.get(&object).await) })
+            .buffer_unordered(PARALLEL_REQUESTS);
+        let (mut contents, mut lost, mut errors) = (HashMap::new(), HashSet::new(), Vec::new());
+        for (id, content) in downloads.collect::<Vec<_>>().await {
+            match content {
+                Err(error) if error.is_loss() => {
+                    lost.insert(id);
+                    errors.push(error);
+                }
+                content => drop(contents.insert(id, content?)),
+            }
+        }
+        cut.forget(&lost);
+        let mut packer = Packer::new(self, cut.number, background);
+        let logs: Vec<_> = cut.logs_mut().collect();
+        for log in logs {
+            for mut piece in std::mem::take(&mut log.pieces) {
+                let range = piece.position as usize..(piece.position + piece.bytes) as usize;
+                let content: Option<&Bytes> = contents.get(&piece.object);
+                if let Some(content) = content.filter(|content| range.end <= content.len()) {
+                    let offsets = piece.base_offset..piece.next_offset;
+                    piece = packer.add(content.slice(range), offsets).await?;
+                }
+                log.push(piece);
+            }
+        }
+        let written = packer.finish().await?;
+        cut.objects.extend(written.iter().map(|it| (it.id, *it)));
+        cut.drop_unused_objects();
+        Ok(errors)
+    }
+}
+
+/// Returns the objects to replace.
+fn select(cut: &Cut) -> Vec<StoredObject> {
+    let used = cut.used_bytes();
+    let (mut chosen, mut by_size) = (Vec::new(), BTreeMap::<u32, Vec<_>>::new());
+    for object in cut.objects.values() {
+        let used = used.get(&object.id).copied().unwrap_or(0);
+        let age_ms = cut.taken_ms.saturating_sub(object.created_ms);
+        if used < object.bytes / 2 && age_ms > SPARSE_AFTER_MS
+            || used < object.bytes && age_ms > UNUSED_FOR_MS
+        {
+            chosen.push(*object);
+        } else if object.bytes < SMALL_BYTES {
+            let level = (object.bytes >> 12).max(1).ilog(FAN_IN as u64);
+            by_size.entry(level).or_default().push(*object);
+        }
+    }
+    let similar = by_size.into_values().filter(|it| it.len() >= FAN_IN);
+    let mut bytes = 0;
+    let fits = |object: &StoredObject| {
+        let has_room = bytes < MAX_BYTES;
+        bytes += object.bytes;
+        has_room
+    };
+    similar.flatten().chain(chosen).take_while(fits).collect()
+}

@@ -1,0 +1,87 @@
+//! Deletes old cuts, and the objects that no remaining cut can name.
+//!
+//! **Consistency**: a cut names only objects of its predecessor, and objects with its own number.
+//! So an object with a number up to n that cut n does not name is unused in all later cuts. This
+//! holds for any writer, and needs no clock. **Crash safety**: cuts are deleted before their objects.
+
+use std::collections::HashSet;
+
+use strandline_bucket::StoreKind;
+
+use crate::catalogue::Catalogue;
+use crate::cut::{Cut, ObjectId};
+use crate::error::RecoveryError;
+
+impl Catalogue {
+    /// Deletes the cuts that were replaced before `before_ms`, except for the predecessor of
+    /// `newest`. Returns the objects of `newest` that are missing.
+    pub async fn sweep(
+        &self,
+        newest: &Cut,
+        before_ms: i64,
+    ) -> Result<HashSet<ObjectId>, RecoveryError> {
+        let mut cuts = self.list_cuts().await?;
+        cuts.retain(|(number, _)| *number < newest.number);
+        let listed: HashSet<_> = self.list_objects().await?.into_iter().collect();
+        let needed = newest.all_objects().map(|object| object.id);
+        let missing = needed.filter(|id| !listed.contains(id)).collect();
+        let old = cuts.iter().rfind(|it| it.1.last_modified_ms <= before_ms);
+        let oldest_kept = match old {
+            Some((number, _)) => self.read(*number).await,
+            None => return Ok(missing),
+        };
+        let oldest_kept = match oldest_kept {
+            // A later sweep starts from a later cut.
+            Err(error) if error.is_loss() => return Ok(missing),
+            read => read?,
+        };
+        let older = cuts.into_iter().filter(|it| it.0 < oldest_kept.number);
+        let older: Vec<_> = older.map(|(_, object)| object.key).collect();
+        self.bucket.delete_many(&older).await?;
+        // A rebuild that skips a damaged cut continues from an older one.
+        let named = oldest_kept.all_objects().chain(newest.all_objects());
+        let named: HashSet<_> = named.map(|object| object.id).collect();
+        let unused = listed.into_iter();
+        let unused = unused.filter(|id| id.cut <= oldest_kept.number && !named.contains(id));
+        let unused: Vec<_> = unused.map(|id| self.object_key(id)).collect();
+        self.bucket.delete_many(&unused).await?;
+        self.delete_indexes(newest).await?;
+        self.delete_temporary_files(before_ms.min(newest.taken_ms - TEMPORARY_MS))
+            .await?;
+        Ok(missing)
+    }
+
+    /// Deletes the indexes of deleted topics. A newer cut may have more topics, so only the indexes
+    /// that are older than `newest` count.
+    async fn delete_indexes(&self, newest: &Cut) -> Result<(), RecoveryError> {
+        let topics = newest.topics.iter();
+        let keys: HashSet<_> = topics
+            .map(|(id, it)| self.index_key(&it.name, *id))
+            .collect();
+        let mut listed = self.bucket.list(&self.key("topics"), None).await?;
+        listed.retain(|it| !keys.contains(&it.key) && it.last_modified_ms < newest.taken_ms);
+        let keys: Vec<_> = listed.into_iter().map(|object| object.key).collect();
+        Ok(self.bucket.delete_many(&keys).await?)
+    }
+
+    /// A broker that is killed while it writes to a directory leaves a temporary file.
+    async fn delete_temporary_files(&self, before_ms: i64) -> Result<(), RecoveryError> {
+        if self.bucket.kind() != StoreKind::LocalDirectory {
+            return Ok(());
+        }
+        let prefix = self.key("");
+        for upload in self
+            .bucket
+            .list_unfinished(prefix.trim_end_matches('/'))
+            .await?
+        {
+            if upload.started_ms < before_ms {
+                self.bucket.abort_unfinished(&upload).await?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// A younger temporary file may belong to a write in progress.
+const TEMPORARY_MS: i64 = 600_000;

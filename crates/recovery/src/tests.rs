@@ -1,0 +1,281 @@
+//! Tests of the format, the layout of a rebuilt partition, and the catalogue's life cycle.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use prometheus_client::registry::Registry;
+use strandline_bucket::{Bucket, BucketOptions};
+use strandline_env::Background;
+use strandline_tiering::{FindingKind, Findings};
+use strandline_types::{TopicId, TopicName};
+use uuid::Uuid;
+
+use crate::{
+    Catalogue, ChainRange, Content, Cut, ExportedLog, ExportedTopic, Layout, ObjectId, Packer,
+    Piece, RecoveryError, Retention, verify_catalogues,
+};
+
+const TOPIC: TopicId = TopicId(Uuid::from_u128(7));
+const DAY_MS: i64 = 86_400_000;
+
+fn catalogue() -> Catalogue {
+    let bucket = Bucket::open(
+        "memory:",
+        BucketOptions::default(),
+        &mut Registry::default(),
+    );
+    Catalogue::new(bucket.unwrap(), "cluster")
+}
+
+/// Commits a cut that adds one piece to each of two partitions. Offset n holds the byte n.
+async fn advance(catalogue: &Catalogue, previous: &Cut) -> Cut {
+    let mut cut = previous.clone();
+    cut.number += 1;
+    cut.taken_ms = cut.taken_ms.max(catalogue.bucket.clock().now_ms());
+    let background = Background::default();
+    let mut packer = Packer::new(catalogue, cut.number, &background);
+    let topic = cut.topics.entry(TOPIC).or_insert_with(|| ExportedTopic {
+        name: TopicName::new("t").unwrap(),
+        partitions: vec![ExportedLog::default(); 2],
+    });
+    for log in &mut topic.partitions {
+        let at = log.end_offset;
+        log.push(packer.add(vec![at as u8].into(), at..at + 1).await.unwrap());
+        log.end_offset += 1;
+    }
+    let written = packer.finish().await.unwrap();
+    cut.objects.extend(written.iter().map(|it| (it.id, *it)));
+    let id = ObjectId {
+        cut: cut.number,
+        random: 0,
+    };
+    cut.metadata = catalogue
+        .put(id, vec![Bytes::from_static(b"image")])
+        .await
+        .unwrap();
+    catalogue.repack(&mut cut, &background).await.unwrap();
+    catalogue.index_topics(previous, &cut).await.unwrap();
+    catalogue.commit(&cut).await.unwrap();
+    cut
+}
+
+async fn content(catalogue: &Catalogue, cut: &Cut, index: i32) -> Vec<u8> {
+    let mut all = Vec::new();
+    for piece in &cut.log(TOPIC, index).unwrap().pieces {
+        let object = catalogue.get(&cut.objects[&piece.object]).await.unwrap();
+        all.extend(&object[piece.position as usize..][..piece.bytes as usize]);
+    }
+    all
+}
+
+fn with_checksum(mut bytes: Vec<u8>) -> Vec<u8> {
+    bytes.truncate(bytes.len() - 4);
+    bytes.extend(crc32c::crc32c(&bytes).to_be_bytes());
+    bytes
+}
+
+#[tokio::test]
+async fn a_cut_survives_encoding_and_any_damage_is_detected() {
+    let catalogue = catalogue();
+    let mut cut = advance(&catalogue, &advance(&catalogue, &Cut::default()).await).await;
+    cut.retention = Retention { ms: -1, bytes: 9 };
+    cut.logs_mut().for_each(|log| log.stale_since_ms = Some(5));
+    let bytes = cut.encode().to_vec();
+    assert_eq!(Cut::decode("k", &bytes).unwrap(), cut);
+    for at in 0..bytes.len() {
+        assert!(Cut::decode("k", &bytes[..at]).unwrap_err().is_loss());
+        let mut changed = bytes.clone();
+        changed[at] ^= 0x55;
+        assert!(Cut::decode("k", &changed).unwrap_err().is_loss());
+        let _ = Cut::decode("k", &with_checksum(changed));
+    }
+    let mut newer = [&bytes[..], b"field"].concat();
+    newer[9] = 2;
+    assert_eq!(
+        Cut::decode("k", &with_checksum(newer.clone())).unwrap(),
+        cut
+    );
+    newer[11] = 2;
+    let error = Cut::decode("k", &with_checksum(newer)).unwrap_err();
+    assert!(matches!(error, RecoveryError::Newer { version: 2, .. }));
+}
+
+#[test]
+fn the_first_format_stays_readable() {
+    let cut = Cut::decode(
+        "seed",
+        include_bytes!("../../../fuzz/seeds/recovery_cut/version-1"),
+    )
+    .unwrap();
+    assert!(
+        cut.topics
+            .values()
+            .any(|it| it.partitions.iter().any(|log| !log.pieces.is_empty()))
+    );
+}
+
+#[tokio::test]
+async fn repacking_and_sweeping_keep_the_catalogue_small_and_every_remaining_cut_complete() {
+    let (catalogue, mut cut) = (catalogue(), Cut::default());
+    for _ in 0..100 {
+        cut = advance(&catalogue, &cut).await;
+        if cut.number % 7 == 0 {
+            assert!(catalogue.sweep(&cut, i64::MAX).await.unwrap().is_empty());
+            assert_eq!(
+                catalogue.numbers().await.unwrap(),
+                [cut.number - 1, cut.number]
+            );
+        }
+        for number in catalogue.numbers().await.unwrap() {
+            let kept = catalogue.read(number).await.unwrap();
+            assert_eq!(
+                content(&catalogue, &kept, 1).await,
+                (0..number as u8).collect::<Vec<_>>()
+            );
+        }
+        assert!(cut.log(TOPIC, 0).unwrap().pieces.len() <= 8);
+    }
+    assert!(catalogue.list_objects().await.unwrap().len() < 25);
+    let before = catalogue.numbers().await.unwrap();
+    catalogue.sweep(&cut, 0).await.unwrap();
+    assert_eq!(
+        catalogue.numbers().await.unwrap(),
+        before,
+        "young cuts stay"
+    );
+}
+
+#[tokio::test]
+async fn deleted_records_leave_the_bucket_after_a_day() {
+    let catalogue = catalogue();
+    let mut cut = advance(&catalogue, &Cut::default()).await;
+    let shared = *cut.objects.keys().next().unwrap();
+    cut.logs_mut().next().unwrap().pieces.clear();
+    cut = advance(&catalogue, &cut).await;
+    assert!(cut.objects.contains_key(&shared));
+    cut.taken_ms += 2 * DAY_MS;
+    cut = advance(&catalogue, &advance(&catalogue, &cut).await).await;
+    catalogue.sweep(&cut, i64::MAX).await.unwrap();
+    assert!(!catalogue.list_objects().await.unwrap().contains(&shared));
+    assert_eq!(content(&catalogue, &cut, 1).await, [0, 1, 2, 3]);
+}
+
+#[tokio::test]
+async fn a_stale_writer_cannot_commit_even_under_a_swept_number() {
+    let (catalogue, mut cut) = (catalogue(), Cut::default());
+    for _ in 0..5 {
+        cut = advance(&catalogue, &cut).await;
+    }
+    catalogue.sweep(&cut, i64::MAX).await.unwrap();
+    for number in [2, 5] {
+        let stale = Cut {
+            number,
+            ..Cut::default()
+        };
+        assert!(matches!(
+            catalogue.commit(&stale).await,
+            Err(RecoveryError::Outpaced(_))
+        ));
+    }
+    catalogue.sweep(&cut, i64::MAX).await.unwrap();
+    assert_eq!(catalogue.numbers().await.unwrap(), [4, 5]);
+    assert_eq!(content(&catalogue, &cut, 0).await, [0, 1, 2, 3, 4]);
+}
+
+#[tokio::test]
+async fn lost_objects_are_reported() {
+    let catalogue = catalogue();
+    let mut cut = advance(&catalogue, &advance(&catalogue, &Cut::default()).await).await;
+    let ids: Vec<_> = cut.objects.keys().copied().collect();
+    let bucket = Arc::clone(&catalogue.bucket);
+    bucket
+        .delete_many(&[catalogue.object_key(ids[0])])
+        .await
+        .unwrap();
+    let other = Bytes::from_static(b"xy");
+    bucket
+        .put(&catalogue.object_key(ids[1]), other)
+        .await
+        .unwrap();
+    let mut findings = Findings::default();
+    verify_catalogues(&bucket, &mut findings).await;
+    let kinds: Vec<_> = findings.listed.iter().map(|it| it.kind).collect();
+    assert_eq!(kinds, [FindingKind::Missing, FindingKind::Corrupt]);
+    let missing = catalogue.sweep(&cut, 0).await.unwrap();
+    assert_eq!(missing, HashSet::from([ids[0]]));
+    cut.forget(&missing);
+    assert!(cut.objects.is_empty() && cut.stale_since_ms().is_some());
+}
+
+#[test]
+fn a_layout_uses_every_record_that_continues_the_log() {
+    let piece = |base_offset: i64| Piece {
+        object: ObjectId {
+            cut: base_offset as u64,
+            random: 0,
+        },
+        position: 0,
+        bytes: 1,
+        base_offset,
+        next_offset: base_offset + 10,
+    };
+    let log = ExportedLog {
+        content: Content::Untiered,
+        log_start_offset: 5,
+        tiered_end: 25,
+        end_offset: 50,
+        pieces: [20, 30, 40].map(piece).into(),
+        ..ExportedLog::default()
+    };
+    let layout = |log: &ExportedLog, log_start_offset, end_offset, lost| {
+        let chain = ChainRange {
+            log_start_offset,
+            end_offset,
+        };
+        let it = Layout::of(log, chain, |id| id.cut == lost);
+        let missing: Vec<_> = it.missing().map(|it| (it.start, it.end)).collect();
+        (
+            (it.log_start_offset, it.local_start_offset, it.end_offset),
+            missing,
+            it.is_damaged,
+        )
+    };
+    // The chain is as in the cut, further, and beyond the cut.
+    assert_eq!(layout(&log, 0, Some(25), 0), ((5, 25, 50), vec![], false));
+    assert_eq!(layout(&log, 9, Some(40), 30), ((9, 40, 50), vec![], false));
+    assert_eq!(layout(&log, 0, Some(70), 40), ((5, 70, 70), vec![], false));
+    // All segments have expired.
+    assert_eq!(layout(&log, 70, None, 0), ((70, 70, 70), vec![], false));
+    // An object is lost, the chain is too short, or the chain is lost.
+    assert_eq!(
+        layout(&log, 0, Some(25), 30),
+        ((5, 25, 30), vec![(30, 50)], true)
+    );
+    assert_eq!(
+        layout(&log, 0, Some(10), 0),
+        ((5, 20, 50), vec![(10, 20)], true)
+    );
+    assert_eq!(
+        layout(&log, 0, None, 0),
+        ((20, 20, 50), vec![(5, 20)], true)
+    );
+    assert_eq!(
+        layout(&log, 0, None, 20),
+        ((50, 50, 50), vec![(5, 20), (20, 50)], true)
+    );
+    // The un-tiered records were not exported.
+    let mut log = ExportedLog {
+        pieces: Vec::new(),
+        ..log
+    };
+    assert_eq!(
+        layout(&log, 0, Some(25), 0),
+        ((5, 25, 25), vec![(25, 50)], false)
+    );
+    log.tiered_end = 0;
+    assert_eq!(
+        layout(&log, 0, None, 0),
+        ((50, 50, 50), vec![(5, 50)], false)
+    );
+}

@@ -1,0 +1,66 @@
+//! What the exporter and a partition's leader exchange about the partition. This module does no I/O.
+
+use std::ops::Range;
+
+use serde::{Deserialize, Serialize};
+use strandline_types::{LeaderEpoch, Offset};
+
+use crate::cut::{Content, ExportedLog};
+
+/// What the catalogue already has of a partition.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Resume {
+    /// See [`ExportedLog::content`].
+    pub content: Content,
+    /// See [`ExportedLog::tiered_end`].
+    pub tiered_end: Offset,
+    /// See [`ExportedLog::end_offset`].
+    pub end_offset: Offset,
+    /// The offsets of the pieces.
+    pub offsets: Range<Offset>,
+    /// The leader epoch of their last record.
+    pub last_epoch: LeaderEpoch,
+    /// Their size.
+    pub bytes: u64,
+    /// All later records were committed after this time, in ms since the Unix epoch.
+    pub since_ms: i64,
+}
+
+/// A partition's state at the new cut.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Update {
+    /// Whether the new pieces follow the old ones. Otherwise they replace them.
+    pub is_continued: bool,
+    /// The state, with only the new pieces.
+    pub log: ExportedLog,
+}
+
+impl ExportedLog {
+    /// Describes this partition for its leader. `cut_ms` is the time of its cut.
+    pub fn resume(&self, cut_ms: i64) -> Resume {
+        let ends = self.pieces.first().zip(self.pieces.last());
+        Resume {
+            content: self.content,
+            tiered_end: self.tiered_end,
+            end_offset: self.end_offset,
+            offsets: ends.map_or(0..0, |(first, last)| first.base_offset..last.next_offset),
+            last_epoch: self.last_epoch,
+            bytes: self.bytes(),
+            since_ms: self.stale_since_ms.unwrap_or(cut_ms),
+        }
+    }
+
+    /// Returns the state after `update`, without the pieces that are tiered or deleted by now.
+    pub fn updated(&self, update: Update) -> Self {
+        let mut next = update.log;
+        if update.is_continued {
+            next.pieces.splice(0..0, self.pieces.iter().copied());
+            // A new leader may not know the latest log start yet.
+            let start = self.log_start_offset.min(next.end_offset);
+            next.log_start_offset = next.log_start_offset.max(start);
+        }
+        let needed = next.log_start_offset.max(next.tiered_end);
+        next.pieces.retain(|piece| piece.next_offset > needed);
+        next
+    }
+}

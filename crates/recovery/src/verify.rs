@@ -1,0 +1,73 @@
+//! Checks the newest cut of each catalogue and its objects, for `strandline verify`.
+//!
+//! **Consistency**: brokers may write and sweep at the same time. A missing object counts only if
+//! the newest cut still names it.
+
+use std::sync::Arc;
+
+use futures::{StreamExt, stream};
+use strandline_bucket::Bucket;
+use strandline_tiering::{Finding, FindingKind, Findings};
+
+use crate::catalogue::Catalogue;
+use crate::cut::Cut;
+use crate::error::RecoveryError;
+
+const PARALLEL_OBJECTS: usize = 8;
+
+/// Adds a finding for each problem that would affect a rebuild.
+pub async fn verify_catalogues(bucket: &Arc<Bucket>, findings: &mut Findings) {
+    let errors = match Catalogue::clusters(bucket).await {
+        Ok(ids) => {
+            let mut errors = Vec::new();
+            for id in ids {
+                let checked = Catalogue::new(Arc::clone(bucket), &id).verify().await;
+                errors.extend(checked.unwrap_or_else(|error| vec![error]));
+            }
+            errors
+        }
+        Err(error) => vec![error],
+    };
+    for error in errors {
+        let (kind, key) = match &error {
+            RecoveryError::Missing { key } => (FindingKind::Missing, key.as_str()),
+            RecoveryError::Damaged { key, .. } => (FindingKind::Corrupt, key.as_str()),
+            RecoveryError::Newer { key, .. } => (FindingKind::NewerVersion, key.as_str()),
+            RecoveryError::Bucket(error) => (FindingKind::Unreadable, error.key()),
+            RecoveryError::Outpaced(_) | RecoveryError::Cancelled => continue,
+        };
+        findings.add(Finding::new(
+            kind,
+            key,
+            format!("in the recovery catalogue: {error}"),
+        ));
+    }
+}
+
+impl Catalogue {
+    async fn verify(&self) -> Result<Vec<RecoveryError>, RecoveryError> {
+        let cut = self.newest().await?;
+        let checks = stream::iter(cut.all_objects())
+            .map(|object| async move { Some((object.id, self.get(object).await.err()?)) })
+            .buffer_unordered(PARALLEL_OBJECTS);
+        let mut failed: Vec<_> = checks.filter_map(std::future::ready).collect().await;
+        if !failed.is_empty() {
+            let newest = self.newest().await?;
+            failed.retain(|(id, _)| newest.all_objects().any(|object| object.id == *id));
+        }
+        Ok(failed.into_iter().map(|(_, error)| error).collect())
+    }
+
+    async fn newest(&self) -> Result<Cut, RecoveryError> {
+        let mut missing = None;
+        loop {
+            let number = self.numbers().await?.last().copied().unwrap_or(0);
+            match self.read(number).await {
+                Err(RecoveryError::Missing { .. }) if missing != Some(number) => {
+                    missing = Some(number)
+                }
+                read => return read,
+            }
+        }
+    }
+}
