@@ -5,7 +5,7 @@
 
 mod command;
 mod error;
-mod group_offsets;
+mod groups;
 mod liveness;
 mod logs;
 mod metadata;

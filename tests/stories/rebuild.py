@@ -6,8 +6,8 @@ In the third round, one node keeps its disk and joins the rebuilt cluster. With 
 """
 
 import argparse
+import ast
 import contextlib
-import itertools
 import os
 import random
 import shutil
@@ -27,11 +27,11 @@ import load  # noqa: E402
 import rebuilding  # noqa: E402
 import streams  # noqa: E402
 import wire  # noqa: E402
-from broker import inherited  # noqa: E402
+from broker import die_with_parent, inherited  # noqa: E402
 from bucket_commands import BucketCommands, parsed  # noqa: E402
 from checks import Suite, equal, require, wait_until  # noqa: E402
 from cluster import EXPECTED_AFTER_FAULTS, Cluster  # noqa: E402
-from confluent_kafka import Consumer, KafkaException, TopicPartition  # noqa: E402
+from confluent_kafka import Consumer, TopicPartition  # noqa: E402
 from rebuilding import LIMIT_S, Report, await_cut, committed, records  # noqa: E402
 from seaweed import SeaweedFS  # noqa: E402
 from strandline import Strandline  # noqa: E402
@@ -46,75 +46,25 @@ TOPICS = {"input": {}, "output": {}, "latest": COMPACTED, "debits": {}, "credits
 
 
 class Load:
-    """Clients that record when each of their requests was acknowledged. They end with the cluster."""
+    """Runs the clients of rebuild_clients.py in a process, so that they can be killed with the cluster. Each list has rows that begin with
+    the time of an acknowledgement."""
 
-    def __init__(self, cluster, round_number, pause=0.01):
-        self.pause = pause
-        self.bootstrap, self.round, self.has_ended = cluster.bootstrap, round_number, threading.Event()
-        self.acknowledged, self.commits, self.transactions = [], [], []
-        self.threads = [threading.Thread(target=self.run, args=(each,), daemon=True) for each in (self.produce, self.consume, self.transact)]
-        for thread in self.threads:
-            thread.start()
+    def __init__(self, cluster, pause=0.01):
+        self.rows = {"record": [], "commit": [], "transaction": [], "open": []}
+        self.acknowledged, self.commits, self.transactions, self.open = self.rows.values()
+        self.process = subprocess.Popen([sys.executable, TESTS / "lib/rebuild_clients.py", cluster.bootstrap, str(PARTITIONS), str(pause), *streams.WORDS],
+                                        stdout=subprocess.PIPE, text=True, preexec_fn=die_with_parent)
+        self.reader = threading.Thread(target=self.read, daemon=True)
+        self.reader.start()
 
-    def run(self, client):
-        while not self.has_ended.is_set():
-            with contextlib.suppress(KafkaException):
-                client()
+    def read(self):
+        for line in self.process.stdout:
+            kind, *row = ast.literal_eval(line)
+            self.rows[kind].append(tuple(row))
 
     def end(self):
-        self.has_ended.set()
-        for thread in self.threads:
-            thread.join(LIMIT_S)
-            require(not thread.is_alive(), "a client does not end")
-
-    def produce(self):
-        def note(error, it):
-            if not error:
-                self.acknowledged.append((time.time(), it.topic(), (it.partition(), it.offset()), (it.key(), it.value())))
-
-        producer = load.producer(self.bootstrap)
-        for number in itertools.count():
-            producer.produce("input", value=" ".join(random.choices(streams.WORDS, k=3)), partition=number % PARTITIONS, on_delivery=note)
-            producer.produce("latest", key=f"key-{number % 50}", value=f"{self.round}-{number}", on_delivery=note)
-            producer.poll(0)
-            if self.has_ended.wait(0.02):
-                return producer.purge()
-
-    def consume(self):
-        consumer = Consumer({"bootstrap.servers": self.bootstrap, "group.id": "readers", "auto.offset.reset": "earliest", "session.timeout.ms": 3000,
-                             "heartbeat.interval.ms": 300, "enable.auto.commit": False, "socket.timeout.ms": 2000, "fetch.wait.max.ms": 100, "log_level": 0,
-                             "on_commit": lambda error, done: error or self.commits.extend((time.time(), it.partition, it.offset) for it in done if not it.error)})
-        consumer.subscribe(["input"])
-        while not self.has_ended.is_set():
-            if consumer.consume(1000, 0.05):
-                consumer.commit()
-        self.consumer = consumer
-
-    def transact(self):
-        """Each transaction writes its number to two topics, and commits it as an offset of the group `transfers`."""
-        producer = load.producer(self.bootstrap, transactional_id="transfers")
-        self.retry(producer.init_transactions)
-        group = Consumer({"group.id": "transfers", "log_level": 0}).consumer_group_metadata()
-        while not self.has_ended.is_set():
-            name, is_aborted = f"{self.round}-{random.getrandbits(48)}".encode(), random.random() < 0.2
-            producer.begin_transaction()
-            for topic, index in itertools.product(("debits", "credits"), range(PARTITIONS)):
-                producer.produce(topic, key=name, value=b"aborted" if is_aborted else b"committed", partition=index)
-            self.retry(lambda timeout: producer.send_offsets_to_transaction([TopicPartition("debits", 0, 0, name.decode())], group, timeout))
-            while producer.flush(0.2) and not self.has_ended.is_set():
-                pass
-            self.retry(producer.abort_transaction if is_aborted else producer.commit_transaction)
-            if not is_aborted:
-                self.transactions.append((time.time(), name))
-            self.has_ended.wait(self.pause)
-
-    def retry(self, call):
-        while True:
-            try:
-                return call(0.5)
-            except KafkaException as error:
-                if self.has_ended.is_set() or not error.args[0].retriable():
-                    raise
+        self.process.kill()
+        self.reader.join(LIMIT_S)
 
 
 def latest(found):
@@ -140,9 +90,9 @@ def many_cuts(suite, count):
     """One disaster tests only one cut. This takes many cuts during transactions, and rebuilds each on a single node."""
     settings = {**SETTINGS, "strandline.recovery.interval.ms": "20", "strandline.tier.max.delay.ms": "0", "strandline.tier.delete.delay.ms": None}
     with Cluster(3, settings) as cluster, suite.check(f"each of {count} cuts has only whole transactions, and no offset ahead of the records"):
-        for topic, configs in TOPICS.items():
+        for topic, configs in {**TOPICS, "unfinished": {}}.items():
             load.create(cluster, topic, PARTITIONS, **configs)
-        clients = Load(cluster, 1, pause=0)
+        clients = Load(cluster, pause=0)
         wait_until(lambda: clients.transactions and clients.commits, "a transaction and a commit", LIMIT_S)
         await_cut(cluster.brokers[1])
         first = cluster.metric("strandline_recovery_cuts_total")
@@ -166,14 +116,9 @@ class Story:
         self.kept_input, self.kept_transactions, self.producer_ids = {}, set(), set()
 
     def lose_everything(self, number):
-        clients = Load(self.cluster, number)
+        clients = Load(self.cluster)
         counted = len(records(self.cluster, "output", PARTITIONS))
-        self.open_transaction = load.producer(self.cluster.bootstrap, transactional_id="unfinished", transaction_timeout_ms=600000)
-        self.open_transaction.init_transactions(LIMIT_S)
-        self.open_transaction.begin_transaction()
-        self.open_transaction.produce("unfinished", value="open")
-        equal(self.open_transaction.flush(LIMIT_S), 0, "unsent records")
-        wait_until(lambda: len(clients.transactions) > 20 and len(clients.commits) > 20, "transactions and commits", LIMIT_S)
+        wait_until(lambda: len(clients.transactions) > 20 and len(clients.commits) > 20 and clients.open, "transactions and commits", LIMIT_S)
         wait_until(lambda: len(records(self.cluster, "output", PARTITIONS)) > counted + 100, "the application's output", LIMIT_S, 0.5)
         for _ in range(2):
             await_cut(self.nodes[0])
@@ -183,7 +128,6 @@ class Story:
             os.killpg(node.process.pid, signal.SIGKILL)
         self.application.kill()
         clients.end()
-        self.open_transaction.purge()
         self.tiered = {topic: self.bucket.tier(topic, "--json") for topic in ("input", "output", "debits")}
         self.nodes[2].kill()
         rebuilding.wipe(*self.nodes[:2 if number % 3 == 0 else 3])

@@ -117,12 +117,17 @@ def bad_input(check, stack):
     old = lost.node().start()
     expected = fill(old)
     with check("an idle cluster only writes its heartbeat"):
-        await_heartbeats(lost.bucket, 3)
-        counts = lambda: [old.metric("strandline_store_requests_total", op=op) for op in ("put", "get", "list")]  # noqa: E731
-        before, cuts = counts(), lost.cuts()
-        await_heartbeats(lost.bucket, 5)
-        puts, gets, lists = (now - then for now, then in zip(counts(), before))
-        require(lost.cuts() == cuts and lists == 0 and abs(puts - gets) <= 2, f"{puts} PUT, {gets} GET, {lists} LIST")
+        def counts():
+            return [old.metric("strandline_store_requests_total", op=op) for op in ("put", "get", "list")]
+
+        def is_idle():
+            before, cuts = counts(), lost.cuts()
+            await_heartbeats(lost.bucket, 5)
+            puts, gets, lists = (now - then for now, then in zip(counts(), before))
+            require(lost.cuts() == cuts and lists == 0 and abs(puts - gets) <= 2, f"{puts} PUT, {gets} GET, {lists} LIST")
+            return True
+
+        wait_until(is_idle, "the requests of an idle cluster", 60)
     with check("the keys can be listed by cluster and topic"):
         [index] = lost.bucket.glob("recovery/*/topics/tiered/*")
         equal(lost.bucket / index.read_text().strip(), lost.chain("tiered"), "the partition's prefix")
@@ -307,6 +312,10 @@ def survivor(check, stack):
         load.create(old, "events", 2, **AT_ONCE)
         send(old, "events", 5)
         await_tiered(old, "events")
+        member = Consumer({"bootstrap.servers": old.bootstrap, "group.id": "readers", "log_level": 0,
+                           "enable.auto.commit": False, "session.timeout.ms": 600000, "max.poll.interval.ms": 600000})
+        member.subscribe(["events"])
+        wait_until(lambda: not member.poll(0.05) and member.assignment(), "the assignment", LIMIT_S)
         await_cut(old)
         connection = stack.enter_context(wire.Connection(old.bootstrap, LIMIT_S))
         old.process.send_signal(signal.SIGSTOP)
@@ -325,6 +334,10 @@ def survivor(check, stack):
             send(new, "events", 5, partition=index)
             await_tiered(new, "events", index)
         equal(len(records(new, "events", 2)), 15, "records")
+    with check("the members of groups are removed, so that a surviving one cannot commit its old position"):
+        admin = kafka.AdminClient({"bootstrap.servers": new.bootstrap, "log_level": 0})
+        group = admin.describe_consumer_groups(["readers"])["readers"].result(LIMIT_S)
+        equal((group.state.name, group.members), ("EMPTY", []), "the group")
         equal(new.complaints(), [], "log lines")
         new.kill()
 

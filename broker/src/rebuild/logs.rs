@@ -22,7 +22,7 @@ use strandline_types::{
 };
 
 use crate::rebuild::error::RebuildError;
-use crate::rebuild::group_offsets::{GroupOffsets, MAX_DECOMPRESSED_BYTES};
+use crate::rebuild::groups::{Groups, MAX_DECOMPRESSED_BYTES};
 use crate::rebuild::plan::Planned;
 use crate::rebuild::transactions::{Fate, Rebuilt, Transactions};
 
@@ -63,7 +63,7 @@ struct Open<'a> {
     epoch: LeaderEpoch,
     clock: &'a Clock,
     /// Set for `__consumer_offsets`.
-    offsets: Option<GroupOffsets>,
+    groups: Option<Groups>,
 }
 
 impl LogWriter {
@@ -80,7 +80,7 @@ impl LogWriter {
             log: dir.create_unflushed_log_at(id.clone(), topic_id, config, start)?,
             epoch: partition.epoch,
             clock: &self.clock,
-            offsets: (id.topic.as_str() == CONSUMER_OFFSETS_TOPIC).then(GroupOffsets::default),
+            groups: (id.topic.as_str() == CONSUMER_OFFSETS_TOPIC).then(Groups::default),
         };
         let transactional_ids = self.append_pieces(partition, &mut open)?;
         let end = open.log.log_end_offset();
@@ -95,7 +95,7 @@ impl LogWriter {
             open.append_record(&key, None)?;
         }
         self.end_transactions(partition, &mut open)?;
-        self.lower_offsets(&mut open)?;
+        self.settle_groups(&mut open)?;
         let log = &open.log;
         open.wait_until(|| log.written_end_offset() >= log.log_end_offset())?;
         log.set_high_watermark(log.log_end_offset());
@@ -196,13 +196,16 @@ impl LogWriter {
         Ok(())
     }
 
-    fn lower_offsets(&self, open: &mut Open<'_>) -> Result<(), RebuildError> {
-        let Some(offsets) = open.offsets.take() else {
+    fn settle_groups(&self, open: &mut Open<'_>) -> Result<(), RebuildError> {
+        let Some(groups) = open.groups.take() else {
             return Ok(());
         };
+        for (key, value) in groups.without_members(self.clock.now_ms())? {
+            open.append_record(&key, value.as_deref())?;
+        }
         let ahead = {
             let ends = self.ends.lock();
-            offsets.ahead(|topic, index| ends.get(topic)?.get(&index).copied())
+            groups.ahead(|topic, index| ends.get(topic)?.get(&index).copied())
         };
         for ((group, topic, index), was, value) in ahead {
             open.append_record(
@@ -221,8 +224,8 @@ impl LogWriter {
 
 impl Open<'_> {
     fn append(&mut self, batch: Batch) -> Result<(), RebuildError> {
-        if let Some(offsets) = &mut self.offsets {
-            offsets.replay(&batch)?;
+        if let Some(groups) = &mut self.groups {
+            groups.replay(&batch)?;
         }
         self.log.append_as_follower(batch, self.clock.now_ms())?;
         Ok(())
