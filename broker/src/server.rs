@@ -107,32 +107,42 @@ async fn serve(config: BrokerConfig) -> Result<(), ServerError> {
     announce(&broker, &http_address, clock.since(started));
     let node = Node::new(&broker.config.get(), &broker.metadata, Some(&broker));
     http_state.set_node(&node);
-    let failure = tokio::select! {
-        () = &mut stop => None,
-        never = become_ready(&broker, &node, &health) => never,
-        why = failed(&broker) => Some(why),
-        why = bucket_check::check_later(&broker) => Some(why),
-        why = export_until_rebuilt(&broker) => Some(why),
-    };
-    tracing::info!("stopping");
-    begin_stop(
-        &health,
-        &node,
-        &broker.config.get(),
-        failure.is_none(),
-        &clock,
-    )
-    .await;
-    if !matches!(
-        failure,
-        Some(ServerError::Replaced(_) | ServerError::Rebuilt)
-    ) {
-        hand_over(&broker).await;
-    }
+    let failure = run_until_stopped(&broker, &node, &health, stop).await;
     shutdown.cancel();
     close(&broker).await;
     tracing::info!("stopped");
     failure.map_or(Ok(()), Err)
+}
+
+/// Serves until a stop signal or a fatal error, and then moves the leaderships to other brokers.
+async fn run_until_stopped(
+    broker: &Broker,
+    node: &Node,
+    health: &Health,
+    stop: impl Future<Output = ()>,
+) -> Option<ServerError> {
+    let mut export = std::pin::pin!(export_until_rebuilt(broker));
+    let mut failure = tokio::select! {
+        () = stop => None,
+        never = become_ready(broker, node, health) => never,
+        why = failed(broker) => Some(why),
+        why = bucket_check::check_later(broker) => Some(why),
+        why = &mut export => Some(why),
+    };
+    tracing::info!("stopping");
+    let (config, is_healthy) = (broker.config.get(), failure.is_none());
+    // This can wait for minutes, in which the broker may still be the exporter.
+    tokio::select! {
+        () = begin_stop(health, node, &config, is_healthy, &broker.clock) => {}
+        why = export, if is_healthy => failure = Some(why),
+    }
+    if !matches!(
+        failure,
+        Some(ServerError::Replaced(_) | ServerError::Rebuilt)
+    ) {
+        hand_over(broker).await;
+    }
+    failure
 }
 
 /// Marks the broker as ready once it has caught up. Never returns.

@@ -154,21 +154,35 @@ impl Rebuild<'_> {
             ));
             self.check_damage(&source, &plan)?;
         }
-
-        let (tier, bucket_id) = (self.tier(&new_id)?, random_uuid());
+        let bucket_id = random_uuid();
         if !self.options.as_copy {
             claim(&catalogue, &source, bucket_id).await?;
         }
+        let tier = self.tier(&new_id)?;
         tier.replace_identity(bucket_id).await?;
         let copy = self.options.as_copy.then_some(&tier);
         steps::take_chains(&mut plan, copy, &lost, self.clock.now_ms(), &self.progress).await?;
+        self.finish(&source, &plan, &traces, (&new_id, bucket_id), target)
+            .await
+    }
+
+    /// Writes the node's directories for the cluster and the bucket with these ids, and releases them.
+    async fn finish(
+        &self,
+        source: &Source,
+        plan: &Plan,
+        traces: &Traces,
+        (cluster_id, bucket_id): (&str, Uuid),
+        target: &Target,
+    ) -> Result<String, RebuildError> {
+        let tier = self.tier(cluster_id)?;
         let brokers = self.brokers();
         let epochs = traces
             .runs
             .iter()
             .filter_map(|it| Some(it.run?.broker_epoch));
         let changes = Changes {
-            cluster_id: &new_id,
+            cluster_id,
             bucket: BucketRecord {
                 id: bucket_id,
                 url: self.live.get().store_url.clone(),
@@ -183,7 +197,7 @@ impl Rebuild<'_> {
                 .map(|it| ((it.topic_id, it.id.partition), it.epoch))
                 .collect(),
         };
-        let text = self.write_node(&source, &plan, &changes, target).await?;
+        let text = self.write_node(source, plan, &changes, target).await?;
         if tier
             .find_identity()
             .await?

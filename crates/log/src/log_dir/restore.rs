@@ -196,8 +196,7 @@ mod tests {
         let dir = open();
         // A temporary directory left by a crash is not mistaken for a log.
         let draft = folder.path().join(marked_name(&partition, "delete"));
-        sys::create_dir(&draft).unwrap();
-        write_files(&draft, id, &start).unwrap();
+        write_folder(&draft, id, &start, true).unwrap();
         check(
             &dir.create_log_at(partition, id, config.clone(), &start)
                 .unwrap(),

@@ -54,6 +54,21 @@ fn the_newest_record_of_each_key_stays_at_its_offset() {
     }
 }
 
+#[test]
+fn a_limit_keeps_later_records_from_replacing_earlier_ones() {
+    let fixture = Fixture::new(compacted(), 0);
+    fixture.put(keyed(&[("a", Some("1")), ("a", Some("2"))]));
+    fixture.log().roll(0).unwrap();
+    fixture.sealed();
+    let limit = fixture.log().limit_compaction();
+    fixture.put(keyed(&[("a", Some("3"))]));
+    roll_and_clean(&fixture, 0);
+    assert_eq!(offsets(&uncommitted(fixture.log(), 0)), [1, 2]);
+    drop(limit);
+    clean(fixture.log(), 0).unwrap();
+    assert_eq!(offsets(&uncommitted(fixture.log(), 0)), [2]);
+}
+
 // L-40: the active segment is never cleaned
 #[test]
 fn active_segment_is_not_cleaned() {

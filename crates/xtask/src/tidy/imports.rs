@@ -109,6 +109,7 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 26] = [
             "metadata",
             "recovery",
             "tiering",
+            "lake",
         ],
     ),
     // Only tests import it.
