@@ -9,6 +9,7 @@ use crate::codec::DecodeError;
 use crate::directory::{Directory, new_id};
 use crate::error::OpenError;
 use crate::image::Image;
+use crate::invariants;
 use crate::raft;
 use crate::record::{self, Record};
 
@@ -52,6 +53,8 @@ pub async fn create_from_image(
     image: &Image,
     offset: u64,
 ) -> Result<(), OpenError> {
+    // A node with a broken image could never write a snapshot.
+    invariants::check(image).map_err(|error| OpenError::Raft(error.to_string()))?;
     let directory = Directory::open(dir, node_id, Some(image.cluster_id().to_owned()))?;
     raft::begin_with(dir, image, offset, directory.raft_id().id).await
 }

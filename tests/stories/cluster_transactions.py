@@ -19,11 +19,9 @@ from cluster import Cluster  # noqa: E402
 from confluent_kafka import Consumer, ElectionType, KafkaException, Producer, TopicPartition  # noqa: E402
 from confluent_kafka.admin import AdminClient  # noqa: E402
 from transactions import TIMEOUT, code, make, producer, read, send  # noqa: E402
-from strandline import EXPORTING  # noqa: E402
 
 PARTITIONS = 6
 SETTINGS = {
-    **EXPORTING,
     "transaction.abort.timed.out.transaction.cleanup.interval.ms": "200",
     "transaction.state.log.num.partitions": "6",
     "offsets.topic.num.partitions": "6",

@@ -85,6 +85,7 @@ impl Changes<'_> {
         }
         let epoch = self.epochs.get(&(partition.topic_id, partition.partition));
         partition.leader_epoch = epoch.map_or(partition.leader_epoch, |it| it.saturating_add(1));
+        partition.partition_epoch = partition.partition_epoch.max(partition.leader_epoch); // M-4
         partition.leader = Some(self.node_id);
         partition.isr = vec![self.node_id].into();
         (partition.eligible, partition.former) = Default::default();
