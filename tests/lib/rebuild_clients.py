@@ -12,6 +12,7 @@ import threading
 import time
 
 from confluent_kafka import Consumer, KafkaException, TopicPartition
+from confluent_kafka.admin import AdminClient
 
 import load
 
@@ -79,11 +80,23 @@ def leave_open():
     threading.Event().wait()
 
 
+def purge():
+    """Deletes records soon after they were written, as Kafka Streams does."""
+    producer, admin = load.producer(BOOTSTRAP), AdminClient({"bootstrap.servers": BOOTSTRAP, "log_level": 0})
+    while True:
+        for _ in range(3):
+            producer.produce("purged-repartition", value=bytes(400_000), partition=0)
+            producer.flush(LIMIT_S)
+        for each in admin.delete_records([TopicPartition("purged-repartition", 0, -1)]).values():
+            each.result(LIMIT_S)
+        time.sleep(0.1)
+
+
 def repeat(client):
     while True:
         with contextlib.suppress(KafkaException):
             client()
 
 
-for each in (produce, consume, transact, leave_open):
+for each in (produce, consume, transact, leave_open, *([] if PAUSE else [purge])):
     threading.Thread(target=repeat, args=(each,)).start()

@@ -90,16 +90,22 @@ def many_cuts(suite, count):
     """One disaster tests only one cut. This takes many cuts during transactions, and rebuilds each on a single node."""
     settings = {**SETTINGS, "strandline.recovery.interval.ms": "20", "strandline.tier.max.delay.ms": "0", "strandline.tier.delete.delay.ms": None}
     with Cluster(3, settings) as cluster, suite.check(f"each of {count} cuts has only whole transactions, and no offset ahead of the records"):
-        for topic, configs in {**TOPICS, "unfinished": {}}.items():
+        for topic, configs in {**TOPICS, "unfinished": {}, "purged-repartition": {"segment_bytes": 1 << 20}}.items():
             load.create(cluster, topic, PARTITIONS, **configs)
         clients = Load(cluster, pause=0)
         wait_until(lambda: clients.transactions and clients.commits, "a transaction and a commit", LIMIT_S)
         await_cut(cluster.brokers[1])
-        first = cluster.metric("strandline_recovery_cuts_total")
-        wait_until(lambda: cluster.metric("strandline_recovery_cuts_total") > first + count, "the cuts", LIMIT_S + count)
+
+        def await_cuts():
+            first = cluster.metric("strandline_recovery_cuts_total")
+            wait_until(lambda: cluster.metric("strandline_recovery_cuts_total") > first + count // 2, "the cuts", LIMIT_S + count)
+
+        await_cuts()
+        cluster.brokers[3].terminate()
+        await_cuts()
         rebuilding.wipe(*cluster.brokers.values())
         clients.end()
-        for path in sorted(cluster.bucket.glob("recovery/*/cuts/*[0-9]"))[:-count - 1:-1]:
+        for path in sorted(cluster.bucket.glob("recovery/*/cuts/*[0-9]"))[:-count - 3:-1]:
             with contextlib.closing(Strandline({"strandline.store.url": f"file://{cluster.bucket}"})) as node:
                 report = Report(rebuilding.rebuild(node, "--as-copy"))
                 require("instead of" not in report.text and "lost a part" not in report.text and not report.incomplete(), report.text)
@@ -182,7 +188,8 @@ class Story:
         for topic, done in self.tiered.items():
             for partition in parsed(done)["partitions"]:
                 last = partition["ranges"][-1]["last_offset"] if partition["ranges"] else -1
-                require(report.partitions[topic, partition["partition"]][1] > last, f"{topic} lacks tiered records")
+                require(load.offset(self.cluster, topic, partition["partition"], wire.LATEST_TIERED) >= last, f"{topic} lacks tiered records")
+                require(load.offset(self.cluster, topic, partition["partition"], wire.EARLIEST) == 0, f"{topic} lacks its first records")
             require(any(each["ranges"] for each in parsed(done)["partitions"]), f"nothing of {topic} was tiered")
 
     def check_groups(self, clients, report):

@@ -12,6 +12,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 
 import load  # noqa: E402
+import quota_requests  # noqa: E402
 import wire  # noqa: E402
 from bucket_commands import BucketCommands, says  # noqa: E402
 from checks import Suite, equal, require, wait_until  # noqa: E402
@@ -387,13 +388,14 @@ def secrets(check, stack):
                            kafka.AclPermissionType.ALLOW)
     authorizer = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS"}
     for secret in (None, "MARK-passphrase"):
-        with check(f"{'with' if secret else 'without'} a secret, users and ACLs return after copy-bucket, and the bucket has no password"):
+        with check(f"{'with' if secret else 'without'} a secret, users, ACLs and quotas return after copy-bucket, and the bucket has no password"):
             site, moved = Site(stack), Site(stack)
             node = site.node({**authorizer, "strandline.recovery.secret": secret}).start()
             admin = kafka.AdminClient({"bootstrap.servers": node.bootstrap, "log_level": 0})
             user = kafka.UserScramCredentialUpsertion("alice", kafka.ScramCredentialInfo(kafka.ScramMechanism.SCRAM_SHA_256, 4096), b"MARK-alice")
             admin.alter_user_scram_credentials([user])["alice"].result(LIMIT_S)
             admin.create_acls([acl])[acl].result(LIMIT_S)
+            quota_requests.set_quotas(node.bootstrap, [("user", "alice")], producer_byte_rate=1024.0)
             await_cut(node)
             node.terminate()
             stored = b"".join(site.contents().values())
@@ -409,6 +411,7 @@ def secrets(check, stack):
             wanted = kafka.AclBindingFilter(kafka.ResourceType.ANY, None, kafka.ResourcePatternType.ANY, None, None, kafka.AclOperation.ANY,
                                             kafka.AclPermissionType.ANY)
             equal(admin.describe_acls(wanted).result(LIMIT_S), [acl], "ACLs")
+            equal(quota_requests.describe(node.bootstrap)[2], {(("user", "alice"),): {"producer_byte_rate": 1024.0}}, "quotas")
             node.kill()
 
 

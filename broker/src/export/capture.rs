@@ -82,16 +82,17 @@ impl Attempt<'_> {
         })
     }
 
-    /// Executes a step on all brokers, and waits for all of them.
+    /// Executes a step on all brokers, and fails if one of them fails.
     pub(super) async fn on_all(
         &self,
-        mut step: impl FnMut(BrokerId) -> Step,
+        step: impl FnMut(BrokerId) -> Step,
     ) -> Result<Vec<Reply>, String> {
-        let calls: Vec<_> = self
-            .members
-            .iter()
-            .map(|id| self.call(*id, step(*id)))
-            .collect();
+        self.on_each(step).await.into_iter().collect()
+    }
+
+    /// Executes a step on all brokers, and waits for all of them.
+    pub(super) async fn on_each(&self, mut step: impl FnMut(BrokerId) -> Step) -> Vec<Response> {
+        let calls = self.members.iter().map(|id| self.call(*id, step(*id)));
         let responses = self.members.iter().zip(join_all(calls).await);
         let named = responses.map(|(id, it)| it.map_err(|why| format!("broker {id}: {why}")));
         named.collect()

@@ -28,7 +28,7 @@ pub(super) enum ExportFailure {
     Catalogue(#[from] RecoveryError),
     #[error("{0}")]
     Brokers(String),
-    #[error("partitions have no leader, or are changing their leader")]
+    #[error("partitions have no leader, or have changed during their export")]
     Incomplete,
     #[error("a rebuild has taken over the catalogue")]
     TakenOver,
@@ -112,7 +112,8 @@ impl Exporter<'_> {
         may_be_incomplete: bool,
     ) -> Result<(), ExportFailure> {
         let capture = attempt.capture().await.map_err(ExportFailure::Brokers)?;
-        if !capture.is_complete && !may_be_incomplete {
+        // This saves the uploads. With stale partitions, only the check after them can decide.
+        if !capture.is_complete && !may_be_incomplete && newest.cut.stale_since_ms().is_none() {
             return Err(ExportFailure::Incomplete);
         }
         let state = Some((capture.state, capture.image.offset()));
@@ -124,13 +125,24 @@ impl Exporter<'_> {
         }
         let (own, number) = (&self.brokers.own, newest.cut.number + 1);
         let mut requests = requests(&capture, newest);
-        let replies = attempt.on_all(|id| {
+        let responses = attempt.on_each(|id| {
             requests.remove(&id).unwrap_or(Step::Write {
                 cut: number,
                 logs: Vec::new(),
             })
         });
-        let replies = replies.await.map_err(ExportFailure::Brokers)?;
+        let responses = responses.await;
+        let failure = responses.iter().find_map(|it| it.as_ref().err().cloned());
+        let combined = combine(&capture, newest, responses.into_iter().flatten().collect());
+        if !may_be_incomplete && combined.has_new_stale_partition(&newest.cut) {
+            return Err(failure.map_or(ExportFailure::Incomplete, ExportFailure::Brokers));
+        }
+        if let Some(error) = failure {
+            tracing::debug!(
+                error,
+                "the cut keeps an older state of a broker's partitions"
+            );
+        }
         let (metadata, records) = self.export_metadata(&capture, newest).await?;
         let mut cut = Cut {
             number,
@@ -140,7 +152,7 @@ impl Exporter<'_> {
             metadata_offset: capture.image.offset(),
             retention: image::default_retention(&own.host.config.get()),
             metadata,
-            ..combine(&capture, newest, replies)
+            ..combined
         };
         for error in self.catalogue.repack(&mut cut, &own.background).await? {
             tracing::warn!(%error, "the recovery catalogue is damaged: exporting the affected partitions again");

@@ -3,7 +3,7 @@
 //! **Cancellation**: a hold and an attempt expire by themselves, in case the exporter dies.
 
 use std::collections::{HashMap, HashSet};
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -30,6 +30,8 @@ pub(crate) struct Participant {
     pub(super) catalogue: Option<Catalogue>,
     pub(super) background: Background,
     pub(super) metrics: ExportMetrics,
+    /// The monotonic time of the last cut that this broker took part in, or of its start.
+    last_cut_ms: AtomicI64,
     attempt: Mutex<Option<Attempt>>,
 }
 
@@ -39,7 +41,8 @@ struct Attempt {
     /// `None` before the hold and after it.
     holds: Option<Vec<CommitHold>>,
     captured: Arc<HashMap<(TopicId, i32), Captured>>,
-    failed: HashSet<(TopicId, i32)>,
+    /// The partitions that `Write` has exported completely. `None` if that step was not needed.
+    exported: Option<HashSet<(TopicId, i32)>>,
     timers: Vec<Task<()>>,
 }
 
@@ -60,8 +63,14 @@ impl Participant {
                 false => Background::threads("export"),
             },
             metrics: ExportMetrics::register(registry, &host.config, &host.clock),
+            last_cut_ms: AtomicI64::new(host.clock.monotonic_ms()),
             attempt: Mutex::default(),
         })
+    }
+
+    /// Returns the time since the last successful attempt, in ms.
+    pub(super) fn since_last_cut_ms(&self) -> i64 {
+        self.host.clock.monotonic_ms() - self.last_cut_ms.load(Ordering::Relaxed)
     }
 
     /// Executes a step.
@@ -149,13 +158,19 @@ impl Participant {
         Ok(reply)
     }
 
-    async fn write(&self, id: u64, cut: u64, logs: Vec<(TopicId, i32, Resume)>) -> Response {
+    async fn write(&self, id: u64, cut: u64, mut logs: Vec<(TopicId, i32, Resume)>) -> Response {
+        self.with(id, |attempt| attempt.exported = Some(HashSet::new()))?;
         let is_locked = self.host.replicas.tier().is_none_or(|it| it.is_locked());
         let catalogue = self.catalogue.as_ref().filter(|_| !is_locked);
         let catalogue = catalogue.ok_or("the broker cannot use the bucket")?;
         let captured = self.with(id, |attempt| Arc::clone(&attempt.captured))?;
         let mut packer = Packer::new(catalogue, cut, &self.background);
-        let (mut reply, mut failed) = (Reply::default(), HashSet::new());
+        let mut reply = Reply::default();
+        // Kafka Streams soon deletes the records of these topics.
+        logs.sort_by_cached_key(|(id, index, _)| {
+            let captured = captured.get(&(*id, *index));
+            !captured.is_some_and(|it| it.partition.id.topic.as_str().ends_with("-repartition"))
+        });
         for (topic_id, index, resume) in logs {
             let Some(it) = captured.get(&(topic_id, index)) else {
                 continue;
@@ -168,7 +183,6 @@ impl Participant {
                 }
                 Err(error) => {
                     tracing::debug!(partition = %it.partition.id, %error, "the cut keeps an older state of this partition");
-                    failed.insert((topic_id, index));
                 }
             }
             tokio::task::coop::consume_budget().await;
@@ -177,7 +191,12 @@ impl Participant {
         self.metrics
             .bytes
             .inc_by(reply.objects.iter().map(|it| it.bytes).sum());
-        self.with(id, |attempt| attempt.failed = failed)?;
+        let complete = reply
+            .updates
+            .iter()
+            .filter(|it| it.2.log.stale_since_ms.is_none());
+        let exported = complete.map(|(id, index, _)| (*id, *index)).collect();
+        self.with(id, |attempt| attempt.exported = Some(exported))?;
         Ok(reply)
     }
 
@@ -187,9 +206,11 @@ impl Participant {
             return;
         };
         for (key, captured) in attempt.captured.iter() {
-            captured.note_cut(!attempt.failed.contains(key));
+            captured.note_cut(attempt.exported.as_ref().is_none_or(|it| it.contains(key)));
         }
         self.host.expect_cut();
+        self.last_cut_ms
+            .store(self.host.clock.monotonic_ms(), Ordering::Relaxed);
         // 0 means that a partition was never exported. The age then keeps growing.
         if recovery_point_ms > 0 {
             self.metrics

@@ -18,7 +18,10 @@ use crate::peers::Peers;
 
 /// The interval of the heartbeats while the export is disabled.
 const DISABLED_INTERVAL: Duration = Duration::from_secs(30);
-const MAX_RETRY_DELAY: Duration = Duration::from_secs(3);
+/// The delay after a failed attempt. It doubles up to the interval, because attempts can upload much.
+const RETRY_DELAY: Duration = Duration::from_secs(2);
+/// The other brokers write heartbeats too if a cut is this late.
+const LATE_MS: i64 = 1000;
 /// A broker warns when the recovery point is older than this, and than two intervals.
 const WARN_AFTER_MS: i64 = 600_000;
 
@@ -65,7 +68,8 @@ pub(crate) async fn run(own: &Arc<Participant>, metadata: &Metadata, peers: Peer
         began = clock.instant();
         (began, longest) = match schedule.tick().await {
             Tick::Done => (began, Duration::MAX),
-            Tick::Failed => (clock.instant(), MAX_RETRY_DELAY),
+            Tick::Failed if longest == Duration::MAX => (clock.instant(), RETRY_DELAY),
+            Tick::Failed => (clock.instant(), delay * 2),
             Tick::Rebuilt => return,
         };
     }
@@ -98,6 +102,9 @@ impl Schedule<'_> {
     async fn tick(&mut self) -> Tick {
         let (host, image) = (&self.brokers.own.host, self.brokers.metadata.image());
         let is_enabled = host.config.get().strandline.recovery_interval_ms > 0;
+        if !is_enabled {
+            host.expect_cut();
+        }
         let Some(known) = image.bucket().filter(|_| !self.tier.is_locked()) else {
             return Tick::Done;
         };
@@ -119,6 +126,11 @@ impl Schedule<'_> {
         };
         if image.cluster().alive_ids().into_iter().min() != Some(self.brokers.node_id) {
             self.newest = None;
+            // The exporter may be the only broker that cannot reach the store.
+            let due_ms = interval(&host.config.get()).as_millis() as i64 + LATE_MS;
+            if self.brokers.own.since_last_cut_ms() > due_ms {
+                beat(self.brokers, self.catalogue, None).await;
+            }
             return Tick::Done;
         }
         let result = match is_enabled {
@@ -140,7 +152,7 @@ impl Schedule<'_> {
         let (brokers, catalogue) = (self.brokers, self.catalogue);
         let (config, clock) = (brokers.own.host.config.get(), &brokers.own.host.clock);
         // An older cut with all partitions is better than a newer one without some, for a while.
-        let may_be_incomplete = self.age_ms() > config.cut_timeout_ms();
+        let may_be_incomplete = brokers.own.since_last_cut_ms() > config.cut_timeout_ms();
         let exporter = Exporter {
             brokers,
             catalogue,

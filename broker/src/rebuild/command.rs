@@ -292,11 +292,12 @@ impl Rebuild<'_> {
     }
 
     fn check_damage(&self, source: &Source, plan: &Plan) -> Result<(), RebuildError> {
-        let is_damaged =
-            !source.damage.is_empty() || plan.partitions.iter().any(|it| it.layout.is_damaged);
+        let is_damaged = !source.damage.is_empty()
+            || plan.omits_chains
+            || plan.partitions.iter().any(|it| it.layout.is_damaged);
         if is_damaged && !self.options.accept_loss {
             return Err(RebuildError::Refused(
-                "objects are damaged or missing, as listed above: the bucket was not changed. Restore them, or add --accept-loss to continue \
+                "objects are damaged, missing or left out, as listed above: the bucket was not changed. Restore them, or add --accept-loss to continue \
                  without them".to_owned(),
             ));
         }

@@ -50,6 +50,8 @@ pub(super) struct Plan {
     pub(super) partitions: Vec<Planned>,
     /// Descriptions of those changes.
     pub(super) notes: Vec<String>,
+    /// Whether tiered records belong to no partition of the plan.
+    pub(super) omits_chains: bool,
 }
 
 type Chains = BTreeMap<(TopicId, i32), Chain>;
@@ -107,7 +109,11 @@ impl Planned {
             Some(log) if self.layout.missing_at_end.is_none() => {
                 log.stale_since_ms.unwrap_or(of_cluster_ms)
             }
-            Some(_) => last_upload_ms().unwrap_or(0).clamp(0, of_cluster_ms),
+            Some(log) => log
+                .stale_since_ms
+                .or_else(last_upload_ms)
+                .unwrap_or(0)
+                .clamp(0, of_cluster_ms),
             None => of_cluster_ms,
         }
     }
@@ -147,6 +153,10 @@ impl Planner<'_> {
         let mut wanted = stored.clone();
         wanted.retain(|(id, _)| !old.topics().was_removed(*id));
         let mut chains = self.open(wanted, old).await?;
+        let tombstones = chains
+            .iter()
+            .filter(|it| it.1.remote.view().manifest().deleted);
+        let deleted: HashSet<_> = tombstones.map(|((id, _), _)| *id).collect();
         let mut notes = Vec::new();
         let image = self.follow_chains(&chains, &mut notes)?;
         let image = image.after(&self.keep_compacted(&image))?;
@@ -184,6 +194,11 @@ impl Planner<'_> {
             image: image.after(&settings)?,
             partitions,
             notes,
+            omits_chains: chains.iter().any(|((id, _), chain)| {
+                chain.range().end_offset.is_some()
+                    && !image.topics().was_removed(*id)
+                    && !deleted.contains(id)
+            }),
         })
     }
 

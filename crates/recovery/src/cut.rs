@@ -168,6 +168,17 @@ impl Cut {
         self.logs().filter_map(|log| log.stale_since_ms).min()
     }
 
+    /// Returns `true` if a partition is stale that was not stale in `previous`.
+    pub fn has_new_stale_partition(&self, previous: &Self) -> bool {
+        let is_stale = |log: &ExportedLog| log.stale_since_ms.is_some();
+        self.topics.iter().any(|(id, topic)| {
+            let mut partitions = (0..).zip(&topic.partitions);
+            partitions.any(|(index, log)| {
+                is_stale(log) && !previous.log(*id, index).is_some_and(is_stale)
+            })
+        })
+    }
+
     /// Removes the objects that no piece uses.
     pub fn drop_unused_objects(&mut self) {
         let used = self.used_bytes();

@@ -22,6 +22,8 @@ const SLACK_BYTES: u64 = 1 << 20;
 /// After an outage, a partition uploads its backlog once, to its chain, if it exceeds a segment by this much.
 const BACKLOG_BYTES: u64 = 64 << 20;
 
+const DELETED: ExportError = ExportError::Skipped("its records were deleted during the export");
+
 /// Why a partition was not exported.
 #[derive(Debug, thiserror::Error)]
 pub enum ExportError {
@@ -163,18 +165,57 @@ impl Captured {
             let is_late = now_ms.saturating_sub(resume.since_ms) > config.cut_timeout_ms();
             self.check_room(content, is_late, now_ms)?;
         }
-        while has_records && at < log.end_offset {
-            let (source, range) = (Arc::clone(&self.partition.log), at..log.end_offset);
-            let read = host.io.run(move || read(&source, range)).await;
-            let (batches, offsets, epoch) = read.map_err(|_| RecoveryError::Cancelled)??;
-            (at, log.last_epoch) = (offsets.end, epoch);
-            log.push(packer.add(batches, offsets).await?);
+        if has_records {
+            match self.add_pieces(at, &mut log, packer, host).await {
+                Ok(()) => {}
+                // Keep the progress, unless it would replace more than it holds.
+                Err(error @ (ExportError::Log(_) | ExportError::Skipped(_)))
+                    if is_continued || resume.offsets.is_empty() =>
+                {
+                    tracing::debug!(partition = %self.partition.id, %error, "the cut lacks this partition's newest records");
+                    log.stale_since_ms = Some(resume.since_ms);
+                }
+                Err(error) => return Err(error),
+            }
         }
         // A follower may have truncated the log in the meantime.
         if !self.partition.has_led_since(self.leader_epoch) {
             return Err(ExportError::Skipped("the leader has changed"));
         }
         Ok(Update { is_continued, log })
+    }
+
+    async fn add_pieces(
+        &self,
+        mut at: Offset,
+        log: &mut ExportedLog,
+        packer: &mut Packer,
+        host: &Host,
+    ) -> Result<(), ExportError> {
+        while at < log.end_offset {
+            // Local retention may have deleted all the remaining records after their upload.
+            if self.partition.log.local_log_start_offset() >= log.end_offset
+                && self.tiered_end() >= log.end_offset
+            {
+                log.tiered_end = self.tiered_end();
+                break;
+            }
+            let (source, range) = (Arc::clone(&self.partition.log), at..log.end_offset);
+            let read = host.io.run(move || read(&source, range)).await;
+            let (batches, offsets, epoch) = read.map_err(|_| RecoveryError::Cancelled)??;
+            if offsets.start > at {
+                // The local log has lost these records. That is harmless only if they are tiered.
+                let tiered_end = self.tiered_end();
+                if tiered_end >= offsets.start {
+                    log.tiered_end = tiered_end;
+                } else if self.partition.log.log_start_offset() > at {
+                    return Err(DELETED);
+                }
+            }
+            (at, log.last_epoch) = (offsets.end, epoch);
+            log.push(packer.add(batches, offsets).await?);
+        }
+        Ok(())
     }
 
     async fn find_tiered_end(
@@ -245,9 +286,7 @@ fn read(
     let read = log.read(from, READ_BYTES, range.end, true)?;
     let batches = read.batches()?;
     let (Some(first), Some(last)) = (batches.first(), batches.last()) else {
-        return Err(ExportError::Skipped(
-            "its records were deleted during the export",
-        ));
+        return Err(DELETED);
     };
     let mut bytes = Vec::with_capacity(read.size_in_bytes);
     for batch in &batches {
