@@ -31,10 +31,11 @@ use tokio::net::TcpListener;
 use crate::broker::Broker;
 use crate::health::{Health, Node, Phase};
 use crate::http::{self, HttpState};
+use crate::peers::Peers;
 use crate::server::controller::ControllerNode;
 use crate::server::error::ServerError;
 use crate::server::stop::begin_stop;
-use crate::{followers, group_tracking, housekeeping};
+use crate::{export, followers, group_tracking, housekeeping};
 
 pub(crate) use open::{Sockets, open};
 pub(crate) use stop::stop_signal;
@@ -106,28 +107,42 @@ async fn serve(config: BrokerConfig) -> Result<(), ServerError> {
     announce(&broker, &http_address, clock.since(started));
     let node = Node::new(&broker.config.get(), &broker.metadata, Some(&broker));
     http_state.set_node(&node);
-    let failure = tokio::select! {
-        () = &mut stop => None,
-        never = become_ready(&broker, &node, &health) => never,
-        why = failed(&broker) => Some(why),
-        why = bucket_check::check_later(&broker) => Some(why),
-    };
-    tracing::info!("stopping");
-    begin_stop(
-        &health,
-        &node,
-        &broker.config.get(),
-        failure.is_none(),
-        &clock,
-    )
-    .await;
-    if !matches!(failure, Some(ServerError::Replaced(_))) {
-        hand_over(&broker).await;
-    }
+    let failure = run_until_stopped(&broker, &node, &health, stop).await;
     shutdown.cancel();
     close(&broker).await;
     tracing::info!("stopped");
     failure.map_or(Ok(()), Err)
+}
+
+/// Serves until a stop signal or a fatal error, and then moves the leaderships to other brokers.
+async fn run_until_stopped(
+    broker: &Broker,
+    node: &Node,
+    health: &Health,
+    stop: impl Future<Output = ()>,
+) -> Option<ServerError> {
+    let mut export = std::pin::pin!(export_until_rebuilt(broker));
+    let mut failure = tokio::select! {
+        () = stop => None,
+        never = become_ready(broker, node, health) => never,
+        why = failed(broker) => Some(why),
+        why = bucket_check::check_later(broker) => Some(why),
+        why = &mut export => Some(why),
+    };
+    tracing::info!("stopping");
+    let (config, is_healthy) = (broker.config.get(), failure.is_none());
+    // This can wait for minutes, in which the broker may still be the exporter.
+    tokio::select! {
+        () = begin_stop(health, node, &config, is_healthy, &broker.clock) => {}
+        why = export, if is_healthy => failure = Some(why),
+    }
+    if !matches!(
+        failure,
+        Some(ServerError::Replaced(_) | ServerError::Rebuilt)
+    ) {
+        hand_over(broker).await;
+    }
+    failure
 }
 
 /// Marks the broker as ready once it has caught up. Never returns.
@@ -141,6 +156,7 @@ async fn become_ready<T>(broker: &Broker, node: &Node, health: &Health) -> T {
 }
 
 fn start_tasks(broker: &Arc<Broker>, registry: &MetricsRegistry, shutdown: &Shutdown) {
+    broker.host().expect_cut();
     tier::start_tiering(&broker.host(), &broker.metadata, registry, shutdown);
     bucket_survey::start(&broker.host(), &broker.metadata, shutdown);
     disk_watermark::start(&broker.host(), shutdown);
@@ -151,6 +167,25 @@ fn start_tasks(broker: &Arc<Broker>, registry: &MetricsRegistry, shutdown: &Shut
     broker.balancer.start(shutdown);
     isr::start(&broker.host(), shutdown);
     restore::start(&broker.host(), shutdown);
+}
+
+/// Exports the recovery catalogue. Returns only if the cluster was rebuilt on other nodes.
+async fn export_until_rebuilt(broker: &Broker) -> ServerError {
+    let Broker {
+        config,
+        controller,
+        metadata,
+        network,
+        clock,
+        ..
+    } = broker;
+    let peers = Peers::new(config, controller, metadata, &network.tls, clock);
+    export::run(&broker.export, metadata, peers).await;
+    // The end of this run must not replace the new cluster's record of its own.
+    if let Some(tier) = broker.replicas.tier() {
+        tier.set_locked(true);
+    }
+    ServerError::Rebuilt
 }
 
 /// Moves leadership to other nodes before this node stops.

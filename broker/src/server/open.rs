@@ -26,6 +26,7 @@ use crate::coordinators::{
     TransactionCoordinators,
 };
 use crate::departures::Departures;
+use crate::export::Participant;
 use crate::features;
 use crate::fetch_session::FetchSessions;
 use crate::followed::Followed;
@@ -49,6 +50,8 @@ const TRANSACTION_COMMIT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Minimum interval between log lines about the same problem.
 const REPEATED_LINE_INTERVAL_MS: i64 = 10_000;
+
+const RECOVERING: &str = "checking the bucket and recovering the logs";
 
 /// The sockets that are bound before anything is opened.
 #[derive(Debug)]
@@ -82,8 +85,7 @@ pub(crate) async fn open(
     let (config, cluster_id) = (live.get(), metadata.cluster_id().to_owned());
     let (io, cpu) = (pool("io", 4)?, pool("cpu", 2)?);
     let tier = open_tier(&config, &cluster_id, registry, &clock)?;
-    let step = "checking the bucket and recovering the logs";
-    health.set(Phase::Starting(step));
+    health.set(Phase::Starting(RECOVERING));
     let (bucket, (log_dirs, tail, broken)) = tokio::try_join!(
         check_bucket(&metadata, tier.as_deref(), &config.store_url),
         open_logs(&live, &metadata, node_id, &io, &clock)
@@ -110,6 +112,7 @@ pub(crate) async fn open(
         started: host.clock.instant(),
         quotas: Quotas::new(registry, &host.clock),
         balancer: Balancer::new(&host, &metadata, &security.tls),
+        export: Participant::new(&host, &cluster_id, registry),
         cleaner: CleanerThreads::new(host.clone(), Arc::clone(&metrics.cleaner)),
         node_id,
         broker_epoch: run.broker_epoch,

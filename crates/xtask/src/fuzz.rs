@@ -17,6 +17,7 @@ const TARGETS: [&str; 10] = [
     "group",
     "manifest",
     "peer_server",
+    "recovery_cut",
     "sasl",
     "sealed_list",
     "segment_object",
