@@ -38,7 +38,7 @@ pub(crate) fn transaction_config(s: &BrokerSettings) -> TransactionConfig {
 /// Returns the configuration of the group coordinators.
 pub(crate) fn group_config(config: &BrokerConfig) -> GroupConfig {
     let (s, consumer) = (&config.settings, &config.consumer_groups);
-    let (assignors, policy) = (consumer.assignors.iter(), &*consumer.migration_policy);
+    let (assignors, policy) = (consumer.assignor_names(), &*consumer.migration_policy);
     GroupConfig {
         min_session_timeout_ms: s.group_min_session_timeout_ms,
         max_session_timeout_ms: s.group_max_session_timeout_ms,
@@ -48,9 +48,7 @@ pub(crate) fn group_config(config: &BrokerConfig) -> GroupConfig {
         offsets_retention_ms: i64::from(s.offsets_retention_minutes) * 60_000,
         offsets_retention_check_interval_ms: s.offsets_retention_check_interval_ms,
         consumer_max_size: size(consumer.max_size),
-        assignors: assignors
-            .filter_map(|name| Assignor::from_name(name))
-            .collect(),
+        assignors: assignors.filter_map(Assignor::from_name).collect(),
         may_upgrade: matches!(policy, "bidirectional" | "upgrade"),
         may_downgrade: matches!(policy, "bidirectional" | "downgrade"),
         regex_refresh_interval_ms: i64::from(consumer.regex_refresh_interval_ms),

@@ -92,7 +92,8 @@ async fn handle(
     }));
     // Only the leader lists the tiered bytes, so that a sum over all brokers counts them once.
     let led = context.broker.replicas.led();
-    let tiered = led.iter().filter(|p| is_requested(p));
+    // A client that names partitions takes their directory for a disk, as kafka-reassign-partitions does.
+    let tiered = led.iter().filter(|_| requested.is_none());
     let tiered =
         describe(tiered.filter_map(|p| Some((p, p.tiered_bytes().filter(|bytes| *bytes > 0)?))));
     let settings = &context.broker.config.get().strandline;

@@ -44,7 +44,16 @@ settings! {
 
 fn is_assignor_list(text: &str) -> bool {
     let mut names = text.split(',');
-    names.all(|name| matches!(name.trim(), "uniform" | "range"))
+    names.all(|name| matches!(short_name(name.trim()), "uniform" | "range"))
+}
+
+/// Kafka also accepts the class names of its assignors.
+fn short_name(assignor: &str) -> &str {
+    match assignor.strip_prefix("org.apache.kafka.coordinator.group.assignor.") {
+        Some("UniformAssignor") => "uniform",
+        Some("RangeAssignor") => "range",
+        _ => assignor,
+    }
 }
 
 const fn from(name: &'static str) -> [Synonym; 1] {
@@ -71,6 +80,11 @@ pub(crate) const GROUP_SETTINGS: [Setting; 3] = [
 ];
 
 impl ConsumerGroupSettings {
+    /// Returns the short names of the assignors.
+    pub fn assignor_names(&self) -> impl Iterator<Item = &str> {
+        self.assignors.iter().map(|name| short_name(name))
+    }
+
     /// Returns the session timeout, the heartbeat interval and the assignment interval of a group.
     /// An override outside this broker's limits counts as the nearest limit.
     pub fn of_group(&self, overrides: Option<&BTreeMap<String, String>>) -> [i32; 3] {

@@ -19,6 +19,7 @@ use crate::consumer::downgrade;
 use crate::context::Context;
 use crate::error::GroupError;
 use crate::group::{Group, Protocol};
+use crate::query::GroupState;
 use crate::records::{ConsumerKey, RecordKey};
 use crate::reply::Reply;
 use crate::staged::Change;
@@ -37,6 +38,8 @@ pub(crate) struct GroupWriter {
     current: Option<(Work, VecDeque<Vec<CoordinatorRecord>>)>,
     /// True from a failed or late append until a round succeeds.
     is_failing: bool,
+    /// True from a batch that was too large until a round succeeds. Each record then has its own.
+    is_splitting: bool,
 }
 
 #[derive(Debug, Default)]
@@ -44,6 +47,9 @@ struct Work {
     keys: BTreeSet<ConsumerKey>,
     /// Whether the log may have a record of the classic group that the consumer group replaced.
     must_delete_classic: bool,
+    /// Set until the log has the classic group that replaced the consumer group. No member has
+    /// this generation.
+    downgraded_generation: Option<i32>,
     replies: Vec<(RequestId, Reply)>,
 }
 
@@ -111,20 +117,19 @@ impl Group {
         if self.writer.current.is_some() {
             return;
         }
-        // The record of a downgrade comes first, before any append of the new classic group. If the
-        // log has records of both kinds, the loader prefers the classic one.
         let mut records = Vec::new();
         if let Protocol::Consumer(consumer) = &self.protocol
-            && let Some((classic, record)) = downgrade(consumer, context)
+            && let Some(classic) = downgrade(consumer, context)
         {
             tracing::info!(group = %self.id, "converted a consumer group to a classic group");
             self.writer.write(consumer.keys());
+            self.writer.next.downgraded_generation = Some(classic.generation);
             self.protocol = Protocol::Classic(classic);
-            records.push(record);
         }
         let work = std::mem::take(&mut self.writer.next);
         let encoded = self.encode(&work, &mut records);
-        self.writer.current = Some((work, into_batches(records)));
+        let max_bytes = MAX_BATCH_BYTES * usize::from(!self.writer.is_splitting);
+        self.writer.current = Some((work, into_batches(records, max_bytes)));
         let result = encoded.map_err(|error| {
             tracing::error!(group = %self.id, %error, "cannot encode a record of a consumer group");
             AppendError::Unknown
@@ -133,6 +138,20 @@ impl Group {
     }
 
     fn encode(&self, work: &Work, records: &mut Vec<CoordinatorRecord>) -> Result<(), RecordError> {
+        // The record of a downgrade comes first, because the tombstones alone would erase the group.
+        // If the log has records of both kinds, the loader prefers the classic one.
+        if let (Some(unused), Protocol::Classic(classic)) =
+            (work.downgraded_generation, &self.protocol)
+        {
+            let generation = match classic.state() {
+                GroupState::Dead => None,
+                GroupState::Stable | GroupState::Empty => Some(classic.generation),
+                // A loaded group counts as stable, so its members must all rejoin.
+                _ => Some(unused),
+            };
+            let record = generation.map(|it| classic.record_in(it, |m| m.assignment.clone()));
+            records.extend(record.transpose()?);
+        }
         let consumer = self.consumer();
         for key in &work.keys {
             records.push(CoordinatorRecord {
@@ -156,6 +175,11 @@ impl Group {
         if let Err(error) = result {
             self.fail_round(error, context);
         }
+        if let Err(AppendError::MessageTooLarge | AppendError::RecordListTooLarge) = result
+            && std::mem::replace(&mut self.writer.is_splitting, true)
+        {
+            self.remove_largest_member(context);
+        }
         let writer = &mut self.writer;
         let Some((mut work, mut batches)) = writer.current.take() else {
             return;
@@ -163,14 +187,37 @@ impl Group {
         if result.is_err() {
             writer.write(work.keys);
             writer.next.must_delete_classic |= work.must_delete_classic;
+            let generation = &mut writer.next.downgraded_generation;
+            *generation = generation.or(work.downgraded_generation);
             context.set_timer(TimerKey::Rewrite(Arc::clone(&self.id)), RETRY_DELAY_MS);
         } else if let Some(batch) = batches.pop_front() {
             let group = Arc::clone(&self.id);
             context.stage(batch, Change::ConsumerGroup { group });
             writer.current = Some((work, batches));
         } else {
-            writer.is_failing = false;
+            (writer.is_failing, writer.is_splitting) = (false, false);
             context.effects.replies.append(&mut work.replies);
+        }
+    }
+
+    /// Removes the members that cause the round's largest record, which the log has refused. Otherwise
+    /// they would block the group for ever.
+    fn remove_largest_member(&mut self, context: &mut Context<'_>) {
+        let (Protocol::Consumer(consumer), Some((work, _))) =
+            (&mut self.protocol, &self.writer.current)
+        else {
+            return;
+        };
+        let size = |key: &&ConsumerKey| consumer.value(key).ok().flatten().map(|it| it.len());
+        let ids = work
+            .keys
+            .iter()
+            .max_by_key(size)
+            .map(|key| consumer.members_of(key));
+        let ids = ids.unwrap_or_default();
+        if !ids.is_empty() {
+            tracing::warn!(group = %self.id, members = ?ids, "removed members whose subscription or assignment is too large to store: raise max.message.bytes of __consumer_offsets");
+            consumer.remove(&ids, context);
         }
     }
 
@@ -187,12 +234,15 @@ impl Group {
     }
 }
 
-fn into_batches(records: Vec<CoordinatorRecord>) -> VecDeque<Vec<CoordinatorRecord>> {
+fn into_batches(
+    records: Vec<CoordinatorRecord>,
+    max_bytes: usize,
+) -> VecDeque<Vec<CoordinatorRecord>> {
     let (mut batches, mut bytes) = (VecDeque::<Vec<_>>::new(), 0);
     for record in records {
         let size = record.key.len() + record.value.as_ref().map_or(0, |value| value.len());
         bytes += size;
-        match batches.back_mut().filter(|_| bytes <= MAX_BATCH_BYTES) {
+        match batches.back_mut().filter(|_| bytes <= max_bytes) {
             Some(batch) => batch.push(record),
             None => {
                 bytes = size;

@@ -47,12 +47,21 @@ impl ClassicGroup {
         &self,
         assignment: impl Fn(&Member) -> Bytes,
     ) -> Result<CoordinatorRecord, RecordError> {
+        self.record_in(self.generation, assignment)
+    }
+
+    /// Like [`Self::record`], but with another generation.
+    pub(crate) fn record_in(
+        &self,
+        generation: i32,
+        assignment: impl Fn(&Member) -> Bytes,
+    ) -> Result<CoordinatorRecord, RecordError> {
         let protocol = self.protocol_name.as_deref().unwrap_or_default();
         let mut members: Vec<&Member> = self.members.values().collect();
         members.sort_by_key(|member| member.joined_order);
         let value = GroupMetadata {
             protocol_type: self.protocol_type.clone().unwrap_or_default(),
-            generation: self.generation,
+            generation,
             protocol: self.protocol_name.clone(),
             leader: self.leader.as_deref().map(str::to_owned),
             current_state_timestamp_ms: self.state_since_ms.unwrap_or(-1),

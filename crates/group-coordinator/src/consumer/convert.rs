@@ -4,8 +4,6 @@
 
 use std::sync::Arc;
 
-use strandline_coordinator::CoordinatorRecord;
-
 use super::classic_members::{classic_assignment, with_classic, with_ids};
 use super::group::{ConsumerGroup, FIRST_EPOCH};
 use super::member::{Member, flatten};
@@ -119,12 +117,8 @@ fn assignment_of(
     }
 }
 
-/// If only classic members remain, returns the rebalancing classic group that replaces `old`, and
-/// its record.
-pub(crate) fn downgrade(
-    old: &ConsumerGroup,
-    context: &mut Context<'_>,
-) -> Option<(ClassicGroup, CoordinatorRecord)> {
+/// If only classic members remain, returns the rebalancing classic group that replaces `old`.
+pub(crate) fn downgrade(old: &ConsumerGroup, context: &mut Context<'_>) -> Option<ClassicGroup> {
     let members = || old.members.values();
     if !context.config.may_downgrade
         || !members().all(Member::is_classic)
@@ -146,7 +140,8 @@ pub(crate) fn downgrade(
         members: stored.collect::<Option<_>>()?,
     };
     let mut group = ClassicGroup::from_record(Arc::clone(&old.id), metadata);
-    let record = group.record(|member| member.assignment.clone()).ok()?;
+    // A group that cannot be stored stays a consumer group.
+    group.record(|member| member.assignment.clone()).ok()?;
     for (member, converted) in members().zip(group.members.values_mut()) {
         member.cancel_timers(&old.id, context);
         converted.protocols = member.protocols().to_vec();
@@ -154,7 +149,7 @@ pub(crate) fn downgrade(
         context.restart_session(&old.id, converted);
     }
     classic::rebalance(&mut group, context);
-    Some((group, record))
+    Some(group)
 }
 
 fn stored_member(member: &Member, protocol: &str, cluster: &dyn Cluster) -> Option<MemberMetadata> {

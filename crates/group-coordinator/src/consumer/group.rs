@@ -262,6 +262,15 @@ impl ConsumerGroup {
         keys
     }
 
+    /// Returns the members whose removal removes the value of a key.
+    pub(crate) fn members_of(&self, key: &ConsumerKey) -> Vec<Arc<str>> {
+        let members = self.members.values().filter(|member| match key {
+            ConsumerKey::Regex(regex) => member.details.subscription.regex == **regex,
+            _ => keys_of(&member.id).contains(key),
+        });
+        members.map(|member| Arc::clone(&member.id)).collect()
+    }
+
     /// Encodes the current value of a key. `None` means a tombstone.
     pub(crate) fn value(&self, key: &ConsumerKey) -> Result<Option<Bytes>, RecordError> {
         let member = |id| self.members.get::<Arc<str>>(id);

@@ -68,7 +68,7 @@ impl Member {
         TimerKey::Step(Arc::clone(group_id), Arc::clone(&self.id))
     }
 
-    pub(super) fn restart_step(&self, group_id: &Arc<str>, context: &mut Context<'_>) {
+    pub(crate) fn restart_step(&self, group_id: &Arc<str>, context: &mut Context<'_>) {
         let timeout_ms = self.details.rebalance_timeout_ms;
         context.set_timer(self.step_timer(group_id), timeout_ms.into());
     }

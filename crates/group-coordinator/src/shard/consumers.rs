@@ -44,7 +44,7 @@ impl GroupShard {
         let regex = request.topic_regex.as_ref().or(stored)?;
         let oldest_ms = now_ms.saturating_sub(self.config.regex_refresh_interval_ms);
         let is_needed = self.is_active()
-            && request.member_epoch >= 0
+            && (request.member_epoch == 0 || request.member_epoch > 0 && member.is_some())
             && !regex.is_empty()
             && group.is_none_or(|group| group.must_match(regex, names_version, oldest_ms))
             && consumer::check_request(request, &self.config).is_ok();
@@ -145,6 +145,15 @@ fn heartbeat(
         } else if classic.state() == GroupState::Dead || group.writer.is_failing() {
             return Err(GroupError::CoordinatorNotAvailable.into());
         }
+        let instance_id = request.instance_id.as_deref();
+        // Otherwise each refused join would convert the group twice, and rebalance it.
+        if classic.members.len() == context.config.consumer_max_size
+            && instance_id
+                .and_then(|id| classic.static_member(id))
+                .is_none()
+        {
+            return Err(GroupError::GroupMaxSizeReached.because("the group is full"));
+        }
         let consumer = consumer::upgrade(classic, context)?;
         if classic.has_record {
             group.writer.delete_classic();
@@ -186,7 +195,7 @@ fn classic_request(
 }
 
 /// Returns the consumer group if a request may change it. While the log fails, a member that stays
-/// (`staying`) only renews its session. Otherwise its epoch would grow without its knowledge.
+/// (`staying`) only renews its timeouts. Otherwise its epoch would grow without its knowledge.
 fn available<'g>(
     group: &'g mut Group,
     context: &mut Context<'_>,
@@ -198,6 +207,9 @@ fn available<'g>(
     let refused = staying.filter(|_| group.writer.is_failing());
     if let Some(member) = refused.and_then(|id| consumer.members.get(id)) {
         member.restart_session(&group.id, context);
+        if context.timers.is_set(&member.step_timer(&group.id)) {
+            member.restart_step(&group.id, context);
+        }
     }
     if consumer.is_dead || refused.is_some() {
         return Err(GroupError::CoordinatorNotAvailable);

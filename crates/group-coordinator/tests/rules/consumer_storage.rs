@@ -6,7 +6,7 @@ use strandline_group_coordinator::{GroupState, TopicAssignment};
 
 use crate::cluster::{beat, joining, of_instance, owning};
 use crate::consumers::revoking;
-use crate::harness::{GROUP, Harness, SESSION_MS};
+use crate::harness::{GROUP, Harness, REBALANCE_MS, SESSION_MS};
 
 // N-24
 #[test]
@@ -105,4 +105,45 @@ fn a_log_that_ends_after_any_record_of_a_round_is_repaired() {
         assert_eq!((group.state, owned), (GroupState::Stable, 6), "cut {cut}");
         assert_eq!(h.loaded().describe_consumer_group(GROUP), Ok(group));
     }
+}
+
+#[test]
+fn a_member_whose_record_is_too_large_does_not_block_the_group() {
+    let mut h = Harness::new().with_topic(2);
+    h.beat(joining("a")).unwrap();
+    h.commits_immediately = false;
+    let mut large = joining("large");
+    large.topic_names = Some((0..1000).map(|n| format!("topic-{n}")).collect());
+    h.send_beat(large);
+    for _ in 0..5 {
+        while let Some(append) = h.appends.front() {
+            let mut values = append.batch.records().iter().flat_map(|it| &it.value);
+            if values.any(|value| value.len() > 5_000) {
+                h.fail_all(AppendError::MessageTooLarge);
+            } else if let Some(append) = h.appends.pop_front() {
+                h.write(append.batch);
+                h.resolve(append.token, Ok(()));
+            }
+        }
+        h.run_for(500);
+    }
+    h.commits_immediately = true;
+    assert!(h.beat(beat("a", 2)).is_ok());
+    assert_eq!(h.consumer_group().members.len(), 1);
+}
+
+#[test]
+fn a_revoking_member_outlasts_a_failing_log() {
+    let mut h = revoking();
+    h.commits_immediately = false;
+    h.send_beat(joining("c"));
+    for _ in 0..REBALANCE_MS / 500 {
+        h.fail_all(AppendError::NotEnoughReplicas);
+        h.run_for(1_000);
+        let refused = h.beat(owning("a", 2, &[0, 1]));
+        assert_eq!(refused, Err(CoordinatorNotAvailable));
+    }
+    h.commits_immediately = true;
+    h.commit_all();
+    assert!(h.beat(owning("a", 2, &[0, 1])).is_ok());
 }

@@ -1,9 +1,10 @@
 //! Tests of the conversions between classic groups and consumer groups (N-9, N-30).
 
 use bytes::Bytes;
+use strandline_coordinator::AppendError;
 use strandline_group_coordinator::GroupError::{
-    FencedInstanceId, GroupIdNotFound, IllegalGeneration, InconsistentGroupProtocol,
-    RebalanceInProgress, UnknownMemberId,
+    FencedInstanceId, GroupIdNotFound, GroupMaxSizeReached, IllegalGeneration,
+    InconsistentGroupProtocol, RebalanceInProgress, UnknownMemberId,
 };
 use strandline_group_coordinator::{
     GroupConfig, GroupState, JoinRequest, Request, SyncRequest, assigned_partitions,
@@ -181,4 +182,34 @@ fn an_empty_group_takes_the_kind_of_its_next_member_and_keeps_its_offsets() {
         h.leave(&[(&id, None)]);
     }
     assert_eq!(h.fetch("t", 0).offset, 7);
+}
+
+#[test]
+fn a_downgrade_whose_first_append_fails_keeps_its_members() {
+    let mut h = Harness::new().with_topic(2);
+    let id = classic_group(
+        &mut h,
+        cooperative("", &[]),
+        classic_assignment(&of_t(&[0, 1])),
+    );
+    h.beat(joining("new")).unwrap();
+    h.commits_immediately = false;
+    h.send_beat(beat("new", -1));
+    h.fail_all(AppendError::NotEnoughReplicas);
+    h.commits_immediately = true;
+    h.run_for(1_000);
+    h.fail_over();
+    assert_eq!(h.heartbeat(1, &id), Err(IllegalGeneration));
+}
+
+#[test]
+fn a_join_of_a_full_group_does_not_convert_it() {
+    let mut h = Harness::with(GroupConfig {
+        consumer_max_size: 1,
+        ..config()
+    })
+    .with_topic(2);
+    let id = classic_group(&mut h, join(""), Bytes::new());
+    assert_eq!(h.beat(joining("new")), Err(GroupMaxSizeReached));
+    assert_eq!(h.heartbeat(1, &id), Ok(()));
 }
