@@ -416,14 +416,10 @@ impl Log {
     /// Queues an item for the writer.
     pub(crate) fn push_item(&self, state: &mut LogState, item: WriteItem) {
         state.queue.items.push(item);
-        if !std::mem::replace(&mut state.queue.is_scheduled, true) {
-            self.schedule_write();
-        }
-    }
-
-    /// Adds the log to the writer's queue. The caller has just set `is_scheduled`.
-    fn schedule_write(&self) {
-        if let Some(me) = self.me.upgrade() {
+        if !state.queue.is_scheduled
+            && let Some(me) = self.me.upgrade()
+        {
+            state.queue.is_scheduled = true;
             self.dir.queue.push(me);
         }
     }

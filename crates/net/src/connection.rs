@@ -265,7 +265,8 @@ impl<S: Service> RequestReader<'_, S> {
                     yields.record(n).await;
                 }
                 // No further request has arrived, so free the buffer before what may be a long
-                // wait. The socket may stay marked readable after a frame.
+                // wait. This read was attempted because the socket stays marked readable after a
+                // frame.
                 Err(e) if e.kind() == io::ErrorKind::WouldBlock && buffer.is_empty() => {
                     buffer = BytesMut::new();
                 }

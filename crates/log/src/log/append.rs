@@ -67,7 +67,7 @@ impl Log {
                 "the last offset delta is negative".into(),
             ));
         }
-        let (appended, was_scheduled) = {
+        let appended = {
             let mut state = self.state.lock();
             self.check_open(&state)?;
             if epoch < state.min_leader_epoch {
@@ -105,14 +105,8 @@ impl Log {
             header.base_offset = self.log_end_offset();
             header.partition_leader_epoch = epoch;
             batch.set_offset_and_epoch(header.base_offset, epoch);
-            // Wake the writer only after the lock is released, because it needs the lock at once.
-            let was_scheduled = std::mem::replace(&mut state.queue.is_scheduled, true);
-            let appended = self.append_locked(&mut state, batch, &header, marker, now_ms);
-            (appended, was_scheduled)
+            self.append_locked(&mut state, batch, &header, marker, now_ms)
         };
-        if !was_scheduled {
-            self.schedule_write();
-        }
         self.dir.tail.enforce();
         Ok(appended)
     }
