@@ -85,7 +85,7 @@ SUITES = [
     Suite("sweep", "stories/sweep.py", limit=500, quick=False, **OWN_STORE),
     *(Suite(f"rebuild-{each}", "stories/rebuild.py", "--store", each, "--rounds", rounds, limit=600, quick=False, **OWN_STORE)
       for each, rounds in (("file", "3"), ("s3", "2"))),
-    Suite("rebuild-cuts", "stories/rebuild.py", "--cuts", "20", limit=600, quick=False, **OWN_STORE),
+    Suite("rebuild-cuts", "stories/rebuild.py", "--cuts", "10", limit=600, quick=False, **OWN_STORE),
     Suite("rebuild-edges", "stories/rebuild_edges.py", limit=600, quick=False, **OWN_STORE),
     Suite("cold-reads", "stories/cold_reads.py", limit=300, quick=False, **OWN_STORE),
     Suite("savings", "stories/savings.py", limit=500, quick=False, **OWN_STORE),

@@ -89,7 +89,7 @@ def purge():
             producer.flush(LIMIT_S)
         for each in admin.delete_records([TopicPartition("purged-repartition", 0, -1)]).values():
             each.result(LIMIT_S)
-        time.sleep(0.1)
+        time.sleep(1.5)
 
 
 def repeat(client):

@@ -30,7 +30,7 @@ import wire  # noqa: E402
 from broker import die_with_parent, inherited  # noqa: E402
 from bucket_commands import BucketCommands, parsed  # noqa: E402
 from checks import Suite, equal, require, wait_until  # noqa: E402
-from cluster import EXPECTED_AFTER_FAULTS, Cluster  # noqa: E402
+from cluster import EXPECTED_AFTER_FAULTS, FOUR_BROKERS, Cluster  # noqa: E402
 from confluent_kafka import Consumer, TopicPartition  # noqa: E402
 from rebuilding import LIMIT_S, Report, await_cut, committed, records  # noqa: E402
 from seaweed import SeaweedFS  # noqa: E402
@@ -89,16 +89,33 @@ def whole_transactions(broker):
 def many_cuts(suite, count):
     """One disaster tests only one cut. This takes many cuts during transactions, and rebuilds each on a single node."""
     settings = {**SETTINGS, "strandline.recovery.interval.ms": "20", "strandline.tier.max.delay.ms": "0", "strandline.tier.delete.delay.ms": None}
-    with Cluster(3, settings) as cluster, suite.check(f"each of {count} cuts has only whole transactions, and no offset ahead of the records"):
+    name = f"each of {count} cuts has only whole transactions, and no offset ahead of the records"
+    with contextlib.closing(Cluster(4, settings, roles=FOUR_BROKERS)) as cluster, suite.check(name):
+        slow = cluster.brokers.pop(4)
+        cluster.start()
         for topic, configs in {**TOPICS, "unfinished": {}, "purged-repartition": {"segment_bytes": 1 << 20}}.items():
             load.create(cluster, topic, PARTITIONS, **configs)
         clients = Load(cluster, pause=0)
         wait_until(lambda: clients.transactions and clients.commits, "a transaction and a commit", LIMIT_S)
         await_cut(cluster.brokers[1])
 
+        # A broker without replicas delays each step of a cut, while the transactions continue on the others.
+        cluster.brokers[4] = slow
+        cluster.start(4)
+
+        def count_cuts():
+            for _ in range(3):
+                slow.process.send_signal(signal.SIGSTOP)
+                time.sleep(0.08)
+                slow.process.send_signal(signal.SIGCONT)
+                time.sleep(0.001)
+            slow.process.send_signal(signal.SIGSTOP)
+            return cluster.brokers[1].metric("strandline_recovery_cuts_total")
+
         def await_cuts():
-            first = cluster.metric("strandline_recovery_cuts_total")
-            wait_until(lambda: cluster.metric("strandline_recovery_cuts_total") > first + count // 2, "the cuts", LIMIT_S + count)
+            first = count_cuts()
+            wait_until(lambda: count_cuts() > first + count // 2, "the cuts", LIMIT_S + count, 0)
+            slow.process.send_signal(signal.SIGCONT)
 
         await_cuts()
         cluster.brokers[3].terminate()
