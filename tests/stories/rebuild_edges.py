@@ -16,13 +16,17 @@ import quota_requests  # noqa: E402
 import wire  # noqa: E402
 from bucket_commands import BucketCommands, says  # noqa: E402
 from checks import Suite, equal, require, wait_until  # noqa: E402
+from cluster import Cluster  # noqa: E402
 from confluent_kafka import Consumer, TopicPartition  # noqa: E402
 from confluent_kafka import admin as kafka  # noqa: E402
+from faulty_store import FaultyStore  # noqa: E402
 from rebuilding import LIMIT_S, Report, await_cut, committed, rebuild, records, wipe  # noqa: E402
+from seaweed import SeaweedFS  # noqa: E402
 from strandline import Strandline  # noqa: E402
 
 INTERVAL = "strandline.recovery.interval.ms"
 SETTINGS = {INTERVAL: "200", "remote.log.manager.task.interval.ms": "50", "transaction.state.log.num.partitions": "2"}
+GROUPS = {"classic-readers": {"session.timeout.ms": 600000}, "new-readers": {"group.protocol": "consumer"}}
 AT_ONCE = {"strandline_tier_max_delay_ms": 1}
 
 
@@ -278,6 +282,52 @@ def older_than_the_chains(check, stack):
         node.kill()
 
 
+def name_used_again(check, stack):
+    with check("the tiered records of a topic that has replaced one in the catalogue are not dropped silently"):
+        site = Site(stack)
+        node = site.node().start()
+        load.create(node, "events", remote_storage_enable="false")
+        await_cut(node)
+        node.terminate()
+        node.settings[INTERVAL] = "0"
+        node.start()
+        wire.delete_topic(node.bootstrap, "events")
+        load.create(node, "events", **AT_ONCE)
+        send(node, "events", 5)
+        await_tiered(node, "events")
+        node.terminate()
+        wipe(node)
+        says(rebuild(node), 1, "--accept-loss")
+        require("another topic has its name" in Report(rebuild(node, "--accept-loss")).text, "no note")
+
+
+def partly_cut_off(check, stack):
+    s3 = stack.enter_context(SeaweedFS())
+    cluster = stack.enter_context(contextlib.closing(Cluster(3, {**SETTINGS, **s3.settings()}, env=s3.environment())))
+    proxies = {node: stack.enter_context(FaultyStore(s3)) for node in (1, 3)}
+    for node, proxy in proxies.items():
+        cluster.brokers[node].settings |= proxy.settings()
+    cluster.start()
+    exporter = cluster.brokers[1]
+    with check("cuts continue, and are marked as stale, while one broker cannot reach the store", True):
+        cluster.assignment = (3,)
+        load.create(cluster, "events")
+        await_cut(exporter)
+        proxies[3].deny()
+        send(cluster, "events", 5)
+        wait_until(lambda: exporter.metric("strandline_recovery_point_age_seconds") > 5, "the recovery point to age", LIMIT_S)
+        cuts = exporter.metric("strandline_recovery_cuts_total")
+        wait_until(lambda: exporter.metric("strandline_recovery_cuts_total") > cuts, "a cut", LIMIT_S)
+        require(exporter.metric("strandline_recovery_point_age_seconds") > 5, "the recovery point hides the missing records")
+        proxies[3].heal()
+        await_cut(exporter)
+    with check("a rebuild is refused while only the exporting broker cannot reach the store"):
+        proxies[1].deny()
+        wait_until(lambda: exporter.metric("strandline_recovery_point_age_seconds") > 2, "the export to stop", LIMIT_S)
+        node = stack.enter_context(contextlib.closing(Strandline({**SETTINGS, **s3.settings()}, s3.environment())))
+        says(rebuild(node), 1, "the cluster is still alive")
+
+
 def without_untiered_records(check, stack):
     with check("without the un-tiered records, offsets are lowered and transactions that lost a part are listed"):
         node = Site(stack).node({"strandline.recovery.untiered.enable": "false"}).start()
@@ -313,10 +363,11 @@ def survivor(check, stack):
         load.create(old, "events", 2, **AT_ONCE)
         send(old, "events", 5)
         await_tiered(old, "events")
-        member = Consumer({"bootstrap.servers": old.bootstrap, "group.id": "readers", "log_level": 0,
-                           "enable.auto.commit": False, "session.timeout.ms": 600000, "max.poll.interval.ms": 600000})
-        member.subscribe(["events"])
-        wait_until(lambda: not member.poll(0.05) and member.assignment(), "the assignment", LIMIT_S)
+        members = [Consumer({"bootstrap.servers": old.bootstrap, "group.id": group, "log_level": 0, "enable.auto.commit": False,
+                             "max.poll.interval.ms": 600000, **settings}) for group, settings in GROUPS.items()]
+        for member in members:
+            member.subscribe(["events"])
+            wait_until(lambda: not member.poll(0.05) and member.assignment(), "the assignment", LIMIT_S)
         await_cut(old)
         connection = stack.enter_context(wire.Connection(old.bootstrap, LIMIT_S))
         old.process.send_signal(signal.SIGSTOP)
@@ -337,8 +388,9 @@ def survivor(check, stack):
         equal(len(records(new, "events", 2)), 15, "records")
     with check("the members of groups are removed, so that a surviving one cannot commit its old position"):
         admin = kafka.AdminClient({"bootstrap.servers": new.bootstrap, "log_level": 0})
-        group = admin.describe_consumer_groups(["readers"])["readers"].result(LIMIT_S)
-        equal((group.state.name, group.members), ("EMPTY", []), "the group")
+        for name, described in admin.describe_consumer_groups(list(GROUPS)).items():
+            group = described.result(LIMIT_S)
+            equal((group.state.name, group.members), ("EMPTY", []), name)
         equal(new.complaints(), [], "log lines")
         new.kill()
 
@@ -447,7 +499,8 @@ def self_repair(check, stack):
 
 def main():
     suite = Suite("rebuild-edges")
-    for story in (bad_input, older_than_the_chains, without_untiered_records, survivor, copy, secrets, self_repair):
+    for story in (bad_input, older_than_the_chains, name_used_again, partly_cut_off, without_untiered_records, survivor, copy, secrets,
+                  self_repair):
         if story.__name__ in sys.argv[1:] or not sys.argv[1:]:
             with suite.story(), contextlib.ExitStack() as stack:
                 story(suite.check, stack)
