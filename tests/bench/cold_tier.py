@@ -127,6 +127,9 @@ def beside(process, processor, measure):
 def isolation(server, link, broker, records, scale, rounds):
     ours, theirs = sorted(os.sched_getaffinity(0))[:2]
     link.bytes_per_s, link.latency_s = 200e6 / scale, 0
+    # A kernel without preemption makes the producer wait for each system call of the proxy and of the consumer. Keep them short.
+    link.piece_bytes = 64 << 10
+    os.environ |= {"MALLOC_MMAP_THRESHOLD_": str(32 * MIB), "MALLOC_TRIM_THRESHOLD_": str(2000 * MIB)}
     for pid in (server.process.pid, os.getpid()):
         confine(pid, theirs)
     clients.create_hot(broker, "hot", 6)
@@ -149,11 +152,11 @@ def isolation(server, link, broker, records, scale, rounds):
             began = time.monotonic()
             replaying = beside(reader.process, theirs, measure)
             speed = broker.metric("strandline_cold_fetch_bytes_total") / 1e6 / (time.monotonic() - began)
-            found.append((replaying / alone, replaying / control))
+            found.append((replaying / alone, replaying / control, control / alone))
             print(f"       p99 {alone:.2f} ms alone, {control:.2f} ms in the control, {replaying:.2f} ms beside {speed:.0f} MB/s", flush=True)
-        to_alone, to_control = map(statistics.median, zip(*found))
-        report(f"{producer.__name__}: p99 beside a replay is {to_alone:.2f} of p99 alone (goal 1.5), and {to_control:.2f} of the control",
-               to_alone <= 1.5)
+        to_alone, to_control, floor = map(statistics.median, zip(*found))
+        report(f"{producer.__name__}: p99 beside a replay is {to_alone:.2f} of p99 alone (goal 1.5), and {to_control:.2f} of the control; "
+               f"the control is {floor:.2f} of p99 alone", to_alone <= 1.5)
 
 
 def main():

@@ -15,6 +15,7 @@ BURST_S = 0.02
 class Link:
     def __init__(self, port):
         self.port, self.bytes_per_s, self.latency_s = port, float("inf"), 0
+        self.piece_bytes = PIECE_BYTES
         self.lock, self.free_at = threading.Lock(), 0
         self.listener = socket.create_server(("127.0.0.1", 0), backlog=256)
         self.endpoint = f"http://127.0.0.1:{self.listener.getsockname()[1]}"
@@ -44,7 +45,7 @@ class Link:
         out, into = os.pipe()
         with contextlib.suppress(OSError):
             fcntl.fcntl(into, fcntl.F_SETPIPE_SZ, PIECE_BYTES)
-            while size := os.splice(server.fileno(), into, PIECE_BYTES):
+            while size := os.splice(server.fileno(), into, self.piece_bytes):
                 with self.lock:
                     now = time.monotonic()
                     self.free_at = due = max(self.free_at, now - BURST_S) + size / self.bytes_per_s
