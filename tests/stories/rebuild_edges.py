@@ -283,11 +283,13 @@ def older_than_the_chains(check, stack):
 
 
 def name_used_again(check, stack):
-    with check("the tiered records of a topic that has replaced one in the catalogue are not dropped silently"):
-        site = Site(stack)
-        node = site.node().start()
-        load.create(node, "events", remote_storage_enable="false")
+    site = Site(stack)
+    node = site.node().start()
+    with check("a topic that has replaced one in the catalogue returns instead of it", True):
+        load.create(node, "events", **AT_ONCE)
         await_cut(node)
+        [old] = site.bucket.glob("recovery/*/topics/events/*")
+        chain = Path(old.read_text().strip())
         node.terminate()
         node.settings[INTERVAL] = "0"
         node.start()
@@ -295,10 +297,13 @@ def name_used_again(check, stack):
         load.create(node, "events", **AT_ONCE)
         send(node, "events", 5)
         await_tiered(node, "events")
+        wait_until(lambda: list((site.bucket / chain).glob("manifest/*")), "the tombstone", LIMIT_S)
         node.terminate()
-        wipe(node)
-        says(rebuild(node), 1, "--accept-loss")
-        require("another topic has its name" in Report(rebuild(node, "--accept-loss")).text, "no note")
+        equal(Report(rebuild(Site(stack, site).node())).partitions["events", 0][:2], (0, 5), "offsets")
+    with check("without the old topic's tombstone, the new one's records are not dropped silently"):
+        shutil.rmtree(site.bucket / chain)
+        says(rebuild(site.node()), 1, "--accept-loss")
+        require("another topic has its name" in Report(rebuild(site.node(), "--accept-loss")).text, "no note")
 
 
 def partly_cut_off(check, stack):

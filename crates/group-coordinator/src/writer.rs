@@ -201,7 +201,7 @@ impl Group {
     }
 
     /// Removes the members that cause the round's largest record, which the log has refused. Otherwise
-    /// they would block the group for ever.
+    /// they would block the group forever.
     fn remove_largest_member(&mut self, context: &mut Context<'_>) {
         let (Protocol::Consumer(consumer), Some((work, _))) =
             (&mut self.protocol, &self.writer.current)

@@ -76,8 +76,8 @@ pub(crate) struct RaftNode {
     published: Published,
     receiver: Receiver,
     snapshotted_bytes: std::sync::atomic::AtomicU64,
-    /// Each running membership change holds a read lock. No task waits for the write lock.
-    pub(super) member_changes: tokio::sync::RwLock<()>,
+    /// Held during a change of the members. Raft refuses a second one, as when two nodes join at once.
+    pub(super) member_changes: tokio::sync::Mutex<()>,
 }
 
 impl RaftNode {
@@ -115,7 +115,7 @@ impl RaftNode {
                 store,
                 published,
                 snapshotted_bytes: std::sync::atomic::AtomicU64::new(0),
-                member_changes: tokio::sync::RwLock::default(),
+                member_changes: tokio::sync::Mutex::default(),
             })
         })
     }

@@ -156,7 +156,7 @@ impl RaftNode {
         change: ChangeMembers<u64, BasicNode>,
         retain: bool,
     ) -> ChangeResult {
-        let _running = self.member_changes.read().await;
+        let _running = self.member_changes.lock().await;
         match self.raft.change_membership(change, retain).await {
             Ok(_) => Ok(()),
             Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_))) => {
@@ -186,7 +186,7 @@ impl RaftNode {
                     })
                 });
                 // A running change takes its own second step, and would fail if this task took it.
-                let is_changing = self.member_changes.try_write().is_err();
+                let is_changing = self.member_changes.try_lock().is_err();
                 if !is_changing && let Some(voters) = next_voters(membership, &ready.collect()) {
                     tracing::info!(?voters, "changing the voters of the metadata quorum");
                     let change = ChangeMembers::ReplaceAllVoters(voters);
