@@ -122,6 +122,8 @@ def many_cuts(suite, count):
         await_cuts()
         rebuilding.wipe(*cluster.brokers.values())
         clients.end()
+        # Otherwise the rebuild would notice that the newer cuts are missing.
+        next(cluster.bucket.glob("recovery/*/heartbeat")).unlink()
         for path in sorted(cluster.bucket.glob("recovery/*/cuts/*[0-9]"))[:-count - 3:-1]:
             with contextlib.closing(Strandline({"strandline.store.url": f"file://{cluster.bucket}"})) as node:
                 report = Report(rebuilding.rebuild(node, "--as-copy"))

@@ -23,6 +23,7 @@ from faulty_store import FaultyStore  # noqa: E402
 from rebuilding import LIMIT_S, Report, await_cut, committed, rebuild, records, wipe  # noqa: E402
 from seaweed import SeaweedFS  # noqa: E402
 from strandline import Strandline  # noqa: E402
+from table_readers import LocalTable  # noqa: E402
 
 INTERVAL = "strandline.recovery.interval.ms"
 SETTINGS = {INTERVAL: "200", "remote.log.manager.task.interval.ms": "50", "transaction.state.log.num.partitions": "2"}
@@ -57,8 +58,12 @@ def commit(node, group, topic, offset):
     consumer.close()
 
 
-def set_interval(node, ms):
-    wire.set_config(node.bootstrap, wire.BROKER, "", INTERVAL, str(ms))
+def take_last_cut(site, node):
+    """The tick after this change takes the last cut for an hour."""
+    heartbeat = next(site.bucket.glob("recovery/*/heartbeat"))
+    wire.set_config(node.bootstrap, wire.BROKER, "", INTERVAL, "3600000")
+    wait_until(lambda: int(heartbeat.read_text().split()[0]) > 3_600_000, "the last cut", LIMIT_S)
+    wait_until(lambda: node.metric("strandline_recovery_point_age_seconds") > 1, "the export to pause", LIMIT_S)
 
 
 def await_heartbeats(bucket, count):
@@ -192,6 +197,12 @@ def bad_input(check, stack):
         for path in site.cuts():
             flip(path)
         refused(site, "no intact cut", "--accept-loss")
+    with check("a missing cut is noticed"):
+        site = Site(stack, lost)
+        # The stop may have come between the last cut and its heartbeat.
+        next(site.bucket.glob("recovery/*/heartbeat")).write_text(f"1 {int(site.cuts()[-1].name)} 0")
+        site.cuts()[-1].unlink()
+        refused(site, "is missing")
     for name, damage in (("damaged", flip), ("missing", Path.unlink)):
         with check(f"a {name} object is refused, or its records are left out and the group's offset is lowered"):
             site = Site(stack, lost)
@@ -245,11 +256,7 @@ def older_than_the_chains(check, stack):
         transfer()
         wait_until(lambda: load.offset(node, "debits", 0, wire.LATEST) == 3, "the marker")
         await_tiered(node, "debits")
-        # The tick after the change takes the last cut for an hour.
-        heartbeat = next(site.bucket.glob("recovery/*/heartbeat"))
-        set_interval(node, 3_600_000)
-        wait_until(lambda: int(heartbeat.read_text().split()[0]) > 3_600_000, "the last cut", LIMIT_S)
-        wait_until(lambda: node.metric("strandline_recovery_point_age_seconds") > 1, "the export to pause", LIMIT_S)
+        take_last_cut(site, node)
         transfer()
         [deletion] = admin.delete_records([TopicPartition("debits", 0, 2)]).values()
         deletion.result(LIMIT_S)
@@ -279,6 +286,36 @@ def older_than_the_chains(check, stack):
         node.start()
         equal({topic: records(node, topic, 1 + max(index for index, _ in rows)) for topic, rows in expected.items()}, expected, "records")
         require(("doomed", 0) not in wire.partitions(node.bootstrap), "a deleted topic is back")
+        node.kill()
+
+
+def table(check, stack):
+    with check("a table has no row of a transaction that the rebuild aborts, and continues"):
+        site = Site(stack)
+        node = site.node().start()
+        load.create(node, "events", strandline_table_format="parquet", **AT_ONCE)
+        load.create(node, "plain", strandline_table_format="parquet", **AT_ONCE)
+        rows, producer = LocalTable(site.bucket, "events"), load.producer(node.bootstrap, transactional_id="transfers")
+        send(node, "events", 2)
+        producer.init_transactions(LIMIT_S)
+        producer.begin_transaction()
+        send(node, "events", 2, producer=producer)
+        await_cut(node)
+        take_last_cut(site, node)
+        producer.commit_transaction(LIMIT_S)
+        # This gives the other topic the time to tier and convert too much.
+        for count in range(1, 4):
+            send(node, "plain", 1)
+            LocalTable(site.bucket, "plain").await_offsets(list(range(count)))
+        node.terminate()
+        wipe(node)
+        require("was open, and is aborted" in Report(rebuild(node)).text, "no open transaction")
+        wire.set_config(node.start().bootstrap, wire.BROKER, "", INTERVAL, "200")
+        # A running broker would notice the shorter interval only after 30 s.
+        node.terminate()
+        send(node.start(), "events", 1)
+        equal([offset for _, offset in records(node, "events")], [0, 1, 5], "offsets")
+        rows.await_offsets([0, 1, 5])
         node.kill()
 
 
@@ -504,8 +541,8 @@ def self_repair(check, stack):
 
 def main():
     suite = Suite("rebuild-edges")
-    for story in (bad_input, older_than_the_chains, name_used_again, partly_cut_off, without_untiered_records, survivor, copy, secrets,
-                  self_repair):
+    for story in (bad_input, older_than_the_chains, table, name_used_again, partly_cut_off, without_untiered_records, survivor, copy,
+                  secrets, self_repair):
         if story.__name__ in sys.argv[1:] or not sys.argv[1:]:
             with suite.story(), contextlib.ExitStack() as stack:
                 story(suite.check, stack)

@@ -50,7 +50,12 @@ pub(super) async fn read(
     cluster_id: &str,
     config: &BrokerConfig,
 ) -> Result<Source, RebuildError> {
+    // The heartbeat is read first, so the listing has the cut that it names.
+    let heartbeat = catalogue.heartbeat().await?.and_then(|it| it.0);
     let (numbers, mut damage) = (catalogue.numbers().await?, Vec::new());
+    if let Some(newer) = heartbeat.filter(|it| it.cut > numbers.last().copied().unwrap_or(0)) {
+        damage.push(format!("cut {} is missing", newer.cut));
+    }
     for number in numbers.iter().rev() {
         let read = async {
             let cut = catalogue.read(*number).await?;
@@ -69,7 +74,6 @@ pub(super) async fn read(
         let records = image::decode(&object, secret.map(Secret::expose))?;
         let image = Image::empty(cluster_id).after(&records)?;
         check_features(&image)?;
-        let heartbeat = catalogue.heartbeat().await?.and_then(|it| it.0);
         let confirmed = heartbeat.filter(|it| it.cut == cut.number);
         return Ok(Source {
             recovery_point_ms: confirmed.map_or(0, |it| it.confirmed_ms).max(cut.taken_ms),

@@ -96,7 +96,7 @@ pub struct Partition {
     confirmed_in: AtomicI32,
     /// The high watermark stands still while this is above zero.
     commit_holds: AtomicU32,
-    /// The offsets in the newest cut of the recovery catalogue that this broker knows.
+    /// The stable offsets in the newest cut of the recovery catalogue that this broker knows.
     in_cut: Mutex<Range<Offset>>,
     neighbours: Arc<Neighbours>,
     waiters: Waiters,

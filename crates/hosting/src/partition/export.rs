@@ -54,6 +54,8 @@ pub struct Captured {
     pub leader_epoch: LeaderEpoch,
     /// From the log start offset to the high watermark.
     pub offsets: Range<Offset>,
+    /// The cut has decided all transactions below this offset.
+    last_stable: Offset,
     _compaction_limit: Option<Arc<Offset>>,
 }
 
@@ -78,11 +80,13 @@ impl Partition {
         let is_compacted = self.config.load().cleanup_policy.compact;
         let limit = is_compacted.then(|| self.log.limit_compaction());
         let is_current = self.is_high_watermark_current();
-        let start = self.log.log_start_offset();
+        // Both are read before the high watermark, so that they cannot be newer than it.
+        let (start, last_stable) = (self.log.log_start_offset(), self.log.last_stable_offset());
         is_current.then(|| Captured {
             partition: Arc::clone(self),
             leader_epoch,
             offsets: start..self.log.high_watermark().max(start),
+            last_stable: last_stable.max(start),
             _compaction_limit: limit,
         })
     }
@@ -132,7 +136,8 @@ impl Captured {
     /// nothing by waiting for cuts.
     pub fn note_cut(&self, is_exported: bool) {
         *self.partition.in_cut.lock() = match is_exported {
-            true => self.offsets.clone(),
+            // A rebuild aborts the open transactions, so a table must not get their records yet.
+            true => self.offsets.start..self.last_stable,
             false => Offset::MAX..Offset::MAX,
         };
     }
