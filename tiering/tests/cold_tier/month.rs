@@ -13,6 +13,8 @@ const MONTH_MS: i64 = 720 * HOUR_MS;
 /// The cost of three replicas on disks that are 75 % full, in dollars.
 const BLOCK_STORAGE: f64 = 772.0;
 const BUCKET_STORAGE: f64 = 55.5;
+/// The requests that `measure_rebuild.py export` counts, and the un-tiered records.
+const RECOVERY_CATALOGUE: f64 = 3.5;
 
 /// Returns the PUTs, LISTs and GETs of the second month, in which as much expires as arrives.
 async fn requests(interval_ms: i64, is_small: bool) -> [u64; 3] {
@@ -63,7 +65,7 @@ async fn x2_month_in_the_bucket_costs_a_fraction_of_block_storage() {
         let [puts, lists, gets] = requests(hours * HOUR_MS, is_small).await;
         // The daily sweep also lists the unfinished uploads, which this store does not have.
         let fees = (puts + lists + 30) as f64 * 0.005 + gets as f64 * 0.0004;
-        let total = BUCKET_STORAGE + disks + fees / 1000.0 * partitions as f64;
+        let total = BUCKET_STORAGE + RECOVERY_CATALOGUE + disks + fees / 1000.0 * partitions as f64;
         counted.push([puts, lists, gets]);
         assert!(
             total <= (1.0 - goal) * BLOCK_STORAGE,
