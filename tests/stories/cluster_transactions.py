@@ -228,6 +228,8 @@ def kills(suite, cluster):
                     mine.begin_transaction()
                     for partition in range(PARTITIONS):
                         mine.produce("kills", f"{name}/{number}", partition=partition)
+                    # Otherwise librdkafka can abort a transaction whose AddPartitionsToTxn was lost, and gets INVALID_TXN_STATE.
+                    mine.flush(TIMEOUT)
                     if finish(mine, "abort" if number % 4 == 3 else "commit"):
                         committed[name].append(number)
                     number += 1
