@@ -32,7 +32,9 @@ ANY = range(99)
 OPTIONAL_FIELDS = [
     (True, "Fetch", ANY, "", "Responses.Partitions.AbortedTransactions", []),
     (True, "CreatePartitions", ANY, "", "Results.ErrorMessage", None),
-    *((True, api, ANY, "Cluster", "Responses.ErrorMessage", None) for api in ("AlterConfigs", "IncrementalAlterConfigs")),
+    # Kafka explains a denial for client metrics (16), but not for a broker (4).
+    *((True, api, ANY, "Cluster", "Responses", lambda results: all((each["ErrorMessage"] is None) == (each["ResourceType"] != 16) for each in results))
+      for api in ("AlterConfigs", "IncrementalAlterConfigs")),
     (True, "FindCoordinator", ANY[4:], "", "Coordinators.ErrorMessage", ""),
     (True, "DescribeUserScramCredentials", ANY, "", "Results", [{"User": "", "ErrorCode": 31, "ErrorMessage": None, "CredentialInfos": []}]),
     (True, "DescribeClientQuotas", ANY, "", "ErrorMessage", None),
