@@ -30,7 +30,9 @@ async fn replay(store: &FaultyStore, tier: &RemoteTier, log: &Log) -> u64 {
     store.gets() - before
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+// One thread inserts the chunks. If two insertions overtake each other, foyer drops the rest of
+// their block at the next start.
+#[tokio::test]
 async fn k18_disk_cache_survives_a_restart_and_treats_corruption_as_a_miss() {
     let dir = tempfile::tempdir().unwrap();
     let (store, bucket) = faulty();
@@ -47,14 +49,19 @@ async fn k18_disk_cache_survives_a_restart_and_treats_corruption_as_a_miss() {
         missing <= all - again,
         "{missing} of {all}, {again} were fetched twice"
     );
-    // Repeat until all chunks are cached. Disk writes run in the background, so a chunk may be
-    // evicted from memory before it reaches the disk.
+    first.close().await;
+
+    // A chunk that stays in memory is not fetched again, so it never reaches the disk. Without a
+    // memory cache, repeated replays put every chunk there.
+    let mut options = with_disk(&bucket, dir.path());
+    options.cache_memory_bytes = 0;
+    let disk_only = tier(options);
     let mut replays = 0;
-    while replay(&store, &first, &log).await > 0 {
+    while replay(&store, &disk_only, &log).await > 0 {
         replays += 1;
         assert!(replays < 100, "the disk never has all chunks");
     }
-    first.close().await;
+    disk_only.close().await;
 
     let second = tier(with_disk(&bucket, dir.path()));
     assert_eq!(replay(&store, &second, &log).await, 0);
