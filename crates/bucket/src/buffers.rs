@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use strandline_env::{Clock, huge_pages};
+use strandline_env::Clock;
 
 /// Reads below this size bypass the pool.
 const MIN_POOLED_BYTES: usize = 256 << 10;
@@ -68,7 +68,6 @@ impl BufferPool {
             };
         }
         let size = len.next_multiple_of(STEP_BYTES);
-        huge_pages::moved(size);
         let bytes = self.shared.idle.lock().take(size);
         ReadBuffer {
             bytes: bytes.unwrap_or_else(|| vec![0; size]),

@@ -22,12 +22,15 @@ const NICENESS: i32 = 5;
 const MAX_THREADS: usize = 8;
 /// If a yield takes this long, the processor is saturated, and further yields would starve the thread.
 const SLOW_YIELD: Duration = Duration::from_millis(2);
-/// After a slow yield, the thread does not yield for this multiple of the lost time.
-const PAUSE_FACTOR: u32 = 4;
+/// A slow yield adds this multiple of the lost time to the thread's debt, which time pays off.
+const DEBT_FACTOR: u32 = 5;
+/// The thread yields until its debt exceeds this. A single slow yield does not prove saturation: a
+/// burst of requests or a pause of a virtual machine causes one too.
+const MAX_DEBT: Duration = Duration::from_millis(400);
 
 thread_local! {
-    /// The earliest time of the next yield. `None` unless this is a background thread.
-    static NEXT_YIELD: Cell<Option<Instant>> = const { Cell::new(None) };
+    /// `None` unless this is a background thread.
+    static DEBT: Cell<Option<Debt>> = const { Cell::new(None) };
 }
 
 /// A runtime for bulk work. Cheap to clone. The default value uses the caller's runtime.
@@ -109,7 +112,8 @@ impl Threads {
             .thread_name(self.name)
             .on_thread_start(move || {
                 lower_priority(niceness);
-                NEXT_YIELD.set(Some(system_instant()));
+                let paid_at = system_instant();
+                DEBT.set(Some(Debt { paid_at }));
             })
             .build()
             .inspect_err(|error| {
@@ -129,16 +133,32 @@ impl Drop for Threads {
 
 /// Lets waiting threads run first. Does nothing outside a [`Background`] thread.
 pub fn yield_processor() {
-    let Some(next) = NEXT_YIELD.get() else { return };
+    let Some(debt) = DEBT.get() else { return };
     let before = system_instant();
-    if before < next {
-        return;
+    if debt.allows_yield(before) {
+        std::thread::yield_now();
+        DEBT.set(Some(debt.after_yield(before, system_instant())));
     }
-    std::thread::yield_now();
-    let after = system_instant();
-    let lost = after.saturating_duration_since(before);
-    if lost >= SLOW_YIELD {
-        NEXT_YIELD.set(Some(after + lost * PAUSE_FACTOR));
+}
+
+/// Limits the share of its time that a thread loses in slow yields.
+#[derive(Debug, Clone, Copy)]
+struct Debt {
+    paid_at: Instant,
+}
+
+impl Debt {
+    fn allows_yield(self, now: Instant) -> bool {
+        self.paid_at <= now + MAX_DEBT
+    }
+
+    fn after_yield(self, before: Instant, after: Instant) -> Self {
+        let lost = after.saturating_duration_since(before);
+        if lost < SLOW_YIELD {
+            return self;
+        }
+        let paid_at = self.paid_at.max(before) + lost * DEBT_FACTOR;
+        Self { paid_at }
     }
 }
 
@@ -163,6 +183,26 @@ mod tests {
             let spawns = async { spawn("test", is_in_background()).join().await };
             assert_eq!(background.attach(spawns).await, Some(Ok(leaves)));
         }
+    }
+
+    #[test]
+    fn one_slow_yield_does_not_stop_the_yields_but_saturation_limits_them() {
+        let (start, ms) = (system_instant(), Duration::from_millis(1));
+        let mut debt = Debt { paid_at: start };
+        let paused = start + 20 * ms;
+        assert!(debt.after_yield(start, paused).allows_yield(paused));
+
+        // The thread works in steps of 1 ms, and each yield loses 4 ms.
+        let (mut now, mut lost) = (start, Duration::ZERO);
+        while now < start + 10_000 * ms {
+            now += ms;
+            if debt.allows_yield(now) {
+                debt = debt.after_yield(now, now + 4 * ms);
+                now += 4 * ms;
+                lost += 4 * ms;
+            }
+        }
+        assert!((2000 * ms..2200 * ms).contains(&lost), "{lost:?}");
     }
 
     #[tokio::test]
