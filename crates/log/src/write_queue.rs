@@ -3,19 +3,26 @@
 //! A log that was idle (a *new* log) has priority over logs that already had a turn, so a small
 //! producer does not wait for a large one. To prevent starvation, at most [`MAX_NEW_IN_A_ROW`] new
 //! logs are served in a row while other logs wait.
+//!
+//! Waking the writer costs more than writing an offset commit. While commits arrive concurrently,
+//! the idle writer therefore *lingers*: commits do not wake it for up to [`LINGER`]. Any other
+//! append wakes it at once.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex};
 use strandline_env::Clock;
+use strandline_types::CONSUMER_OFFSETS_TOPIC;
 
 use crate::dir::SPACE_RETRY;
 use crate::log::Log;
 
 /// Maximum consecutive turns for new logs while other logs are waiting.
 const MAX_NEW_IN_A_ROW: usize = 16;
+/// How long the idle writer collects offset commits.
+const LINGER: Duration = Duration::from_micros(400);
 
 /// Logs with pending writes. Each log appears at most once, which bounds the queue.
 pub(crate) struct WriteQueue {
@@ -34,6 +41,9 @@ struct Queued<T> {
     /// Logs that hit a full disk. They are retried at `retry_at`.
     delayed: Vec<T>,
     retry_at: Option<Instant>,
+    /// Offset commits written since the writer was last idle.
+    commits: usize,
+    is_lingering: bool,
     is_stopped: bool,
 }
 
@@ -45,6 +55,8 @@ impl<T> Default for Queued<T> {
             new_in_a_row: 0,
             delayed: Vec::new(),
             retry_at: None,
+            commits: 0,
+            is_lingering: false,
             is_stopped: false,
         }
     }
@@ -61,6 +73,23 @@ impl<T> Queued<T> {
         self.new_in_a_row = 0;
         self.requeued.pop_front().or_else(|| self.new.pop_front())
     }
+
+    /// Adds a log that was idle. Returns `true` if the writer must be woken.
+    fn push(&mut self, log: T, is_commit: bool) -> bool {
+        self.new.push_back(log);
+        !(is_commit && self.is_lingering)
+    }
+
+    /// Decides whether the idle writer lingers. A lone client that waits for each commit gains
+    /// nothing from that.
+    fn start_lingering(&mut self) -> bool {
+        self.is_lingering = std::mem::take(&mut self.commits) > 1;
+        self.is_lingering
+    }
+}
+
+fn stores_commits(log: &Log) -> bool {
+    log.partition().topic.as_str() == CONSUMER_OFFSETS_TOPIC
 }
 
 impl WriteQueue {
@@ -74,8 +103,17 @@ impl WriteQueue {
 
     /// Adds a log that was not waiting.
     pub(crate) fn push(&self, log: Arc<Log>) {
-        self.inner.lock().new.push_back(log);
-        self.ready.notify_one();
+        let is_commit = stores_commits(&log);
+        if self.inner.lock().push(log, is_commit) {
+            self.ready.notify_one();
+        }
+    }
+
+    /// Records that the writer has written `batches` batches to `log`.
+    pub(crate) fn record_write(&self, log: &Log, batches: usize) {
+        if stores_commits(log) {
+            self.inner.lock().commits += batches;
+        }
     }
 
     /// Requeues a log after its turn. Only the writer may call this, because it wakes no thread.
@@ -103,13 +141,20 @@ impl WriteQueue {
                 let delayed = std::mem::take(&mut inner.delayed);
                 inner.requeued.extend(delayed);
             }
-            match (inner.pop(), inner.retry_at) {
-                (Some(log), _) => return Some(log),
-                (None, None) => self.ready.wait(&mut inner),
-                (None, Some(at)) => {
+            if let Some(log) = inner.pop() {
+                return Some(log);
+            }
+            let until = match inner.start_lingering() {
+                true => Some(self.clock.after(LINGER)),
+                false => inner.retry_at,
+            };
+            match until {
+                None => self.ready.wait(&mut inner),
+                Some(at) => {
                     self.clock.wait_until(&self.ready, &mut inner, at);
                 }
             }
+            inner.is_lingering = false;
         }
     }
 
@@ -148,5 +193,22 @@ mod tests {
             served.iter().position(|log| *log == "larger"),
             Some(MAX_NEW_IN_A_ROW)
         );
+    }
+
+    #[test]
+    fn only_concurrent_commits_let_the_writer_linger_and_other_appends_wake_it() {
+        let mut queue = Queued::default();
+        queue.commits = 1;
+        assert!(!queue.start_lingering());
+        assert!(queue.push("commit", true));
+
+        queue.commits = 2;
+        assert!(queue.start_lingering());
+        assert!(!queue.push("commit", true));
+        assert!(queue.push("record", false));
+
+        // Without further commits, the next wait has no timeout. Every append must end it.
+        assert!(!queue.start_lingering());
+        assert!(queue.push("commit", true));
     }
 }

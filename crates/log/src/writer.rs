@@ -133,6 +133,7 @@ fn write_items(
         });
         group.extend(batches.take(GROUP_BATCHES));
         write_group(backlog, log, &group)?;
+        dir.queue.record_write(log, group.len());
         *done += group.len();
     }
     Ok(())

@@ -17,6 +17,7 @@ use futures::future::poll_fn;
 use strandline_env::Clock;
 use strandline_wire::{Api, FrameLimit, WireError, frame_length, parse_header, served};
 use tokio::io::Interest;
+use tokio::sync::mpsc::error::TryRecvError;
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
 
 use crate::client_timeouts::{ClientTimeouts, InFlight, YieldCounter};
@@ -175,6 +176,7 @@ async fn run_both(
         if is_drained || read_end.is_some() && reset.as_mut().poll(cx).is_ready() {
             return Poll::Ready(read_end.take().unwrap_or(CloseReason::ClosedByClient));
         }
+        // The reader does not wake the writer (see `next_response`).
         match write.as_mut().poll(cx) {
             Poll::Ready(Err(end)) => Poll::Ready(end),
             Poll::Ready(Ok(())) => {
@@ -265,8 +267,7 @@ impl<S: Service> RequestReader<'_, S> {
                     yields.record(n).await;
                 }
                 // No further request has arrived, so free the buffer before what may be a long
-                // wait. This read was attempted because the socket stays marked readable after a
-                // frame.
+                // wait. The socket may stay marked readable after a frame.
                 Err(e) if e.kind() == io::ErrorKind::WouldBlock && buffer.is_empty() => {
                     buffer = BytesMut::new();
                 }
@@ -386,7 +387,7 @@ async fn write_responses(
     loop {
         let (slot, mut weight) = match held.take() {
             Some(slot) => slot,
-            None => match responses.recv().await {
+            None => match next_response(&mut responses).await {
                 Some(slot) => slot,
                 None => return Ok(()),
             },
@@ -423,6 +424,19 @@ async fn write_responses(
         queue.flush(transport, timeouts).await?;
         in_flight.complete(completed);
     }
+}
+
+/// Waits for the next slot. Returns `None` once the reader has ended.
+///
+/// This registers no waker, because [`run_both`] polls the writer after each poll of the reader. If
+/// a task wakes itself, tokio wakes a second thread, and that costs more than a small request.
+async fn next_response(responses: &mut mpsc::Receiver<QueuedResponse>) -> Option<QueuedResponse> {
+    poll_fn(|_| match responses.try_recv() {
+        Ok(response) => Poll::Ready(Some(response)),
+        Err(TryRecvError::Empty) => Poll::Pending,
+        Err(TryRecvError::Disconnected) => Poll::Ready(None),
+    })
+    .await
 }
 
 enum NextSlot {

@@ -3,6 +3,7 @@
 use std::io;
 
 use bytes::BytesMut;
+use tokio::io::Interest;
 use tokio::net::TcpStream;
 
 use crate::encrypted::{Encrypted, RECORD_BYTES};
@@ -30,9 +31,25 @@ impl Transport {
     /// at the end of the input.
     pub(crate) fn try_read(&self, buffer: &mut BytesMut) -> io::Result<usize> {
         match &self.tls {
-            None => self.socket.try_read_buf(buffer),
+            None => self.try_read_plain(buffer),
             Some(tls) => tls.try_read(&self.socket, buffer),
         }
+    }
+
+    /// A read that leaves room in the buffer has emptied the socket. Marking the socket as not
+    /// readable then saves the system call that would find it empty, once per request.
+    fn try_read_plain(&self, buffer: &mut BytesMut) -> io::Result<usize> {
+        let mut received = None;
+        // `try_io` keeps the readiness if more bytes, or the end of the input, arrive during the read.
+        let result = self.socket.try_io(Interest::READABLE, || {
+            let bytes = self.socket.try_read_buf(buffer)?;
+            received = Some(bytes);
+            match bytes > 0 && buffer.len() < buffer.capacity() {
+                true => Err(io::ErrorKind::WouldBlock.into()),
+                false => Ok(bytes),
+            }
+        });
+        received.map_or(result, Ok)
     }
 }
 
