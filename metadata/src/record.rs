@@ -243,6 +243,25 @@ pub struct PartitionRecord {
     pub unclean_epoch: Option<LeaderEpoch>,
 }
 
+impl PartitionRecord {
+    /// Creates the record of a new partition. Its first in-sync replica leads.
+    pub fn new(topic_id: TopicId, partition: i32, replicas: BrokerList, isr: BrokerList) -> Self {
+        Self {
+            topic_id,
+            partition,
+            leader: isr.first().copied(),
+            replicas,
+            isr,
+            leader_epoch: 0,
+            partition_epoch: 0,
+            eligible: BrokerList::default(),
+            reassignment: None,
+            former: BrokerList::default(),
+            unclean_epoch: None,
+        }
+    }
+}
+
 /// Changes a partition and increments its partition epoch. Fields that are `None` stay
 /// unchanged.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -23,19 +23,7 @@ fn ids(ids: &[i32]) -> BrokerList {
 
 /// The first in-sync replica leads.
 fn partition(replicas: &[i32], isr: &[i32]) -> PartitionRecord {
-    PartitionRecord {
-        topic_id: TOPIC,
-        partition: 0,
-        replicas: ids(replicas),
-        isr: ids(isr),
-        leader: isr.first().copied().map(BrokerId),
-        leader_epoch: 0,
-        partition_epoch: 0,
-        eligible: ids(&[]),
-        reassignment: None,
-        former: ids(&[]),
-        unclean_epoch: None,
-    }
+    PartitionRecord::new(TOPIC, 0, ids(replicas), ids(isr))
 }
 
 fn image(fenced: &[i32], partition: PartitionRecord) -> Image {

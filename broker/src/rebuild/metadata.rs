@@ -142,19 +142,8 @@ pub(super) fn new_partition(brokers: &[BrokerId], topic_id: TopicId, partition: 
         .take(brokers.len().min(3))
         .copied()
         .collect();
-    Record::Partition(PartitionRecord {
-        topic_id,
-        partition,
-        leader: replicas.first().copied(),
-        isr: replicas.clone(),
-        replicas,
-        leader_epoch: 0,
-        partition_epoch: 0,
-        eligible: BrokerList::default(),
-        reassignment: None,
-        former: BrokerList::default(),
-        unclean_epoch: None,
-    })
+    let isr = replicas.clone();
+    Record::Partition(PartitionRecord::new(topic_id, partition, replicas, isr))
 }
 
 #[cfg(test)]

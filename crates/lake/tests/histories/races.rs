@@ -130,3 +130,28 @@ async fn no_merge_spans_history_that_is_not_converted_yet() {
     leader.finish().await;
     assert_eq!(world.store.rows(), world.log.lock().committed(false));
 }
+
+#[tokio::test(start_paused = true)]
+async fn two_brokers_never_commit_on_the_same_snapshot() {
+    let (world, leader) = start().await;
+    let (mut table, mut rng) = (world.table(), StdRng::seed_from_u64(0));
+    let [mut old, mut new] = [(); 2].map(|()| world.iceberg_table(&leader.remote));
+    let settings = IcebergSettings {
+        format_version: 2,
+        snapshot_retention_ms: i64::MAX,
+    };
+    let mut conflicts = 0;
+    for _ in 0..10 {
+        convert(&world, &leader, &mut table, &mut rng).await;
+        let state = Arc::new(leader.remote.table().unwrap().unwrap());
+        let states = [(PARTITION, state)].into();
+        let results = tokio::join!(
+            old.update(&states, settings, |_| false, 0),
+            new.update(&states, settings, |_| false, 0),
+        );
+        conflicts += usize::from(results.0.is_err() || results.1.is_err());
+    }
+    assert_eq!(world.store.rows(), world.log.lock().committed(false));
+    assert!(conflicts > 0, "the brokers did not race");
+    assert_eq!(world.catalog.rows(), world.log.lock().committed(false));
+}

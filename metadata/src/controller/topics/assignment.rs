@@ -133,18 +133,6 @@ pub(super) fn new_partitions(
             .copied()
             .filter(|id| image.cluster().is_alive(*id))
             .collect();
-        Record::Partition(PartitionRecord {
-            topic_id,
-            partition,
-            leader: isr.first().copied(),
-            replicas,
-            isr,
-            leader_epoch: 0,
-            partition_epoch: 0,
-            eligible: BrokerList::default(),
-            reassignment: None,
-            former: BrokerList::default(),
-            unclean_epoch: None,
-        })
+        Record::Partition(PartitionRecord::new(topic_id, partition, replicas, isr))
     })
 }
