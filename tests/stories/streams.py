@@ -20,7 +20,8 @@ import load  # noqa: E402
 from broker import die_with_parent  # noqa: E402
 from checks import Failed, Suite, equal, require, wait_until  # noqa: E402
 from clients import JAVA  # noqa: E402
-from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition  # noqa: E402
+from confluent_kafka import Producer  # noqa: E402
+from rebuilding import records  # noqa: E402
 from strandline import EXPORTING  # noqa: E402
 
 PARTITIONS = 3
@@ -58,37 +59,16 @@ class Application:
             raise Failed("the application does not stop") from None
 
 
-def read(broker, topic, partitions, decode):
-    """Returns every committed (key, value), partition by partition, up to the last stable offset."""
-    consumer = Consumer({"bootstrap.servers": broker.bootstrap, "group.id": "judge", "isolation.level": "read_committed", "log_level": 0,
-                         "enable.partition.eof": True, "enable.auto.commit": False})
-    consumer.assign([TopicPartition(topic, p, 0) for p in range(partitions)])
-    found, waiting, deadline = {p: [] for p in range(partitions)}, set(range(partitions)), time.monotonic() + 60
-    while waiting:
-        require(time.monotonic() < deadline, f"{topic}: partitions {waiting} did not reach their end")
-        message = consumer.poll(1.0)
-        if message is None:
-            continue
-        if not message.error():
-            found[message.partition()].append((message.key().decode(), decode(message.value())))
-        elif message.error().code() == KafkaError._PARTITION_EOF:
-            waiting.discard(message.partition())
-        else:
-            raise KafkaException(message.error())
-    consumer.close()
-    return found
-
-
 def counts(broker):
-    return read(broker, "output", PARTITIONS, lambda value: int.from_bytes(value, "big"))
+    """Returns every committed (word, count), in the order of each partition."""
+    return [(key.decode(), int.from_bytes(value, "big")) for key, value in records(broker, "output", PARTITIONS).values()]
 
 
 def check_counts(found, expected):
     """Asserts that each word has every count from 1 to its total, exactly once and in order."""
     seen = {}
-    for rows in found.values():
-        for word, count in rows:
-            seen.setdefault(word, []).append(count)
+    for word, count in found:
+        seen.setdefault(word, []).append(count)
     for word, total in expected.items():
         got = seen.get(word, [])
         if got != list(range(1, total + 1)):
@@ -109,7 +89,7 @@ def run(suite, broker, folder, kills, rng):
         require(producer.flush(60) == 0, "lines were not sent")
 
     def caught_up():
-        done = sum(len(rows) for rows in counts(broker).values())
+        done = len(counts(broker))
         require(done <= sum(expected.values()), f"{done} counts of {sum(expected.values())} words")
         return done == sum(expected.values())
 
