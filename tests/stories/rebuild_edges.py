@@ -539,10 +539,57 @@ def self_repair(check, stack):
         equal(records(node.start(), "kept"), expected, "records")
 
 
+def damaged_batch(check, stack):
+    said = "cannot get a batch that is damaged"
+    # Compaction must not find the damage first.
+    kept = {"segment_bytes": 12 << 20, "min_compaction_lag_ms": 3_600_000}
+
+    def damage(node):
+        with node.log_files("kept")["kept-0"][0].open("r+b") as file:
+            file.seek(10_000_000)
+            file.write(b"DAMAGED!")
+
+    with check("a damaged batch is reported, and the records before it are not uploaded again and again"):
+        node = Site(stack).node().start()
+        # With this setting, a partition whose export is behind starts again at its first record.
+        load.create(node, "kept", cleanup_policy="compact", delete_retention_ms=0, **kept)
+        send(node, "kept", 1)
+        await_cut(node)
+        node.terminate()
+        node.settings[INTERVAL] = "0"
+        send(node.start(), "kept", 16, 900_000)
+        node.terminate()
+        damage(node)
+        node.settings[INTERVAL] = "200"
+        node.start()
+
+        def attempts():
+            return node.metric("strandline_recovery_failures_total") + node.metric("strandline_recovery_cuts_total")
+
+        def uploaded():
+            return node.metric("strandline_recovery_exported_bytes_total")
+
+        wait_until(lambda: node.logged(said) and uploaded() > 4_000_000, "the first attempt", LIMIT_S)
+        first, count = uploaded(), attempts()
+        wait_until(lambda: attempts() > count + 3, "more attempts", LIMIT_S)
+        require(uploaded() - first < 1_000_000, "the upload repeats")
+        node.kill()
+    with check("another replica exports a batch that is damaged on the leader's disk"), \
+            Cluster(3, {**SETTINGS, "strandline.tail.memory.bytes": "0"}) as cluster:
+        cluster.assignment = (3, 2, 1)
+        load.create(cluster, "kept", remote_storage_enable="false", **kept)
+        send(cluster, "kept", 16, 900_000)
+        damage(cluster.brokers[3])
+        wire.set_topic_config(cluster.bootstrap, "kept", "cleanup.policy", "compact")
+        wait_until(lambda: cluster.brokers[3].logged(said), "the error", LIMIT_S)
+        await_cut(cluster.brokers[1])
+        equal(len(records(cluster, "kept")), 16, "records")
+
+
 def main():
     suite = Suite("rebuild-edges")
     for story in (bad_input, older_than_the_chains, table, name_used_again, partly_cut_off, without_untiered_records, survivor, copy,
-                  secrets, self_repair):
+                  secrets, self_repair, damaged_batch):
         if story.__name__ in sys.argv[1:] or not sys.argv[1:]:
             with suite.story(), contextlib.ExitStack() as stack:
                 story(suite.check, stack)

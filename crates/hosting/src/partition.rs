@@ -24,7 +24,7 @@ pub(crate) mod watch;
 
 use std::ops::Range;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicI32, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicU32, Ordering};
 
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
@@ -87,6 +87,8 @@ pub struct Partition {
     /// The leader epoch in which this broker found damage in its log, or -1. Only set if another
     /// replica has the affected records.
     damaged_in: AtomicI32,
+    /// The offset from which the export last read a damaged batch, or -1.
+    export_fails_at: AtomicI64,
     /// Whether damage prevents this replica from truncating its log to follow the leader.
     cannot_truncate: AtomicBool,
     /// The leader that this broker follows. Every follower operation holds this lock.
@@ -126,6 +128,7 @@ impl Partition {
             room: AppendRoom::default(),
             leader: Mutex::default(),
             damaged_in: AtomicI32::new(-1),
+            export_fails_at: AtomicI64::new(-1),
             cannot_truncate: AtomicBool::new(false),
             following: Mutex::default(),
             confirmed_in: AtomicI32::new(-1),

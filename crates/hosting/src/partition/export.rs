@@ -171,12 +171,16 @@ impl Captured {
             self.check_room(content, is_late, now_ms)?;
         }
         if has_records {
+            // Keep the progress after an error, unless it would replace more than it holds.
+            let keeps_progress = is_continued || resume.offsets.is_empty();
+            let fails_at = self.partition.export_fails_at.load(Ordering::Relaxed);
+            if !keeps_progress && (at..log.end_offset).contains(&fails_at) {
+                // Otherwise each cut would upload the records before the damage, and discard them.
+                self.read(fails_at..log.end_offset, host).await?;
+            }
             match self.add_pieces(at, &mut log, packer, host).await {
                 Ok(()) => {}
-                // Keep the progress, unless it would replace more than it holds.
-                Err(error @ (ExportError::Log(_) | ExportError::Skipped(_)))
-                    if is_continued || resume.offsets.is_empty() =>
-                {
+                Err(error @ (ExportError::Log(_) | ExportError::Skipped(_))) if keeps_progress => {
                     tracing::debug!(partition = %self.partition.id, %error, "the cut lacks this partition's newest records");
                     log.stale_since_ms = Some(resume.since_ms);
                 }
@@ -205,9 +209,7 @@ impl Captured {
                 log.tiered_end = self.tiered_end();
                 break;
             }
-            let (source, range) = (Arc::clone(&self.partition.log), at..log.end_offset);
-            let read = host.io.run(move || read(&source, range)).await;
-            let (batches, offsets, epoch) = read.map_err(|_| RecoveryError::Cancelled)??;
+            let (batches, offsets, epoch) = self.read(at..log.end_offset, host).await?;
             if offsets.start > at {
                 // The local log has lost these records. That is harmless only if they are tiered.
                 let tiered_end = self.tiered_end();
@@ -221,6 +223,26 @@ impl Captured {
             log.push(packer.add(batches, offsets).await?);
         }
         Ok(())
+    }
+
+    /// Reads the first batches of `range`. If one is damaged, another replica should lead.
+    async fn read(&self, range: Range<Offset>, host: &Host) -> Result<Batches, ExportError> {
+        let (partition, from) = (&self.partition, range.start);
+        let source = Arc::clone(&partition.log);
+        let read = host.io.run(move || read(&source, range)).await;
+        let read = read.map_err(|_| RecoveryError::Cancelled)?;
+        if let Err(ExportError::Log(error @ LogError::Corrupt { .. })) = &read
+            && partition.has_led_since(self.leader_epoch)
+        {
+            let hands_over = !partition.has_damage_returned() && partition.hand_over_after_damage();
+            if partition.export_fails_at.swap(from, Ordering::Relaxed) != from {
+                tracing::error!(
+                    partition = %partition.id, from, hands_over, %error,
+                    "the recovery catalogue cannot get a batch that is damaged on this disk: leadership moves to another in-sync replica if there is one"
+                );
+            }
+        }
+        read
     }
 
     async fn find_tiered_end(
@@ -282,11 +304,11 @@ impl Captured {
     }
 }
 
-/// Returns the first batches of `range`, their offsets and the epoch of the last one. Blocks.
-fn read(
-    log: &Log,
-    range: Range<Offset>,
-) -> Result<(Bytes, Range<Offset>, LeaderEpoch), ExportError> {
+/// Batches, their offsets, and the epoch of the last one.
+type Batches = (Bytes, Range<Offset>, LeaderEpoch);
+
+/// Returns the first batches of `range`. Blocks.
+fn read(log: &Log, range: Range<Offset>) -> Result<Batches, ExportError> {
     let from = range.start.max(log.local_log_start_offset());
     let read = log.read(from, READ_BYTES, range.end, true)?;
     let batches = read.batches()?;
@@ -295,8 +317,10 @@ fn read(
     };
     let mut bytes = Vec::with_capacity(read.size_in_bytes);
     for batch in &batches {
-        let verified = batch.verify_crc();
-        verified.map_err(|_| ExportError::Skipped("a batch is damaged on the disk"))?;
+        batch.verify_crc().map_err(|error| LogError::Corrupt {
+            path: log.folder().to_owned(),
+            reason: error.to_string(),
+        })?;
         bytes.extend_from_slice(batch.head());
         bytes.extend_from_slice(batch.body());
     }

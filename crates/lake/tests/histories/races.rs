@@ -12,6 +12,10 @@ use crate::store::ChaoticStore;
 
 /// Returns a leader without a worker, whose log has records that are not tiered yet.
 async fn start() -> (Arc<World>, Leader) {
+    start_with(None).await
+}
+
+async fn start_with(iceberg: Option<IcebergSettings>) -> (Arc<World>, Leader) {
     let (store, mut rng) = (ChaoticStore::new(0), StdRng::seed_from_u64(0));
     store.heal();
     let settings = TableSettings {
@@ -22,7 +26,7 @@ async fn start() -> (Arc<World>, Leader) {
         merge_delay_ms: i64::MAX,
         retention_ms: None,
     };
-    let world = World::new(&store, settings, None);
+    let world = World::new(&store, settings, iceberg);
     world.log.lock().append(&mut rng);
     world.log.lock().end_transactions(&mut rng);
     let leader = Leader::start(&world, 0).await;
@@ -133,13 +137,13 @@ async fn no_merge_spans_history_that_is_not_converted_yet() {
 
 #[tokio::test(start_paused = true)]
 async fn two_brokers_never_commit_on_the_same_snapshot() {
-    let (world, leader) = start().await;
-    let (mut table, mut rng) = (world.table(), StdRng::seed_from_u64(0));
-    let [mut old, mut new] = [(); 2].map(|()| world.iceberg_table(&leader.remote));
     let settings = IcebergSettings {
         format_version: 2,
         snapshot_retention_ms: i64::MAX,
     };
+    let (world, leader) = start_with(Some(settings)).await;
+    let (mut table, mut rng) = (world.table(), StdRng::seed_from_u64(0));
+    let [mut old, mut new] = [(); 2].map(|()| world.iceberg_table(&leader.remote));
     let mut conflicts = 0;
     for _ in 0..10 {
         convert(&world, &leader, &mut table, &mut rng).await;
