@@ -1,5 +1,8 @@
 //! The command line of the `strandline` program.
 
+#[cfg(test)]
+mod manuals;
+
 use std::ffi::OsString;
 use std::io::Write;
 use std::path::PathBuf;

@@ -36,6 +36,12 @@ sed -e 's|^Description=.*|& (%i)|' -e 's|/server\.properties|/%i.properties|' -e
   -e 's|^StateDirectory=.*|&-%i|' "$units/strandline.service" >"$units/strandline@.service"
 install -D -m 644 -t "$tree/etc/strandline" "$here/server.properties"
 install -m 600 "$here/environment" "$tree/etc/strandline"
+manuals=$here/../manuals
+install -D -m 644 -t "$tree/usr/share/man/man1" "$manuals"/*.1
+gzip -9n "$tree"/usr/share/man/man1/*
+install -D -m 644 "$manuals/strandline.bash" "$tree/usr/share/bash-completion/completions/strandline"
+install -D -m 644 -t "$tree/usr/share/fish/vendor_completions.d" "$manuals/strandline.fish"
+install -D -m 644 -t "$tree/usr/share/zsh/vendor-completions" "$manuals/_strandline"
 install -D -m 644 "$here/lintian-overrides" "$tree/usr/share/lintian/overrides/strandline"
 install -D -t "$tree/DEBIAN" "$here"/{postinst,prerm,postrm}
 printf '/etc/strandline/%s\n' environment server.properties >"$tree/DEBIAN/conffiles"

@@ -131,8 +131,9 @@ const RESTRICTED: [(&str, &[&str]); 8] = [
     ("tokio-rustls", &["net"]),
 ];
 /// Crates with only synchronous logic. They must not depend on tokio.
-const PURE: [&str; 8] = [
+const PURE: [&str; 9] = [
     "balancer",
+    "replication",
     "types",
     "security",
     "config",
