@@ -104,6 +104,8 @@ SUITES = [
     Suite("sasl", "stories/sasl.py", **ours("it checks Strandline's metrics and log"), cluster="it starts brokers of its own"),
     Suite("acls", "stories/acls.py", **ours("it checks Strandline's metrics and logs"), cluster="it starts brokers of its own"),
     Suite("quotas", "stories/quotas.py", **ours("it checks Strandline's metrics and its quotas for cold reads"), cluster="it starts brokers of its own"),
+    Suite("log-moves", "stories/log_moves.py", **OWN_CLUSTER),
+    Suite("security-changes", "stories/security_changes.py", **OWN_CLUSTER),
     Suite("secrets", "stories/hidden_secrets.py", **ours("it uses Strandline-specific settings"), cluster="it starts brokers of its own"),
     Suite("bad-input-frames", "stories/bad_input_frames.py"),
     Suite("bad-input-groups", "stories/bad_input_groups.py", **ours("it checks Strandline's limits"), cluster="it starts a broker of its own"),

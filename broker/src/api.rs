@@ -4,10 +4,12 @@ mod access;
 mod acl_filter;
 mod add_offsets_to_txn;
 mod add_partitions_to_txn;
+mod add_raft_voter;
 pub(crate) mod admission;
 mod alter_client_quotas;
 mod alter_configs;
 mod alter_partition_reassignments;
+mod alter_replica_log_dirs;
 mod alter_user_scram_credentials;
 mod api_versions;
 mod audit;
@@ -20,6 +22,7 @@ mod context;
 mod create_acls;
 mod create_partitions;
 mod create_topics;
+mod delegation_tokens;
 mod delete_acls;
 mod delete_groups;
 mod delete_records;
@@ -65,6 +68,7 @@ mod sasl;
 mod sync_group;
 mod txn_offset_commit;
 mod unregister_broker;
+mod unregister_controller;
 mod update_features;
 mod write_txn_markers;
 
@@ -190,6 +194,7 @@ macro_rules! pending {
     }};
 }
 
+#[expect(clippy::too_many_lines, reason = "one line per API")]
 async fn start(
     context: RequestContext,
     retries: &mut AwaitedRetries,
@@ -238,6 +243,13 @@ async fn start(
         Api::DescribeCluster => serve!(describe_cluster::handle),
         Api::DescribeQuorum => serve!(describe_quorum::handle),
         Api::UnregisterBroker => serve!(unregister_broker::handle, audited),
+        Api::UnregisterController => serve!(unregister_controller::handle, audited),
+        Api::AlterReplicaLogDirs => serve!(alter_replica_log_dirs::handle, audited),
+        Api::CreateDelegationToken => serve!(delegation_tokens::create),
+        Api::RenewDelegationToken => serve!(delegation_tokens::renew),
+        Api::ExpireDelegationToken => serve!(delegation_tokens::expire),
+        Api::DescribeDelegationToken => serve!(delegation_tokens::describe),
+        Api::AddRaftVoter => serve!(add_raft_voter::handle, audited),
         Api::RemoveRaftVoter => serve!(remove_raft_voter::handle, audited),
         Api::ElectLeaders => serve!(elect_leaders::handle, audited),
         Api::AlterPartitionReassignments => serve!(alter_partition_reassignments::handle, audited),

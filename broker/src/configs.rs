@@ -5,9 +5,9 @@ use std::fmt;
 use std::sync::Arc;
 
 use strandline_config::{
-    CLIENT_MATCH_KEYS, ConfigEntry, ConfigErrors, ConfigType, DynamicConfigs, DynamicFor,
-    LiveConfig, Overrides, Scope, TopicConfig, TopicKind, settings_of, validate_broker_dynamic,
-    validate_client_metrics, validate_topic_overrides,
+    BrokerConfig, CLIENT_MATCH_KEYS, ConfigEntry, ConfigErrors, ConfigType, DynamicConfigs,
+    DynamicFor, LiveConfig, Overrides, Scope, TopicConfig, TopicKind, settings_of,
+    validate_broker_dynamic, validate_client_metrics, validate_topic_overrides,
 };
 use strandline_group_coordinator::TopicPattern;
 use strandline_metadata::{
@@ -62,6 +62,31 @@ fn check_client_match(overrides: &ConfigMap) -> Result<(), RequestError> {
     )))
 }
 
+/// Rejects a new `min.insync.replicas` for one broker, as Kafka does. Leaders and the controller must
+/// agree on it. A tool may write back the current value (D-42).
+fn without_own_min_in_sync(
+    mut wanted: ConfigMap,
+    broker: &BrokerConfig,
+) -> Result<ConfigMap, RequestError> {
+    const NAME: &str = "min.insync.replicas";
+    if wanted.get(NAME) == broker.dynamic().broker.get(NAME) {
+        return Ok(wanted);
+    }
+    let current = strandline_config::describe_broker(broker, Some(&[NAME.to_owned()]));
+    match wanted.remove(NAME) {
+        Some(value)
+            if !current
+                .iter()
+                .any(|it| it.value.as_deref() == Some(value.trim())) =>
+        {
+            Err(RequestError::InvalidConfig(format!(
+                "{NAME} cannot be set for one broker: set it cluster-wide or on a topic"
+            )))
+        }
+        _ => Ok(wanted),
+    }
+}
+
 fn kind(name: &str) -> TopicKind {
     TopicName::new(name).map_or(TopicKind::User, |name| TopicKind::of(&name))
 }
@@ -104,8 +129,12 @@ impl ConfigValidator for Validator {
                     Ok(_) => DynamicFor::OtherBroker,
                     Err(_) => DynamicFor::Cluster,
                 };
-                validate_broker_dynamic(overrides, &broker, target)
-                    .map_err(|e| RequestError::InvalidRequest(join_errors(&e)))
+                let valid = validate_broker_dynamic(overrides, &broker, target)
+                    .map_err(|e| RequestError::InvalidRequest(join_errors(&e)))?;
+                match target {
+                    DynamicFor::Broker => without_own_min_in_sync(valid, &broker),
+                    DynamicFor::Cluster | DynamicFor::OtherBroker => Ok(valid),
+                }
             }
         }
     }

@@ -63,6 +63,9 @@ pub(crate) async fn apply_image(
     let (replicas, offset) = (Arc::clone(&broker.replicas), image.offset());
     let followed = Arc::clone(&image);
     let (tls, config) = (Arc::clone(&broker.network.tls), broker.config.get());
+    broker
+        .log_dirs
+        .cordon(config.cordoned_dirs().map(Into::into).collect());
     let apply = move || {
         // The first image has no changed settings, but may name other stores than the file does.
         tls.follow(&config);

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use strandline_config::LiveConfig;
+use strandline_config::{BrokerConfig, LiveConfig};
 use strandline_env::Clock;
 use strandline_hosting::Controller;
 use strandline_metadata::{BrokerImage, Image, Listener, Metadata, SecurityProtocol};
@@ -35,8 +35,11 @@ pub(crate) struct Peers {
     listener: Option<String>,
     tls: Arc<TlsContexts>,
     clock: Clock,
-    clients: Mutex<HashMap<BrokerId, Arc<BrokerClient>>>,
+    clients: Mutex<HashMap<BrokerId, KnownClient>>,
 }
+
+/// A client, and the newest settings that its login is known to match.
+type KnownClient = (Arc<BrokerClient>, Arc<BrokerConfig>);
 
 impl Peers {
     pub(crate) fn new(
@@ -122,15 +125,19 @@ impl Peers {
         let has_sasl = config.has_sasl(&listener.name);
         let tls = self.tls_for(id, listener, has_sasl)?;
         let mut clients = self.clients.lock();
-        let is_current =
-            |client: &&Arc<BrokerClient>| client.is_for(host, *port, tls.is_some(), has_sasl);
-        if let Some(client) = clients.get(&id).filter(is_current) {
+        let known = clients.get_mut(&id);
+        let known = known.filter(|(client, _)| client.is_for(host, *port, tls.is_some(), has_sasl));
+        if let Some((client, _)) = known.as_ref().filter(|it| Arc::ptr_eq(&it.1, &config)) {
             return Ok(Arc::clone(client));
         }
         let login = has_sasl.then(|| NodeLogin::load(&config, &listener.name));
         let login = login
             .transpose()
             .map_err(|error| CallError::NotSent(error.to_string()))?;
+        if let Some((client, matched)) = known.filter(|it| it.0.logs_in_as(login.as_ref())) {
+            *matched = config;
+            return Ok(Arc::clone(client));
+        }
         let name = format!("strandline-{}", self.me.lock().broker_id);
         let client = Arc::new(BrokerClient::new(
             host.clone(),
@@ -140,7 +147,7 @@ impl Peers {
             login,
             self.clock.clone(),
         ));
-        clients.insert(id, Arc::clone(&client));
+        clients.insert(id, (Arc::clone(&client), config));
         Ok(client)
     }
 

@@ -20,7 +20,7 @@ use std::time::Duration;
 
 use strandline_config::{BrokerConfig, HTTP_LISTENER};
 use strandline_env::{Clock, Shutdown, Tasks};
-use strandline_hosting::{bucket_survey, disk_watermark, isr, restore};
+use strandline_hosting::{bucket_survey, disk_watermark, isr, log_moves, restore};
 use strandline_metadata::Image;
 use strandline_net::BoundListener;
 use strandline_security::TlsContexts;
@@ -167,6 +167,7 @@ fn start_tasks(broker: &Arc<Broker>, registry: &MetricsRegistry, shutdown: &Shut
     broker.balancer.start(shutdown);
     isr::start(&broker.host(), shutdown);
     restore::start(&broker.host(), shutdown);
+    log_moves::start(&broker.host(), shutdown);
 }
 
 /// Exports the recovery catalogue. Returns only if the cluster was rebuilt on other nodes.

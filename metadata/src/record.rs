@@ -297,7 +297,7 @@ pub struct RemoveTopicRecord {
 }
 
 /// Sets or removes one config of a resource.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq)]
 pub struct ConfigRecord {
     /// The resource that the config belongs to.
     pub resource: ConfigResource,
@@ -305,6 +305,19 @@ pub struct ConfigRecord {
     pub name: String,
     /// The new value, or `None` to remove the config.
     pub value: Option<String>,
+}
+
+impl std::fmt::Debug for ConfigRecord {
+    /// Omits the value of a broker's setting, because it may be a password.
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let mut out = f.debug_struct("ConfigRecord");
+        out.field("resource", &self.resource)
+            .field("name", &self.name);
+        match self.resource.kind {
+            ConfigResourceType::Broker => out.finish_non_exhaustive(),
+            _ => out.field("value", &self.value).finish(),
+        }
+    }
 }
 
 /// Finalizes a feature level.

@@ -150,6 +150,10 @@ def rows(ids):
         Row("UpdateFeatures", {"FeatureUpdates": [{"Feature": "transaction.version", "MaxVersionLevel": 2}]}, "Alter Cluster"),
         Row("DescribeQuorum", {"Topics": [{"TopicName": "__cluster_metadata", "Partitions": [{}]}]}, "Describe Cluster"),
         Row("UnregisterBroker", {"BrokerId": 77}, "Alter Cluster"),
+        Row("UnregisterController", {"ControllerId": 77}, "Alter Cluster"),
+        Row("AlterReplicaLogDirs", {"Dirs": [{"Path": "/none", "Topics": [{"Name": "orders", "Partitions": [0]}]}]}, "Alter Cluster"),
+        *(Row(f"{verb}DelegationToken", {}) for verb in ("Create", "Renew", "Expire", "Describe")),
+        Row("AddRaftVoter", {"ClusterId": None, "VoterId": 77}, "Alter Cluster"),
         Row("RemoveRaftVoter", {"ClusterId": None, "VoterId": 77}, "Alter Cluster"),
     ]
 

@@ -113,10 +113,51 @@ def logs(ask):
     for version in (4, 5):
         yield f"DescribeLogDirs {version}", ask("DescribeLogDirs", version, request)
     yield "cordon", alter(ask, BROKER, "1", (SET, "cordoned.log.dirs", "*"))
-    yield "DescribeLogDirs of a cordoned broker", wait_until(lambda: (it := ask("DescribeLogDirs", 5, request))["Results"][0]["IsCordoned"] and it, "the cordon")
+    wait_until(lambda: all(each["IsCordoned"] for each in ask("DescribeLogDirs", 5, request)["Results"]), "the cordon")
+    yield "DescribeLogDirs of a cordoned broker", ask("DescribeLogDirs", 5, request)
+    alter(ask, BROKER, "1", (DELETE, "cordoned.log.dirs", None))
+    wait_until(lambda: not any(each["IsCordoned"] for each in ask("DescribeLogDirs", 5, {})["Results"]), "the end of the cordon")
+
+
+def quorum(ask):
+    good = {"ClusterId": None, "TimeoutMs": 30_000, "VoterId": 9, "VoterDirectoryId": b"d" * 16, "Listeners": [{"Name": "CONTROLLER", "Host": "127.0.0.1", "Port": 1}]}
+    for change in ({}, {"VoterId": 1}, {"ClusterId": "A" * 22}, {"VoterId": -1}, {"VoterDirectoryId": bytes(16)}, {"Listeners": []}):
+        yield f"AddRaftVoter {change}", ask("AddRaftVoter", 0, {**good, **change})
+    for node in (1, 9, -1):
+        yield f"UnregisterController {node}", ask("UnregisterController", 0, {"ControllerId": node})
+
+
+def token_steps(ask):
+    for verb, versions in (("Create", (1, 2, 3)), ("Renew", (1, 2)), ("Expire", (1, 2)), ("Describe", (1, 2, 3))):
+        for version in versions:
+            yield f"{verb} {version}", ask(f"{verb}DelegationToken", version, {})
+    for request in ({"OwnerPrincipalType": "User", "OwnerPrincipalName": "carol"}, {"OwnerPrincipalType": "User", "OwnerPrincipalName": "denied"},
+                    {"Renewers": [{"PrincipalType": "Group", "PrincipalName": "all"}]}):
+        yield f"Create {request}", ask("CreateDelegationToken", 3, request)
+
+
+def log_dirs(ask):
+    def places():
+        results = ask("DescribeLogDirs", 5, {"Topics": [{"Topic": "other", "Partitions": [0]}]})["Results"]
+        return {each["LogDir"]: [partition["IsFutureKey"] for topic in each["Topics"] for partition in topic["Partitions"]] for each in results}
+
+    def move(path, topic="other", partitions=(0,), version=2):
+        return ask("AlterReplicaLogDirs", version, {"Dirs": [{"Path": path, "Topics": [{"Name": topic, "Partitions": [*partitions]}]}]})
+
+    other, home = sorted(places(), key=places().get)
+    for name, arguments in (("an unknown directory", ("/none",)), ("a relative path", ("logs",)), ("an unknown topic", (other, "none")),
+                            ("a long name", (other, "x" * 249)), ("an unknown partition", (other, "other", [9])), ("nothing", (other, "other", [])),
+                            ("the same directory", (home, "other", [0, 0], 1)), ("another directory", (other,))):
+        yield f"move to {name}", move(*arguments)
+    wait_until(lambda: places() == {home: [], other: [False]}, "the move", 60)
+    for name, value in (("an unknown directory", "/none"), ("a mixture", f"*,{home}"), ("a directory", home)):
+        yield f"cordon {name}", alter(ask, BROKER, "1", (SET, "cordoned.log.dirs", value))
+    wait_until(lambda: any(each["IsCordoned"] for each in ask("DescribeLogDirs", 5, {})["Results"]), "the cordon")
+    yield "move to a cordoned directory", move(home)
+    alter(ask, BROKER, "1", (DELETE, "cordoned.log.dirs", None))
 
 
 def admin_steps(ask):
-    for script in (versions, features, pages, topics, configs, logs):
+    for script in (versions, features, pages, topics, configs, quorum, log_dirs, logs):
         for name, response in script(ask):
             yield f"{script.__name__}: {name}", response

@@ -133,7 +133,7 @@ impl RequestContext {
             ResourceType::Topic => ErrorCode::TopicAuthorizationFailed,
             ResourceType::Group => ErrorCode::GroupAuthorizationFailed,
             ResourceType::TransactionalId => ErrorCode::TransactionalIdAuthorizationFailed,
-            // No supported API uses tokens or users as resources.
+            // CreateDelegationToken has a code of its own for a denial on a user.
             ResourceType::Cluster | ResourceType::DelegationToken | ResourceType::User => {
                 ErrorCode::ClusterAuthorizationFailed
             }

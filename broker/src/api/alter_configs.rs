@@ -145,7 +145,7 @@ async fn validate_locally(context: &RequestContext, change: Change) -> Change {
     let image = context.broker.metadata.image();
     let validator = Validator::new(Arc::clone(&context.broker.config));
     let stored = altered(&image, &resource, &alteration, &validator).map_err(|e| failure(&e))?;
-    check_stores(context, &stored).await?;
+    check_security(context, &stored).await?;
     match &mut alteration {
         ConfigAlteration::Replace(entries) => {
             entries.retain(|(name, _)| stored.contains_key(name));
@@ -158,17 +158,26 @@ async fn validate_locally(context: &RequestContext, change: Change) -> Change {
     Ok(Some((resource, alteration)))
 }
 
-/// Checks that the listeners can load their TLS stores if this broker's overrides are `stored`.
-async fn check_stores(context: &RequestContext, stored: &ConfigMap) -> Result<(), Failure> {
-    let (config, tls) = (
-        context.broker.config.get(),
-        Arc::clone(&context.broker.network.tls),
-    );
+/// Checks that the listeners can use their TLS and SASL settings if this broker's overrides are
+/// `stored`.
+async fn check_security(context: &RequestContext, stored: &ConfigMap) -> Result<(), Failure> {
+    let (broker, config) = (Arc::clone(&context.broker), context.broker.config.get());
     let mut dynamic = config.dynamic().clone();
     dynamic.broker.clone_from(stored);
-    let check = move || tls.check(&config.with_dynamic(&dynamic).0);
+    let check = move || {
+        let next = config.with_dynamic(&dynamic).0;
+        broker
+            .network
+            .tls
+            .check(&next)
+            .map_err(|it| it.to_string())?;
+        broker
+            .listeners
+            .check_sasl(&next)
+            .map_err(|it| it.to_string())
+    };
     match context.broker.io.run(check).await {
-        Ok(checked) => checked.map_err(|error| (ErrorCode::InvalidRequest, error.to_string())),
+        Ok(checked) => checked.map_err(|why| (ErrorCode::InvalidRequest, why)),
         Err(error) => Err((ErrorCode::UnknownServerError, error.to_string())),
     }
 }

@@ -191,6 +191,23 @@ changes! {
     UnregisterBrokerRequest {
         line(json!({"node": request.broker_id.0}), response.map(|r| r.error_code));
     }
+    AlterReplicaLogDirsRequest {
+        let codes = codes(response.map(|r| &r.results), |t| {
+            t.partitions.iter().map(|p| ((short_name(&t.topic_name), p.partition_index), p.error_code))
+        });
+        for dir in &request.dirs {
+            for t in &dir.topics {
+                for index in &t.partitions {
+                    let topic = short_name(&t.name);
+                    let target = json!({"topic": topic, "partition": index, "log_dir": short_name(&dir.path)});
+                    line(target, codes.get(&(topic, *index)).copied());
+                }
+            }
+        }
+    }
+    AddRaftVoterRequest {
+        line(json!({"node": request.voter_id}), response.map(|r| r.error_code));
+    }
     RemoveRaftVoterRequest {
         line(json!({"node": request.voter_id}), response.map(|r| r.error_code));
     }

@@ -1,6 +1,6 @@
 //! DescribeConfigs (32). Rules: D-30 … D-37.
 
-use strandline_config::{ConfigEntry, ConfigSource, ConfigType};
+use strandline_config::ConfigEntry;
 use strandline_metadata::{ConfigResource, ConfigResourceType};
 use strandline_types::AclOperation::DescribeConfigs;
 use strandline_types::TopicName;
@@ -69,32 +69,9 @@ fn describe(
         return loggers::describe(context, name, keys.as_deref());
     }
     let entries = entries(context, resource, keys.as_deref())?.into_iter();
-    let mut entries: Vec<_> = entries
+    Ok(entries
         .map(|e| entry(context.version(), request, e))
-        .collect();
-    if kind == ConfigResourceType::Broker.id() && !name.is_empty() {
-        entries.extend(listener_overrides(context, keys.as_deref()));
-    }
-    Ok(entries)
-}
-
-/// Describes the locations of TLS stores that were changed at runtime.
-fn listener_overrides(
-    context: &RequestContext,
-    keys: Option<&[String]>,
-) -> Vec<DescribeConfigsResourceResult> {
-    let config = context.broker.config.get();
-    let changed = config.dynamic().broker.iter().filter(|(name, _)| {
-        name.starts_with("listener.name.") && keys.is_none_or(|keys| keys.contains(name))
-    });
-    let entries = changed.map(|(name, value)| {
-        DescribeConfigsResourceResult::default()
-            .with_name(text(name))
-            .with_value(some_text(value))
-            .with_config_source(ConfigSource::DynamicBroker.wire())
-            .with_config_type(ConfigType::String.wire())
-    });
-    entries.collect()
+        .collect())
 }
 
 fn entries(

@@ -1,12 +1,11 @@
 //! DescribeLogDirs (35). Tiered bytes appear in a directory of their own, which is not on a disk.
 
 use std::collections::{BTreeMap, HashSet};
-use std::sync::Arc;
 
 use bytes::Bytes;
-use strandline_hosting::Partition;
 use strandline_log::LogDir;
 use strandline_net::Slot;
+use strandline_types::TopicPartition;
 use strandline_wire::messages::DescribeLogDirsRequest;
 use strandline_wire::messages::describe_log_dirs_response::{
     DescribeLogDirsPartition, DescribeLogDirsResponse, DescribeLogDirsResult, DescribeLogDirsTopic,
@@ -30,9 +29,11 @@ pub(super) fn start(context: RequestContext, body: Bytes) -> Result<Slot, WireEr
         };
         let broker = &context.broker;
         let is_cordoned = broker.metadata.image().is_cordoned(broker.node_id);
+        let config = broker.config.get();
         respond_with(&context, response, |response, frame| {
             add_cordoned(&context.header, response, frame, |dir| {
                 is_cordoned && dir != REMOTE_DIR
+                    || config.cordoned_dirs().any(|it| it.as_os_str() == dir)
             })
         })
     }))
@@ -66,9 +67,9 @@ async fn handle(
         of.flat_map(|(topic, partitions)| partitions.iter().map(move |p| (topic, *p)))
             .collect()
     });
-    let is_requested = |p: &Partition| {
+    let is_requested = |id: &TopicPartition| {
         let requested = requested.as_ref();
-        requested.is_none_or(|requested| requested.contains(&(p.id.topic.as_str(), p.id.partition)))
+        requested.is_none_or(|requested| requested.contains(&(id.topic.as_str(), id.partition)))
     };
     let partitions = context.broker.replicas.led_and_followed();
     let dirs = &context.broker.log_dirs;
@@ -76,12 +77,16 @@ async fn handle(
         .all()
         .iter()
         .map(|dir| {
+            // List the moves first. A move that ends in between then appears twice instead of never.
+            let moves = dirs.moves().towards(dir.path());
+            let future = moves.iter().map(|it| {
+                let entry = entry(it.log.partition(), it.progress.log_bytes);
+                let entry = entry.with_offset_lag(it.progress.offset_lag);
+                (it.log.partition(), entry.with_is_future_key(true))
+            });
             let inside = partitions.iter().filter(|p| p.log.log_dir() == dir.path());
-            let topics = describe(
-                inside
-                    .filter(|p| is_requested(p))
-                    .map(|p| (p, p.log.size_in_bytes())),
-            );
+            let inside = inside.map(|p| (&p.id, entry(&p.id, p.log.size_in_bytes())));
+            let topics = describe(future.chain(inside).filter(|(id, _)| is_requested(id)));
             result(dir, topics, context.version())
         })
         .collect();
@@ -94,8 +99,8 @@ async fn handle(
     let led = context.broker.replicas.led();
     // A client that names partitions takes their directory for a disk, as kafka-reassign-partitions does.
     let tiered = led.iter().filter(|_| requested.is_none());
-    let tiered =
-        describe(tiered.filter_map(|p| Some((p, p.tiered_bytes().filter(|bytes| *bytes > 0)?))));
+    let tiered = tiered.filter_map(|p| Some((&p.id, p.tiered_bytes().filter(|bytes| *bytes > 0)?)));
+    let tiered = describe(tiered.map(|(id, bytes)| (id, entry(id, bytes))));
     let settings = &context.broker.config.get().strandline;
     if settings.describe_log_dirs_remote_enable && !tiered.is_empty() {
         let remote = DescribeLogDirsResult::default().with_log_dir(text(REMOTE_DIR));
@@ -108,17 +113,18 @@ fn signed(n: u64) -> i64 {
     i64::try_from(n).unwrap_or(i64::MAX)
 }
 
+fn entry(id: &TopicPartition, bytes: u64) -> DescribeLogDirsPartition {
+    DescribeLogDirsPartition::default()
+        .with_partition_index(id.partition)
+        .with_partition_size(signed(bytes))
+}
+
 fn describe<'p>(
-    partitions: impl Iterator<Item = (&'p Arc<Partition>, u64)>,
+    partitions: impl Iterator<Item = (&'p TopicPartition, DescribeLogDirsPartition)>,
 ) -> Vec<DescribeLogDirsTopic> {
     let mut topics: BTreeMap<String, Vec<DescribeLogDirsPartition>> = BTreeMap::new();
-    for (partition, bytes) in partitions {
-        let out = DescribeLogDirsPartition::default()
-            .with_partition_index(partition.id.partition)
-            .with_partition_size(signed(bytes))
-            .with_offset_lag(0);
-        let name = partition.id.topic.to_string();
-        topics.entry(name).or_default().push(out);
+    for (id, entry) in partitions {
+        topics.entry(id.topic.to_string()).or_default().push(entry);
     }
     let topics = topics.into_iter().map(|(name, partitions)| {
         DescribeLogDirsTopic::default()

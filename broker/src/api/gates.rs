@@ -31,10 +31,14 @@ pub(super) trait Gate: Request {
 impl Gate for m::SaslAuthenticateRequest {}
 impl Gate for m::SaslHandshakeRequest {}
 impl Gate for m::DescribeClusterRequest {}
+impl Gate for m::RenewDelegationTokenRequest {}
+impl Gate for m::ExpireDelegationTokenRequest {}
+impl Gate for m::DescribeDelegationTokenRequest {}
 
 // The handlers of these check each resource, as do those of Produce and Fetch.
 impl Gate for m::AlterConfigsRequest {}
 impl Gate for m::ConsumerGroupDescribeRequest {}
+impl Gate for m::CreateDelegationTokenRequest {}
 impl Gate for m::CreatePartitionsRequest {}
 impl Gate for m::CreateTopicsRequest {}
 impl Gate for m::DeleteGroupsRequest {}
@@ -101,6 +105,8 @@ gates! {
     UpdateFeaturesRequest: context.require(Alter, CLUSTER);
     DescribeQuorumRequest: context.require(Describe, CLUSTER);
     UnregisterBrokerRequest: context.require(Alter, CLUSTER);
+    AlterReplicaLogDirsRequest: context.require(Alter, CLUSTER);
+    AddRaftVoterRequest: context.require(Alter, CLUSTER);
     RemoveRaftVoterRequest: context.require(Alter, CLUSTER);
 }
 

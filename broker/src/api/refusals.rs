@@ -13,6 +13,7 @@ use crate::api::access::message_of;
 use crate::api::add_partitions_to_txn;
 use crate::api::alter_client_quotas;
 use crate::api::alter_partition_reassignments;
+use crate::api::alter_replica_log_dirs;
 use crate::api::alter_user_scram_credentials;
 use crate::api::context::some_text;
 use crate::api::create_acls;
@@ -43,9 +44,18 @@ fn each<'a, T: 'a, U>(items: impl IntoIterator<Item = &'a T>, of: impl Fn(&'a T)
     items.into_iter().map(of).collect()
 }
 
-/// Each row has an API, its request type, and its response. `$number` is the code on the wire.
+/// Returns the timestamps of a token that does not exist.
+fn no_time(error: ErrorCode) -> i64 {
+    match error {
+        ErrorCode::DelegationTokenAuthDisabled | ErrorCode::IllegalSaslState => 0,
+        _ => -1,
+    }
+}
+
+/// Each row has an API, its request type, and its response. `$same` is another API with these
+/// messages. `$number` is the code on the wire.
 macro_rules! refusals {
-    (|$request:ident, $version:ident, $code:ident, $number:ident, $why:ident| $($api:ident $type:ident => $response:expr;)*) => {
+    (|$request:ident, $version:ident, $code:ident, $number:ident, $why:ident| $($api:ident $type:ident $(| $same:ident)? => $response:expr;)*) => {
         $(#[allow(unused_variables, reason = "not every row needs every input")]
         impl Refusal for m::$type {
             fn refusal(&self, $version: i16, $code: ErrorCode, $why: &str) -> Self::Response {
@@ -57,7 +67,7 @@ macro_rules! refusals {
         /// Decodes a request, and encodes its refusal.
         pub(super) fn frame(header: &RequestHeader, body: Bytes, code: ErrorCode, why: &str) -> Result<Bytes, WireError> {
             match header.api.api {
-                $(Api::$api => {
+                $(Api::$api $(| Api::$same)? => {
                     let request: m::$type = decode_request(header, body)?;
                     encode_response(header, &request.refusal(header.version, code, why))
                 })*
@@ -242,8 +252,19 @@ refusals! {
         => part!(UpdateFeaturesResponse, error_code: code, error_message: some_text(why));
     DescribeQuorum DescribeQuorumRequest
         => part!(DescribeQuorumResponse, error_code: code, error_message: some_text(why));
-    UnregisterBroker UnregisterBrokerRequest
+    UnregisterBroker UnregisterBrokerRequest | UnregisterController
         => part!(UnregisterBrokerResponse, error_code: code, error_message: some_text(why));
+    AlterReplicaLogDirs AlterReplicaLogDirsRequest => alter_replica_log_dirs::response(request, |_, _, _| error);
+    CreateDelegationToken CreateDelegationTokenRequest => part!(CreateDelegationTokenResponse,
+        error_code: code, issue_timestamp_ms: no_time(error), expiry_timestamp_ms: no_time(error),
+        max_timestamp_ms: no_time(error));
+    RenewDelegationToken RenewDelegationTokenRequest
+        => part!(RenewDelegationTokenResponse, error_code: code, expiry_timestamp_ms: no_time(error));
+    ExpireDelegationToken ExpireDelegationTokenRequest
+        => part!(ExpireDelegationTokenResponse, error_code: code, expiry_timestamp_ms: no_time(error));
+    DescribeDelegationToken DescribeDelegationTokenRequest => part!(DescribeDelegationTokenResponse, error_code: code);
+    AddRaftVoter AddRaftVoterRequest
+        => part!(AddRaftVoterResponse, error_code: code, error_message: some_text(why));
     RemoveRaftVoter RemoveRaftVoterRequest
         => part!(RemoveRaftVoterResponse, error_code: code, error_message: some_text(why));
 }

@@ -76,3 +76,16 @@ fn unknown_nodes_cannot_be_removed() {
         );
     }
 }
+
+#[test]
+fn a_request_adds_no_voter() {
+    let broker = Broker::start(&[]);
+    for version in versions("AddRaftVoter") {
+        let request = m::AddRaftVoterRequest::default()
+            .with_cluster_id(None)
+            .with_voter_directory_id(Uuid::from_u64_pair(9, 0))
+            .with_listeners(vec![<_>::default()]);
+        let response: m::AddRaftVoterResponse = broker.call(version, &request);
+        assert_eq!(response.error_code, ErrorCode::UnsupportedVersion.code());
+    }
+}

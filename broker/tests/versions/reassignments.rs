@@ -56,3 +56,17 @@ fn invalid_reassignments_return_the_same_codes_as_kafka() {
         assert_eq!((response.error_code, response.topics.len()), (0, 0));
     }
 }
+
+#[test]
+fn a_log_moves_only_to_a_log_directory() {
+    use m::alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterReplicaLogDirTopic};
+    let broker = Broker::start(&[]);
+    let topic = AlterReplicaLogDirTopic::default().with_partitions(vec![0]);
+    let dir = AlterReplicaLogDir::default().with_topics(vec![topic]);
+    let request = m::AlterReplicaLogDirsRequest::default().with_dirs(vec![dir]);
+    for version in versions("AlterReplicaLogDirs") {
+        let response: m::AlterReplicaLogDirsResponse = broker.call(version, &request);
+        let code = response.results[0].partitions[0].error_code;
+        assert_eq!(code, strandline_wire::ErrorCode::LogDirNotFound.code());
+    }
+}

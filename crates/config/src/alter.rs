@@ -8,10 +8,11 @@ use crate::broker::known::{KafkaStatus, kafka_status};
 use crate::broker::{BrokerConfig, broker_setting, unsupported};
 use crate::def::{ConfigType, Setting};
 use crate::describe::{ConfigEntry, describe_broker, describe_topic};
+use crate::dynamic_security::{self, check_is_used, is_security};
 use crate::error::{ConfigError, ConfigErrors, Origin, quote};
 use crate::layers::{DynamicFor, setting_of, unknown_broker_name};
-use crate::listener_overrides::{is_dynamic_override, listener_override};
-use crate::rules::{check_change, check_default_policy, conflict};
+use crate::listener_overrides::listener_override;
+use crate::rules::{check_change, check_default_policy};
 use crate::secrets;
 use crate::table::{Given, parse};
 use crate::topic::{Overrides, TopicConfig, TopicKind, topic_setting, unknown_topic_name};
@@ -181,25 +182,44 @@ pub fn validate_broker_dynamic(
     let mut errors = ConfigErrors::default();
     for (name, value) in wanted {
         let own = PER_BROKER_ONLY.into_iter().find(|own| own == name);
-        let store = listener_override(name).filter(|_| is_dynamic_override(name));
-        let own = own.or(store.map(|(_, setting)| setting.name));
-        if let Some(name) = own.filter(|_| target == DynamicFor::Cluster) {
-            let reason = "can only be set per broker, not cluster-wide";
-            errors.0.push(conflict(&[(name, value)], reason));
+        let security = setting_of(name).filter(|setting| is_security(setting));
+        if target == DynamicFor::Cluster && (own.is_some() || security.is_some()) {
+            let reason = "it can only be set per broker, not cluster-wide";
+            let name = quote(name);
+            errors.0.push(ConfigError::Refused { name, reason });
             continue;
         }
         match check_dynamic(name, value, broker) {
             Ok(()) => {
                 to_store.insert(name.clone(), value.clone());
             }
-            Err(ConfigError::ReadOnly { .. }) if is_in_effect(name, value, broker) => {}
+            Err(ConfigError::ReadOnly { .. } | ConfigError::Refused { .. })
+                if is_in_effect(name, value, broker) => {}
             Err(error) => errors.0.push(error),
         }
+    }
+    if errors.0.is_empty() && target == DynamicFor::Broker {
+        errors.0.extend(drop_unused(&mut to_store, broker));
     }
     if errors.0.is_empty() {
         errors.0.extend(check_change(broker, &to_store, target));
     }
     errors.into_result(to_store)
+}
+
+/// Removes the new security settings that no listener would use. Returns an error for each one,
+/// unless a tool only writes back the current value (D-42).
+fn drop_unused(wanted: &mut BTreeMap<String, String>, broker: &BrokerConfig) -> Vec<ConfigError> {
+    let mut dynamic = broker.dynamic().clone();
+    let stored = std::mem::replace(&mut dynamic.broker, wanted.clone());
+    let (next, mut errors) = (broker.with_dynamic(&dynamic).0, Vec::new());
+    wanted.retain(|name, value| {
+        let unused = check_is_used(name, &next).filter(|_| stored.get(name) != Some(value));
+        let is_kept = unused.is_none();
+        errors.extend(unused.filter(|_| !is_in_effect(name, value, broker)));
+        is_kept
+    });
+    errors
 }
 
 /// Checks that a broker setting may be changed to this value at runtime.
@@ -217,7 +237,7 @@ pub(crate) fn check_dynamic(
     };
     let Some(setting) = setting_of(name) else {
         return Err(match kafka_status(name) {
-            KafkaStatus::Known => cannot_be_set(),
+            KafkaStatus::Known => dynamic_security::unsupported(name).unwrap_or_else(cannot_be_set),
             KafkaStatus::Removed | KafkaStatus::Unknown => {
                 unknown_broker_name(name, Origin::Request)
             }
@@ -226,9 +246,11 @@ pub(crate) fn check_dynamic(
     if !setting.supported {
         return Err(cannot_be_set());
     }
-    if (!setting.dynamic || setting.name != name) && !is_dynamic_override(name) {
+    // As in Kafka, every override of a listener is dynamic.
+    if !setting.dynamic && listener_override(name).is_none() {
         return Err(ConfigError::ReadOnly { name: quote(name) });
     }
+    dynamic_security::check_value(name, setting, value)?;
     let given = Given {
         text: value.to_owned(),
         origin: Origin::Request,
@@ -243,7 +265,7 @@ pub(crate) fn check_dynamic(
 
 fn is_in_effect(name: &str, value: &str, broker: &BrokerConfig) -> bool {
     let entries = describe_broker(broker, Some(&[name.to_owned()]));
-    entries
-        .first()
-        .is_some_and(|entry| entry.value.as_deref().unwrap_or_default() == value.trim())
+    entries.first().is_some_and(|entry| {
+        !entry.is_sensitive && entry.value.as_deref().unwrap_or_default() == value.trim()
+    })
 }

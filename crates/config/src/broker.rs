@@ -4,6 +4,7 @@
 //! Rules: D-33.
 
 pub(crate) mod known;
+pub(crate) mod no_effect;
 pub(crate) mod settings;
 pub(crate) mod topic_defaults;
 
@@ -12,6 +13,7 @@ use std::fmt;
 use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
+use crate::broker::no_effect::NO_EFFECT;
 use crate::broker::settings::{BrokerSettings, KAFKA_SETTINGS};
 use crate::broker::topic_defaults::TOPIC_DEFAULTS;
 use crate::def::Setting;
@@ -113,6 +115,7 @@ pub(crate) fn broker_settings() -> impl Iterator<Item = &'static Setting> {
         .chain(SSL_SETTINGS)
         .chain(SASL_SETTINGS)
         .chain(TOPIC_DEFAULTS)
+        .chain(NO_EFFECT)
         .chain(STRANDLINE_SETTINGS)
 }
 
@@ -249,7 +252,14 @@ impl BrokerConfig {
     /// Returns the TLS settings of a listener, including its `listener.name.<name>.ssl.*` overrides.
     pub fn ssl(&self, listener: &str) -> SslSettings {
         let is_http = self.has_https() && listener == HTTP_LISTENER;
-        SslSettings::of_listener(&self.layers, listener, is_http || self.has_sasl(listener))
+        let is_controller = self.controller_tls_listener.as_deref() == Some(listener);
+        let has_login = is_http || self.has_sasl(listener);
+        SslSettings::of_listener(
+            &self.layers,
+            listener,
+            has_login,
+            !is_http && !is_controller,
+        )
     }
 
     /// Returns `true` if the HTTP listener is enabled and uses TLS.
@@ -290,6 +300,13 @@ impl BrokerConfig {
             .into_iter()
             .chain(self.controller_tls_listener.as_deref());
         self.is_in_cluster() && names.any(|name| name.eq_ignore_ascii_case(listener))
+    }
+
+    /// Returns the log directories that `cordoned.log.dirs` names.
+    pub fn cordoned_dirs(&self) -> impl Iterator<Item = &Path> {
+        let names = &self.settings.cordoned_log_dirs;
+        let dirs = self.log_dirs.iter().map(PathBuf::as_path);
+        dirs.filter(|dir| names.iter().any(|it| it == "*" || Path::new(it) == *dir))
     }
 
     /// Returns the dynamic settings in effect.

@@ -2,11 +2,15 @@
 //!
 //! Rules: D-14, D-31, D-33, D-34, D-35, D-36, D-37.
 
+use std::borrow::Cow;
+use std::collections::BTreeSet;
+
 use crate::broker::{BrokerConfig, broker_setting, broker_settings, broker_synonyms};
 use crate::client_metrics::CLIENT_METRICS_SETTINGS;
 use crate::def::{ConfigType, Setting};
 use crate::group::GROUP_SETTINGS;
-use crate::layers::ConfigSource;
+use crate::layers::{ConfigSource, setting_of};
+use crate::listener_overrides::listener_override;
 use crate::secrets::hide_in_url;
 use crate::topic::{Overrides, TOPIC_SETTINGS, TopicConfig, TopicKind, given};
 
@@ -22,7 +26,7 @@ const BROKER_SOURCES: [ConfigSource; 4] = [
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConfigSynonym {
     /// Name of the setting in this layer.
-    pub name: &'static str,
+    pub name: Cow<'static, str>,
     /// Value in this layer, or `None` if it is a secret.
     pub value: Option<String>,
     /// The layer.
@@ -33,7 +37,7 @@ pub struct ConfigSynonym {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConfigEntry {
     /// Name of the setting.
-    pub name: &'static str,
+    pub name: Cow<'static, str>,
     /// Value in effect; `None` if there is none or it is a secret.
     pub value: Option<String>,
     /// Where the value comes from.
@@ -65,7 +69,7 @@ pub fn describe_topic(
         if overrides.contains_key(setting.name) {
             let value = display_value(setting, value.clone());
             synonyms.push(ConfigSynonym {
-                name: setting.name,
+                name: setting.name.into(),
                 value,
                 source: ConfigSource::Topic,
             });
@@ -77,7 +81,7 @@ pub fn describe_topic(
             .collect();
         synonyms.extend(broker_layers(&names, broker));
         let mut entry = ConfigEntry {
-            name: setting.name,
+            name: setting.name.into(),
             value: display_value(
                 setting,
                 value.or_else(|| setting.default_text().map(Into::into)),
@@ -113,13 +117,40 @@ pub fn describe_topic(
 pub fn describe_broker(broker: &BrokerConfig, keys: Option<&[String]>) -> Vec<ConfigEntry> {
     let requested =
         broker_settings().filter(|setting| setting.supported && is_requested(keys, setting.name));
-    sorted(requested.map(|setting| {
+    let general = requested.map(|setting| {
         let synonyms = broker_layers(&broker_synonyms(setting.name), broker);
         let own = BROKER_SOURCES
             .into_iter()
             .find_map(|source| broker.layers.layer(source, setting.name));
         broker_entry(setting, own.map(|given| given.text), synonyms)
-    }))
+    });
+    let (dynamic, given) = (broker.dynamic(), broker.layers.per_listener.keys());
+    let given =
+        given.map(|(prefix, name)| format!("listener.name.{}.{name}", prefix.to_lowercase()));
+    let changed = dynamic.broker.keys().chain(dynamic.cluster.keys()).cloned();
+    let names: BTreeSet<String> = changed.chain(given).collect();
+    let names = names.into_iter().filter(|name| is_requested(keys, name));
+    sorted(general.chain(names.filter_map(|name| describe_override(name, broker))))
+}
+
+/// Describes `listener.name.<prefix>.<setting>`. Returns `None` for any other name.
+fn describe_override(name: String, broker: &BrokerConfig) -> Option<ConfigEntry> {
+    let (prefix, setting) = listener_override(&name)?;
+    let own = broker.layers.listener_values(&prefix, setting.name);
+    let own = own.map(|(source, given)| ConfigSynonym {
+        name: name.clone().into(),
+        value: display_value(setting, Some(given.text)),
+        source,
+    });
+    let synonyms: Vec<_> = own.chain(broker_layers(&[setting.name], broker)).collect();
+    let value = synonyms.first()?.value.clone();
+    Some(ConfigEntry {
+        value,
+        name: name.into(),
+        // Kafka reports every override as read-only, although it can change.
+        read_only: true,
+        ..broker_entry(setting, None, synonyms)
+    })
 }
 
 /// Describes only the cluster-wide dynamic settings (D-31).
@@ -132,13 +163,17 @@ pub fn describe_broker_defaults(
         changed
             .filter(|(name, _)| is_requested(keys, name))
             .filter_map(|(name, value)| {
-                let setting = broker_setting(name)?;
+                let setting = setting_of(name)?;
                 let synonym = ConfigSynonym {
-                    name: setting.name,
+                    name: name.clone().into(),
                     value: display_value(setting, Some(value.clone())),
                     source: ConfigSource::DynamicDefaultBroker,
                 };
-                Some(broker_entry(setting, Some(value.clone()), vec![synonym]))
+                Some(ConfigEntry {
+                    name: name.clone().into(),
+                    read_only: setting.name != name,
+                    ..broker_entry(setting, Some(value.clone()), vec![synonym])
+                })
             }),
     )
 }
@@ -180,7 +215,7 @@ fn describe_resource(
     let requested = settings.iter().filter(|it| is_requested(keys, it.name));
     sorted(requested.map(|setting| {
         let own = overrides.get(setting.name).map(|text| ConfigSynonym {
-            name: setting.name,
+            name: setting.name.into(),
             value: display_value(setting, Some(text.clone())),
             source,
         });
@@ -204,7 +239,7 @@ fn broker_entry(
     synonyms: Vec<ConfigSynonym>,
 ) -> ConfigEntry {
     ConfigEntry {
-        name: setting.name,
+        name: setting.name.into(),
         value: display_value(setting, value),
         source: first_source(&synonyms),
         read_only: !setting.dynamic,
@@ -226,7 +261,7 @@ fn broker_layers(names: &[&'static str], broker: &BrokerConfig) -> Vec<ConfigSyn
             if let Some(given) = broker.layers.layer(source, name) {
                 let value = display_value(setting, Some(given.text));
                 found.push(ConfigSynonym {
-                    name,
+                    name: name.into(),
                     value,
                     source,
                 });
@@ -257,6 +292,6 @@ fn is_requested(keys: Option<&[String]>, name: &str) -> bool {
 
 fn sorted(entries: impl Iterator<Item = ConfigEntry>) -> Vec<ConfigEntry> {
     let mut entries: Vec<_> = entries.collect();
-    entries.sort_by_key(|entry| entry.name);
+    entries.sort_by(|one, other| one.name.cmp(&other.name));
     entries
 }

@@ -78,6 +78,14 @@ pub enum ConfigError {
         /// Description of the supported values.
         allowed: String,
     },
+    /// The broker would not honour the setting, whatever its value is.
+    #[error("{name} cannot be set: {reason}")]
+    Refused {
+        /// Name of the setting.
+        name: String,
+        /// Why, and what the user can do.
+        reason: &'static str,
+    },
     /// The setting cannot be changed while the broker runs.
     #[error("{name} cannot be changed while the broker runs: set it in the file and restart")]
     ReadOnly {
@@ -203,6 +211,14 @@ pub enum ConfigWarning {
     /// The setting exists in Kafka but is not supported yet.
     #[error("{origin}: {name} is a Kafka setting that is not supported yet: ignored")]
     Unsupported {
+        /// Name of the setting.
+        name: String,
+        /// Where the value was set.
+        origin: Origin,
+    },
+    /// The setting is valid, but has no meaning in Strandline.
+    #[error("{origin}: {name} has no effect in Strandline")]
+    NoEffect {
         /// Name of the setting.
         name: String,
         /// Where the value was set.

@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use crate::broker::known::{KNOWN_TO_KAFKA, KafkaStatus, REMOVED_FROM_KAFKA, kafka_status};
+use crate::broker::no_effect::NO_EFFECT;
 use crate::broker::{broker_setting, broker_settings};
 use crate::def::Setting;
 use crate::error::{ConfigError, ConfigErrors, ConfigWarning, Origin, quote};
@@ -46,7 +47,7 @@ impl fmt::Debug for Sources {
 }
 
 /// Broker settings that clients changed at runtime, as stored in the metadata.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[derive(Clone, PartialEq, Eq, Default)]
 pub struct DynamicConfigs {
     /// Cluster-wide settings (empty resource name, config source 3).
     pub cluster: BTreeMap<String, String>,
@@ -54,6 +55,14 @@ pub struct DynamicConfigs {
     pub broker: BTreeMap<String, String>,
     /// Whether at least three brokers are registered. This changes the replication defaults.
     pub has_three_brokers: bool,
+}
+
+impl fmt::Debug for DynamicConfigs {
+    /// Prints only the names because values may be secret.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let names = self.cluster.keys().chain(self.broker.keys());
+        f.debug_set().entries(names).finish_non_exhaustive()
+    }
 }
 
 /// The brokers that a dynamic setting applies to.
@@ -157,12 +166,30 @@ impl Layers {
 
     /// Returns the value of `listener.name.<prefix>.<name>`.
     pub(crate) fn listener_value(&self, prefix: &str, name: &'static str) -> Option<Given> {
+        Some(self.listener_values(prefix, name).next()?.1)
+    }
+
+    /// Returns the values of `listener.name.<prefix>.<name>`, highest precedence first.
+    pub(crate) fn listener_values(
+        &self,
+        prefix: &str,
+        name: &'static str,
+    ) -> impl Iterator<Item = (ConfigSource, Given)> {
         let key = (prefix.to_ascii_uppercase(), name);
-        let is_same = |it: (String, &Setting)| (it.0, it.1.name) == key;
-        let mut changed = self.dynamic.broker.keys();
-        let changed = changed.find(|full| listener_override(full).is_some_and(is_same));
-        let changed = changed.and_then(|full| self.layer(ConfigSource::DynamicBroker, full));
-        changed.or_else(|| self.per_listener.get(&key).cloned())
+        let changed = |source, values: &BTreeMap<String, String>| {
+            let is_same = |it: (String, &Setting)| (it.0, it.1.name) == key;
+            let full = values
+                .keys()
+                .find(|full| listener_override(full).is_some_and(is_same));
+            Some((source, self.layer(source, full?)?))
+        };
+        let given = self.per_listener.get(&key).cloned();
+        let values = [
+            changed(ConfigSource::DynamicBroker, &self.dynamic.broker),
+            changed(ConfigSource::DynamicDefaultBroker, &self.dynamic.cluster),
+            given.map(|given| (ConfigSource::StaticBroker, given)),
+        ];
+        values.into_iter().flatten()
     }
 
     /// Returns the static value or the built-in default, or an empty string if there is neither.
@@ -346,6 +373,16 @@ impl Merged {
 
     /// Adds a value to the layers, or records a warning or an error.
     fn add(&mut self, name: &str, given: Given) {
+        if setting_of(name).is_some_and(|it| NO_EFFECT.iter().any(|other| other.name == it.name)) {
+            let (name, origin) = (name.to_owned(), given.origin.clone());
+            self.warnings.push(ConfigWarning::NoEffect { name, origin });
+        }
+        if name == "delegation.token.secret.key" && !given.text.trim().is_empty() {
+            return self.errors.0.push(ConfigError::Refused {
+                name: name.to_owned(),
+                reason: "Strandline has no delegation tokens: remove the setting, and use SCRAM or OAUTHBEARER",
+            });
+        }
         if let Some((listener, setting)) = listener_override(name) {
             self.errors.0.extend(parse(setting, &given).err());
             let key = (listener, setting.name);

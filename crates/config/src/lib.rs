@@ -17,6 +17,7 @@ mod client_metrics;
 mod connection_limits;
 mod def;
 mod describe;
+mod dynamic_security;
 mod error;
 mod group;
 mod lake;

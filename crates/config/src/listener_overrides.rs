@@ -1,12 +1,13 @@
 //! Recognizes the names of settings for one listener: `listener.name.<name>.<setting>`.
 
+use crate::broker::no_effect::NO_EFFECT;
 use crate::broker::settings::KAFKA_SETTINGS;
 use crate::connection_limits::PER_LISTENER;
 use crate::def::Setting;
 use crate::sasl::SASL_SETTINGS;
 use crate::ssl::SSL_SETTINGS;
 
-const MECHANISMS: [&str; 4] = ["plain", "scram-sha-256", "scram-sha-512", "oauthbearer"];
+pub(crate) const MECHANISMS: [&str; 4] = ["plain", "scram-sha-256", "scram-sha-512", "oauthbearer"];
 
 /// Splits the name of an override into its prefix and its setting. The prefix is the listener's
 /// name in upper case, optionally followed by `.` and a SASL mechanism.
@@ -15,20 +16,6 @@ pub(crate) fn listener_override(name: &str) -> Option<(String, &'static Setting)
     overridable().find_map(|setting| {
         let prefix = rest.strip_suffix(setting.name)?.strip_suffix('.')?;
         Some((prefix.to_ascii_uppercase(), setting))
-    })
-}
-
-/// Returns true for the overrides that can change at runtime: the files of a listener's stores.
-/// Their passwords cannot, because the metadata would have to contain them.
-pub(crate) fn is_dynamic_override(name: &str) -> bool {
-    listener_override(name).is_some_and(|(_, setting)| {
-        matches!(
-            setting.name,
-            "ssl.keystore.location"
-                | "ssl.keystore.type"
-                | "ssl.truststore.location"
-                | "ssl.truststore.type"
-        )
     })
 }
 
@@ -56,5 +43,12 @@ fn overridable() -> impl Iterator<Item = &'static Setting> {
     let limits = KAFKA_SETTINGS
         .iter()
         .filter(|setting| PER_LISTENER.contains(&setting.name));
-    SSL_SETTINGS.iter().chain(SASL_SETTINGS).chain(limits)
+    let threads = NO_EFFECT
+        .iter()
+        .filter(|it| it.name == "num.network.threads");
+    SSL_SETTINGS
+        .iter()
+        .chain(SASL_SETTINGS)
+        .chain(limits)
+        .chain(threads)
 }

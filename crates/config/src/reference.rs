@@ -44,7 +44,8 @@ The broker checks every name and value:
 | Unsupported Kafka broker setting | The broker logs a warning and ignores the setting. |
 | Unsupported topic setting | The broker rejects any value except the default. |
 
-*Live* means that the setting can be changed while the broker runs.
+*Live* means that the setting can be changed while the broker runs. For `ssl.*` and `sasl.*`, see
+[Change security settings at runtime](../operations/security.md#change-security-settings-at-runtime).
 
 Records are stored in two tiers: the local disk and a bucket in an object store. The bucket is
 also called the *cold tier*. The broker uploads the records of *tiered* topics to it. A *voter* is
@@ -152,7 +153,10 @@ fn differences(page: &mut String, broker: &[&Setting]) {
 
 fn unsupported(page: &mut String, broker: &[&Setting]) {
     page.push_str("\n## Kafka settings that are not supported yet\n\n");
-    page.push_str("The broker logs a warning for these settings and ignores them:\n\n");
+    page.push_str(
+        "The broker logs a warning for these settings and ignores them. It rejects them at ",
+    );
+    page.push_str("runtime, and does not start with `delegation.token.secret.key`:\n\n");
     let rows = broker
         .iter()
         .filter(|setting| !setting.supported)

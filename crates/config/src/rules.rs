@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use crate::broker::settings::BrokerSettings;
 use crate::broker::{BrokerConfig, unsupported};
-use crate::error::{ConfigError, Conflict};
+use crate::error::{ConfigError, Conflict, quote};
 use crate::lake::TableFormat;
 use crate::layers::{DynamicFor, Layers};
 use crate::listeners::ResolvedListeners;
@@ -141,11 +141,17 @@ fn check_local_retention_of_broker(layers: &Layers) -> Vec<ConfigError> {
 }
 
 /// Thread counts that can be changed at runtime.
-const THREADS: [&str; 4] = [
+const THREADS: [&str; 10] = [
     "background.threads",
     "log.cleaner.threads",
+    "num.io.threads",
+    "num.network.threads",
     "num.recovery.threads.per.data.dir",
+    "num.replica.fetchers",
     "remote.log.manager.copier.thread.pool.size",
+    "remote.log.manager.expiration.thread.pool.size",
+    "remote.log.manager.follower.thread.pool.size",
+    "remote.log.reader.threads",
 ];
 
 /// Checks Kafka's limits on runtime changes. A change may at most halve or double a thread count.
@@ -187,7 +193,31 @@ pub(crate) fn check_change(
     let (next, wrong) = broker.with_dynamic(&dynamic);
     errors.extend(wrong.0);
     errors.extend(check_listeners(broker, &next));
+    if next.settings.cordoned_log_dirs != broker.settings.cordoned_log_dirs {
+        errors.extend(check_cordoned(&next));
+    }
     errors
+}
+
+fn check_cordoned(next: &BrokerConfig) -> Option<ConfigError> {
+    let (names, found) = (
+        &next.settings.cordoned_log_dirs,
+        next.cordoned_dirs().count(),
+    );
+    let reason = if names == &["*"] {
+        return None;
+    } else if found != names.len() || names.iter().any(|name| name == "*") {
+        "must be * or list directories of log.dirs by their absolute paths"
+    } else if found == next.log_dirs.len() {
+        // The controller does not know the paths, so it would still place replicas here.
+        "use * to cordon all directories"
+    } else {
+        return None;
+    };
+    Some(conflict(
+        &[("cordoned.log.dirs", &quote(&names.join(",")))],
+        reason,
+    ))
 }
 
 fn check_listeners(now: &BrokerConfig, next: &BrokerConfig) -> Option<ConfigError> {

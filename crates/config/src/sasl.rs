@@ -11,11 +11,11 @@ settings! {
     pub struct SaslSettings from SASL_SETTINGS;
 
     "Mechanisms that a SASL listener offers: `PLAIN`, `SCRAM-SHA-256`, `SCRAM-SHA-512` and `OAUTHBEARER`. The default is Kafka's and is not supported, so a SASL listener needs this setting."
-    enabled_mechanisms: Vec<String> = list("sasl.enabled.mechanisms", "GSSAPI");
+    enabled_mechanisms: Vec<String> = list("sasl.enabled.mechanisms", "GSSAPI").dynamic();
     "A JAAS entry. Its options `user_<name>` are the users of PLAIN. This node logs in to other nodes with the options `username` and `password`. Set it with the prefix `listener.name.<name>.<mechanism>.`. The controller listener ignores an entry without a prefix."
-    jaas_config: Option<Secret> = optional("sasl.jaas.config", Password);
+    jaas_config: Option<Secret> = optional("sasl.jaas.config", Password).dynamic();
     "Mechanism with which this broker logs in to other brokers: `PLAIN`, `SCRAM-SHA-256` or `SCRAM-SHA-512`."
-    mechanism_inter_broker_protocol: String = string("sasl.mechanism.inter.broker.protocol", "GSSAPI");
+    mechanism_inter_broker_protocol: String = string("sasl.mechanism.inter.broker.protocol", "GSSAPI").dynamic();
     "Mechanism of the controller listener: `PLAIN`, `SCRAM-SHA-256` or `SCRAM-SHA-512`."
     mechanism_controller_protocol: String = string("sasl.mechanism.controller.protocol", "GSSAPI");
     "Maximum size of a request before the client has logged in, in bytes."

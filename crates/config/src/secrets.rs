@@ -2,9 +2,10 @@
 
 pub(crate) const HIDDEN: &str = "[hidden]";
 
-/// Returns `true` if a broker setting is a password, or if this version does not know it.
+/// Returns `true` if a broker setting is a password, a URL that may contain one, or unknown.
 pub fn may_be_secret(name: &str) -> bool {
-    crate::layers::setting_of(name).is_none_or(|it| it.config_type.is_sensitive())
+    let setting = crate::layers::setting_of(name);
+    setting.is_none_or(|it| it.config_type.is_sensitive() || it.name.ends_with(".endpoint.url"))
 }
 
 /// Hides the user, the password and the query if the setting is a URL. The value may be invalid.

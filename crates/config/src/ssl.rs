@@ -2,7 +2,7 @@
 
 use crate::def::ConfigType::{Password, String as Text};
 use crate::def::{Setting, list, optional, string};
-use crate::layers::Layers;
+use crate::layers::{ConfigSource, Layers};
 use crate::table::{Reader, settings};
 use crate::value::{ClientAuth, Secret};
 
@@ -14,45 +14,55 @@ settings! {
     pub struct SslSettings from SSL_SETTINGS;
 
     "File with the private key and the certificate chain, in PEM or PKCS#12 format. The broker reloads the file when it changes."
-    keystore_location: Option<String> = optional("ssl.keystore.location", Text);
+    keystore_location: Option<String> = optional("ssl.keystore.location", Text).dynamic();
     "Password of a PKCS#12 key store."
-    keystore_password: Option<Secret> = optional("ssl.keystore.password", Password);
+    keystore_password: Option<Secret> = optional("ssl.keystore.password", Password).dynamic();
     "Format of the key store. The broker detects PEM and PKCS#12 from the contents, whatever this value is. It cannot read JKS files."
-    keystore_type: String = string("ssl.keystore.type", "JKS").check(STORE_TYPES, is_store_type);
+    keystore_type: String = string("ssl.keystore.type", "JKS").check(STORE_TYPES, is_store_type).dynamic();
     "The private key as PEM text. Use it with `ssl.keystore.certificate.chain` instead of `ssl.keystore.location`."
-    keystore_key: Option<Secret> = optional("ssl.keystore.key", Password);
+    keystore_key: Option<Secret> = optional("ssl.keystore.key", Password).dynamic();
     "The certificate of `ssl.keystore.key`, followed by any intermediate certificates, as PEM text."
-    keystore_certificate_chain: Option<Secret> = optional("ssl.keystore.certificate.chain", Password);
+    keystore_certificate_chain: Option<Secret> = optional("ssl.keystore.certificate.chain", Password).dynamic();
     "Password of an encrypted PEM key."
-    key_password: Option<Secret> = optional("ssl.key.password", Password);
+    key_password: Option<Secret> = optional("ssl.key.password", Password).dynamic();
     "File with the trusted certificates, in PEM or PKCS#12 format. Required to verify clients or other nodes. The broker reloads the file when it changes."
-    truststore_location: Option<String> = optional("ssl.truststore.location", Text);
+    truststore_location: Option<String> = optional("ssl.truststore.location", Text).dynamic();
     "Password of a PKCS#12 trust store."
-    truststore_password: Option<Secret> = optional("ssl.truststore.password", Password);
+    truststore_password: Option<Secret> = optional("ssl.truststore.password", Password).dynamic();
     "Format of the trust store. See `ssl.keystore.type`."
-    truststore_type: String = string("ssl.truststore.type", "JKS").check(STORE_TYPES, is_store_type);
+    truststore_type: String = string("ssl.truststore.type", "JKS").check(STORE_TYPES, is_store_type).dynamic();
     "The trusted certificates as PEM text. Use it instead of `ssl.truststore.location`."
-    truststore_certificates: Option<Secret> = optional("ssl.truststore.certificates", Password);
+    truststore_certificates: Option<Secret> = optional("ssl.truststore.certificates", Password).dynamic();
     "Whether clients must present a certificate. With `requested`, a client without one is `User:ANONYMOUS`. A SASL_SSL listener uses this setting only with the prefix `listener.name.<name>.`."
-    client_auth: ClientAuth = string("ssl.client.auth", "none").check("one of none, requested, required", is_client_auth);
+    client_auth: ClientAuth = string("ssl.client.auth", "none").check("one of none, requested, required", is_client_auth).dynamic();
     "Rules that turn the subject of a client certificate into a user name. Each comma-separated rule is `RULE:pattern/replacement/`, optionally followed by `L` or `U`, or `DEFAULT`."
     principal_mapping_rules: String = string("ssl.principal.mapping.rules", "DEFAULT");
     "Allowed TLS versions. Versions before `TLSv1.2` are ignored with a warning."
-    enabled_protocols: Vec<String> = list("ssl.enabled.protocols", "TLSv1.2,TLSv1.3");
+    enabled_protocols: Vec<String> = list("ssl.enabled.protocols", "TLSv1.2,TLSv1.3").dynamic();
     "Allowed cipher suites, by their IANA names. An empty list allows all supported suites. Unsupported suites are ignored with a warning."
-    cipher_suites: Vec<String> = list("ssl.cipher.suites", "");
+    cipher_suites: Vec<String> = list("ssl.cipher.suites", "").dynamic();
     "With `https`, this node checks that another node's certificate contains that node's host name. An empty value disables the check."
-    endpoint_identification_algorithm: String = string("ssl.endpoint.identification.algorithm", "https").check("`https`, or empty", is_identification);
+    endpoint_identification_algorithm: String = string("ssl.endpoint.identification.algorithm", "https").check("`https`, or empty", is_identification).dynamic();
 }
 
 impl SslSettings {
     /// Reads the settings of a listener. Its overrides take precedence over the general settings.
-    pub(crate) fn of_listener(layers: &Layers, listener: &str, has_login: bool) -> Self {
+    /// A general setting that changes at runtime applies only to listeners `for_clients`.
+    pub(crate) fn of_listener(
+        layers: &Layers,
+        listener: &str,
+        has_login: bool,
+        for_clients: bool,
+    ) -> Self {
         let lookup = |setting: &Setting| {
             // As in Kafka, a listener with logins asks for certificates only if its own setting says so.
             let inherits = !has_login || setting.name != "ssl.client.auth";
             let own = layers.listener_value(listener, setting.name);
-            own.or_else(|| layers.value(setting.name).filter(|_| inherits))
+            let general = || match for_clients {
+                true => layers.value(setting.name),
+                false => layers.layer(ConfigSource::StaticBroker, setting.name),
+            };
+            own.or_else(|| general().filter(|_| inherits))
         };
         // The values were validated when the layers were merged.
         Self::read(&mut Reader::new(&lookup, &|_| None))

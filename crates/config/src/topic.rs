@@ -103,10 +103,10 @@ settings! {
     min_insync_replicas: i32 = derived("min.insync.replicas", Int, "2 if the cluster has at least three brokers or voters; otherwise 1").unlike_kafka("1").at_least(1).inherits(&[same("min.insync.replicas")]);
     "Accepted for compatibility, but has no effect. Disk space is always preallocated for fast-growing logs."
     preallocate: bool = boolean("preallocate", "false").inherits(&[same("log.preallocate")]);
-    "Delays the upload of a segment until the partition has this many bytes of newer records."
-    remote_copy_lag_bytes: i64 = long("remote.copy.lag.bytes", "-1").at_least(-1).inherits(&[same("log.remote.copy.lag.bytes")]).unsupported();
-    "Minimum age of a segment before it is tiered, in ms."
-    remote_copy_lag_ms: i64 = long("remote.copy.lag.ms", "0").at_least(-1).inherits(&[same("log.remote.copy.lag.ms")]).unsupported();
+    "Ends the delay of `remote.copy.lag.ms` when the partition has this many bytes of newer records. -1 means the local retention, which also caps the value."
+    remote_copy_lag_bytes: i64 = long("remote.copy.lag.bytes", "-1").at_least(-1).inherits(&[same("log.remote.copy.lag.bytes")]);
+    "Delays the upload of a segment until its newest record has this age, in ms. -1 means the local retention, which also caps the value. `strandline.tier.max.delay.ms` and a full disk end the delay earlier."
+    remote_copy_lag_ms: i64 = long("remote.copy.lag.ms", "0").at_least(-1).inherits(&[same("log.remote.copy.lag.ms")]);
     "Whether to stop uploading to the bucket. Records that are already tiered stay readable."
     remote_log_copy_disable: bool = boolean("remote.log.copy.disable", "false");
     "Must be true to change `remote.storage.enable` to false. That change deletes the topic's data in the bucket."

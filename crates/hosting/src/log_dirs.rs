@@ -6,14 +6,18 @@
 //! topic that reuses a name can be placed in another directory. The old topic's files are removed
 //! when their directory is back online.
 
+use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use parking_lot::Mutex;
 use strandline_log::{
     FailedLog, LoadedLogs, Log, LogConfig, LogDir, LogDirOptions, LogError, Strays,
 };
 use strandline_types::{TopicId, TopicPartition};
 use tokio::sync::Notify;
+
+use crate::requested_moves::RequestedMoves;
 
 /// An error that prevents the broker from using its log directories.
 #[derive(Debug, thiserror::Error)]
@@ -47,6 +51,11 @@ pub struct LogDirs {
     /// Directories that were opened. Some may have failed since.
     open: Vec<Arc<LogDir>>,
     lost: Vec<LostDir>,
+    /// The directories that operators chose for partitions, by topic id and index.
+    preferred: Mutex<HashMap<(TopicId, i32), PathBuf>>,
+    /// Directories that get a new partition only if no other one can.
+    cordoned: Mutex<Vec<PathBuf>>,
+    moves: RequestedMoves,
 }
 
 impl LogDirs {
@@ -55,6 +64,9 @@ impl LogDirs {
         let mut dirs = Self {
             open: Vec::new(),
             lost: Vec::new(),
+            preferred: Mutex::default(),
+            cordoned: Mutex::default(),
+            moves: RequestedMoves::default(),
         };
         for path in paths {
             match LogDir::open(path, options.clone()) {
@@ -78,8 +90,15 @@ impl LogDirs {
         config_of: &(dyn Fn(&TopicPartition, TopicId) -> Option<LogConfig> + Sync),
     ) -> Result<LoadedLogs, LogDirsError> {
         let mut all = LoadedLogs::default();
-        for dir in std::mem::take(&mut self.open) {
-            match dir.load_logs(config_of) {
+        let (opened, is_any_lost) = (std::mem::take(&mut self.open), !self.lost.is_empty());
+        let exists = |partition: &TopicPartition| {
+            let found: Vec<_> = opened.iter().map(|dir| dir.has_folder(partition)).collect();
+            let is_certain = !is_any_lost && !found.contains(&None);
+            Some(found.contains(&Some(true))).filter(|exists| *exists || is_certain)
+        };
+        for dir in opened.iter().cloned() {
+            let resolved = dir.resolve_moves(&exists);
+            match resolved.and_then(|()| dir.load_logs(config_of)) {
                 Ok(loaded) => {
                     all.logs.extend(loaded.logs);
                     all.failed.extend(loaded.failed);
@@ -175,14 +194,35 @@ impl LogDirs {
     /// Finds a partition's log in any directory. Never returns the log of an older topic with the
     /// same name.
     pub fn log(&self, partition: &TopicPartition, topic_id: TopicId) -> Option<Arc<Log>> {
-        let mut logs = self.open.iter().filter_map(|dir| dir.log(partition));
+        // Search twice, because the log may move to a directory that the search has already passed.
+        let dirs = self.open.iter().chain(&self.open);
+        let mut logs = dirs.filter_map(|dir| dir.log(partition));
         logs.find(|log| log.topic_id() == topic_id)
+    }
+
+    /// Moves the partition's log to `dir`. If there is no log yet, it will be created there.
+    pub fn prefer(&self, partition: &TopicPartition, topic_id: TopicId, dir: &Arc<LogDir>) {
+        let key = (topic_id, partition.partition);
+        self.preferred.lock().insert(key, dir.path().to_owned());
+        if let Some(log) = self.log(partition, topic_id) {
+            self.moves.request(log, Arc::clone(dir));
+        }
+    }
+
+    /// Returns the requested moves between the directories.
+    pub fn moves(&self) -> &RequestedMoves {
+        &self.moves
+    }
+
+    /// Sets the directories that new partitions avoid.
+    pub fn cordon(&self, dirs: Vec<PathBuf>) {
+        *self.cordoned.lock() = dirs;
     }
 
     /// Returns the directory that holds the partition, or else the directory to create it in.
     ///
-    /// A new partition goes to the online directory with the fewest partitions. Full directories
-    /// are the last resort. Fails if all directories are offline.
+    /// A new partition goes to its preferred directory, or to the one with the fewest partitions.
+    /// Full and cordoned directories are the last resort. Fails if all directories are offline.
     pub fn dir_for(
         &self,
         partition: &TopicPartition,
@@ -199,7 +239,13 @@ impl LogDirs {
             return Ok(dir);
         }
         let online = self.open.iter().filter(|dir| !dir.is_offline());
-        let least = online.min_by_key(|dir| (dir.is_full(), dir.log_count()));
+        let key = (topic_id, partition.partition);
+        let preferred = self.preferred.lock().get(&key).cloned();
+        let least = online.min_by_key(|dir| {
+            let is_cordoned = self.cordoned.lock().iter().any(|it| it == dir.path());
+            let is_other = preferred.as_deref() != Some(dir.path());
+            (dir.is_full(), is_cordoned, is_other, dir.log_count())
+        });
         least.ok_or_else(|| {
             let fault = self.open.iter().find_map(|dir| dir.fault());
             fault.map_or(LogError::Closed, LogError::Storage)
@@ -397,6 +443,23 @@ mod tests {
             dir.checkpoint().unwrap_err();
         }
         assert!(matches!(all_failed.await, LogError::Storage(_)));
+    }
+
+    #[test]
+    fn an_interrupted_move_waits_for_a_lost_directory() {
+        let folder = tempfile::tempdir().unwrap();
+        let paths = ["a", "file/b"].map(|name| folder.path().join(name));
+        std::fs::write(folder.path().join("file"), "not a directory").unwrap();
+        let home = create(&LogDirs::open(&paths, &options()).unwrap(), 0);
+        std::fs::rename(home.join("t-0"), home.join("t-0.1-moved")).unwrap();
+        let logs = |paths| {
+            load(&mut LogDirs::open(paths, &options()).unwrap())
+                .unwrap()
+                .logs
+                .len()
+        };
+        // The lost directory may have the partition, with newer records.
+        assert_eq!((logs(&paths), logs(&paths[..1])), (0, 1));
     }
 
     #[test]

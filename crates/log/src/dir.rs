@@ -69,6 +69,8 @@ pub(crate) struct DirShared {
     pub(crate) logs: RwLock<HashMap<TopicPartition, Arc<Log>>>,
     /// Partitions that could not be loaded. New checkpoints must preserve their offsets.
     pub(crate) unloaded: Mutex<UnloadedOffsets>,
+    /// Held while a log switches to or from this directory, and while the directory closes.
+    pub(crate) moving: Mutex<()>,
     checkpoints: Mutex<LastWritten>,
     /// The checkpoint files may be out of date.
     is_changed: AtomicBool,
@@ -99,6 +101,7 @@ impl DirShared {
             can_preallocate: AtomicBool::new(true),
             logs: RwLock::default(),
             unloaded: Mutex::default(),
+            moving: Mutex::default(),
             checkpoints: Mutex::default(),
             is_changed: AtomicBool::new(true),
             is_checkpoint_stale: AtomicBool::new(false),

@@ -58,7 +58,9 @@ pub use log::{
     Appended, Log, LogSuffix, OnWritten, RetentionOutcome, SegmentStatus, TimestampedOffset,
     waits_too_long,
 };
-pub use log_dir::{FailedLog, LoadedLogs, LogDir, LogDirOptions, RemoteStart, Strays};
+pub use log_dir::{
+    FailedLog, LoadedLogs, LogDir, LogDirOptions, LogMove, MoveProgress, RemoteStart, Strays,
+};
 pub use log_range::{Damage, LogPosition, LogRange};
 pub use offsets::LogOffsets;
 pub use producer_state::{BatchMetadata, OpenTransactions, ProducerEntry};

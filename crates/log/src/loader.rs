@@ -25,7 +25,6 @@ use crate::sys;
 use recover::{Checked, Recovery};
 
 pub(crate) use tidy::modified_ms;
-#[cfg(test)]
 pub(crate) use tidy::names;
 pub(crate) use tidy::remove_segments;
 

@@ -6,8 +6,10 @@ mod file_names;
 mod first_unread;
 mod folder_use;
 mod follow;
+mod latest;
 mod lifecycle;
 mod read;
+mod relocate;
 mod replace;
 mod state;
 mod status;
@@ -39,7 +41,9 @@ pub(crate) use append::jitter;
 pub(crate) use cleaning::{ProducerPosition, SealedView};
 pub(crate) use file_names::DirEntries;
 pub(crate) use folder_use::FolderGuard;
+use latest::Latest;
 pub(crate) use lifecycle::{MAX_FILE_NAME, marked_name};
+pub(crate) use relocate::MOVED;
 pub(crate) use replace::{CLEANED, CLEANED_KINDS, DELETED, SWAP, rename as rename_file};
 pub(crate) use state::{
     Cleaning, LogParts, LogState, RemovedSegments, RollItem, Status, WriteItem, WriterQueue,
@@ -67,8 +71,12 @@ pub struct Log {
     file_generation: AtomicU64,
     partition: TopicPartition,
     topic_id: TopicId,
-    folder: Arc<Path>,
-    dir: Arc<DirShared>,
+    /// A move to another log directory replaces `folder`, `dir` and `names`.
+    folder: Latest<Arc<Path>>,
+    dir: Latest<Arc<DirShared>>,
+    /// A move holds this lock while it renames `folder`. Readers have no [`FolderGuard`], so they
+    /// take it to open a file.
+    paths: RwLock<()>,
     offsets: Offsets,
     tail: Arc<Tail>,
     state: Mutex<LogState>,
@@ -79,7 +87,7 @@ pub struct Log {
     progress: Condvar,
     on_written: RwLock<Option<Arc<OnWritten>>>,
     is_log_start_known: AtomicBool,
-    names: DirEntries,
+    names: Latest<DirEntries>,
     me: Weak<Log>,
 }
 
@@ -101,6 +109,7 @@ impl Log {
             unwritten_aborts: Vec::new(),
             waiters: 0,
             folder_users: 0,
+            is_moving: false,
             removed: RemovedSegments::default(),
             is_changed: parts.is_changed,
             has_unsaved_epoch: false,
@@ -117,9 +126,10 @@ impl Log {
             file_generation: AtomicU64::new(next_number()),
             partition: parts.partition,
             topic_id: parts.topic_id,
-            names: DirEntries::new(Arc::clone(&parts.folder)),
-            folder: parts.folder,
-            dir: Arc::clone(dir),
+            names: Latest::new(DirEntries::new(Arc::clone(&parts.folder))),
+            folder: Latest::new(parts.folder),
+            dir: Latest::new(Arc::clone(dir)),
+            paths: RwLock::new(()),
             offsets: Offsets::new(offsets, parts.recovery_point),
             tail,
             state: Mutex::new(state),

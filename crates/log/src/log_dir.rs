@@ -2,6 +2,7 @@
 //! S-24).
 
 mod load;
+mod moving;
 mod restore;
 mod space;
 mod strays;
@@ -38,6 +39,7 @@ pub use load::{FailedLog, LoadedLogs};
 use crate::vouching::{self, LastRun};
 use crate::{meta_properties, partition_metadata, sys, writer};
 
+pub use moving::{LogMove, MoveProgress};
 pub use restore::RemoteStart;
 pub use strays::Strays;
 
@@ -372,6 +374,7 @@ impl LogDir {
         if self.is_closed.swap(true, Ordering::AcqRel) {
             return Ok(());
         }
+        let _no_move = self.shared.moving.lock();
         let result = self.close_logs();
         self.stop();
         if let Err(error) = &result {

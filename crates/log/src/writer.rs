@@ -77,6 +77,11 @@ fn serve(dir: &Arc<DirShared>, log: &Arc<Log>, items: &mut Vec<WriteItem>) -> Re
         let mut state = log.lock_state();
         dir.check_online()?;
         state.queue.is_waiting_for_space = false;
+        if state.is_moving {
+            state.queue.is_parked = true;
+            log.wake_waiters(&state);
+            return Ok(());
+        }
         let bytes = state.queue.take_turn(items, TURN_BYTES);
         Backlog { dir, bytes }
     };

@@ -10,6 +10,7 @@ mod compaction;
 mod damage;
 mod following;
 mod model;
+mod moving;
 mod recovery;
 mod rules;
 mod support;

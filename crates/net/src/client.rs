@@ -93,6 +93,14 @@ impl BrokerClient {
             && self.login.is_some() == has_sasl
     }
 
+    /// Returns `true` if this client uses the same login, or if both have none.
+    pub fn logs_in_as(&self, login: Option<&NodeLogin>) -> bool {
+        match (&self.login, login) {
+            (Some(own), Some(other)) => own.is_same(other),
+            (own, other) => own.is_none() && other.is_none(),
+        }
+    }
+
     /// Sends a request and waits for its response. `limit` is the timeout for both steps together.
     ///
     /// # Errors

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Buf as _, Bytes, BytesMut};
+use parking_lot::Mutex;
 use strandline_security::{LoginError, SaslContext};
 use strandline_wire::{Api, FrameLimit, frame_length, parse_header};
 use tokio::sync::Semaphore;
@@ -31,7 +32,7 @@ const MAX_FRAMES: usize = 8;
 /// Runs the logins of one listener.
 #[derive(Debug)]
 pub(crate) struct Logins {
-    pub(crate) context: Arc<SaslContext>,
+    context: Mutex<Arc<SaslContext>>,
     budget: Semaphore,
 }
 
@@ -41,9 +42,19 @@ pub(crate) type LoggedIn = (Box<Login>, BytesMut);
 impl Logins {
     pub(crate) fn new(context: SaslContext) -> Self {
         Self {
-            context: Arc::new(context),
+            context: Mutex::new(Arc::new(context)),
             budget: Semaphore::new(BUDGET_BYTES),
         }
+    }
+
+    pub(crate) fn context(&self) -> Arc<SaslContext> {
+        Arc::clone(&self.context.lock())
+    }
+
+    /// Uses `next` for all later logins, including those of open connections.
+    pub(crate) fn replace_context(&self, next: Arc<SaslContext>) {
+        let old = std::mem::replace(&mut *self.context.lock(), Arc::clone(&next));
+        old.replace_with(next);
     }
 
     /// Runs a login and sets the client's principal. Returns `None` if the connection must close.
@@ -55,13 +66,13 @@ impl Logins {
         service: &Arc<S>,
     ) -> Option<LoggedIn> {
         let mut login = Box::new(Login::new(
-            Arc::clone(&self.context),
+            self.context(),
             client.peer,
             network.clock.clone(),
             network.audit.clone(),
         ));
         login.refuse = S::refuse_during_login;
-        let limit = Duration::from_millis(self.context.settings().login_timeout_ms);
+        let limit = Duration::from_millis(self.context().settings().login_timeout_ms);
         let exchange = self.exchange(&mut login, transport, client, network, service);
         let Ok(rest) = network.clock.timeout(limit, exchange).await else {
             login.fail(LoginError::Timeout, Bytes::new());
@@ -126,7 +137,7 @@ impl Logins {
         transport: &Transport,
         buffer: &mut BytesMut,
     ) -> io::Result<Option<Bytes>> {
-        let limit = self.context.settings().server_max_receive_size;
+        let limit = self.context().settings().server_max_receive_size;
         let limit = FrameLimit(u32::try_from(limit).unwrap_or(u32::MAX));
         let mut share = None;
         loop {

@@ -9,9 +9,9 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use strandline_config::{HostPort, Listener, SecurityProtocol};
+use strandline_config::{BrokerConfig, HostPort, Listener, SecurityProtocol};
 use strandline_env::{Shutdown, Tasks};
-use strandline_security::SaslContext;
+use strandline_security::{NodeLogin, SaslContext, SaslError};
 use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 
@@ -55,6 +55,7 @@ struct OpenListener {
     protocol: SecurityProtocol,
     /// The address advertised to clients of this listener.
     advertised: (String, u16),
+    phases: Arc<Phases>,
     stop: Shutdown,
     /// Completes when the listener has stopped accepting connections.
     accepting: oneshot::Receiver<()>,
@@ -64,6 +65,8 @@ struct OpenListener {
 #[derive(Debug)]
 pub struct OpenListeners {
     all: Mutex<BTreeMap<Arc<str>, OpenListener>>,
+    /// Stops the task that reads the key set of a listener.
+    key_tasks: Mutex<BTreeMap<Arc<str>, Shutdown>>,
     /// Held while listeners are opened or closed, so that two changes do not overlap.
     changing: tokio::sync::Mutex<()>,
     network: Arc<Network>,
@@ -77,6 +80,7 @@ impl OpenListeners {
     pub fn new(network: Arc<Network>, tasks: Tasks, shutdown: Shutdown) -> Self {
         Self {
             all: Mutex::default(),
+            key_tasks: Mutex::default(),
             changing: tokio::sync::Mutex::default(),
             network,
             shutdown,
@@ -129,7 +133,13 @@ impl OpenListeners {
             tracing::info!(%name, address = %open.bound, "listener closed");
         }
         for (listener, advertised) in config.listeners.iter().zip(&config.advertised_listeners) {
-            if self.advertised(&listener.name).is_some() {
+            let open = self
+                .all
+                .lock()
+                .get(&*listener.name)
+                .map(|it| (Arc::clone(&it.phases), it.stop.clone()));
+            if let Some((phases, stop)) = open {
+                self.follow_sasl(listener, &phases, stop).await;
                 continue;
             }
             let is_match =
@@ -163,19 +173,66 @@ impl OpenListeners {
         }
     }
 
-    async fn phases(&self, listener: &Listener) -> io::Result<Phases> {
+    /// Checks that the SASL listeners in `config` can use their settings.
+    ///
+    /// # Errors
+    /// Fails for the first listener whose mechanisms or own login are unusable.
+    pub fn check_sasl(&self, config: &BrokerConfig) -> Result<(), SaslError> {
+        for listener in config
+            .listeners
+            .iter()
+            .filter(|it| it.security_protocol.has_sasl())
+        {
+            self.sasl_context(config, &listener.name)?;
+            if config.connects_through(&listener.name) {
+                NodeLogin::load(config, &listener.name)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn sasl_context(&self, config: &BrokerConfig, name: &str) -> Result<SaslContext, SaslError> {
         let network = &self.network;
-        let sasl = listener.security_protocol.has_sasl().then(|| {
-            let (scram, metrics) = (Arc::clone(&network.scram), network.sasl_metrics.clone());
-            SaslContext::for_clients(&network.config.get(), &listener.name, scram, metrics)
-        });
+        let (scram, metrics) = (Arc::clone(&network.scram), network.sasl_metrics.clone());
+        SaslContext::for_clients(config, name, scram, metrics)
+    }
+
+    async fn phases(&self, listener: &Listener) -> io::Result<Phases> {
+        let has_sasl = listener.security_protocol.has_sasl();
+        let sasl = has_sasl.then(|| self.sasl_context(&self.network.config.get(), &listener.name));
         let sasl = sasl.transpose().map_err(io::Error::other)?.map(Logins::new);
         let tls = self.handshakes(listener).await?;
         Ok(Phases { tls, sasl })
     }
 
-    /// Reads the key set of an OAUTHBEARER listener, and keeps it current until `stop`.
+    /// Applies the changed SASL settings of an open listener.
+    async fn follow_sasl(&self, listener: &Listener, phases: &Phases, stop: Shutdown) {
+        let Some(logins) = &phases.sasl else { return };
+        let (name, old) = (listener.name.as_str(), logins.context());
+        let next = match self.sasl_context(&self.network.config.get(), name) {
+            Ok(next) if next.is_same(&old) => return,
+            Ok(next) => Arc::new(next),
+            Err(error) => {
+                return tracing::error!(%name, %error, "cannot use the changed SASL settings: the listener keeps its previous ones until they are corrected");
+            }
+        };
+        if let (Some(tokens), Some(earlier)) = (next.tokens(), old.tokens()) {
+            tokens.inherit_keys(earlier);
+        }
+        self.load_keys(Arc::clone(&next), name.into(), stop).await;
+        logins.replace_context(next);
+        tracing::info!(%name, "the listener uses the changed SASL settings for new logins");
+    }
+
+    /// Reads the key set of an OAUTHBEARER listener. Keeps it current until `stop`, or until the
+    /// context is replaced.
     async fn load_keys(&self, context: Arc<SaslContext>, name: Arc<str>, stop: Shutdown) {
+        let replaced = Shutdown::new();
+        let earlier = self
+            .key_tasks
+            .lock()
+            .insert(Arc::clone(&name), replaced.clone());
+        earlier.inspect(|earlier| earlier.cancel());
         let Some(tokens) = context.tokens() else {
             return;
         };
@@ -183,8 +240,8 @@ impl OpenListeners {
         let is_current = key_sets::refresh(tokens, &name, &clock).await;
         self.tasks.spawn("refresh a key set", async move {
             if let Some(tokens) = context.tokens() {
-                stop.run_until(key_sets::follow(tokens, &name, &clock, is_current))
-                    .await;
+                let follow = key_sets::follow(tokens, &name, &clock, is_current);
+                stop.run_until(replaced.run_until(follow)).await;
             }
         });
     }
@@ -214,18 +271,19 @@ impl OpenListeners {
         let stop = Shutdown::new();
         let (name, bound) = (Arc::clone(&socket.name), socket.bound);
         if let Some(sasl) = &phases.sasl {
-            self.load_keys(Arc::clone(&sasl.context), Arc::clone(&name), stop.clone())
+            self.load_keys(sasl.context(), Arc::clone(&name), stop.clone())
                 .await;
         }
         let (network, service) = (Arc::clone(&self.network), Arc::clone(service));
-        let stopped = stop.clone();
+        let (stopped, phases) = (stop.clone(), Arc::new(phases));
+        let of_connections = Arc::clone(&phases);
         let shutdown = self.shutdown.clone();
         let (accepts, accepting) = oneshot::channel();
         self.tasks.spawn("accept connections", async move {
             let accept = listener::accept(
                 socket.socket,
                 socket.name,
-                Arc::new(phases),
+                of_connections,
                 network,
                 service,
                 stopped.clone(),
@@ -239,6 +297,7 @@ impl OpenListeners {
             bound,
             protocol,
             advertised,
+            phases,
             stop,
             accepting,
         };

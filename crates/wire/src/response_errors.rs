@@ -82,6 +82,12 @@ responses! {
     DescribeTransactionsResponse: transaction_states.error_code;
     ListTransactionsResponse: error_code;
     DescribeTopicPartitionsResponse: topics.error_code, topics.partitions.error_code;
+    AlterReplicaLogDirsResponse: results.partitions.error_code;
+    AddRaftVoterResponse: error_code;
+    CreateDelegationTokenResponse: error_code;
+    RenewDelegationTokenResponse: error_code;
+    ExpireDelegationTokenResponse: error_code;
+    DescribeDelegationTokenResponse: error_code;
     RemoveRaftVoterResponse: error_code;
     SaslHandshakeResponse: error_code;
     SaslAuthenticateResponse: error_code;

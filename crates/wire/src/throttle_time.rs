@@ -74,6 +74,12 @@ responses! {
         DescribeTransactionsResponse
         ListTransactionsResponse
         DescribeTopicPartitionsResponse
+        AlterReplicaLogDirsResponse
+        AddRaftVoterResponse
+        CreateDelegationTokenResponse
+        RenewDelegationTokenResponse
+        ExpireDelegationTokenResponse
+        DescribeDelegationTokenResponse
         RemoveRaftVoterResponse;
     without:
         SaslHandshakeResponse

@@ -58,7 +58,7 @@ class Tools:
                 ("kafka-features", self.features),
                 ("kafka-delete-records", self.delete_records),
                 ("kafka-log-dirs", self.log_dirs),
-                ("R24: kafka-log-dirs shows the tiered bytes", self.tiered_bytes),
+                ("R24: kafka-log-dirs shows the tiered bytes, and kafka-get-offsets their end", self.tiered_bytes),
                 ("kafka-broker-api-versions", self.api_versions)):
             with check(name):
                 body()
@@ -112,8 +112,9 @@ class Tools:
         equal(self.get_offsets("0"), [0, 0, 0], "by time")
         equal(self.get_offsets("earliest-local"), [0, 0, 0], "earliest local")
         require(max(self.get_offsets("max-timestamp")) >= 0, "maximum timestamp")
-        self.get_offsets("latest-tiered")
-        self.get_offsets("earliest-pending-upload")
+        # The tool omits partitions whose offset is -1. Nothing is tiered yet. `tiered_bytes` checks a tiered topic.
+        equal(self.get_offsets("latest-tiered"), [], "latest tiered")
+        equal(self.get_offsets("earliest-pending-upload"), [], "earliest pending upload")
 
     def describe_groups(self):
         require("shell" in self.groups("--list").split(), "the group in the list")
@@ -226,13 +227,20 @@ class Tools:
     def tiered_bytes(self):
         if self.broker.kind not in ("strandline", "cluster"):
             return
+        load.create(self.broker, "delayed", segment_bytes=1048576, remote_copy_lag_ms=-1, retention_ms=-1, remote_copy_lag_bytes=1_000_000)
         load.create(self.broker, "tiered", segment_bytes=1048576, local_retention_ms=1)
-        load.send(self.broker, "tiered", [{"partition": 0, "key": None, "value": "x" * 700_000, "headers": [], "timestamp": 0}] * 4)
+        for topic in ("delayed", "tiered"):
+            load.send(self.broker, topic, [{"partition": 0, "key": None, "value": "x" * 700_000, "headers": [], "timestamp": 0}] * 4)
         self.broker.wait_cold("tiered")
+        # Less than `remote.copy.lag.bytes` follows the third record.
+        wait_until(lambda: self.get_offsets("earliest-pending-upload", "delayed") == [2], "two tiered records")
         output = tool("LogDirsCommand", *self.server, "--describe", "--topic-list", "tiered")
         dirs = [each for broker in json.loads(output.splitlines()[-1])["brokers"] for each in broker["logDirs"]]
         [size] = [partition["size"] for each in dirs if each["logDir"] == "remote://bucket" for partition in each["partitions"]]
         require(700_000 < size < 2_900_000, output)
+        # The fourth record is in the active segment.
+        equal([self.get_offsets(time, "tiered") for time in ("latest-tiered", "earliest-pending-upload")], [[2], [3]], "the end of the tiered records")
+        equal(self.get_offsets("earliest-pending-upload", "delayed"), [2], "the end of the delayed uploads")
 
     def api_versions(self):
         output = tool("BrokerApiVersionsCommand", *self.server)

@@ -119,12 +119,14 @@ settings! {
     replica_fetch_backoff_ms: i32 = int("replica.fetch.backoff.ms", "1000").at_least(0);
     "Timeout of a follower's requests to the leader, in ms."
     replica_socket_timeout_ms: i32 = int("replica.socket.timeout.ms", "30000").at_least(1);
-    "With `*`, the broker keeps its replicas but gets no new ones. Set it at runtime for one broker. A value in a file is ignored with a warning, and single directories are not supported."
-    cordoned_log_dirs: Vec<String> = list("cordoned.log.dirs", "").list_of(&["*"]).dynamic();
+    "Log directories that keep their replicas but get no new ones. Use `*` for all directories: the broker then gets no new replicas. Set it at runtime for one broker. A value in a file is ignored with a warning."
+    cordoned_log_dirs: Vec<String> = list("cordoned.log.dirs", "").dynamic();
     "Maximum bytes per second that this broker sends to out-of-sync followers. Applies to the replicas in `leader.replication.throttled.replicas`."
     leader_replication_throttled_rate: i64 = long("leader.replication.throttled.rate", "9223372036854775807").at_least(0).dynamic();
     "Maximum bytes per second that this broker fetches as an out-of-sync follower. Applies to the replicas in `follower.replication.throttled.replicas`."
     follower_replication_throttled_rate: i64 = long("follower.replication.throttled.rate", "9223372036854775807").at_least(0).dynamic();
+    "Maximum bytes per second that this broker copies between its log directories."
+    replica_alter_log_dirs_io_max_bytes_per_second: i64 = long("replica.alter.log.dirs.io.max.bytes.per.second", "9223372036854775807").at_least(0).dynamic();
     "If set, the leader redirects each consumer to an in-sync replica whose `broker.rack` matches the consumer's `client.rack`. Use Kafka's value, `org.apache.kafka.common.replica.RackAwareReplicaSelector`. Any other class name has the same effect."
     replica_selector_class: Option<String> = optional("replica.selector.class", Text);
 

@@ -88,12 +88,12 @@ pub(crate) const TOPIC_DEFAULTS: &[Setting] = &[
         .doc("Accepted for compatibility, but has no effect. Disk space is always preallocated for fast-growing logs."),
     long("log.remote.copy.lag.bytes", "-1")
         .at_least(-1)
-        .unsupported()
-        .doc("Delays the upload of a segment until the partition has this many bytes of newer records."),
+        .dynamic()
+        .doc("Ends the delay of `remote.copy.lag.ms` when the partition has this many bytes of newer records. -1 means the local retention, which also caps the value."),
     long("log.remote.copy.lag.ms", "0")
         .at_least(-1)
-        .unsupported()
-        .doc("Minimum age of a segment before it is tiered, in ms."),
+        .dynamic()
+        .doc("Delays the upload of a segment until its newest record has this age, in ms. -1 means the local retention, which also caps the value. `strandline.tier.max.delay.ms` and a full disk end the delay earlier."),
     long("log.retention.bytes", "-1")
         .at_least(-1)
         .dynamic()

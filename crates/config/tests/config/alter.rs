@@ -103,7 +103,7 @@ fn only_valid_dynamic_settings_can_be_changed() {
     let bad = map(&[
         ("num.partitions", "3"),
         ("log.segment.bytes", "5"),
-        ("num.io.threads", "4"),
+        ("metrics.num.samples", "4"),
         ("log.retention.mss", "4"),
         ("log.cleanup.policy", "compact"),
     ]);
@@ -115,7 +115,7 @@ fn only_valid_dynamic_settings_can_be_changed() {
              topic cannot be tiered: set cleanup.policy on individual topics instead",
             "request: unknown setting 'log.retention.mss'; did you mean 'log.retention.ms'?",
             "request: log.segment.bytes = '5' is not allowed: must be INT, 1048576 or more",
-            "num.io.threads = '4' is not supported yet: it cannot be set",
+            "metrics.num.samples = '4' is not supported yet: it cannot be set",
             "num.partitions cannot be changed while the broker runs: set it in the file and restart",
         ]
     );
@@ -127,7 +127,7 @@ fn described_broker_settings_can_be_written_back() {
     let broker = broker("max.connections=9\nlog.retention.hours=3");
     let all: Map = describe_broker(&broker, None)
         .into_iter()
-        .filter_map(|entry| Some((entry.name.to_owned(), entry.value?)))
+        .filter_map(|entry| Some((entry.name.into_owned(), entry.value?)))
         .collect();
     let stored = validate_broker_dynamic(&all, &broker, DynamicFor::Broker).unwrap();
     assert_eq!(stored.get("max.connections").map(String::as_str), Some("9"));

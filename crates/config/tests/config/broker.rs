@@ -168,7 +168,7 @@ fn unsupported_kafka_settings_cause_warnings() {
             "f".into(),
             "num.network.threads=3\nzookeeper.connect=z:2181\ninter.broker.protocol.version=3.9\n\
              listener.name.internal.sasl.login.class=a.B\nrsm.config.x=y\nssl.provider=p\n\
-             log.remote.copy.lag.ms=5\nalter.config.policy.class.name=a.B\nmetric.reporters=a.B"
+             metrics.num.samples=5\nalter.config.policy.class.name=a.B\nmetric.reporters=a.B"
                 .into(),
         )),
         environment: vec![
@@ -185,15 +185,14 @@ fn unsupported_kafka_settings_cause_warnings() {
     assert_eq!(messages.len(), 13, "{messages:#?}");
     assert_eq!(
         messages[0],
-        "f:1: num.network.threads is a Kafka setting that is not supported yet: ignored"
+        "f:1: num.network.threads has no effect in Strandline"
     );
     assert_eq!(
         messages[1],
         "f:2: zookeeper.connect was removed from Kafka: ignored"
     );
     let variable_warnings = [
-        "environment variable STRANDLINE_NUM_IO_THREADS: num.io.threads is a Kafka setting that \
-         is not supported yet: ignored",
+        "environment variable STRANDLINE_NUM_IO_THREADS: num.io.threads has no effect in Strandline",
         "environment variable STRANDLINE_RSM_CONFIG_X: rsm_config_x is a Kafka setting that is \
          not supported yet: ignored",
         "environment variable STRANDLINE_SERVICE_HOST matches no setting and was probably set by \

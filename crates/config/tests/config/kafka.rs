@@ -121,6 +121,7 @@ fn broker_settings_match_kafka() {
             }
             // Kafka defines these only as dynamic settings, so they are not in the `.tsv` file.
             None if setting.name.ends_with(".replication.throttled.rate") => {}
+            None if setting.name == "replica.alter.log.dirs.io.max.bytes.per.second" => {}
             // Kafka's authorizer reads these itself.
             None if ["super.users", "allow.everyone.if.no.acl.found"].contains(&setting.name) => {}
             None => assert!(
@@ -154,6 +155,7 @@ fn a_file_with_all_kafka_settings_loads() {
     for warning in &loaded.warnings {
         match warning {
             ConfigWarning::Unsupported { name, .. } => assert!(set.remove(name), "{name}"),
+            ConfigWarning::NoEffect { .. } => {}
             other => panic!("{other}"),
         }
     }

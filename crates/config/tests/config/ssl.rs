@@ -78,3 +78,17 @@ fn the_protocol_of_a_listener_cannot_change_at_runtime() {
     let wanted = BTreeMap::from([(map, "SSL:PLAINTEXT".to_owned())]);
     assert!(validate_broker_dynamic(&wanted, &config, DynamicFor::Broker).is_err());
 }
+
+#[test]
+fn a_general_change_at_runtime_does_not_weaken_the_controller_listener() {
+    let file = "node.id=4\ncontroller.quorum.voters=1@a:1\nlisteners=SSL://b:2\nssl.client.auth=required\n\
+                listener.security.protocol.map=SSL:SSL,CONTROLLER:SSL";
+    let config = load(file).unwrap().config;
+    let mut dynamic = config.dynamic().clone();
+    dynamic
+        .broker
+        .insert("ssl.client.auth".into(), "none".into());
+    let (next, _) = config.with_dynamic(&dynamic);
+    assert_eq!(next.ssl("SSL").client_auth, ClientAuth::None);
+    assert_eq!(next.ssl("CONTROLLER").client_auth, ClientAuth::Required);
+}

@@ -113,10 +113,15 @@ fn unknown_names_and_invalid_values_are_reported_together() {
 /// If the broker accepted any other value, that value would silently have no effect.
 #[test]
 fn unsupported_settings_only_accept_their_default() {
-    assert_eq!(rejections("", &[("remote.copy.lag.ms", "0")]), [""; 0]);
     assert_eq!(
-        rejections("", &[("remote.copy.lag.ms", "5")]),
-        ["remote.copy.lag.ms = '5' is not supported yet: only its default '0' is accepted"]
+        rejections("", &[("errors.deadletterqueue.group.enable", "false")]),
+        [""; 0]
+    );
+    assert_eq!(
+        rejections("", &[("errors.deadletterqueue.group.enable", "true")]),
+        [
+            "errors.deadletterqueue.group.enable = 'true' is not supported yet: only its default 'false' is accepted"
+        ]
     );
 }
 

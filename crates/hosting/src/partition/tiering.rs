@@ -2,6 +2,7 @@
 //!
 //! Rules: O-2 … O-9, F-60 … F-66, L-5, S-1, S-5, S-20 … S-23.
 
+mod copy_lag;
 mod expiry;
 mod full_disk;
 pub(crate) mod lookup;

@@ -125,10 +125,11 @@ impl Log {
         Ok(state.config.compact && age > lag_ms && self.roll_if_not_empty(&mut state, now_ms))
     }
 
-    /// Returns true if the log is being truncated, or is closed or deleted. The cleaner must then
-    /// release the partition directory.
+    /// Returns true if the log is being truncated or moved, or is closed or deleted. The cleaner must
+    /// then release the partition directory.
     pub(crate) fn must_release_folder(&self) -> bool {
-        self.state.lock().status != Status::Open
+        let state = self.state.lock();
+        state.status != Status::Open || state.is_moving
     }
 
     /// Takes the log directory offline after a fatal error, unless the log was closed or deleted.

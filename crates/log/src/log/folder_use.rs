@@ -32,6 +32,7 @@ impl Log {
     /// Acquires the guard. Fails if the log is not open, for example during or after deletion.
     pub(crate) fn use_folder(&self) -> Result<FolderGuard<'_>, LogError> {
         let mut state = self.state.lock();
+        self.wait_until(&mut state, |s| !s.is_moving)?;
         self.check_open(&state)?;
         Ok(self.use_folder_locked(&mut state))
     }

@@ -192,7 +192,7 @@ impl Log {
         let (kept, later) = extents.split_at(at);
         let Some(extent) = kept.last() else {
             return Err(LogError::corrupt(
-                &*self.folder,
+                self.folder(),
                 "no segment holds the offset",
             ));
         };

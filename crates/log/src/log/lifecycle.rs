@@ -52,6 +52,7 @@ impl Log {
         let end;
         let segments: Vec<(SegmentId, Option<Offset>)> = {
             let mut state = self.state.lock();
+            self.wait_until(&mut state, |s| !s.is_moving)?;
             let from = self.recovery_point();
             end = offset.min(self.written_end_offset());
             if end <= from {
@@ -291,7 +292,7 @@ impl Log {
     fn stop_and_rename(&self, mark: &str) -> Result<(PathBuf, i64), LogError> {
         let (delay_ms, target) = {
             let mut state = self.state.lock();
-            self.wait_until(&mut state, |s| s.status != Status::Truncating)?;
+            self.wait_until(&mut state, |s| !s.is_truncating() && !s.is_moving)?;
             self.check_open(&state)?;
             state.status = Status::Deleted;
             self.wake_waiters(&state); // a thread may be waiting for a write dropped below

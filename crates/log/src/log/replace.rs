@@ -174,7 +174,7 @@ impl Log {
             let base = new.base_offset;
             if !state.segments.replace(old, new) {
                 let reason = "segments were removed during a swap";
-                return Err(LogError::corrupt(&*self.folder, reason));
+                return Err(LogError::corrupt(self.folder(), reason));
             }
             self.dir.note_change();
             let next = state.segments.floor(base).and_then(|(_, next)| next);
@@ -199,6 +199,7 @@ impl Log {
             if let Some(file) = files.get(key) {
                 return Ok(file);
             }
+            let _paths = self.paths.read();
             let file = self.open_by_name(segment, kind, self.has_swap_suffix(segment))?;
             Ok(files.put(key, file))
         })

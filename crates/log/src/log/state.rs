@@ -33,6 +33,8 @@ pub(crate) struct LogState {
     pub(crate) waiters: usize,
     /// Number of threads that access the log's files by path. Deletion waits for them.
     pub(crate) folder_users: usize,
+    /// A move to another log directory needs the files to stay unchanged.
+    pub(crate) is_moving: bool,
     pub(crate) removed: RemovedSegments,
     /// The log was appended to or recovered since the last clean shutdown.
     pub(crate) is_changed: bool,
@@ -41,6 +43,12 @@ pub(crate) struct LogState {
     /// Time of the next flush scheduled for `flush.ms`.
     pub(crate) flush_due: Option<Instant>,
     pub(crate) cleaning: Cleaning,
+}
+
+impl LogState {
+    pub(crate) fn is_truncating(&self) -> bool {
+        self.status == Status::Truncating
+    }
 }
 
 /// Segments that were removed from the log.
@@ -76,6 +84,8 @@ pub(crate) struct WriterQueue {
     pub(crate) is_scheduled: bool,
     /// The writer found the disk full, and will try again.
     pub(crate) is_waiting_for_space: bool,
+    /// The log counts as scheduled, but is in no write queue until its move has ended.
+    pub(crate) is_parked: bool,
 }
 
 impl WriterQueue {

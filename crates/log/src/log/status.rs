@@ -17,6 +17,10 @@ pub struct LogSuffix {
     /// Time of the first append to that segment, in ms since the Unix epoch. `None` if there is no
     /// such segment.
     pub first_append_ms: Option<i64>,
+    /// Size of that segment.
+    pub first_bytes: u64,
+    /// The timestamp from which retention measures the age of that segment.
+    pub first_largest_timestamp: i64,
 }
 
 /// Describes a local segment.
@@ -90,6 +94,7 @@ impl Log {
     /// Checkpoints the log start offset now. Without this call, a crash before the next periodic
     /// checkpoint would bring back the previous offset. Blocks.
     pub fn persist_log_start(&self) -> Result<(), LogError> {
+        let _same_dir = self.paths.read();
         self.dir.write_log_start_checkpoint()
     }
 
@@ -129,6 +134,8 @@ impl Log {
                 if suffix.first_append_ms.is_none() {
                     suffix.first_append_ms = Some(segment.first_append_ms);
                     suffix.first_base = segment.base_offset;
+                    suffix.first_bytes = segment.size;
+                    suffix.first_largest_timestamp = segment.largest_timestamp();
                 }
             }
         }

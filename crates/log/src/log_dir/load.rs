@@ -284,7 +284,7 @@ pub(super) fn reject_foreign_partitions(dir: &Path) -> Result<(), LogError> {
 }
 
 /// Reads `<topic>-<partition>`.
-fn parse_folder_name(name: &str) -> Option<TopicPartition> {
+pub(super) fn parse_folder_name(name: &str) -> Option<TopicPartition> {
     let (topic, partition) = name.rsplit_once('-')?;
     let digits = partition.bytes().all(|b| b.is_ascii_digit());
     let partition = partition.parse().ok().filter(|_| digits)?;

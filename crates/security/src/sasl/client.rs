@@ -81,6 +81,12 @@ impl NodeLogin {
         }
     }
 
+    /// Returns `true` if both logins have the same mechanism, name and password.
+    pub fn is_same(&self, other: &Self) -> bool {
+        (self.mechanism, &self.user, &self.password)
+            == (other.mechanism, &other.user, &other.password)
+    }
+
     /// Returns the mechanism's name.
     pub fn mechanism(&self) -> &'static str {
         self.mechanism.name()

@@ -1,7 +1,7 @@
 //! The SASL mechanisms and limits of one listener.
 
 use std::net::SocketAddr;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use strandline_config::{BrokerConfig, SaslSettings};
 use strandline_telemetry::Throttle;
@@ -27,6 +27,10 @@ pub struct SaslContext {
     tokens: Option<TokenValidator>,
     pub(super) metrics: SaslMetrics,
     failure_log: Throttle,
+    /// The settings of each enabled mechanism.
+    mechanism_settings: Vec<SaslSettings>,
+    /// The context that replaced this one when the settings changed.
+    successor: OnceLock<Arc<Self>>,
 }
 
 impl SaslContext {
@@ -49,6 +53,7 @@ impl SaslContext {
             context
                 .mechanisms
                 .push((mechanism, settings.connections_max_reauth_ms));
+            context.mechanism_settings.push(settings.clone());
             match mechanism {
                 Mechanism::Plain => {
                     context.plain =
@@ -103,7 +108,23 @@ impl SaslContext {
             tokens: None,
             metrics,
             failure_log: Throttle::new(10_000),
+            mechanism_settings: Vec::new(),
+            successor: OnceLock::new(),
         }
+    }
+
+    /// Returns `true` if both contexts have the same settings.
+    pub fn is_same(&self, other: &Self) -> bool {
+        self.settings == other.settings && self.mechanism_settings == other.mechanism_settings
+    }
+
+    /// Makes the connections of this context use `next` when they log in again.
+    pub fn replace_with(&self, next: Arc<Self>) {
+        self.successor.get_or_init(|| next);
+    }
+
+    pub(super) fn successor(&self) -> Option<Arc<Self>> {
+        self.successor.get().cloned()
     }
 
     pub(crate) fn listener(&self) -> &str {

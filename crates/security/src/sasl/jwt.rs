@@ -64,6 +64,13 @@ impl TokenValidator {
         is_usable
     }
 
+    /// Starts with the keys of `earlier` if it reads the same key set.
+    pub fn inherit_keys(&self, earlier: &Self) {
+        if self.settings.jwks_endpoint_url == earlier.settings.jwks_endpoint_url {
+            self.keys.store(earlier.keys.load_full());
+        }
+    }
+
     /// Returns `true` if a token has named an unknown key since the last call.
     pub fn take_missed_key(&self) -> bool {
         self.has_missed_key.swap(false, Ordering::Relaxed)

@@ -117,6 +117,9 @@ impl SaslSession {
         if !is_expected {
             return Err(LoginError::UnexpectedRequest);
         }
+        while let Some(next) = self.context.successor() {
+            self.context = next;
+        }
         let mut enabled = self.context.mechanisms.iter();
         let chosen = *enabled
             .find(|(it, _)| it.name() == name)
@@ -127,7 +130,7 @@ impl SaslSession {
         }
         // A changed mechanism fails at the next message, because only that response can report it.
         self.state = match self.chosen.replace(chosen) {
-            Some(previous) if previous != chosen => {
+            Some(previous) if previous.0 != chosen.0 => {
                 State::AwaitsAcknowledgement(LoginError::Changed)
             }
             _ => State::AwaitsFirst,

@@ -17,6 +17,7 @@ use rustls::{
 use strandline_config::{ClientAuth, SslSettings};
 
 use crate::tls::error::TlsError;
+use crate::tls::principal_rules::PrincipalRules;
 use crate::tls::stores::{self, Stores};
 use crate::tls::verifier::AnyHostName;
 
@@ -40,6 +41,9 @@ pub(super) struct Configs {
     pub(super) client: Option<Arc<ClientConfig>>,
     /// The validity period of this node's certificate, in seconds since the Unix epoch.
     pub(super) validity: RangeInclusive<i64>,
+    pub(super) rules: PrincipalRules,
+    /// The settings that these configurations were built from.
+    pub(super) ssl: SslSettings,
 }
 
 impl Configs {
@@ -54,6 +58,8 @@ impl Configs {
             server: Arc::new(server),
             client: client.transpose()?.map(Arc::new),
             validity: identity.validity,
+            rules: PrincipalRules::parse(&ssl.principal_mapping_rules)?,
+            ssl: ssl.clone(),
         })
     }
 }

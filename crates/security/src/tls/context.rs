@@ -20,7 +20,6 @@ use crate::tls::certificate::Certificate;
 use crate::tls::configs::{self, Configs, NO_TRUST_STORE};
 use crate::tls::error::{HandshakeError, StoreError, TlsError};
 use crate::tls::metrics::TlsMetrics;
-use crate::tls::principal_rules::PrincipalRules;
 use crate::tls::stores::Stores;
 
 /// Minimum interval between log lines about failed handshakes.
@@ -29,7 +28,6 @@ const FAILURE_LINE_INTERVAL_MS: i64 = 10_000;
 /// The TLS state of one listener, for both incoming and outgoing connections.
 pub struct TlsContext {
     listener: String,
-    rules: PrincipalRules,
     configs: ArcSwap<Configs>,
     renewal: Mutex<Renewal>,
     metrics: TlsMetrics,
@@ -55,7 +53,6 @@ impl TlsContext {
         metrics: TlsMetrics,
         clock: Clock,
     ) -> Result<Self, TlsError> {
-        let rules = PrincipalRules::parse(&ssl.principal_mapping_rules)?;
         let stores = Stores::read(&ssl)?;
         let configs = Configs::build(&ssl, &stores)?;
         let names = configs::unsupported(&ssl);
@@ -68,7 +65,6 @@ impl TlsContext {
         }
         let this = Self {
             listener: listener.to_owned(),
-            rules,
             configs: ArcSwap::from_pointee(configs),
             renewal: Mutex::new(Renewal {
                 ssl,
@@ -115,7 +111,7 @@ impl TlsContext {
         };
         let malformed = |_| rustls::Error::from(CertificateError::BadEncoding);
         let subject = Certificate::parse(first).map_err(malformed)?.subject();
-        match self.rules.apply(&subject) {
+        match self.configs.load().rules.apply(&subject) {
             Some(name) => Ok(Principal::user(&name)),
             None => Err(HandshakeError::NoRule(subject)),
         }
@@ -151,7 +147,7 @@ impl TlsContext {
         self.report(&mut renewal);
     }
 
-    /// Uses the stores that these settings name from now on. Blocks on the disk.
+    /// Uses these settings for new connections. Blocks on the disk.
     pub(super) fn follow(&self, ssl: SslSettings) {
         let old = std::mem::replace(&mut self.renewal.lock().ssl, ssl.clone());
         if old != ssl {
@@ -159,23 +155,35 @@ impl TlsContext {
         }
     }
 
-    /// Checks that [`Self::follow`] could load the stores. Blocks on the disk.
-    pub(super) fn check(&self, ssl: &SslSettings) -> Result<(), TlsError> {
+    /// Checks that [`Self::follow`] could use the settings. Blocks on the disk.
+    pub(super) fn check(&self, ssl: &SslSettings, is_outgoing: bool) -> Result<(), TlsError> {
         let renewal = self.renewal.lock();
         if *ssl == renewal.ssl {
             return Ok(());
         }
-        self.read_changed(ssl, &renewal.stores).map(drop)
+        let ignored = configs::unsupported(&renewal.ssl);
+        if configs::unsupported(ssl)
+            .iter()
+            .any(|it| !ignored.contains(it))
+        {
+            return Err(TlsError::Settings(
+                "ssl.enabled.protocols or ssl.cipher.suites has an entry that is not supported",
+            ));
+        }
+        match self.read_changed(ssl, &renewal.stores)? {
+            Some((_, configs)) if is_outgoing && configs.client.is_none() => Err(NO_TRUST_STORE),
+            _ => Ok(()),
+        }
     }
 
-    /// Returns `None` if the stores are equal to `old`.
+    /// Returns `None` if the settings are in use and the stores are equal to `old`.
     fn read_changed(
         &self,
         ssl: &SslSettings,
         old: &Stores,
     ) -> Result<Option<(Stores, Configs)>, TlsError> {
         let stores = Stores::read(ssl)?;
-        if stores == *old {
+        if stores == *old && *ssl == self.configs.load().ssl {
             return Ok(None);
         }
         let configs = Configs::build(ssl, &stores)?;

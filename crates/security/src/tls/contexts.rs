@@ -8,9 +8,11 @@ use strandline_config::BrokerConfig;
 use strandline_env::Clock;
 use strandline_telemetry::MetricsRegistry;
 
+use crate::tls::configs::Configs;
 use crate::tls::context::TlsContext;
 use crate::tls::error::TlsError;
 use crate::tls::metrics::TlsMetrics;
+use crate::tls::stores::Stores;
 
 /// The TLS contexts of a node, by listener name in upper case.
 #[derive(Debug)]
@@ -65,17 +67,25 @@ impl TlsContexts {
         self.all.lock().is_empty()
     }
 
-    /// Checks that each listener can load the stores that `config` names. Blocks on the disk.
+    /// Checks that the open listeners and those that `config` adds can use their settings. Blocks on
+    /// the disk.
     ///
     /// # Errors
-    /// Fails for the first store that is unusable.
+    /// Fails for the first setting or store that is unusable.
     pub fn check(&self, config: &BrokerConfig) -> Result<(), TlsError> {
         let all: Vec<_> = self.all.lock().values().cloned().collect();
-        all.iter()
-            .try_for_each(|it| it.check(&config.ssl(it.listener())))
+        for context in all {
+            let name = context.listener();
+            context.check(&config.ssl(name), config.connects_through(name))?;
+        }
+        for name in config.tls_listeners().filter(|it| self.get(it).is_none()) {
+            let ssl = config.ssl(name);
+            Configs::build(&ssl, &Stores::read(&ssl)?)?;
+        }
+        Ok(())
     }
 
-    /// Loads the stores whose locations in `config` have changed. Blocks on the disk.
+    /// Applies the settings that have changed in `config`. Blocks on the disk.
     pub fn follow(&self, config: &BrokerConfig) {
         let all: Vec<_> = self.all.lock().values().cloned().collect();
         for context in all {

@@ -12,6 +12,7 @@ mod quotas;
 mod reassignments;
 mod records;
 mod security;
+mod tokens;
 mod transactions;
 
 use super::schema::Struct;
@@ -67,7 +68,13 @@ pub(super) fn request(api: Api) -> &'static Struct {
         Api::ElectLeaders => &quorum::ELECT_LEADERS,
         Api::AlterPartitionReassignments => &reassignments::ALTER,
         Api::ListPartitionReassignments => &reassignments::LIST,
-        Api::UnregisterBroker => &quorum::UNREGISTER_BROKER,
+        Api::UnregisterBroker | Api::UnregisterController => &quorum::UNREGISTER_BROKER,
+        Api::AddRaftVoter => &quorum::ADD_RAFT_VOTER,
+        Api::AlterReplicaLogDirs => &log_dirs::ALTER,
+        Api::CreateDelegationToken => &tokens::CREATE,
+        Api::RenewDelegationToken => &tokens::RENEW,
+        Api::ExpireDelegationToken => &tokens::EXPIRE,
+        Api::DescribeDelegationToken => &tokens::DESCRIBE,
         Api::RemoveRaftVoter => &quorum::REMOVE_RAFT_VOTER,
         Api::DescribeTopicPartitions => &admin::DESCRIBE_TOPIC_PARTITIONS,
         Api::UpdateFeatures => &quorum::UPDATE_FEATURES,

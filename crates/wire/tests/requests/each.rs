@@ -111,6 +111,13 @@ requests! {
     DescribeCluster: DescribeClusterRequest, DescribeClusterResponse, describe_cluster;
     DescribeQuorum: DescribeQuorumRequest, DescribeQuorumResponse, describe_quorum;
     UnregisterBroker: UnregisterBrokerRequest, UnregisterBrokerResponse, unregister_broker;
+    UnregisterController: UnregisterBrokerRequest, UnregisterBrokerResponse, unregister_broker;
+    AddRaftVoter: AddRaftVoterRequest, AddRaftVoterResponse, add_raft_voter;
+    AlterReplicaLogDirs: AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse, alter_log_dirs;
+    CreateDelegationToken: CreateDelegationTokenRequest, CreateDelegationTokenResponse, create_token;
+    RenewDelegationToken: RenewDelegationTokenRequest, RenewDelegationTokenResponse, renew_token;
+    ExpireDelegationToken: ExpireDelegationTokenRequest, ExpireDelegationTokenResponse, expire_token;
+    DescribeDelegationToken: DescribeDelegationTokenRequest, DescribeDelegationTokenResponse, describe_token;
     RemoveRaftVoter: RemoveRaftVoterRequest, RemoveRaftVoterResponse, remove_raft_voter;
     DescribeTopicPartitions: DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse, describe_topic_partitions;
     ConsumerGroupHeartbeat: ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, consumer_heartbeat;

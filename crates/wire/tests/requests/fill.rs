@@ -35,18 +35,20 @@ mod consumer_groups;
 mod quorum;
 mod quotas;
 mod security;
+mod tokens;
 mod transactions;
 
 pub(crate) use consumer_groups::{consumer_describe, consumer_heartbeat, list_config_resources};
 pub(crate) use quorum::{
-    describe_quorum, elect_leaders, list_reassignments, reassign, remove_raft_voter,
-    unregister_broker, update_features,
+    add_raft_voter, alter_log_dirs, describe_quorum, elect_leaders, list_reassignments, reassign,
+    remove_raft_voter, unregister_broker, update_features,
 };
 pub(crate) use quotas::{alter_quotas, describe_quotas};
 pub(crate) use security::{
     alter_scram, create_acls, delete_acls, describe_acls, describe_scram, sasl_authenticate,
     sasl_handshake,
 };
+pub(crate) use tokens::{create_token, describe_token, expire_token, renew_token};
 pub(crate) use transactions::{
     add_offsets_to_txn, add_partitions_to_txn, describe_producers, describe_transactions, end_txn,
     list_transactions, txn_offset_commit, write_txn_markers,

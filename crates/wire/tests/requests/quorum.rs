@@ -1,7 +1,8 @@
 //! Builds test requests for the metadata quorum, brokers, elections and reassignments.
 
 use strandline_wire::messages::{
-    alter_partition_reassignments_request as reassign, describe_quorum_request as describe,
+    add_raft_voter_request as add, alter_partition_reassignments_request as reassign,
+    alter_replica_log_dirs_request as dirs, describe_quorum_request as describe,
     elect_leaders_request as elect, list_partition_reassignments_request as list,
     remove_raft_voter_request as remove, unregister_broker_request as unregister,
     update_features_request as features,
@@ -32,6 +33,46 @@ pub(crate) fn describe_quorum(f: &mut Filler<'_>) -> describe::DescribeQuorumReq
 pub(crate) fn unregister_broker(f: &mut Filler<'_>) -> unregister::UnregisterBrokerRequest {
     fill!(unregister::UnregisterBrokerRequest {
         broker_id => f.int32().into(),
+        unknown_tagged_fields => f.tags(),
+    })
+}
+
+pub(crate) fn alter_log_dirs(f: &mut Filler<'_>) -> dirs::AlterReplicaLogDirsRequest {
+    let topic = |f: &mut Filler<'_>| {
+        fill!(dirs::AlterReplicaLogDirTopic {
+            name => f.text().into(),
+            partitions => f.list(Filler::int32),
+            unknown_tagged_fields => f.tags(),
+        })
+    };
+    let dir = |f: &mut Filler<'_>| {
+        fill!(dirs::AlterReplicaLogDir {
+            path => f.text(),
+            topics => f.list(topic),
+            unknown_tagged_fields => f.tags(),
+        })
+    };
+    fill!(dirs::AlterReplicaLogDirsRequest {
+        dirs => f.list(dir),
+        unknown_tagged_fields => f.tags(),
+    })
+}
+
+pub(crate) fn add_raft_voter(f: &mut Filler<'_>) -> add::AddRaftVoterRequest {
+    let listener = |f: &mut Filler<'_>| {
+        fill!(add::Listener {
+            name => f.text(),
+            host => f.text(),
+            port => f.int16().cast_unsigned(),
+            unknown_tagged_fields => f.tags(),
+        })
+    };
+    fill!(add::AddRaftVoterRequest {
+        cluster_id => f.some_text(),
+        timeout_ms => f.int32(),
+        voter_id => f.int32(),
+        voter_directory_id => f.uuid(),
+        listeners => f.list(listener),
         unknown_tagged_fields => f.tags(),
     })
 }

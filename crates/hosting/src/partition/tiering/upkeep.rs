@@ -89,7 +89,7 @@ impl Partition {
             .map_or(self.log.log_start_offset(), |h| h + 1);
         // Always call this, because it records when the first un-tiered record arrived.
         let is_late = self.has_waited_too_long(next, now_ms);
-        self.is_uploading() && (is_late || self.log.active_base_offset() > next)
+        self.is_uploading() && (is_late || self.is_sealed_and_due(next, now_ms))
     }
 
     /// Returns `true` if [`Partition::tier`] has work to do. This check is cheap.
@@ -268,9 +268,9 @@ impl Partition {
             .high_watermark
             .min(offsets.last_stable)
             .min(in_cut.end);
-        let is_sealed = self.log.active_base_offset() > from;
+        let is_due = self.is_sealed_and_due(from, now_ms);
         let is_late = self.has_waited_too_long(from, now_ms);
-        if limit <= from || offsets.log_start > in_cut.start || !is_sealed && !is_late {
+        if limit <= from || offsets.log_start > in_cut.start || !is_due && !is_late {
             return Ok(false);
         }
         // The chain may still end below the log start, if retention has waited for the same cut.

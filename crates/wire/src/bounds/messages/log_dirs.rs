@@ -1,10 +1,27 @@
-//! Schema of the DescribeLogDirs response.
+//! Schemas of the AlterReplicaLogDirs request and the DescribeLogDirs response.
 
+use kafka_protocol::messages::alter_replica_log_dirs_request::{
+    AlterReplicaLogDir, AlterReplicaLogDirTopic, AlterReplicaLogDirsRequest,
+};
+use kafka_protocol::messages::alter_replica_log_dirs_response::AlterReplicaLogDirPartitionResult;
 use kafka_protocol::messages::describe_log_dirs_response::{
     DescribeLogDirsPartition, DescribeLogDirsResponse, DescribeLogDirsResult, DescribeLogDirsTopic,
 };
 
-use crate::bounds::schema::{BOOL, INT16, INT32, INT64, STRING, Struct, array, field};
+use crate::bounds::schema::{BOOL, INT16, INT32, INT32_ARRAY, INT64, STRING, Struct, array, field};
+
+pub(super) static ALTER: Struct =
+    Struct::of::<AlterReplicaLogDirsRequest>(&[field("dirs", array(&TARGET))]);
+
+static TARGET: Struct = Struct::of::<AlterReplicaLogDir>(&[
+    field("path", STRING),
+    field("topics", array(&MOVED_TOPIC)),
+]);
+
+static MOVED_TOPIC: Struct = Struct::of::<AlterReplicaLogDirTopic>(&[
+    field("name", STRING),
+    field("partitions", INT32_ARRAY).with_partition_response::<AlterReplicaLogDirPartitionResult>(),
+]);
 
 pub(super) static DESCRIBED: Struct = Struct::of::<DescribeLogDirsResponse>(&[
     field("throttle_time_ms", INT32),

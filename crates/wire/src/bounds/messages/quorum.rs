@@ -1,5 +1,6 @@
 //! Schemas of the metadata quorum, broker removal, leader election and feature requests.
 
+use kafka_protocol::messages::add_raft_voter_request::{AddRaftVoterRequest, Listener};
 use kafka_protocol::messages::describe_quorum_request::{
     DescribeQuorumRequest, PartitionData, TopicData,
 };
@@ -28,6 +29,20 @@ static PARTITION: Struct = Struct::of::<PartitionData>(&[field("partition_index"
 
 pub(super) static UNREGISTER_BROKER: Struct =
     Struct::of::<UnregisterBrokerRequest>(&[field("broker_id", INT32)]);
+
+pub(super) static ADD_RAFT_VOTER: Struct = Struct::of::<AddRaftVoterRequest>(&[
+    field("cluster_id", NULLABLE_STRING),
+    field("timeout_ms", INT32),
+    field("voter_id", INT32),
+    field("voter_directory_id", UUID),
+    field("listeners", array(&LISTENER)),
+]);
+
+static LISTENER: Struct = Struct::of::<Listener>(&[
+    field("name", STRING),
+    field("host", STRING),
+    field("port", INT16),
+]);
 
 pub(super) static REMOVE_RAFT_VOTER: Struct = Struct::of::<RemoveRaftVoterRequest>(&[
     field("cluster_id", NULLABLE_STRING),

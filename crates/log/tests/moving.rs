@@ -1,0 +1,155 @@
+//! Tests of moves between log directories.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use strandline_log::{CleanerOptions, Log, LogCleaner, LogConfig, LogDir, LogError, LogMove};
+use tempfile::TempDir;
+
+use crate::support::{Fixture, Spec, bytes_of, partition, small};
+
+/// Opens a second log directory that shares the fixture's tail budget.
+fn second(fixture: &Fixture) -> (TempDir, Arc<LogDir>) {
+    let (temp, mut options) = (TempDir::new().unwrap(), fixture.options());
+    options.tail = Arc::clone(fixture.dir().tail());
+    let dir = LogDir::open(temp.path(), options).unwrap();
+    (temp, dir)
+}
+
+fn caught_up(log: &Arc<Log>, target: &Arc<LogDir>) -> LogMove {
+    let mut running = LogMove::start(Arc::clone(log), Arc::clone(target)).unwrap();
+    while !running.step(5000).unwrap().is_caught_up {}
+    running
+}
+
+fn contents(log: &Log) -> Vec<u8> {
+    let (mut from, mut bytes) = (log.log_start_offset(), Vec::new());
+    while let Some(range) = log.range_from(from, i64::MAX).unwrap() {
+        let read = log.read(from, usize::MAX, range.next_offset, true);
+        bytes.extend(bytes_of(&read.unwrap()));
+        from = range.next_offset;
+    }
+    bytes
+}
+
+fn fill(fixture: &Fixture, batches: usize, value_size: usize) {
+    let spec = Spec {
+        value_size,
+        ..Spec::default()
+    };
+    (0..batches).for_each(|_| drop(fixture.put(spec.build())));
+    fixture.sealed();
+}
+
+/// Finishes the move, crashes, and checks that the target has the same log.
+fn finish_and_check(mut fixture: Fixture, running: LogMove, target: (TempDir, Arc<LogDir>)) {
+    let (before, offsets) = (contents(fixture.log()), fixture.log().offsets());
+    running.finish().unwrap();
+    assert_eq!(contents(fixture.log()), before);
+    assert!(!fixture.folder().exists() && fixture.dir().log(&partition()).is_none());
+    assert!(target.1.log(&partition()).is_some());
+    fixture.crash();
+    drop(target.1);
+    fixture.temp = target.0;
+    fixture.load();
+    assert_eq!(fixture.log().offsets(), offsets);
+    assert_eq!(contents(fixture.log()), before);
+}
+
+#[test]
+fn a_move_includes_appends_and_deletions_after_the_last_step() {
+    let fixture = Fixture::new(small(), 0);
+    fill(&fixture, 60, 10);
+    let target = second(&fixture);
+    let running = caught_up(fixture.log(), &target.1);
+    fill(&fixture, 30, 10);
+    fixture.log().delete_records_to(31).unwrap();
+    let outcome = fixture.log().apply_retention(0, None).unwrap();
+    assert!(outcome.deleted_segments > 0);
+    finish_and_check(fixture, running, target);
+}
+
+#[test]
+fn a_move_does_not_keep_truncated_records() {
+    let fixture = Fixture::new(small(), 0);
+    fill(&fixture, 60, 10);
+    let target = second(&fixture);
+    let running = caught_up(fixture.log(), &target.1);
+    fixture.log().truncate_to(20).unwrap();
+    fill(&fixture, 60, 11);
+    finish_and_check(fixture, running, target);
+}
+
+#[test]
+fn a_move_copies_a_compacted_segment_again() {
+    let config = LogConfig {
+        compact: true,
+        delete: false,
+        ..small()
+    };
+    let fixture = Fixture::new(config, 0);
+    fill(&fixture, 60, 10);
+    let target = second(&fixture);
+    let running = caught_up(fixture.log(), &target.1);
+    let cleaner = LogCleaner::new(CleanerOptions::default());
+    let cleaning = cleaner.clean_dirtiest(std::slice::from_ref(fixture.log()), 5000);
+    assert!(cleaning.report().is_some());
+    finish_and_check(fixture, running, target);
+}
+
+#[test]
+fn appends_and_reads_never_fail_during_moves() {
+    let mut fixture = Fixture::new(small(), 0);
+    fill(&fixture, 30, 10);
+    let (_temp, other) = second(&fixture);
+    let is_done = AtomicBool::new(false);
+    std::thread::scope(|scope| {
+        let mover = scope.spawn(|| {
+            for target in [&other, fixture.dir()].repeat(5) {
+                let mut running = LogMove::start(Arc::clone(fixture.log()), Arc::clone(target))?;
+                running.step(u64::MAX / 2)?;
+                running.finish()?;
+            }
+            Ok::<_, LogError>(())
+        });
+        scope.spawn(|| {
+            while !is_done.load(Ordering::Relaxed) {
+                (0..30).for_each(|from| assert!(!bytes_of(&fixture.read(from, 100)).is_empty()));
+            }
+        });
+        // Each batch takes a flush, so that the log does not outgrow the moves.
+        while !mover.is_finished() {
+            fixture.put(Spec::default().build());
+            fixture.log().flush().unwrap();
+        }
+        is_done.store(true, Ordering::Relaxed);
+        mover.join().unwrap().unwrap();
+    });
+    let before = contents(fixture.log());
+    assert_eq!(other.backlog_bytes(), 0);
+    fixture.reopen_cleanly();
+    assert_eq!(contents(fixture.log()), before);
+}
+
+#[test]
+fn a_failed_switch_leaves_the_log_in_use() {
+    let fixture = Fixture::new(small(), 0);
+    fill(&fixture, 30, 10);
+    let (temp, target) = second(&fixture);
+    let running = caught_up(fixture.log(), &target);
+    std::fs::write(temp.path().join("flights-3"), "in the way").unwrap();
+    assert!(running.finish().is_err());
+    fill(&fixture, 30, 10);
+    assert_eq!(fixture.log().folder(), fixture.folder());
+    assert!(!fixture.dir().is_offline() && target.log(&partition()).is_none());
+}
+
+#[test]
+fn a_deleted_log_does_not_move() {
+    let fixture = Fixture::new(small(), 0);
+    let (temp, target) = second(&fixture);
+    let running = caught_up(fixture.log(), &target);
+    fixture.log().delete().unwrap();
+    assert!(matches!(running.finish(), Err(LogError::Deleted(_))));
+    assert!(!temp.path().join("flights-3").exists());
+}
