@@ -37,7 +37,9 @@ fn fill(fixture: &Fixture, batches: usize, value_size: usize) {
         value_size,
         ..Spec::default()
     };
-    (0..batches).for_each(|_| drop(fixture.put(spec.build())));
+    for _ in 0..batches {
+        fixture.put(spec.build());
+    }
     fixture.sealed();
 }
 

@@ -328,7 +328,7 @@ fn a_broker_is_described_with_sources() {
     assert_eq!(config.settings.max_connections, 30);
     assert_eq!(config.settings.num_partitions, 1);
     let all = describe_broker(&config, None);
-    assert!(all.is_sorted_by_key(|entry| entry.name));
+    assert!(all.is_sorted_by_key(|entry| &entry.name));
     let entry = |name: &str| all.iter().find(|entry| entry.name == name).unwrap();
     let connections = entry("max.connections");
     let layers: Vec<_> = connections
@@ -353,7 +353,7 @@ fn a_broker_is_described_with_sources() {
     let defaults = describe_broker_defaults(&config, None);
     let names: Vec<_> = defaults
         .iter()
-        .map(|e| (e.name, e.value.as_deref().unwrap()))
+        .map(|e| (&*e.name, e.value.as_deref().unwrap()))
         .collect();
     assert_eq!(
         names,

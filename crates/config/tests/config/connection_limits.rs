@@ -21,5 +21,8 @@ fn listeners_and_addresses_have_their_own_limits() {
     assert_eq!(["::ffff:10.0.0.1", "::1", "10.0.0.2"].map(of), [7, 0, 3]);
     assert!(load("max.connections.per.ip.overrides=10.0.0.1").is_err());
     let change = map(&[("listener.name.apps.max.connections", "6")]);
-    assert!(validate_broker_dynamic(&change, &config, DynamicFor::Broker).is_err());
+    let mut dynamic = config.dynamic().clone();
+    dynamic.cluster = validate_broker_dynamic(&change, &config, DynamicFor::Cluster).unwrap();
+    let (changed, _) = config.with_dynamic(&dynamic);
+    assert_eq!(changed.connection_limits_of("APPS").max_open, 6);
 }

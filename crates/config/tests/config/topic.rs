@@ -360,7 +360,7 @@ fn a_topic_is_described_with_sources_and_synonyms() {
 #[test]
 fn all_settings_are_described_in_order() {
     let all = describe_topic(&map(&[]), &broker(""), TopicKind::User, None);
-    assert!(all.is_sorted_by_key(|entry| entry.name));
+    assert!(all.is_sorted_by_key(|entry| &entry.name));
     assert_eq!(all.len(), 50);
     assert!(
         all.iter()
