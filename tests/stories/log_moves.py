@@ -184,7 +184,7 @@ def main():
             with_kafkas_tool(broker, folder)
         with suite.check("a cordoned directory gets no new logs"):
             cordon(broker)
-        with suite.check("kills during moves lose no record"):
+        with suite.check("S2: kills during moves lose no record"):
             kills(broker, chosen.kills)
         with suite.check("startup undoes or completes an interrupted switch"):
             interrupted_switches(broker)

@@ -44,7 +44,7 @@ fn each<'a, T: 'a, U>(items: impl IntoIterator<Item = &'a T>, of: impl Fn(&'a T)
     items.into_iter().map(of).collect()
 }
 
-/// Returns the timestamps of a token that does not exist.
+/// Returns the expiry time of a token that does not exist.
 fn no_time(error: ErrorCode) -> i64 {
     match error {
         ErrorCode::DelegationTokenAuthDisabled | ErrorCode::IllegalSaslState => 0,
@@ -255,9 +255,14 @@ refusals! {
     UnregisterBroker UnregisterBrokerRequest | UnregisterController
         => part!(UnregisterBrokerResponse, error_code: code, error_message: some_text(why));
     AlterReplicaLogDirs AlterReplicaLogDirsRequest => alter_replica_log_dirs::response(request, |_, _, _| error);
-    CreateDelegationToken CreateDelegationTokenRequest => part!(CreateDelegationTokenResponse,
-        error_code: code, issue_timestamp_ms: no_time(error), expiry_timestamp_ms: no_time(error),
-        max_timestamp_ms: no_time(error));
+    CreateDelegationToken CreateDelegationTokenRequest => {
+        let time = if error == ErrorCode::DelegationTokenAuthDisabled { 0 } else { -1 };
+        part!(CreateDelegationTokenResponse, error_code: code,
+            issue_timestamp_ms: time, expiry_timestamp_ms: time, max_timestamp_ms: time,
+            principal_type: "User".into(), principal_name: "ANONYMOUS".into(),
+            token_requester_principal_type: if version < 3 { "" } else { "User" }.into(),
+            token_requester_principal_name: if version < 3 { "" } else { "ANONYMOUS" }.into())
+    };
     RenewDelegationToken RenewDelegationTokenRequest
         => part!(RenewDelegationTokenResponse, error_code: code, expiry_timestamp_ms: no_time(error));
     ExpireDelegationToken ExpireDelegationTokenRequest

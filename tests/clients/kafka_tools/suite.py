@@ -114,7 +114,8 @@ class Tools:
         require(max(self.get_offsets("max-timestamp")) >= 0, "maximum timestamp")
         # The tool omits partitions whose offset is -1. Nothing is tiered yet. `tiered_bytes` checks a tiered topic.
         equal(self.get_offsets("latest-tiered"), [], "latest tiered")
-        equal(self.get_offsets("earliest-pending-upload"), [], "earliest pending upload")
+        is_tiered = "remote.storage.enable=true" in self.configs("--describe", "--all", "--topic", "tools")
+        equal(self.get_offsets("earliest-pending-upload"), [0, 0, 0] if is_tiered else [], "earliest pending upload")
 
     def describe_groups(self):
         require("shell" in self.groups("--list").split(), "the group in the list")
@@ -238,8 +239,8 @@ class Tools:
         dirs = [each for broker in json.loads(output.splitlines()[-1])["brokers"] for each in broker["logDirs"]]
         [size] = [partition["size"] for each in dirs if each["logDir"] == "remote://bucket" for partition in each["partitions"]]
         require(700_000 < size < 2_900_000, output)
-        # The fourth record is in the active segment.
-        equal([self.get_offsets(time, "tiered") for time in ("latest-tiered", "earliest-pending-upload")], [[2], [3]], "the end of the tiered records")
+        wait_until(lambda: self.get_offsets("latest-tiered", "tiered") == [3], "all records to be tiered")
+        equal(self.get_offsets("earliest-pending-upload", "tiered"), [4], "the end of the tiered records")
         equal(self.get_offsets("earliest-pending-upload", "delayed"), [2], "the end of the delayed uploads")
 
     def api_versions(self):
