@@ -14,6 +14,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 import brokers  # noqa: E402
 import kill_loop  # noqa: E402
 import load  # noqa: E402
+import messages  # noqa: E402
 import wire  # noqa: E402
 from admin_commands import AdminCommands  # noqa: E402
 from broker import free_ports, inherited  # noqa: E402
@@ -209,11 +210,33 @@ def one_voter_three_brokers(suite):
             require("strandline.cluster.secret is not set" in nodes[1].log_tail(200), "no line about the missing secret")
 
 
+def unregisters_a_learner(suite):
+    with suite.check("UnregisterController removes a node that waits to become a voter"), contextlib.closing(Cluster(5)) as cluster:
+        def call(api, request):
+            with wire.Connection(cluster.brokers[1].bootstrap, timeout=60) as connection:
+                return messages.call(connection, api, 0, request)
+
+        def observers():
+            quorum = call("DescribeQuorum", {"Topics": [{"TopicName": "__cluster_metadata", "Partitions": [{}]}]})
+            return [each["ReplicaId"] for each in quorum["Topics"][0]["Partitions"][0]["Observers"]]
+
+        for node in (1, 2, 3):
+            settings = cluster.brokers[node].settings
+            settings["controller.quorum.voters"] = ",".join(settings["controller.quorum.voters"].split(",")[:3])
+        cluster.start(1, 2, 3)
+        cluster.brokers[4].spawn()
+        wait_until(lambda: observers() == [4], "node 4 to join", 60)
+        cluster.kill(4)
+        equal([call("UnregisterController", {"ControllerId": node})["ErrorCode"] for node in (2, 4)], [42, 0], "error codes")
+        wait_until(lambda: observers() == [], "node 4 to be gone")
+
+
 def main():
     suite = Suite("cluster-roles")
     with suite.story():
         grows(suite)
         recovers(suite)
+        unregisters_a_learner(suite)
         one_voter_three_brokers(suite)
     with suite.story(), Cluster(len(ROLES), {"offsets.topic.replication.factor": "2"}, roles=ROLES) as cluster:
         bootstrap = ",".join(cluster.brokers[node].bootstrap for node in BROKERS)

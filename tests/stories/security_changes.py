@@ -8,7 +8,8 @@ from pathlib import Path
 
 from cryptography.hazmat.primitives import serialization
 
-sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "lib"))
+TESTS = Path(__file__).resolve().parent.parent
+sys.path[:0] = [str(TESTS / each) for each in ("lib", "clients", "clients/python")]
 
 import messages  # noqa: E402
 import wire  # noqa: E402
@@ -17,6 +18,7 @@ from broker import free_ports  # noqa: E402
 from certificates import Authority, replace  # noqa: E402
 from checks import Suite, equal, require, wait_until  # noqa: E402
 from cluster import Cluster  # noqa: E402
+from sasl import bearer, key_set, token  # noqa: E402
 from strandline import EXPORTING, Strandline  # noqa: E402
 
 OLD, NEW = Authority("old"), Authority("new")
@@ -87,6 +89,13 @@ def one_broker(check, folder):
         with check("mechanisms can be enabled"), wire.Connection(users, timeout=60) as earlier:
             equal(change(admin, {"sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-512"}), None, "error")
             equal(messages.call(earlier, "SaslHandshake", 1, {"Mechanism": "SCRAM-SHA-512"})["ErrorCode"], 0, "error code")
+        with check("OAUTHBEARER is enabled, and keeps its keys over a later change"):
+            prefix, keys = "listener.name.users.oauthbearer.sasl.oauthbearer", replace(folder / "keys.json", key_set(["old"]))
+            settings = {f"{prefix}.jwks.endpoint.url": f"file://{keys}", f"{prefix}.expected.audience": "kafka", f"{prefix}.expected.issuer": "idp"}
+            equal((change(admin, {**settings, "sasl.enabled.mechanisms": "PLAIN,OAUTHBEARER"}), bearer(users, token())), (None, True), "error and login")
+            Path(keys).unlink()
+            equal(change(admin, {f"{prefix}.expected.issuer": "other"}), None, "error")
+            equal([bearer(users, token()), bearer(users, token(iss="other"))], [False, True], "logins")
         with check("a key store changes together with its password"):
             require(change(admin, store("apps", "MARK-wrong")) and serves(apps, OLD), "a wrong password was accepted")
             equal(change(admin, store("apps")), None, "error")
