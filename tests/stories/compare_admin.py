@@ -44,6 +44,7 @@ KNOWN = {
     r"^logs: DescribeLogDirs .*: \.Results\.(LogDir|UsableBytes):": "the files on disk",
     r"^settings: (principal|sasl\.(kerberos|login)|ssl\.(engine|keymanager|trustmanager|protocol|provider|secure))\S*: "
     r"(described: \S+ Strandline \[None\]|per broker: \.ErrorCode: Strandline \[42\])": "a security setting without an effect is rejected",
+    r"^settings: sasl\.jaas\.config: per broker: \.ErrorCode: Strandline \[42\]": "the listener's own entry would hide this one",
     r"^settings: config\.providers: described: \.ReadOnly": "references in dynamic settings are not resolved",
     r"^settings: \S+(throttled\.rate|dirs\.io\.max\.bytes\.per\.second|offload\.enable): described: .*Kafka \[None\]":
         "Kafka describes these only while they are set",

@@ -24,7 +24,7 @@ from kafka_tools import tool  # noqa: E402
 from strandline import Strandline  # noqa: E402
 
 RATE = "replica.alter.log.dirs.io.max.bytes.per.second"
-REPLICA_NOT_AVAILABLE, INVALID_REPLICA_ASSIGNMENT = 9, 39
+REPLICA_NOT_AVAILABLE, INVALID_REPLICA_ASSIGNMENT, KAFKA_STORAGE_ERROR = 9, 39, 56
 TOPIC = {"segment.bytes": "1048576", "file.delete.delay.ms": "0"}
 
 
@@ -130,6 +130,15 @@ def cordon(broker):
     equal(wire.set_config(broker.bootstrap, wire.BROKER, "1", "cordoned.log.dirs", ""), 0, "error code")
 
 
+def watermark(broker):
+    target, home = other_dir(broker, "tool"), places(broker, "tool")[False]
+    equal(wire.set_config(broker.bootstrap, wire.BROKER, "1", RATE, 100), 0, "error code")
+    equal(move(broker, "tool", target), 0, "error code")
+    equal(wire.set_config(broker.bootstrap, wire.BROKER, "1", "strandline.disk.watermark.percent", 1), 0, "error code")
+    await_place(broker, "tool", home)
+    equal(move(broker, "tool", target), KAFKA_STORAGE_ERROR, "error code")
+
+
 def kills(broker, count):
     equal(wire.create_topic(broker.bootstrap, "killed", configs={**TOPIC, "local.retention.ms": "1"})[0], 0, "error code")
     with Load(broker.bootstrap, "killed") as load:
@@ -190,6 +199,10 @@ def main():
             interrupted_switches(broker)
         with suite.check("the log has no warnings"):
             equal(broker.complaints(), [], "lines")
+        # The check needs a disk that is more than 1 % full.
+        if (usage := shutil.disk_usage(broker.dir)).used > usage.total // 50:
+            with suite.check("a move does not take its target above the watermark"):
+                watermark(broker)
     cluster = Cluster()
     for broker in cluster.brokers.values():
         add_dirs(broker)

@@ -164,10 +164,27 @@ def rotate_between_brokers():
                 equal(wire.produce(connection, "copied", 0, batch)[0], 0, "error code")
 
 
+def no_lock_out(folder):
+    def stores(keys=None, trusted=None):
+        values = {"keystore": keys, "truststore": trusted}
+        return {f"listener.name.controller.ssl.{kind}.location": replace(folder / f"{kind}-{hash(it)}.pem", it) for kind, it in values.items() if it}
+
+    cluster = Cluster(settings={"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:SSL", "ssl.client.auth": "required",
+                                **stores(OLD.issue("CN=node"), OLD.pem)})
+    with cluster:
+        for wrong in (stores(keys=NEW.issue("CN=node")), stores(trusted=NEW.pem), stores(NEW.issue("CN=node"), NEW.pem), stores(keys=OLD.issue("CN=node", "10.0.0.1"))):
+            require("could not connect" in (said := change(cluster.brokers[1].bootstrap, wrong) or ""), f"{wrong}: {said!r}")
+        for step in (stores(trusted=OLD.pem + NEW.pem), stores(keys=NEW.issue("CN=node")), stores(trusted=NEW.pem)):
+            for node, broker in cluster.brokers.items():
+                equal(change(broker.bootstrap, step, str(node)), None, "error")
+
+
 def main():
     suite = Suite("security-changes")
     with suite.story(), tempfile.TemporaryDirectory() as folder:
         one_broker(suite.check, Path(folder))
+        with suite.check("stores that would lock a node out are refused, and an authority can change in steps"):
+            no_lock_out(Path(folder))
     with suite.check("brokers change their own logins while they replicate"):
         rotate_between_brokers()
     suite.finish()

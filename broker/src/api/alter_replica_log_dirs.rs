@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use strandline_hosting::PartitionError;
-use strandline_log::LogMove;
+use strandline_log::{Log, LogMove};
 use strandline_types::{TopicName, TopicPartition};
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::alter_replica_log_dirs_response::{
@@ -73,9 +73,15 @@ fn request_move(broker: &Broker, topic: &str, index: i32, path: &Path) -> Result
     let (Ok(id), Some(known)) = (id, known.filter(|it| it.partition(index).is_some())) else {
         return Err(ErrorCode::UnknownTopicOrPartition);
     };
+    let fits = |log: &Log| {
+        let moves = broker.log_dirs.moves().towards(path);
+        let is_running = moves.iter().any(|it| *it.log.partition() == id);
+        let percent = config.strandline.disk_watermark_percent;
+        log.log_dir() == path || is_running || dir.has_room_for(log.size_in_bytes(), percent)
+    };
     let followed = broker.replicas.follower(topic, known.id(), index);
     match followed.map_or_else(|| broker.replicas.by_id(known.id(), index), Ok) {
-        Ok(partition) if !partition.log.is_offline() => {
+        Ok(partition) if !partition.log.is_offline() && fits(&partition.log) => {
             broker.log_dirs.prefer(&id, known.id(), dir);
             Ok(())
         }

@@ -251,10 +251,14 @@ impl BrokerConfig {
 
     /// Returns the TLS settings of a listener, including its `listener.name.<name>.ssl.*` overrides.
     pub fn ssl(&self, listener: &str) -> SslSettings {
+        SslSettings::of(&self.ssl_lookup(listener))
+    }
+
+    pub(crate) fn ssl_lookup(&self, listener: &str) -> impl Fn(&Setting) -> Option<Given> {
         let is_http = self.has_https() && listener == HTTP_LISTENER;
         let is_controller = self.controller_tls_listener.as_deref() == Some(listener);
         let has_login = is_http || self.has_sasl(listener);
-        SslSettings::of_listener(
+        SslSettings::lookup(
             &self.layers,
             listener,
             has_login,

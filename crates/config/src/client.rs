@@ -49,7 +49,7 @@ impl ClientConfig {
         });
         errors.into_result(Self {
             security_protocol: protocol.unwrap_or(SecurityProtocol::Plaintext),
-            ssl: SslSettings::of_listener(&merged.layers, "", false, true),
+            ssl: SslSettings::of(&SslSettings::lookup(&merged.layers, "", false, true)),
             sasl_mechanism: own("sasl.mechanism").unwrap_or_default(),
             jaas_config: SaslSettings::of_listener(&merged.layers, "", None, false).jaas_config,
         })

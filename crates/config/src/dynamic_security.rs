@@ -1,13 +1,15 @@
 //! The rules for changes of `ssl.*` and `sasl.*` settings at runtime. The broker rejects a change
 //! that no listener would use, because the operator would rely on it.
 
-use crate::broker::BrokerConfig;
+use std::sync::Arc;
+
+use crate::broker::{BrokerConfig, HTTP_LISTENER};
 use crate::def::Setting;
 use crate::error::{ConfigError, quote};
 use crate::layers::setting_of;
-use crate::listener_overrides::{MECHANISMS, listener_override};
-use crate::sasl::SASL_SETTINGS;
+use crate::sasl::{SASL_SETTINGS, SaslSettings};
 use crate::ssl::SSL_SETTINGS;
+use crate::table::Given;
 
 /// Returns `true` for a TLS or SASL setting that Strandline supports.
 pub(crate) fn is_security(setting: &Setting) -> bool {
@@ -49,43 +51,71 @@ pub(crate) fn check_value(name: &str, setting: &Setting, value: &str) -> Result<
     Ok(())
 }
 
-/// Checks that a listener of `next` uses a new value.
+/// Checks that a listener of `next` takes its value from this very name.
 pub(crate) fn check_is_used(name: &str, next: &BrokerConfig) -> Option<ConfigError> {
+    const MARKER: &str = "\0";
     let setting = setting_of(name).filter(|setting| is_security(setting))?;
-    let is_ssl = setting.name.starts_with("ssl.");
-    let has_protocol = next.listeners.iter().filter(|it| match is_ssl {
-        true => it.security_protocol.has_tls(),
-        false => it.security_protocol.has_sasl(),
+    let mut marked = next.clone();
+    let own = &mut Arc::make_mut(&mut marked.layers).dynamic.broker;
+    own.insert(name.to_owned(), MARKER.to_owned());
+    let is_marked = |given: Option<Given>| given.is_some_and(|given| given.text == MARKER);
+    if setting.name.starts_with("ssl.") {
+        let http = next.has_https().then_some(HTTP_LISTENER);
+        let mut listeners = next.tls_listeners().chain(http);
+        let reason = "no TLS listener would use it: use the listener's prefix, and add a new \
+                      listener in the same request";
+        let is_used = listeners.any(|it| is_marked(marked.ssl_lookup(it)(setting)));
+        return (!is_used).then(|| refuse(name, reason));
+    }
+    let listeners = next.listeners.iter().map(|it| it.name.as_str());
+    let is_used = listeners.filter(|it| next.has_sasl(it)).any(|listener| {
+        readers(next, listener, name, setting)
+            .iter()
+            .any(|mechanism| {
+                let lookup =
+                    SaslSettings::lookup(&marked.layers, listener, mechanism.as_deref(), false);
+                is_marked(lookup(setting))
+            })
     });
-    let mut listeners: Vec<&str> = has_protocol.map(|it| it.name.as_str()).collect();
-    let is_used = match listener_override(name) {
-        None => !listeners.is_empty(),
-        Some((prefix, _)) => {
-            if is_ssl {
-                listeners.extend(next.controller_tls_listener.as_deref());
-                listeners.extend(next.has_https().then_some(crate::broker::HTTP_LISTENER));
-            }
-            let is_per_mechanism = ["jaas", "reauth", "oauthbearer"]
-                .iter()
-                .any(|word| setting.name.contains(word));
-            let is_mechanism = |it: &str| MECHANISMS.iter().any(|m| m.eq_ignore_ascii_case(it));
-            let listener = match prefix.split_once('.') {
-                Some((listener, rest)) if is_per_mechanism && is_mechanism(rest) => listener,
-                _ => &prefix,
-            };
-            listeners.contains(&listener)
-        }
-    };
-    let reason = match is_ssl {
-        true => {
-            "no TLS listener of this broker would use it: add a new listener in the same request"
-        }
-        false => {
-            "no SASL listener for clients would use it: add a new listener in the same request, \
-             and restart to change the controller listener"
-        }
-    };
+    let reason = "no SASL listener for clients would use it: use the prefix of the current value, \
+                  and add a new listener or mechanism in the same request";
     (!is_used).then(|| refuse(name, reason))
+}
+
+/// Returns the mechanisms of a listener that read a setting. `None` stands for the listener itself.
+fn readers(
+    config: &BrokerConfig,
+    listener: &str,
+    name: &str,
+    setting: &Setting,
+) -> Vec<Option<String>> {
+    let sasl = config.sasl(listener, None);
+    let node =
+        Some(&sasl.mechanism_inter_broker_protocol).filter(|_| config.connects_through(listener));
+    let reads = |mechanism: &&String| match setting.name {
+        // Kafka needs an entry for each mechanism, so tools send one even if it has no options.
+        "sasl.jaas.config" => {
+            *mechanism == "PLAIN"
+                || Some(*mechanism) == node
+                || name.contains(&mechanism.to_lowercase())
+        }
+        "connections.max.reauth.ms" => true,
+        _ => *mechanism == "OAUTHBEARER",
+    };
+    match ["jaas", "reauth", "oauthbearer"]
+        .iter()
+        .any(|word| setting.name.contains(word))
+    {
+        true => sasl
+            .enabled_mechanisms
+            .iter()
+            .filter(reads)
+            .cloned()
+            .map(Some)
+            .collect(),
+        false if setting.name == "sasl.mechanism.controller.protocol" => Vec::new(),
+        false => vec![None],
+    }
 }
 
 fn refuse(name: &str, reason: &'static str) -> ConfigError {

@@ -7,7 +7,7 @@ use crate::def::Setting;
 use crate::sasl::SASL_SETTINGS;
 use crate::ssl::SSL_SETTINGS;
 
-pub(crate) const MECHANISMS: [&str; 4] = ["plain", "scram-sha-256", "scram-sha-512", "oauthbearer"];
+const MECHANISMS: [&str; 4] = ["plain", "scram-sha-256", "scram-sha-512", "oauthbearer"];
 
 /// Splits the name of an override into its prefix and its setting. The prefix is the listener's
 /// name in upper case, optionally followed by `.` and a SASL mechanism.

@@ -3,7 +3,7 @@
 use crate::def::ConfigType::{Password, String as Text};
 use crate::def::{Setting, boolean, int, list, long, optional, string};
 use crate::layers::Layers;
-use crate::table::{Reader, settings};
+use crate::table::{Given, Reader, settings};
 use crate::value::Secret;
 
 settings! {
@@ -61,7 +61,18 @@ impl SaslSettings {
         mechanism: Option<&str>,
         is_controller: bool,
     ) -> Self {
-        let lookup = |setting: &Setting| {
+        let lookup = Self::lookup(layers, listener, mechanism, is_controller);
+        // The values were validated when the layers were merged.
+        Self::read(&mut Reader::new(&lookup, &|_| None))
+    }
+
+    pub(crate) fn lookup(
+        layers: &Layers,
+        listener: &str,
+        mechanism: Option<&str>,
+        is_controller: bool,
+    ) -> impl Fn(&Setting) -> Option<Given> {
+        move |setting| {
             let own = |prefix: &str| layers.listener_value(prefix, setting.name);
             // The general entry may list clients, which must not be able to log in as nodes.
             let inherits = !is_controller || setting.name != "sasl.jaas.config";
@@ -69,8 +80,6 @@ impl SaslSettings {
                 .and_then(|mechanism| own(&format!("{listener}.{mechanism}")))
                 .or_else(|| own(listener))
                 .or_else(|| layers.value(setting.name).filter(|_| inherits))
-        };
-        // The values were validated when the layers were merged.
-        Self::read(&mut Reader::new(&lookup, &|_| None))
+        }
     }
 }

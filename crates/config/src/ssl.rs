@@ -3,7 +3,7 @@
 use crate::def::ConfigType::{Password, String as Text};
 use crate::def::{Setting, list, optional, string};
 use crate::layers::{ConfigSource, Layers};
-use crate::table::{Reader, settings};
+use crate::table::{Given, Lookup, Reader, settings};
 use crate::value::{ClientAuth, Secret};
 
 const STORE_TYPES: &str = "one of PEM, PKCS12, JKS";
@@ -46,15 +46,15 @@ settings! {
 }
 
 impl SslSettings {
-    /// Reads the settings of a listener. Its overrides take precedence over the general settings.
+    /// Finds the values of a listener. Its overrides take precedence over the general settings.
     /// A general setting that changes at runtime applies only to listeners `for_clients`.
-    pub(crate) fn of_listener(
+    pub(crate) fn lookup(
         layers: &Layers,
         listener: &str,
         has_login: bool,
         for_clients: bool,
-    ) -> Self {
-        let lookup = |setting: &Setting| {
+    ) -> impl Fn(&Setting) -> Option<Given> {
+        move |setting| {
             // As in Kafka, a listener with logins asks for certificates only if its own setting says so.
             let inherits = !has_login || setting.name != "ssl.client.auth";
             let own = layers.listener_value(listener, setting.name);
@@ -63,9 +63,12 @@ impl SslSettings {
                 false => layers.layer(ConfigSource::StaticBroker, setting.name),
             };
             own.or_else(|| general().filter(|_| inherits))
-        };
-        // The values were validated when the layers were merged.
-        Self::read(&mut Reader::new(&lookup, &|_| None))
+        }
+    }
+
+    /// Reads the values that `lookup` finds. They were validated when the layers were merged.
+    pub(crate) fn of(lookup: Lookup<'_>) -> Self {
+        Self::read(&mut Reader::new(lookup, &|_| None))
     }
 }
 

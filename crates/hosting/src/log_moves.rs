@@ -16,6 +16,14 @@ use crate::throttles::Throttles;
 /// The most that one step copies. The last step delays the log's writes, so it must be short.
 const STEP_BYTES: i64 = 4 << 20;
 
+#[derive(Debug, thiserror::Error)]
+enum MoveError {
+    #[error(transparent)]
+    Log(#[from] LogError),
+    #[error("the log would take the target's disk above strandline.disk.watermark.percent")]
+    Watermark,
+}
+
 /// Starts the task that moves the logs until shutdown.
 pub fn start(host: &Host, shutdown: &Shutdown) {
     let (host, shutdown) = (host.clone(), shutdown.clone());
@@ -34,7 +42,7 @@ async fn run(host: &Host) {
             tracing::info!(%partition, %from, %to, "moving a log to another log directory");
             match move_log(host, &next, &mut quota).await {
                 Ok(true) => tracing::info!(%partition, %to, "the log has moved"),
-                Ok(false) | Err(LogError::Deleted(_)) => {
+                Ok(false) | Err(MoveError::Log(LogError::Deleted(_))) => {
                     tracing::info!(%partition, "the move of the log was cancelled");
                 }
                 Err(error) => {
@@ -51,7 +59,7 @@ async fn move_log(
     host: &Host,
     request: &RequestedMove,
     quota: &mut CopyQuota,
-) -> Result<bool, LogError> {
+) -> Result<bool, MoveError> {
     let (log, target) = (Arc::clone(&request.log), Arc::clone(&request.target));
     let Ok(started) = host.io.run(move || LogMove::start(log, target)).await else {
         return Ok(false);
@@ -60,10 +68,23 @@ async fn move_log(
     while host.log_dirs.moves().report(request, progress) {
         if progress.is_caught_up {
             let finished = host.io.run(move || running.finish()).await;
-            return finished.map_or(Ok(false), |finished| finished.map(|()| true));
+            return Ok(finished.map_or(Ok(false), |finished| finished.map(|()| true))?);
         }
-        let settings = &host.config.get().settings;
-        let rate = settings.replica_alter_log_dirs_io_max_bytes_per_second;
+        let config = host.config.get();
+        // Above its watermark, the target would refuse writes or drop the records of other topics.
+        let missing = request
+            .log
+            .size_in_bytes()
+            .saturating_sub(progress.log_bytes);
+        if !request
+            .target
+            .has_room_for(missing, config.strandline.disk_watermark_percent)
+        {
+            return Err(MoveError::Watermark);
+        }
+        let rate = config
+            .settings
+            .replica_alter_log_dirs_io_max_bytes_per_second;
         if !quota.has_room(rate, host.clock.monotonic_ms()) {
             host.clock.sleep(Throttles::RETRY).await;
             continue;

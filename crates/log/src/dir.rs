@@ -264,7 +264,6 @@ impl DirShared {
     }
 
     /// Returns a guard that blocks checkpoint writes.
-    #[cfg(test)]
     pub(crate) fn hold_checkpoints(&self) -> impl Sized + '_ {
         self.checkpoints.lock()
     }

@@ -151,12 +151,14 @@ impl Janitor {
             match task {
                 Task::FlushRolled(ref to_flush, base, next) => {
                     if let Some(log) = to_flush.upgrade() {
-                        report(dir, log.flush_rolled(base, next), task);
+                        let flushed = log.flush_rolled(base, next);
+                        report(log.dir(), flushed, task);
                     }
                 }
                 Task::FlushDue(ref to_flush) => {
                     if let Some(log) = to_flush.upgrade() {
-                        report(dir, log.run_scheduled_flush(), task);
+                        let flushed = log.run_scheduled_flush();
+                        report(log.dir(), flushed, task);
                     }
                 }
                 Task::RemoveFiles(paths) => remove_files(&paths),
@@ -166,6 +168,7 @@ impl Janitor {
     }
 }
 
+/// Handles the result of a flush. `dir` is the log's current directory, because it may have moved.
 fn report(dir: &DirShared, result: Result<(), LogError>, task: Task) {
     match result {
         Err(error) if error.is_transient() => {

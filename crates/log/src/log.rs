@@ -165,7 +165,6 @@ impl Log {
         &self.names
     }
 
-    #[cfg(test)]
     pub(crate) fn dir(&self) -> &DirShared {
         &self.dir
     }

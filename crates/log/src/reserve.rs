@@ -170,10 +170,16 @@ impl DiskReserve {
 
 /// Returns how many bytes must be freed until `df` shows a usage of at most `percent`.
 pub(crate) fn bytes_above(folder: &Path, percent: u64) -> u64 {
+    bytes_above_after(folder, percent, 0)
+}
+
+/// Like [`bytes_above`], after `more` bytes are written.
+pub(crate) fn bytes_above_after(folder: &Path, percent: u64, more: u64) -> u64 {
     rustix::fs::statvfs(folder).map_or(0, |stat| {
         let used = stat.f_blocks.saturating_sub(stat.f_bfree);
         let allowed = used.saturating_add(stat.f_bavail).saturating_mul(percent) / 100;
-        used.saturating_sub(allowed).saturating_mul(stat.f_frsize)
+        let [used, allowed] = [used, allowed].map(|blocks| blocks.saturating_mul(stat.f_frsize));
+        used.saturating_add(more).saturating_sub(allowed)
     })
 }
 

@@ -340,7 +340,7 @@ fn flush_if_due(
         return Ok(false);
     }
     if log.recovery_point() < target.base {
-        match log.flush_to(target.base) {
+        match log.flush_as_writer(target.base) {
             // The thread that closes or deletes the log decides whether to flush it.
             Ok(()) | Err(LogError::Closed | LogError::Deleted(_)) => {}
             Err(error) => return Err(error),

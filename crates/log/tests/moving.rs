@@ -12,6 +12,8 @@ use crate::support::{Fixture, Spec, bytes_of, partition, small};
 fn second(fixture: &Fixture) -> (TempDir, Arc<LogDir>) {
     let (temp, mut options) = (TempDir::new().unwrap(), fixture.options());
     options.tail = Arc::clone(fixture.dir().tail());
+    // Readers then open files all the time, including during a switch.
+    options.open_files = 1;
     let dir = LogDir::open(temp.path(), options).unwrap();
     (temp, dir)
 }
@@ -102,7 +104,7 @@ fn a_move_copies_a_compacted_segment_again() {
 #[test]
 fn appends_and_reads_never_fail_during_moves() {
     let mut fixture = Fixture::new(small(), 0);
-    fill(&fixture, 30, 10);
+    fill(&fixture, 40, 600);
     let (_temp, other) = second(&fixture);
     let is_done = AtomicBool::new(false);
     std::thread::scope(|scope| {
@@ -116,7 +118,7 @@ fn appends_and_reads_never_fail_during_moves() {
         });
         scope.spawn(|| {
             while !is_done.load(Ordering::Relaxed) {
-                (0..30).for_each(|from| assert!(!bytes_of(&fixture.read(from, 100)).is_empty()));
+                (0..40).for_each(|from| assert!(!bytes_of(&fixture.read(from, 100)).is_empty()));
             }
         });
         // Each batch takes a flush, so that the log does not outgrow the moves.
@@ -131,6 +133,56 @@ fn appends_and_reads_never_fail_during_moves() {
     assert_eq!(other.backlog_bytes(), 0);
     fixture.reopen_cleanly();
     assert_eq!(contents(fixture.log()), before);
+}
+
+// The writer flushes each rolled segment itself, also while a move waits for it.
+#[test]
+fn a_move_does_not_block_a_writer_that_flushes() {
+    let config = LogConfig {
+        flush_messages: 2,
+        ..small()
+    };
+    let fixture = Fixture::new(config, 0);
+    let (_temp, other) = second(&fixture);
+    let spec = Spec {
+        value_size: 600,
+        ..Spec::default()
+    };
+    for target in [&other, fixture.dir()].repeat(3) {
+        let running = caught_up(fixture.log(), target);
+        for _ in 0..30 {
+            fixture.append(spec.build()).unwrap();
+        }
+        running.finish().unwrap();
+        fixture.written();
+    }
+}
+
+#[test]
+fn an_unresolved_move_keeps_its_checkpoints_and_is_recovered() {
+    let mut fixture = Fixture::new(small(), 0);
+    fill(&fixture, 30, 10);
+    fixture.log().delete_records_to(3).unwrap();
+    fixture.dir().checkpoint().unwrap();
+    let offsets = fixture.log().offsets();
+    fixture.crash();
+    std::fs::rename(
+        fixture.folder(),
+        fixture.temp.path().join("flights-3.1-moved"),
+    )
+    .unwrap();
+    for exists in [None, Some(false)] {
+        fixture.open_dir();
+        assert!(!fixture.dir().was_closed_cleanly());
+        fixture.dir().resolve_moves(&|_| exists).unwrap();
+        let loaded = fixture.dir().load_logs(&|_, _| Some(small())).unwrap();
+        assert_eq!(
+            loaded.logs.first().map(|log| log.offsets()),
+            exists.map(|_| offsets)
+        );
+        drop(loaded);
+        fixture.close();
+    }
 }
 
 #[test]

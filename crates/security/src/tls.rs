@@ -10,6 +10,7 @@ mod metrics;
 mod pem;
 mod pkcs12;
 mod principal_rules;
+mod rehearsal;
 mod stores;
 #[cfg(test)]
 mod tests;

@@ -92,3 +92,31 @@ fn a_general_change_at_runtime_does_not_weaken_the_controller_listener() {
     assert_eq!(next.ssl("SSL").client_auth, ClientAuth::None);
     assert_eq!(next.ssl("CONTROLLER").client_auth, ClientAuth::Required);
 }
+
+#[test]
+fn a_change_that_another_value_hides_is_refused() {
+    let file = "listeners=SASL_SSL://a:1\nsasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256\n\
+                listener.name.sasl_ssl.plain.sasl.jaas.config=old";
+    let config = load(file).unwrap().config;
+    for (prefix, name, is_used) in [
+        ("", "ssl.client.auth", false),
+        ("listener.name.sasl_ssl.", "ssl.client.auth", true),
+        ("", "sasl.jaas.config", false),
+        ("listener.name.sasl_ssl.", "sasl.jaas.config", false),
+        ("listener.name.sasl_ssl.plain.", "sasl.jaas.config", true),
+        (
+            "listener.name.sasl_ssl.scram-sha-256.",
+            "sasl.jaas.config",
+            true,
+        ),
+        (
+            "listener.name.sasl_ssl.scram-sha-512.",
+            "sasl.jaas.config",
+            false,
+        ),
+    ] {
+        let wanted = BTreeMap::from([(format!("{prefix}{name}"), "required".to_owned())]);
+        let result = validate_broker_dynamic(&wanted, &config, DynamicFor::Broker);
+        assert_eq!(result.is_ok(), is_used, "{prefix}{name}");
+    }
+}

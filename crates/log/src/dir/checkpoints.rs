@@ -162,7 +162,10 @@ impl DirShared {
         }
         let of_logs = logs.iter().zip(&found.of_logs);
         let of_logs = of_logs.filter_map(|(l, (_, at))| Some((l.partition().clone(), (*at)?)));
-        let mut all: Vec<_> = of_logs.chain(found.unloaded.iter().cloned()).collect();
+        // A recreated topic may reuse the name of an unresolved move. A duplicate would spoil the file.
+        let unloaded = found.unloaded.iter().cloned();
+        let unloaded = unloaded.filter(|(id, _)| logs.iter().all(|log| log.partition() != id));
+        let mut all: Vec<_> = of_logs.chain(unloaded).collect();
         let text = checkpoint::encode(&mut all);
         let path = self.path.join(checkpoint.name);
         self.files

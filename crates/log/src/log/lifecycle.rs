@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering;
 
 use strandline_types::{Offset, TopicId, TopicPartition};
 
-use super::{Log, Status};
+use super::{Log, LogState, Status};
 use crate::error::LogError;
 use crate::janitor::Task;
 use crate::segment::{SegmentFile, SegmentId};
@@ -47,12 +47,21 @@ impl Log {
 
     /// Flushes the written batches below `offset`.
     pub(crate) fn flush_to(&self, offset: Offset) -> Result<(), LogError> {
+        self.flush_when(offset, |state| !state.is_moving)
+    }
+
+    /// Like [`Log::flush_to`], for the writer. It must not wait for a move, which waits for the writer.
+    pub(crate) fn flush_as_writer(&self, offset: Offset) -> Result<(), LogError> {
+        self.flush_when(offset, |_| true)
+    }
+
+    fn flush_when(&self, offset: Offset, may_start: fn(&LogState) -> bool) -> Result<(), LogError> {
         // Holding this guard makes a truncation wait until this flush has moved the recovery point.
         let _folder;
         let end;
         let segments: Vec<(SegmentId, Option<Offset>)> = {
             let mut state = self.state.lock();
-            self.wait_until(&mut state, |s| !s.is_moving)?;
+            self.wait_until(&mut state, may_start)?;
             let from = self.recovery_point();
             end = offset.min(self.written_end_offset());
             if end <= from {

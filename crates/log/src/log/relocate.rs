@@ -54,11 +54,19 @@ impl Log {
         let _pause = self.pause()?;
         complete()?;
         let _no_paths = self.paths.write();
-        let switched = self
+        let renamed = self
             .add_to_checkpoints(target)
-            .and_then(|()| self.rename_folders(&source, target, copy))
-            .and_then(|()| self.switch(&source, target));
-        target.unloaded.lock().forget(&self.partition);
+            .and_then(|()| self.rename_folders(&source, target, copy));
+        // Every checkpoint must list the log once: either as unloaded, or as a log of the target.
+        let _no_checkpoint = target.hold_checkpoints();
+        let switched = renamed.and_then(|()| self.switch(&source, target));
+        if switched.is_ok() || copy.try_exists().unwrap_or(false) {
+            target.unloaded.lock().forget(&self.partition);
+        } else {
+            // The copy has the partition's name, so the next startup loads it.
+            let mut unloaded = target.unloaded.lock();
+            unloaded.partitions.insert(self.partition.clone());
+        }
         target.mark_checkpoints_stale();
         switched
     }
@@ -119,6 +127,7 @@ impl Log {
             return Err(error);
         }
         flush(target)
+            .inspect_err(|error| target.fail(error.clone()))
             .and_then(|()| rename(&moved, &deleted))
             .and_then(|()| flush(source))
             .inspect_err(fail)?;

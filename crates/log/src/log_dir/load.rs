@@ -103,8 +103,9 @@ impl LogDir {
         }
         drop(logs);
         let mut unloaded = self.shared.unloaded.lock();
-        for FailedLog { partition, .. } in &loaded.failed {
-            unloaded.partitions.insert(partition.clone());
+        let failed = loaded.failed.iter().map(|failed| failed.partition.clone());
+        unloaded.partitions.extend(failed);
+        for partition in &unloaded.partitions.clone() {
             let keep = |from: &OffsetMap, to: &mut OffsetMap| {
                 if let Some(offset) = from.get(partition) {
                     to.insert(partition.clone(), *offset);

@@ -262,6 +262,8 @@ impl LogDir {
             let partition = marked.and_then(|it| parse_folder_name(it.rsplit_once('.')?.0));
             let Some(partition) = partition else { continue };
             let Some(is_complete) = exists(&partition) else {
+                // As for a log that fails to load, keep its checkpoints and the need for recovery.
+                self.shared.unloaded.lock().partitions.insert(partition);
                 continue;
             };
             let to = match is_complete {

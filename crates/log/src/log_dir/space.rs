@@ -26,6 +26,11 @@ impl LogDir {
         is_full
     }
 
+    /// Returns true if the disk's usage stays within `percent` after `bytes` more are written.
+    pub fn has_room_for(&self, bytes: u64, percent: u64) -> bool {
+        reserve::bytes_above_after(self.path(), percent, bytes) == 0
+    }
+
     /// Returns the bytes by which the disk's usage exceeds `percent`. If it does, this first removes
     /// the files of deleted segments. Blocks on the disk.
     pub fn bytes_above(&self, percent: u64) -> u64 {

@@ -20,6 +20,7 @@ use crate::tls::certificate::Certificate;
 use crate::tls::configs::{self, Configs, NO_TRUST_STORE};
 use crate::tls::error::{HandshakeError, StoreError, TlsError};
 use crate::tls::metrics::TlsMetrics;
+use crate::tls::rehearsal;
 use crate::tls::stores::Stores;
 
 /// Minimum interval between log lines about failed handshakes.
@@ -155,8 +156,9 @@ impl TlsContext {
         }
     }
 
-    /// Checks that [`Self::follow`] could use the settings. Blocks on the disk.
-    pub(super) fn check(&self, ssl: &SslSettings, is_outgoing: bool) -> Result<(), TlsError> {
+    /// Checks that [`Self::follow`] could use the settings. `own_host` is set if nodes connect through
+    /// this listener. Blocks on the disk.
+    pub(super) fn check(&self, ssl: &SslSettings, own_host: Option<&str>) -> Result<(), TlsError> {
         let renewal = self.renewal.lock();
         if *ssl == renewal.ssl {
             return Ok(());
@@ -170,10 +172,13 @@ impl TlsContext {
                 "ssl.enabled.protocols or ssl.cipher.suites has an entry that is not supported",
             ));
         }
-        match self.read_changed(ssl, &renewal.stores)? {
-            Some((_, configs)) if is_outgoing && configs.client.is_none() => Err(NO_TRUST_STORE),
-            _ => Ok(()),
-        }
+        let changed = self.read_changed(ssl, &renewal.stores)?;
+        let (Some((stores, configs)), Some(host)) = (changed, own_host) else {
+            return Ok(());
+        };
+        configs.client.ok_or(NO_TRUST_STORE)?;
+        let old = self.configs.load_full();
+        rehearsal::check((&old.ssl, &renewal.stores), (ssl, &stores), host)
     }
 
     /// Returns `None` if the settings are in use and the stores are equal to `old`.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use strandline_config::BrokerConfig;
+use strandline_config::{BrokerConfig, HostPort};
 use strandline_env::Clock;
 use strandline_telemetry::MetricsRegistry;
 
@@ -76,7 +76,10 @@ impl TlsContexts {
         let all: Vec<_> = self.all.lock().values().cloned().collect();
         for context in all {
             let name = context.listener();
-            context.check(&config.ssl(name), config.connects_through(name))?;
+            let host = config
+                .connects_through(name)
+                .then(|| own_host(config, name));
+            context.check(&config.ssl(name), host.as_deref())?;
         }
         for name in config.tls_listeners().filter(|it| self.get(it).is_none()) {
             let ssl = config.ssl(name);
@@ -101,4 +104,19 @@ impl TlsContexts {
             context.reload();
         }
     }
+}
+
+/// Returns the host by which other nodes reach this node on a listener. It is empty if they do not.
+fn own_host(config: &BrokerConfig, listener: &str) -> String {
+    let mut advertised = config.advertised_listeners.iter();
+    let advertised = advertised.find(|it| it.name.eq_ignore_ascii_case(listener));
+    let address = advertised.map(|it| it.address.clone()).or_else(|| {
+        let mut voters = config.voters.iter();
+        HostPort::parse(
+            &voters
+                .find(|it| it.node_id.0 == config.settings.node_id)?
+                .address,
+        )
+    });
+    address.map(|it| it.host).unwrap_or_default()
 }
