@@ -153,6 +153,10 @@ fn a_move_does_not_block_a_writer_that_flushes() {
         for _ in 0..30 {
             fixture.append(spec.build()).unwrap();
         }
+        // Let the writer begin its turn.
+        while fixture.log().written_end_offset() < fixture.log().log_end_offset() - 24 {
+            std::thread::yield_now();
+        }
         running.finish().unwrap();
         fixture.written();
     }
