@@ -551,7 +551,7 @@ def damaged_batch(check, stack):
 
     with check("a damaged batch is reported, and the records before it are not uploaded again and again"):
         node = Site(stack).node().start()
-        # With this setting, a partition whose export is behind starts again at its first record.
+        # With this setting, a partition whose export lags starts again at its first record.
         load.create(node, "kept", cleanup_policy="compact", delete_retention_ms=0, **kept)
         send(node, "kept", 1)
         await_cut(node)

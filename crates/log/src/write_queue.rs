@@ -197,8 +197,10 @@ mod tests {
 
     #[test]
     fn only_concurrent_commits_let_the_writer_linger_and_other_appends_wake_it() {
-        let mut queue = Queued::default();
-        queue.commits = 1;
+        let mut queue = Queued {
+            commits: 1,
+            ..Queued::default()
+        };
         assert!(!queue.start_lingering());
         assert!(queue.push("commit", true));
 
