@@ -3,7 +3,7 @@
 use crate::def::ConfigType::{Password, String as Text};
 use crate::def::{Setting, boolean, int, list, long, optional, string};
 use crate::layers::Layers;
-use crate::table::{Reader, settings};
+use crate::table::{Given, Reader, settings};
 use crate::value::Secret;
 
 settings! {
@@ -11,11 +11,11 @@ settings! {
     pub struct SaslSettings from SASL_SETTINGS;
 
     "Mechanisms that a SASL listener offers: `PLAIN`, `SCRAM-SHA-256`, `SCRAM-SHA-512` and `OAUTHBEARER`. The default is Kafka's and is not supported, so a SASL listener needs this setting."
-    enabled_mechanisms: Vec<String> = list("sasl.enabled.mechanisms", "GSSAPI");
+    enabled_mechanisms: Vec<String> = list("sasl.enabled.mechanisms", "GSSAPI").dynamic();
     "A JAAS entry. Its options `user_<name>` are the users of PLAIN. This node logs in to other nodes with the options `username` and `password`. Set it with the prefix `listener.name.<name>.<mechanism>.`. The controller listener ignores an entry without a prefix."
-    jaas_config: Option<Secret> = optional("sasl.jaas.config", Password);
+    jaas_config: Option<Secret> = optional("sasl.jaas.config", Password).dynamic();
     "Mechanism with which this broker logs in to other brokers: `PLAIN`, `SCRAM-SHA-256` or `SCRAM-SHA-512`."
-    mechanism_inter_broker_protocol: String = string("sasl.mechanism.inter.broker.protocol", "GSSAPI");
+    mechanism_inter_broker_protocol: String = string("sasl.mechanism.inter.broker.protocol", "GSSAPI").dynamic();
     "Mechanism of the controller listener: `PLAIN`, `SCRAM-SHA-256` or `SCRAM-SHA-512`."
     mechanism_controller_protocol: String = string("sasl.mechanism.controller.protocol", "GSSAPI");
     "Maximum size of a request before the client has logged in, in bytes."
@@ -61,7 +61,18 @@ impl SaslSettings {
         mechanism: Option<&str>,
         is_controller: bool,
     ) -> Self {
-        let lookup = |setting: &Setting| {
+        let lookup = Self::lookup(layers, listener, mechanism, is_controller);
+        // The values were validated when the layers were merged.
+        Self::read(&mut Reader::new(&lookup, &|_| None))
+    }
+
+    pub(crate) fn lookup(
+        layers: &Layers,
+        listener: &str,
+        mechanism: Option<&str>,
+        is_controller: bool,
+    ) -> impl Fn(&Setting) -> Option<Given> {
+        move |setting| {
             let own = |prefix: &str| layers.listener_value(prefix, setting.name);
             // The general entry may list clients, which must not be able to log in as nodes.
             let inherits = !is_controller || setting.name != "sasl.jaas.config";
@@ -69,8 +80,6 @@ impl SaslSettings {
                 .and_then(|mechanism| own(&format!("{listener}.{mechanism}")))
                 .or_else(|| own(listener))
                 .or_else(|| layers.value(setting.name).filter(|_| inherits))
-        };
-        // The values were validated when the layers were merged.
-        Self::read(&mut Reader::new(&lookup, &|_| None))
+        }
     }
 }

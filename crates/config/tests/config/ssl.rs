@@ -78,3 +78,45 @@ fn the_protocol_of_a_listener_cannot_change_at_runtime() {
     let wanted = BTreeMap::from([(map, "SSL:PLAINTEXT".to_owned())]);
     assert!(validate_broker_dynamic(&wanted, &config, DynamicFor::Broker).is_err());
 }
+
+#[test]
+fn a_general_change_at_runtime_does_not_weaken_the_controller_listener() {
+    let file = "node.id=4\ncontroller.quorum.voters=1@a:1\nlisteners=SSL://b:2\nssl.client.auth=required\n\
+                listener.security.protocol.map=SSL:SSL,CONTROLLER:SSL";
+    let config = load(file).unwrap().config;
+    let mut dynamic = config.dynamic().clone();
+    dynamic
+        .broker
+        .insert("ssl.client.auth".into(), "none".into());
+    let (next, _) = config.with_dynamic(&dynamic);
+    assert_eq!(next.ssl("SSL").client_auth, ClientAuth::None);
+    assert_eq!(next.ssl("CONTROLLER").client_auth, ClientAuth::Required);
+}
+
+#[test]
+fn a_change_that_another_value_hides_is_refused() {
+    let file = "listeners=SASL_SSL://a:1\nsasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256\n\
+                listener.name.sasl_ssl.plain.sasl.jaas.config=old";
+    let config = load(file).unwrap().config;
+    for (prefix, name, is_used) in [
+        ("", "ssl.client.auth", false),
+        ("listener.name.sasl_ssl.", "ssl.client.auth", true),
+        ("", "sasl.jaas.config", false),
+        ("listener.name.sasl_ssl.", "sasl.jaas.config", false),
+        ("listener.name.sasl_ssl.plain.", "sasl.jaas.config", true),
+        (
+            "listener.name.sasl_ssl.scram-sha-256.",
+            "sasl.jaas.config",
+            true,
+        ),
+        (
+            "listener.name.sasl_ssl.scram-sha-512.",
+            "sasl.jaas.config",
+            false,
+        ),
+    ] {
+        let wanted = BTreeMap::from([(format!("{prefix}{name}"), "required".to_owned())]);
+        let result = validate_broker_dynamic(&wanted, &config, DynamicFor::Broker);
+        assert_eq!(result.is_ok(), is_used, "{prefix}{name}");
+    }
+}

@@ -103,8 +103,9 @@ impl LogDir {
         }
         drop(logs);
         let mut unloaded = self.shared.unloaded.lock();
-        for FailedLog { partition, .. } in &loaded.failed {
-            unloaded.partitions.insert(partition.clone());
+        let failed = loaded.failed.iter().map(|failed| failed.partition.clone());
+        unloaded.partitions.extend(failed);
+        for partition in &unloaded.partitions.clone() {
             let keep = |from: &OffsetMap, to: &mut OffsetMap| {
                 if let Some(offset) = from.get(partition) {
                     to.insert(partition.clone(), *offset);
@@ -284,7 +285,7 @@ pub(super) fn reject_foreign_partitions(dir: &Path) -> Result<(), LogError> {
 }
 
 /// Reads `<topic>-<partition>`.
-fn parse_folder_name(name: &str) -> Option<TopicPartition> {
+pub(super) fn parse_folder_name(name: &str) -> Option<TopicPartition> {
     let (topic, partition) = name.rsplit_once('-')?;
     let digits = partition.bytes().all(|b| b.is_ascii_digit());
     let partition = partition.parse().ok().filter(|_| digits)?;

@@ -4,13 +4,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use strandline_config::BrokerConfig;
+use strandline_config::{BrokerConfig, HostPort};
 use strandline_env::Clock;
 use strandline_telemetry::MetricsRegistry;
 
+use crate::tls::configs::Configs;
 use crate::tls::context::TlsContext;
 use crate::tls::error::TlsError;
 use crate::tls::metrics::TlsMetrics;
+use crate::tls::stores::Stores;
 
 /// The TLS contexts of a node, by listener name in upper case.
 #[derive(Debug)]
@@ -65,17 +67,28 @@ impl TlsContexts {
         self.all.lock().is_empty()
     }
 
-    /// Checks that each listener can load the stores that `config` names. Blocks on the disk.
+    /// Checks that the open listeners and those that `config` adds can use their settings. Blocks on
+    /// the disk.
     ///
     /// # Errors
-    /// Fails for the first store that is unusable.
+    /// Fails for the first setting or store that is unusable.
     pub fn check(&self, config: &BrokerConfig) -> Result<(), TlsError> {
         let all: Vec<_> = self.all.lock().values().cloned().collect();
-        all.iter()
-            .try_for_each(|it| it.check(&config.ssl(it.listener())))
+        for context in all {
+            let name = context.listener();
+            let host = config
+                .connects_through(name)
+                .then(|| own_host(config, name));
+            context.check(&config.ssl(name), host.as_deref())?;
+        }
+        for name in config.tls_listeners().filter(|it| self.get(it).is_none()) {
+            let ssl = config.ssl(name);
+            Configs::build(&ssl, &Stores::read(&ssl)?)?;
+        }
+        Ok(())
     }
 
-    /// Loads the stores whose locations in `config` have changed. Blocks on the disk.
+    /// Applies the settings that have changed in `config`. Blocks on the disk.
     pub fn follow(&self, config: &BrokerConfig) {
         let all: Vec<_> = self.all.lock().values().cloned().collect();
         for context in all {
@@ -91,4 +104,19 @@ impl TlsContexts {
             context.reload();
         }
     }
+}
+
+/// Returns the host by which other nodes reach this node on a listener. It is empty if they do not.
+fn own_host(config: &BrokerConfig, listener: &str) -> String {
+    let mut advertised = config.advertised_listeners.iter();
+    let advertised = advertised.find(|it| it.name.eq_ignore_ascii_case(listener));
+    let address = advertised.map(|it| it.address.clone()).or_else(|| {
+        let mut voters = config.voters.iter();
+        HostPort::parse(
+            &voters
+                .find(|it| it.node_id.0 == config.settings.node_id)?
+                .address,
+        )
+    });
+    address.map(|it| it.host).unwrap_or_default()
 }

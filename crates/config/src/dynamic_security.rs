@@ -1,0 +1,124 @@
+//! The rules for changes of `ssl.*` and `sasl.*` settings at runtime. The broker rejects a change
+//! that no listener would use, because the operator would rely on it.
+
+use std::sync::Arc;
+
+use crate::broker::{BrokerConfig, HTTP_LISTENER};
+use crate::def::Setting;
+use crate::error::{ConfigError, quote};
+use crate::layers::setting_of;
+use crate::sasl::{SASL_SETTINGS, SaslSettings};
+use crate::ssl::SSL_SETTINGS;
+use crate::table::Given;
+
+/// Returns `true` for a TLS or SASL setting that Strandline supports.
+pub(crate) fn is_security(setting: &Setting) -> bool {
+    let mut all = SSL_SETTINGS.iter().chain(SASL_SETTINGS);
+    all.any(|other| other.name == setting.name)
+}
+
+/// Returns the error for one of Kafka's security settings that Strandline lacks.
+pub(crate) fn unsupported(name: &str) -> Option<ConfigError> {
+    let is_security = ["ssl.", "sasl.", "principal.", "delegation.token."]
+        .iter()
+        .any(|word| name.contains(word));
+    is_security.then(|| {
+        refuse(
+            name,
+            "Strandline does not have this security setting, and will not ignore it silently",
+        )
+    })
+}
+
+/// Checks the name and the value of a supported setting.
+pub(crate) fn check_value(name: &str, setting: &Setting, value: &str) -> Result<(), ConfigError> {
+    let is_store = ["ssl.keystore.", "ssl.truststore.", "ssl.key.password"]
+        .iter()
+        .any(|start| name.starts_with(start));
+    if is_store {
+        return Err(refuse(
+            name,
+            "at runtime, it needs the prefix listener.name.<name>.",
+        ));
+    }
+    // The text of the reference would otherwise become the password.
+    if setting.config_type.is_sensitive() && value.contains("${") {
+        return Err(refuse(
+            name,
+            "a value that is set at runtime cannot contain a ${…} reference",
+        ));
+    }
+    Ok(())
+}
+
+/// Checks that a listener of `next` takes its value from this very name.
+pub(crate) fn check_is_used(name: &str, next: &BrokerConfig) -> Option<ConfigError> {
+    const MARKER: &str = "\0";
+    let setting = setting_of(name).filter(|setting| is_security(setting))?;
+    let mut marked = next.clone();
+    let own = &mut Arc::make_mut(&mut marked.layers).dynamic.broker;
+    own.insert(name.to_owned(), MARKER.to_owned());
+    let is_marked = |given: Option<Given>| given.is_some_and(|given| given.text == MARKER);
+    if setting.name.starts_with("ssl.") {
+        let http = next.has_https().then_some(HTTP_LISTENER);
+        let mut listeners = next.tls_listeners().chain(http);
+        let reason = "no TLS listener would use it: use the listener's prefix, and add a new \
+                      listener in the same request";
+        let is_used = listeners.any(|it| is_marked(marked.ssl_lookup(it)(setting)));
+        return (!is_used).then(|| refuse(name, reason));
+    }
+    let listeners = next.listeners.iter().map(|it| it.name.as_str());
+    let is_used = listeners.filter(|it| next.has_sasl(it)).any(|listener| {
+        readers(next, listener, name, setting)
+            .iter()
+            .any(|mechanism| {
+                let lookup =
+                    SaslSettings::lookup(&marked.layers, listener, mechanism.as_deref(), false);
+                is_marked(lookup(setting))
+            })
+    });
+    let reason = "no SASL listener for clients would use it: use the prefix of the current value, \
+                  and add a new listener or mechanism in the same request";
+    (!is_used).then(|| refuse(name, reason))
+}
+
+/// Returns the mechanisms of a listener that read a setting. `None` stands for the listener itself.
+fn readers(
+    config: &BrokerConfig,
+    listener: &str,
+    name: &str,
+    setting: &Setting,
+) -> Vec<Option<String>> {
+    let sasl = config.sasl(listener, None);
+    let node =
+        Some(&sasl.mechanism_inter_broker_protocol).filter(|_| config.connects_through(listener));
+    let reads = |mechanism: &&String| match setting.name {
+        // Kafka needs an entry for each mechanism, so tools send one even if it has no options.
+        "sasl.jaas.config" => {
+            *mechanism == "PLAIN"
+                || Some(*mechanism) == node
+                || name.contains(&mechanism.to_lowercase())
+        }
+        "connections.max.reauth.ms" => true,
+        _ => *mechanism == "OAUTHBEARER",
+    };
+    match ["jaas", "reauth", "oauthbearer"]
+        .iter()
+        .any(|word| setting.name.contains(word))
+    {
+        true => sasl
+            .enabled_mechanisms
+            .iter()
+            .filter(reads)
+            .cloned()
+            .map(Some)
+            .collect(),
+        false if setting.name == "sasl.mechanism.controller.protocol" => Vec::new(),
+        false => vec![None],
+    }
+}
+
+fn refuse(name: &str, reason: &'static str) -> ConfigError {
+    let name = quote(name);
+    ConfigError::Refused { name, reason }
+}
