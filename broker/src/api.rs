@@ -51,6 +51,7 @@ mod list_offsets;
 mod list_partition_reassignments;
 mod list_transactions;
 mod loggers;
+mod matching_topics;
 mod metadata;
 mod mutations;
 mod offset_commit;

@@ -25,8 +25,8 @@ def jaas(users, own=None):
     return f"org.apache.kafka.common.security.plain.PlainLoginModule required {' '.join(options)};"
 
 
-def log_in(address, user):
-    connection = wire.Connection(address, timeout=60)
+def log_in(address, user, source=None):
+    connection = wire.Connection(address, timeout=60, source=source)
     messages.call(connection, "SaslHandshake", 1, {"Mechanism": "PLAIN"})
     equal(messages.call(connection, "SaslAuthenticate", 1, {"AuthBytes": f"\0{user}\0{PASSWORD}"})["ErrorCode"], 0, f"the login of {user}")
     return connection

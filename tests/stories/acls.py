@@ -18,6 +18,7 @@ import access_table  # noqa: E402
 import ledger  # noqa: E402
 import load  # noqa: E402
 import messages  # noqa: E402
+import raw_group  # noqa: E402
 import wire  # noqa: E402
 from broker import free_ports  # noqa: E402
 from checks import Failed, Suite, equal, require, wait_until  # noqa: E402
@@ -162,6 +163,41 @@ def changing_acls(check, broker, address):
             equal([described["Topics"][0]["TopicAuthorizedOperations"], described["ClusterAuthorizedOperations"], group["AuthorizedOperations"]], bits, "bits")
 
 
+def regular_expressions(check, broker, address):  # N-3
+    with wire.Connection(broker.bootstrap, timeout=60) as admin:
+        names = {id: name for name, id in raw_group.prepare(admin, **{"re-open": 2, "re-secret": 4}).items()}
+    access.grant(broker.bootstrap, "carol", "Read Group patterns", "Read Topic re-*")
+    access.grant(broker.bootstrap, "dave", "Read Group patterns", "Read Topic re-open")
+    carol, dave = (raw_group.Member(access.log_in(address, user), "patterns", user, SubscribedTopicRegex="re-.*") for user in ("carol", "dave"))
+
+    def settle(members, partitions, daves_topics):
+        """Waits until the members own all these partitions. Dave must get no other topic at any time."""
+        def is_settled():
+            raw_group.beat(members)
+            if not (topics := {names[id] for id, _ in dave.partitions}) <= daves_topics:
+                raise SystemExit(f"dave has got {topics}")
+            return raw_group.owned(members) == partitions and topics and not any(each.must_acknowledge for each in members)
+
+        wait_until(is_settled, f"the members to own {partitions} partitions", 60)
+
+    with check("a regular expression matches only the topics that the member may describe"):
+        settle([dave], 2, {"re-open"})
+    with check("a member does not get the topics that the same expression matches for another principal"):
+        settle([carol, dave], 6, {"re-open"})
+        carol.leave()
+        settle([dave], 2, {"re-open"})
+    with check("a regular expression follows changes of the ACLs"):
+        access.grant(broker.bootstrap, "dave", "Describe Topic re-secret", host="127.0.0.1")
+        settle([dave], 6, {"re-open", "re-secret"})
+        access.grant(broker.bootstrap, "dave", "-Describe Topic re-secret")
+        settle([dave], 2, {"re-open", "re-secret"})
+    with check("a member does not get the topics that its principal may describe only from another host"):
+        access.grant(broker.bootstrap, "carol", "-Describe Topic re-secret", host="127.0.0.2")
+        near, far = (raw_group.Member(access.log_in(address, "carol", host), "patterns", host, SubscribedTopicRegex="re-.*") for host in ("127.0.0.1", "127.0.0.2"))
+        settle([near, far, dave], 6, {"re-open"})
+        equal({names[id] for id, _ in far.partitions}, {"re-open"}, "the topics of the other host")
+
+
 def real_clients(check, broker, address, folder):
     def story(name):
         load.create(broker, topic := f"app-{name}", retention_ms=-1)
@@ -235,11 +271,12 @@ def single_broker(suite, folder):
     broker = Strandline({
         **access.authorizer("ANONYMOUS"), "listeners": f"PLAINTEXT://127.0.0.1:{admin},USERS://{address}",
         "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,USERS:SASL_PLAINTEXT", "sasl.enabled.mechanisms": "PLAIN",
-        "sasl.jaas.config": access.jaas(["alice", "bob", *access_table.USERS]), "strandline.audit.log.file": folder / "audit.log"})
+        "sasl.jaas.config": access.jaas(["alice", "bob", "carol", "dave", *access_table.USERS]), "strandline.audit.log.file": folder / "audit.log"})
     broker.port, broker.second_port = admin, http_port
     with broker:
         every_api(suite.check, broker, address)
         changing_acls(suite.check, broker, address)
+        regular_expressions(suite.check, broker, address)
         real_clients(suite.check, broker, address, folder)
         audit_log(suite.check, broker, address, folder / "audit.log")
 

@@ -3,6 +3,8 @@
 compare_admin.py checks the error codes of wrong epochs, unknown members and groups of the wrong kind against Kafka.
 """
 
+import random
+import resource
 import sys
 from pathlib import Path
 
@@ -16,7 +18,9 @@ from checks import Suite, equal, require, wait_until  # noqa: E402
 from kafka_tools import dump  # noqa: E402
 from strandline import Strandline  # noqa: E402
 
-MEMBERS, PARTITIONS = 3000, 50
+MEMBERS, PARTITIONS, SLOW_TOPICS = 3000, 50, 1500
+# Takes about 4 ms for each name from `create_varied_topics`.
+SLOW_EXPRESSION = "(.*a.{20})?" * 130
 
 
 class Story:
@@ -39,6 +43,57 @@ class Story:
             equal(self.join("bombs", SubscribedTopicRegex=expression)["ErrorCode"], 128, f"the error for {expression[:30]}")
         equal(self.describe("bombs")["ErrorCode"], 69, "the error for a group that no member could join")
         equal(self.join("nested", SubscribedTopicRegex="(a*)*(a|aa)+b")["Assignment"], {"TopicPartitions": []}, "the assignment")
+
+    def create_varied_topics(self, seeds):
+        """The names are so varied that the matcher cannot cache its states."""
+        names = ["".join(random.Random(seed).choices("ab", k=240)) for seed in seeds]
+        raw_group.prepare(self.connections[0], **dict.fromkeys(names, 1))
+
+    def many_expressions(self):
+        """The expressions together need about a minute of CPU time, so the broker must tell most members to retry."""
+        self.create_varied_topics(range(4))
+        resident = raw_group.Member(self.connections[0], "resident", "member", SubscribedTopicRegex="ev.*")
+        raw_group.settle([resident], PARTITIONS)
+        before, connections = self.broker.memory()[0], raw_group.connect(self.broker.bootstrap, MEMBERS)
+        requests = [raw_group.joining("expressions", f"member-{at}", SubscribedTopicRegex=f"{SLOW_EXPRESSION}[c-z]{at}") for at in range(MEMBERS)]
+        waiting = [messages.send(connection, "ConsumerGroupHeartbeat", 1, request) for connection, request in zip(connections, requests)]
+        # The new topic makes the resident's expression out of date. Its heartbeat must succeed nevertheless.
+        equal(wire.create_topic(self.broker.bootstrap, "later", 1)[0], 0, "the error of CreateTopics")
+        raw_group.beat([resident])
+        codes = [receive()["ErrorCode"] for receive in waiting]
+        equal(set(codes), {0, 14}, "the errors of the joins")
+        equal(len(self.describe("expressions")["Members"]), codes.count(0), "members")
+        equal(self.ask("ConsumerGroupHeartbeat", 1, requests[codes.index(14)])["ErrorCode"], 0, "the error of a retry")
+        grown = self.broker.memory()[0] - before
+        require(grown < 150 << 20, f"the broker has grown by {grown >> 20} MiB")
+        for connection in connections:
+            connection.socket.close()
+
+    def slow_expression(self):
+        self.create_varied_topics(range(4, SLOW_TOPICS))
+        response = self.join("slow", SubscribedTopicRegex=f"{SLOW_EXPRESSION}[c-z]")
+        require(response["ErrorCode"] == 128 and "to search the topics" in response["ErrorMessage"], response)
+
+    def classic_crowd(self):
+        before, connections = self.broker.memory()[0], raw_group.connect(self.broker.bootstrap, MEMBERS)
+        protocols = [{"Name": "range", "Metadata": bytes(1000)}]
+        request = {"GroupId": "classic-crowd", "SessionTimeoutMs": 600_000, "RebalanceTimeoutMs": 600_000, "ProtocolType": "other", "Protocols": protocols}
+
+        def join(ids):
+            waiting = [messages.send(connection, "JoinGroup", 5, {**request, "MemberId": id}) for connection, id in zip(connections, ids)]
+            return [receive() for receive in waiting]
+
+        # The rebalance waits for each member that has got its id.
+        joined = join([each["MemberId"] for each in join([""] * MEMBERS)])
+        equal({(each["ErrorCode"], each["GenerationId"]) for each in joined}, {(0, 1)}, "the errors and generations")
+        [leader] = [each for each in joined if each["Members"]]
+        equal(len(leader["Members"]), MEMBERS, "members")
+        sync = {"GroupId": "classic-crowd", "MemberId": leader["MemberId"], "GenerationId": 1}
+        equal(self.ask("SyncGroup", 3, sync)["ErrorCode"], -1, "the error for 3 MB of metadata, which the log refuses")  # G-70
+        grown = self.broker.memory()[0] - before
+        require(grown < 150 << 20, f"the broker has grown by {grown >> 20} MiB")
+        for connection in connections:
+            connection.socket.close()
 
     def oversized(self):
         response = self.join("huge", SubscribedTopicNames=[f"{number:0200}" for number in range(10_000)])
@@ -64,6 +119,7 @@ class Story:
         before = self.describe("crowd")
         self.broker.kill()
         self.broker.start()
+        self.connections = raw_group.connect(self.broker.bootstrap, 1)
         wait_until(lambda: self.describe("crowd") == before, "the same group")
 
     def records(self):
@@ -82,12 +138,17 @@ class Story:
 
 
 def main():
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     suite = Suite("bad-input-groups")
     with suite.story(), Strandline({"group.consumer.session.timeout.ms": "600000", "group.consumer.max.session.timeout.ms": "600000"}) as broker:
         story = Story(broker)
         for name, body in (("invalid, huge and exponential regular expressions", story.expressions), ("oversized subscriptions", story.oversized),
                            ("DumpLogSegments decodes the records", story.records), (f"{MEMBERS} members join at once", story.crowd),
-                           ("the group survives kill -9", story.crash), ("the error for group.version=0 names the remedy", story.disabled)):
+                           ("the group survives kill -9", story.crash),
+                           (f"{MEMBERS} classic members join at once", story.classic_crowd),
+                           (f"{MEMBERS} members join at once with different expressions", story.many_expressions),
+                           ("an expression that needs too much CPU time is refused", story.slow_expression),
+                           ("the error for group.version=0 names the remedy", story.disabled)):
             with suite.check(name):
                 body()
         brokers.check_log(suite, broker)

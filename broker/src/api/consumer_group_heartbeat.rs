@@ -1,10 +1,7 @@
 //! ConsumerGroupHeartbeat (68). Rules: N-1 … N-27.
 
-use std::sync::Arc;
-
 use strandline_group_coordinator::{
-    Cluster, ConsumerHeartbeatReply, ConsumerHeartbeatRequest, GroupError, MatchedTopics, Reply,
-    Request, TopicPattern,
+    ConsumerHeartbeatReply, ConsumerHeartbeatRequest, GroupError, Reply, Request,
 };
 use strandline_types::AclOperation::Describe;
 use strandline_types::{Resource, TopicId};
@@ -12,6 +9,7 @@ use strandline_wire::messages::consumer_group_heartbeat_response::{Assignment, T
 use strandline_wire::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
 use strandline_wire::{ErrorCode, StrBytes};
 
+use super::matching_topics;
 use crate::api::context::{RequestContext, some_text, text};
 use crate::error_codes;
 use crate::features::{self, GROUPS_DISABLED};
@@ -59,9 +57,8 @@ async fn heartbeat(
         access.map_err(|code| (code, None))?;
     }
     let mut request = convert(context, request);
-    if let Some(regex) = groups.regex_to_match(&request) {
-        request.matched = Some(match_topics(context, regex).await?);
-    }
+    let matched = matching_topics::find(context, &request).await;
+    request.matched = matched.map_err(|why| (ErrorCode::InvalidRegularExpression, Some(why)))?;
     let outcome = match groups.submit(Request::ConsumerHeartbeat(request)).await {
         Ok(Reply::ConsumerHeartbeat(outcome)) => outcome,
         Ok(_) => Err(GroupError::UnknownServerError.into()),
@@ -96,29 +93,7 @@ fn convert(
                 .collect()
         }),
         requires_member_id: context.version() >= 1,
+        viewer: matching_topics::viewer(context),
         matched: None,
     }
-}
-
-/// Finds the matching topics that the client may describe (N-3). It runs on the CPU pool, because
-/// the client chooses how expensive the expression is.
-async fn match_topics(context: &RequestContext, regex: String) -> Result<MatchedTopics, Failure> {
-    let view = context.broker.groups.cluster();
-    let (searched, expression) = (Arc::clone(&view), regex.clone());
-    let search = context.broker.cpu.run(move || {
-        let pattern = TopicPattern::new(&expression)?;
-        let names = searched.image.topics().iter().map(|topic| topic.name());
-        let names = names.filter(|name| pattern.matches(name));
-        Ok(names.map(ToString::to_string).collect::<Vec<_>>())
-    });
-    let found: Result<_, strandline_group_coordinator::InvalidPattern> =
-        (search.await).map_err(|_| (ErrorCode::CoordinatorNotAvailable, None))?;
-    let mut topics =
-        found.map_err(|error| (ErrorCode::InvalidRegularExpression, Some(error.to_string())))?;
-    topics.retain(|name| context.may_quietly(Describe, Resource::topic(name)));
-    Ok(MatchedTopics {
-        regex,
-        topics: topics.into_iter().collect(),
-        names_version: view.names_version(),
-    })
 }

@@ -10,6 +10,7 @@ mod convert;
 mod describe;
 mod group;
 mod heartbeat;
+mod matches;
 mod member;
 mod messages;
 mod reconcile;

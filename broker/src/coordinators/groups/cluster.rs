@@ -5,13 +5,15 @@ use std::sync::Arc;
 use strandline_config::LiveConfig;
 use strandline_group_coordinator::{Cluster, Timing};
 use strandline_metadata::{ConfigResource, Image, ImageChanges};
-use strandline_types::TopicId;
+use strandline_types::{ResourceType, TopicId};
 
 #[derive(Debug)]
 pub(crate) struct ClusterView {
     pub(crate) image: Arc<Image>,
     /// The offset of the first image with the current topic names and ACLs.
     names_version: i64,
+    /// Whether the topics that a principal may describe can depend on its address.
+    pub(crate) has_acls_for_hosts: bool,
     config: Arc<LiveConfig>,
 }
 
@@ -19,6 +21,7 @@ impl ClusterView {
     pub(super) fn new(image: Arc<Image>, config: Arc<LiveConfig>) -> Self {
         Self {
             names_version: image.offset(),
+            has_acls_for_hosts: has_acls_for_hosts(&image),
             image,
             config,
         }
@@ -27,12 +30,27 @@ impl ClusterView {
     /// Returns the view of a newer image.
     pub(super) fn next(&self, image: Arc<Image>) -> Self {
         let changes = ImageChanges::between(&self.image, &image);
-        let mut next = Self::new(image, Arc::clone(&self.config));
-        if changes.created.is_empty() && changes.deleted.is_empty() && !changes.acls {
-            next.names_version = self.names_version;
+        let has_same_names = changes.created.is_empty() && changes.deleted.is_empty();
+        Self {
+            names_version: match has_same_names && !changes.acls {
+                true => self.names_version,
+                false => image.offset(),
+            },
+            has_acls_for_hosts: match changes.acls {
+                true => has_acls_for_hosts(&image),
+                false => self.has_acls_for_hosts,
+            },
+            image,
+            config: Arc::clone(&self.config),
         }
-        next
     }
+}
+
+fn has_acls_for_hosts(image: &Image) -> bool {
+    let patterns = image.acls().iter();
+    let of_topics = patterns.filter(|(resource, ..)| resource.kind == ResourceType::Topic);
+    let mut entries = of_topics.flat_map(|(.., entries)| entries);
+    entries.any(|entry| entry.host != "*")
 }
 
 impl Cluster for ClusterView {

@@ -140,13 +140,12 @@ fn reply_to_joins(group: &mut ClassicGroup, context: &mut Context<'_>) {
     for member in group.members.values_mut() {
         member.is_new = false;
         member.has_synced = false;
-        waiting.extend(
-            member
-                .parked_join
-                .take()
-                .map(|id| (id, Arc::clone(&member.id))),
-        );
-        context.restart_session(&group.id, member);
+        // G-6: the session of an absent static member keeps running. Otherwise a series of
+        // rebalances could keep a dead member in the group.
+        if let Some(id) = member.parked_join.take() {
+            waiting.push((id, Arc::clone(&member.id)));
+            context.restart_session(&group.id, member);
+        }
     }
     for (request, member_id) in waiting {
         context.reply_join(request, group.join_reply(&member_id));

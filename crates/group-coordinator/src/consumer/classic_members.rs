@@ -101,7 +101,7 @@ pub(super) fn with_classic(
         rack_id: subscription.rack_id,
         subscription: Arc::new(Subscription {
             names: subscription.topics,
-            regex: String::new(),
+            ..Subscription::default()
         }),
         classic: Some(classic),
         ..details

@@ -53,24 +53,26 @@ fn adopt_members(
     cluster: &dyn Cluster,
 ) -> Result<(), &'static str> {
     // Assignors of clients may give a partition to several members. Only one of them keeps it.
-    let unowned = |group: &ConsumerGroup, partitions: &TopicPartitions| -> Held {
+    let unowned = |group: &ConsumerGroup, partitions: &TopicPartitions, epoch: i32| -> Held {
         let is_free = |id: &PartitionId| !group.owned.contains(id);
         let partitions = flatten(partitions).filter(is_free);
-        partitions.map(|id| (id, old.generation)).collect()
+        partitions.map(|id| (id, epoch)).collect()
     };
     let mut claims = Vec::new();
     for member in old.members.values() {
         let (details, claimed) = details_of(member, cluster)?;
         let mut adopted = Member::new(Arc::clone(&member.id), details);
-        (adopted.current.epoch, adopted.current.previous_epoch) = (old.generation, old.generation);
-        adopted.current.assigned = unowned(group, &assignment_of(member, cluster)?);
+        // A member that has not rejoined since a downgrade does not know the generation.
+        let epoch = member.former_epoch.unwrap_or(old.generation);
+        (adopted.current.epoch, adopted.current.previous_epoch) = (epoch, epoch);
+        adopted.current.assigned = unowned(group, &assignment_of(member, cluster)?, epoch);
         adopted.target = adopted.current.assigned.keys().copied().collect();
         group.insert(adopted);
-        claims.push((&member.id, claimed));
+        claims.push((&member.id, claimed, epoch));
     }
     // During a cooperative rebalance, a member owns partitions that are in no assignment.
-    for (id, claimed) in claims {
-        let revoking = unowned(group, &claimed);
+    for (id, claimed, epoch) in claims {
+        let revoking = unowned(group, &claimed, epoch);
         if let Some(member) = group.members.get(id).filter(|_| !revoking.is_empty()) {
             let mut current = member.current.clone();
             (current.state, current.revoking) = (MemberState::Unrevoked, revoking);

@@ -8,14 +8,13 @@ use std::sync::Arc;
 use bytes::Bytes;
 use strandline_coordinator::RecordError;
 
+use super::matches::MatchesByViewer;
 use super::member::Member;
 use super::messages::Rejection;
 use crate::context::Context;
 use crate::error::GroupError;
 use crate::query::GroupState;
-use crate::records::{
-    ConsumerKey, Current, Details, Epoch, Matches, PartitionId, Subscription, Value,
-};
+use crate::records::{ConsumerKey, Current, Details, Epoch, PartitionId, Subscription, Value};
 
 /// The epoch of a new group, as in Kafka. Members join with 0.
 pub(super) const FIRST_EPOCH: i32 = 1;
@@ -36,7 +35,7 @@ pub(crate) struct ConsumerGroup {
     pub(super) static_members: BTreeMap<String, Arc<str>>,
     /// The distinct subscriptions, and the number of members that have each.
     pub(super) subscriptions: BTreeMap<Arc<Subscription>, usize>,
-    pub(super) matches: BTreeMap<Arc<str>, Matches>,
+    pub(super) matches: BTreeMap<Arc<str>, MatchesByViewer>,
     /// The partitions that a member has been assigned or is revoking (N-24).
     pub(crate) owned: BTreeSet<PartitionId>,
     /// The keys whose records are out of date, until the writer takes them.
@@ -222,10 +221,7 @@ impl ConsumerGroup {
             return;
         }
         self.subscriptions.remove(subscription);
-        let regex = &*subscription.regex;
-        if !regex.is_empty() && !self.uses_regex(regex) && self.matches.remove(regex).is_some() {
-            self.changed.insert(ConsumerKey::Regex(regex.into()));
-        }
+        self.drop_matches(subscription);
     }
 
     pub(super) fn uses_regex(&self, regex: &str) -> bool {
@@ -237,14 +233,13 @@ impl ConsumerGroup {
         &'a self,
         subscription: &'a Subscription,
     ) -> impl Iterator<Item = &'a str> {
-        let matched = self.matches.get(&*subscription.regex);
-        let matched = matched.into_iter().flat_map(|matches| &matches.topics);
+        let matched = self.matched(subscription).into_iter().flatten();
         subscription.names.iter().chain(matched).map(String::as_str)
     }
 
     pub(super) fn includes(&self, subscription: &Subscription, topic: &str) -> bool {
-        let matched = self.matches.get(&*subscription.regex);
-        subscription.names.contains(topic) || matched.is_some_and(|it| it.topics.contains(topic))
+        let matched = self.matched(subscription);
+        subscription.names.contains(topic) || matched.is_some_and(|it| it.contains(topic))
     }
 
     /// Returns true if any member subscribes to the topic (G-59).
@@ -285,7 +280,7 @@ impl ConsumerGroup {
             ConsumerKey::Target(id) => member(id).map(|member| member.target.encode()),
             ConsumerKey::Current(id) => member(id).map(|member| member.current.encode()),
             // A huge list is not stored. The next coordinator matches the expression again.
-            ConsumerKey::Regex(regex) => (self.matches.get(regex).map(Value::encode))
+            ConsumerKey::Regex(regex) => (self.stored_matches(regex).map(|it| it.encode()))
                 .filter(|value| !value.as_ref().is_ok_and(|it| it.len() > MAX_VALUE_BYTES)),
         };
         value.transpose()

@@ -188,12 +188,20 @@ fn updated(old: &Details, request: ConsumerHeartbeatRequest) -> Details {
         0 => &none,
         _ => &*old.subscription,
     };
+    let is_same_viewer = kept.regex.is_empty() || kept.viewer == request.viewer;
     let subscription = match (request.topic_names, request.topic_regex) {
-        (None, None) => Arc::clone(&old.subscription),
-        (names, regex) => Arc::new(Subscription {
-            names: names.unwrap_or_else(|| kept.names.clone()),
-            regex: regex.unwrap_or_else(|| kept.regex.clone()),
-        }),
+        (None, None) if is_same_viewer => Arc::clone(&old.subscription),
+        (names, regex) => {
+            let regex = regex.unwrap_or_else(|| kept.regex.clone());
+            Arc::new(Subscription {
+                names: names.unwrap_or_else(|| kept.names.clone()),
+                viewer: match regex.is_empty() {
+                    true => String::new(),
+                    false => request.viewer,
+                },
+                regex,
+            })
+        }
     };
     Details {
         instance_id: None,

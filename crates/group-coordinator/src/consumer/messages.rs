@@ -41,6 +41,8 @@ pub struct ConsumerHeartbeatRequest {
     pub owned: Option<TopicPartitions>,
     /// True from version 1, in which the client chooses its member id.
     pub requires_member_id: bool,
+    /// Equal for clients that may describe the same topics. They share the matches of an expression.
+    pub viewer: String,
     /// The caller's answer to [`GroupShard::regex_to_match`](crate::GroupShard::regex_to_match).
     pub matched: Option<MatchedTopics>,
 }

@@ -76,7 +76,9 @@ impl StoredGroup {
                     names_version: i64::MIN,
                     ..matches
                 };
-                group.matches.insert(regex, matches);
+                group
+                    .matches
+                    .insert(regex, [(String::new(), matches)].into());
             }
         }
         group.changed.clear();

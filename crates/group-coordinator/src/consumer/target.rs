@@ -12,7 +12,7 @@ use super::messages::MatchedTopics;
 use crate::cluster::Cluster;
 use crate::config::GroupConfig;
 use crate::context::Context;
-use crate::records::{ConsumerKey, Details, Epoch, Matches};
+use crate::records::{ConsumerKey, Details, Epoch};
 
 impl ConsumerGroup {
     /// Stores what a member has said, and bumps the group epoch if that can change the target.
@@ -24,11 +24,24 @@ impl ConsumerGroup {
         matched: Option<MatchedTopics>,
         context: &Context<'_>,
     ) -> bool {
-        let old_vote = self.members.get(id).map(|member| &member.details.assignor);
-        let is_new_vote = old_vote != Some(&details.assignor);
+        let Some(old) = self.members.get(id).map(|member| &member.details) else {
+            return false;
+        };
+        let is_new_vote = old.assignor != details.assignor;
         let old_assignor = is_new_vote.then(|| self.assignor(context.config));
-        let has_new_subscription = self.set_details(id, details);
-        let has_new_matches = matched.is_some_and(|it| self.set_matches(it, context.now_ms));
+        let (old, new) = (&old.subscription, Arc::clone(&details.subscription));
+        // After a failover, each member gets its viewer back. That alone needs no new target.
+        let is_new_viewer =
+            old.viewer != new.viewer && old.regex == new.regex && old.names == new.names;
+        let old_topics = is_new_viewer.then(|| self.matched(old).cloned());
+        let is_shared = self.matched(&new).is_some();
+        let mut has_new_subscription = self.set_details(id, details);
+        let mut has_new_matches =
+            matched.is_some_and(|it| self.set_matches(&new, it, context.now_ms));
+        if let Some(old_topics) = old_topics {
+            has_new_subscription = old_topics.as_ref() != self.matched(&new);
+            has_new_matches &= is_shared;
+        }
         if has_new_subscription
             || has_new_matches
             || old_assignor.is_some_and(|old| old != self.assignor(context.config))
@@ -36,35 +49,6 @@ impl ConsumerGroup {
             self.bump_epoch();
         }
         has_new_subscription
-    }
-
-    /// Returns true if the expression has no matches yet, or if they may be out of date.
-    pub(crate) fn must_match(&self, regex: &str, names_version: i64, oldest_ms: i64) -> bool {
-        self.matches.get(regex).is_none_or(|matches| {
-            matches.names_version < names_version || matches.timestamp_ms < oldest_ms
-        })
-    }
-
-    /// Returns true if the expression now matches other topics.
-    fn set_matches(&mut self, matched: MatchedTopics, now_ms: i64) -> bool {
-        let old = self.matches.get(&*matched.regex);
-        // Two heartbeats may have searched different versions of the metadata at the same time.
-        let is_outdated = old.is_some_and(|old| old.names_version > matched.names_version);
-        if is_outdated || !self.uses_regex(&matched.regex) {
-            return false;
-        }
-        let is_changed = old.is_none_or(|old| old.topics != matched.topics);
-        let regex: Arc<str> = matched.regex.into();
-        if is_changed {
-            self.changed.insert(ConsumerKey::Regex(Arc::clone(&regex)));
-        }
-        let matches = Matches {
-            topics: matched.topics,
-            names_version: matched.names_version,
-            timestamp_ms: now_ms,
-        };
-        self.matches.insert(regex, matches);
-        is_changed
     }
 
     /// Returns the assignor with the most votes. In a tie, the order of the setting decides.

@@ -159,6 +159,8 @@ pub(crate) struct Subscription {
     pub(crate) names: BTreeSet<String>,
     /// Empty if there is none.
     pub(crate) regex: String,
+    /// Whose permissions limit the matches of `regex`. It is not stored.
+    pub(crate) viewer: String,
 }
 
 /// What a member has said about itself.
@@ -222,6 +224,7 @@ impl Value for Details {
                 regex: reader
                     .nullable_string("regular expression")?
                     .unwrap_or_default(),
+                viewer: String::new(),
             }),
             rebalance_timeout_ms: reader.i32("rebalance timeout")?,
             assignor: reader.nullable_string("assignor")?,

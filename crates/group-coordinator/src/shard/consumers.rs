@@ -15,6 +15,7 @@ use crate::context::Context;
 use crate::error::GroupError;
 use crate::group::{Group, Protocol, get_or_insert};
 use crate::query::GroupState;
+use crate::records::Matches;
 use crate::reply::{Effects, Reply};
 use crate::request::Request;
 
@@ -28,27 +29,41 @@ impl GroupShard {
     }
 
     /// Returns the member's regular expression if the caller must match it against all topics. The
-    /// caller does that without a lock, and sets [`ConsumerHeartbeatRequest::matched`].
+    /// caller does that without a lock, and sets [`ConsumerHeartbeatRequest::matched`]. If it does
+    /// not, the group keeps its last result. Without one, the member gets a retriable error.
     pub fn regex_to_match(
         &self,
         request: &ConsumerHeartbeatRequest,
         names_version: i64,
         now_ms: i64,
     ) -> Option<String> {
-        let group = self
-            .groups
-            .get(&*request.group_id)
-            .and_then(Group::consumer);
-        let member = group.and_then(|group| group.members.get(&*request.member_id));
-        let stored = member.map(|member| &member.details.subscription.regex);
-        let regex = request.topic_regex.as_ref().or(stored)?;
+        let (regex, matches) = self.regex_of(request)?;
         let oldest_ms = now_ms.saturating_sub(self.config.regex_refresh_interval_ms);
         let is_needed = self.is_active()
-            && (request.member_epoch == 0 || request.member_epoch > 0 && member.is_some())
-            && !regex.is_empty()
-            && group.is_none_or(|group| group.must_match(regex, names_version, oldest_ms))
+            && matches
+                .is_none_or(|it| it.names_version < names_version || it.timestamp_ms < oldest_ms)
             && consumer::check_request(request, &self.config).is_ok();
-        is_needed.then(|| regex.clone())
+        is_needed.then(|| regex.to_owned())
+    }
+
+    /// Returns the expression that the member has after this heartbeat, and its last result.
+    fn regex_of<'a>(
+        &'a self,
+        request: &'a ConsumerHeartbeatRequest,
+    ) -> Option<(&'a str, Option<&'a Matches>)> {
+        let group = self.groups.get(&*request.group_id);
+        let group = group.and_then(Group::consumer);
+        let sent = request.topic_regex.as_ref();
+        let regex = match request.member_epoch {
+            ..0 => return None,
+            0 => sent?,
+            _ => {
+                let member = group?.members.get(&*request.member_id)?;
+                sent.unwrap_or(&member.details.subscription.regex)
+            }
+        };
+        let matches = || group?.matches_for(regex, &request.viewer);
+        (!regex.is_empty()).then(|| (regex.as_str(), matches()))
     }
 
     /// Describes one group for ConsumerGroupDescribe.
@@ -76,6 +91,13 @@ impl GroupShard {
         now_ms: i64,
         effects: &mut Effects,
     ) {
+        if let Some((regex, None)) = self.regex_of(&request)
+            && request.matched.as_ref().is_none_or(|it| it.regex != regex)
+        {
+            let why = "the broker is busy with other regular expressions";
+            let rejection = GroupError::CoordinatorLoadInProgress.because(why);
+            return effects.reply(id, Reply::ConsumerHeartbeat(Err(rejection)));
+        }
         let group_id = request.group_id.clone();
         if request.member_epoch == 0 {
             get_or_insert(&mut self.groups, &group_id);

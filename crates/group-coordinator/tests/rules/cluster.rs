@@ -72,7 +72,8 @@ impl Harness {
         self
     }
 
-    /// Matches the regular expression first, as the broker does.
+    /// Matches the regular expression first, as the broker does. In tests, a viewer is a list of
+    /// the topics that it may not describe.
     pub(crate) fn send_beat(&mut self, mut request: ConsumerHeartbeatRequest) -> RequestId {
         let names_version = self.cluster.version;
         let regex = self
@@ -80,7 +81,8 @@ impl Harness {
             .regex_to_match(&request, names_version, self.now_ms);
         request.matched = regex.map(|regex| {
             let pattern = TopicPattern::new(&regex).unwrap();
-            let topics = self.cluster.topics.keys().filter(|it| pattern.matches(it));
+            let names = self.cluster.topics.keys();
+            let topics = names.filter(|it| pattern.matches(it) && !request.viewer.contains(*it));
             MatchedTopics {
                 topics: topics.cloned().collect(),
                 regex,

@@ -1,12 +1,13 @@
 //! Tests of consumer groups: joining, reconciliation, fencing, static members and offsets.
 
 use strandline_group_coordinator::GroupError::{
-    FencedInstanceId, FencedMemberEpoch, GroupIdNotFound, GroupMaxSizeReached,
-    GroupSubscribedToTopic, InvalidRequest, NonEmptyGroup, StaleMemberEpoch, UnknownMemberId,
-    UnknownServerError, UnreleasedInstanceId, UnsupportedAssignor, UnsupportedVersion,
+    CoordinatorLoadInProgress, FencedInstanceId, FencedMemberEpoch, GroupIdNotFound,
+    GroupMaxSizeReached, GroupSubscribedToTopic, InvalidRequest, NonEmptyGroup, StaleMemberEpoch,
+    UnknownMemberId, UnknownServerError, UnreleasedInstanceId, UnsupportedAssignor,
+    UnsupportedVersion,
 };
 use strandline_group_coordinator::{
-    ConsumerHeartbeatRequest, GroupConfig, GroupState, ListGroupsFilter, OffsetFetchQuery,
+    ConsumerHeartbeatRequest, GroupConfig, GroupState, ListGroupsFilter, OffsetFetchQuery, Request,
 };
 
 use crate::cluster::{beat, joining, member_commit, of_instance, owning};
@@ -154,6 +155,70 @@ fn the_assignment_follows_the_topics() {
     assert_eq!(h.beat(beat("a", 3)), Ok((4, Some(vec![0, 1, 0]))));
     h.set_topic("u", 0);
     assert_eq!(h.beat(beat("a", 4)), Ok((4, Some(vec![0, 1]))));
+}
+
+fn viewing(hidden: &str, request: ConsumerHeartbeatRequest) -> ConsumerHeartbeatRequest {
+    ConsumerHeartbeatRequest {
+        viewer: format!("-{hidden}"),
+        topic_names: None,
+        topic_regex: (request.member_epoch == 0).then(|| "[t-u]".into()),
+        ..request
+    }
+}
+
+// N-3
+#[test]
+fn members_with_the_same_expression_get_only_the_topics_that_each_may_describe() {
+    let mut h = Harness::new().with_topic(4);
+    assert_eq!(h.beat(viewing("t", joining("a"))), Ok((2, Some(vec![]))));
+    let all = Some(vec![0, 1, 2, 3]);
+    assert_eq!(h.beat(viewing("", joining("b"))), Ok((3, all)));
+    assert_eq!(h.beat(viewing("t", joining("c"))), Ok((4, Some(vec![]))));
+    h.fail_over();
+    // The assignor runs while the new coordinator knows only the permissions of `a`.
+    assert_eq!(h.beat(viewing("t", beat("a", 2))), Ok((5, None)));
+    assert_eq!(h.beat(viewing("t", beat("c", 4))), Ok((6, None)));
+    assert_eq!(h.beat(viewing("", beat("b", 3))), Ok((6, None)));
+}
+
+// N-3
+#[test]
+fn a_failover_does_not_rebalance_members_with_the_same_permissions() {
+    let mut h = Harness::new().with_topic(1);
+    h.beat(viewing("u", joining("a"))).unwrap();
+    h.beat(viewing("u", joining("b"))).unwrap();
+    h.fail_over();
+    assert_eq!(h.beat(viewing("u", beat("a", 2))), Ok((3, None)));
+    assert_eq!(h.beat(viewing("u", beat("b", 3))), Ok((3, None)));
+}
+
+// N-3, N-27
+#[test]
+fn a_static_member_does_not_inherit_topics_that_it_may_not_describe() {
+    let mut h = Harness::new();
+    h.cluster.assignment_interval_ms = 1_000;
+    h.set_topic("t", 1);
+    let mut send = |hidden, request| h.beat(of_instance("i", viewing(hidden, request)));
+    assert_eq!(send("", joining("a")), Ok((2, Some(vec![0]))));
+    send("", beat("a", -2)).unwrap();
+    assert_eq!(send("t", joining("b")), Ok((2, Some(vec![]))));
+}
+
+// N-3
+#[test]
+fn a_busy_broker_delays_a_new_expression_and_keeps_the_result_of_an_old_one() {
+    let mut h = Harness::new().with_topic(1);
+    let unmatched = |h: &mut Harness, request| {
+        let id = h.send(Request::ConsumerHeartbeat(viewing("", request)));
+        h.beat_reply(id).map(|it| (it.member_epoch, it.assignment))
+    };
+    let outcome = unmatched(&mut h, joining("a"));
+    assert_eq!(outcome, Err(CoordinatorLoadInProgress));
+    assert!(h.shard.summaries().is_empty());
+    h.beat(viewing("", joining("a"))).unwrap();
+    h.set_topic("u", 1);
+    assert_eq!(unmatched(&mut h, beat("a", 2)), Ok((2, None)));
+    assert_eq!(h.beat(viewing("", beat("a", 2))), Ok((3, Some(vec![0, 0]))));
 }
 
 #[test]

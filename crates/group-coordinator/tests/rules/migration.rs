@@ -80,6 +80,19 @@ fn a_group_is_upgraded_and_downgraded_while_its_member_commits() {
     assert_eq!(h.fetch("t", 0).offset, 8);
 }
 
+// G-52
+#[test]
+fn a_member_keeps_its_epoch_if_the_group_is_upgraded_again_before_it_rejoins() {
+    let mut h = Harness::new().with_topic(2);
+    let assignment = classic_assignment(&of_t(&[0, 1]));
+    let id = classic_group(&mut h, cooperative("", &[]), assignment);
+    h.beat(joining("new")).unwrap();
+    h.beat(beat("new", -1)).unwrap();
+    h.beat(joining("restarted")).unwrap();
+    assert_eq!(h.commit(commit(1, &id, 7)), None);
+    assert_eq!(h.heartbeat(1, &id), Err(RebalanceInProgress));
+}
+
 // N-24
 #[test]
 fn an_upgrade_respects_partitions_that_a_cooperative_member_is_revoking() {

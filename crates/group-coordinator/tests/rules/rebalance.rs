@@ -205,6 +205,23 @@ fn silent_static_members_stay() {
     assert_eq!(harness.join_reply(parked).members.len(), 2);
 }
 
+// G-6, G-40
+#[test]
+fn a_rebalance_does_not_renew_the_session_of_a_silent_static_member() {
+    let mut harness = Harness::new();
+    let impatient = |request: JoinRequest| JoinRequest {
+        rebalance_timeout_ms: 6_000,
+        ..request
+    };
+    let joins = vec![impatient(join("")), impatient(join_static("", "i"))];
+    let (ids, _) = harness.stable_group_of(joins);
+    harness.park(impatient(join(&ids[0])));
+    harness.run_for(SESSION_MS - 1);
+    assert_eq!(harness.describe().members.len(), 2);
+    harness.run_for(1);
+    assert_eq!(harness.describe().members.len(), 1);
+}
+
 // G-6: if only static members remain and none rejoins, the join phase lasts until their sessions
 // expire.
 #[test]

@@ -36,6 +36,7 @@ fn values_match_kafka_encoding() {
         subscription: Arc::new(Subscription {
             names,
             regex: "r".into(),
+            viewer: String::new(),
         }),
         rebalance_timeout_ms: 3,
         assignor: Some("range".into()),
