@@ -1,6 +1,7 @@
 """Rolls the members of one group per client library from the classic protocol to the consumer protocol and back, under load.
 
-The coordinator's broker is killed in each stage. A library without the consumer protocol is replaced by librdkafka for those stages, so its
+The coordinator's broker is killed in each step of the roll, while the new members join. It is also killed while a static member of each
+protocol restarts, and all other groups are stable. A library without the consumer protocol is replaced by librdkafka for those steps, so its
 remaining member runs as a classic member of a consumer group.
 """
 
@@ -28,10 +29,11 @@ TOPIC, PARTITIONS = "events", 4
 SETTINGS = {**DEFAULTS, "offsets.topic.num.partitions": "1", "group.consumer.min.heartbeat.interval.ms": "100",
             "group.consumer.heartbeat.interval.ms": "500"}
 STICKY = "partition.assignment.strategy=org.apache.kafka.clients.consumer.CooperativeStickyAssignor"
+STATIC = "java-static"
 # Each group has a library, and the settings of its classic members.
 GROUPS = {
     "java-cooperative": ("java", ["heartbeat.interval.ms=500", STICKY]),
-    "java-static": ("java", ["heartbeat.interval.ms=500"]),
+    STATIC: ("java", ["heartbeat.interval.ms=500"]),
     "librdkafka": ("confluent-kafka", ["heartbeat.interval.ms=500", "partition.assignment.strategy=cooperative-sticky"]),
     **{name: (name, []) for name in ("franz-go", "sarama", "kafkajs", "kafka-python", "aiokafka")}}
 WITH_BOTH_PROTOCOLS = ("java", "confluent-kafka", "franz-go")
@@ -82,30 +84,33 @@ class Story:
     def coordinator(self):
         return self.cluster.leader("__consumer_offsets")
 
-    def replace(self, slot, protocol, groups=None):
-        """Stops the member in this slot of each group, and starts another one."""
-        old = [self.running.pop((group, slot)) for group in groups or self.groups if (group, slot) in self.running]
+    def stop(self, slot, groups):
+        """Stops the member in this slot of each group."""
+        old = [self.running.pop((group, slot)) for group in groups]
         for member in old:
             member.process.stdin.close()
         for member in old:
             member.await_exit()
-        for group in groups or self.groups:
+
+    def start(self, slot, protocol, groups):
+        for group in groups:
             library, settings = GROUPS[group]
             if protocol == "consumer":
                 library, settings = library if library in WITH_BOTH_PROTOCOLS else "confluent-kafka", ["group.protocol=consumer"]
-            instance = [f"group.instance.id=instance-{slot}"] if group == "java-static" else []
+            instance = [f"group.instance.id=instance-{slot}"] if group == STATIC else []
             command = SARAMA if library == "sarama" else COMMANDS[library]
             self.running[group, slot] = Member([*command, self.cluster.bootstrap, "follow", TOPIC, group, *settings, *instance])
             self.all[group].append(self.running[group, slot])
 
     def settle(self, kind):
-        """Waits until each group is stable and of this kind, and each member reads two partitions."""
+        """Waits until each group is stable and of this kind, and each member reads two partitions and commits."""
         def is_stable():
             listed = {each["GroupId"]: (each["GroupType"], each["GroupState"]) for each in self.ask("ListGroups", 5, {})["Groups"]}
             equal(listed, dict.fromkeys(self.groups, (kind, "Stable")), "the groups")
             return True
 
         read_before = {key: len(member.records["read"]) for key, member in self.running.items()}
+        committed_before = {key: len(member.records["committed"]) for key, member in self.running.items()}
         stuck = [self.groups[0]]
 
         def all_read():
@@ -114,18 +119,19 @@ class Story:
                     raise SystemExit(member.complaint())
             for group in self.groups:
                 newest = [{partition for partition, _ in self.running[group, slot].records["read"][read_before[group, slot]:][-60:]} for slot in (0, 1)]
-                if not len(newest[0]) == len(newest[1]) == 2 or newest[0] & newest[1]:
+                have_committed = all(len(self.running[group, slot].records["committed"]) > committed_before[group, slot] for slot in (0, 1))
+                if not len(newest[0]) == len(newest[1]) == 2 or newest[0] & newest[1] or not have_committed:
                     stuck[:] = group, newest
                     return False
             return True
 
         try:
-            wait_until(lambda: all_read() and is_stable(), "all members to read", self.timeout, 0.25)
+            wait_until(lambda: all_read() and is_stable(), "all members to read and commit", self.timeout, 0.25)
         except Failed as error:
             group = stuck[0]
             details = [self.ask("ConsumerGroupDescribe", 1, {"GroupIds": [group]}), self.ask("DescribeGroups", 5, {"Groups": [group]}),
                        *(self.running[group, slot].complaint() for slot in (0, 1))]
-            raise Failed("\n".join(map(str, (error, f"the last group that did not read, and its partitions: {stuck}", *details)))) from None
+            raise Failed("\n".join(map(str, (error, f"the last group that did not read or commit, and its partitions: {stuck}", *details)))) from None
 
     def committed(self):
         topics = [{"Name": TOPIC, "PartitionIndexes": [*range(PARTITIONS)]}]
@@ -133,19 +139,54 @@ class Story:
         equal(messages.errors(response), set(), "errors of OffsetFetch")
         return {(group["GroupId"], each["PartitionIndex"]): each["CommittedOffset"] for group in response["Groups"] for each in group["Topics"][0]["Partitions"]}
 
-    def kill_coordinator(self, kind):
-        self.cluster.await_in_sync()
-        node = self.coordinator()
+    def kill_coordinator(self, node):
+        """Checks that the next coordinator has each acknowledged commit, and starts the broker again."""
         self.cluster.kill(node)
-        # Members keep reading without a coordinator. Only new commits show that they have found the next one.
-        before = wait_until(self.committed, "the next coordinator", self.timeout)
+        acknowledged = {}
+        for group, members in self.all.items():
+            for partition, offset in (each for member in members for each in member.records["committed"][:]):
+                acknowledged[group, partition] = max(offset + 1, acknowledged.get((group, partition), 0))
+        stored = wait_until(self.committed, "the next coordinator", self.timeout)
+        equal({key: (stored[key], offset) for key, offset in acknowledged.items() if stored[key] < offset}, {}, "lost commits")
         self.cluster.start(node)
-        wait_until(lambda: equal([key for key, offset in self.committed().items() if offset <= before[key]], [], "partitions without a commit") or True,
-                   "commits", self.timeout, 0.25)
-        self.settle(kind)
+
+    def describe(self, group):
+        """Returns a group of either kind."""
+        [described] = self.ask("ConsumerGroupDescribe", 1, {"GroupIds": [group]})["Groups"]
+        if described["ErrorCode"]:
+            [described] = self.ask("DescribeGroups", 6, {"Groups": [group]})["Groups"]
+        equal(described["ErrorCode"], 0, f"the error for {group}")
+        return described
+
+    def member_ids(self, group):
+        return {each["MemberId"] for each in self.describe(group)["Members"]}
 
     def epoch(self, group):
-        return self.ask("ConsumerGroupDescribe", 1, {"GroupIds": [group]})["Groups"][0]["GroupEpoch"]
+        """Returns the group epoch, or the generation. No API describes a generation, but a heartbeat must have it."""
+        described = self.describe(group)
+        if "GroupEpoch" in described:
+            return described["GroupEpoch"]
+        heartbeat = {"GroupId": group, "MemberId": described["Members"][0]["MemberId"]}
+        return next(each for each in range(1, 200) if self.ask("Heartbeat", 4, {**heartbeat, "GenerationId": each})["ErrorCode"] == 0)
+
+    def roll(self, slot, protocol, kind):
+        """Replaces one member of each group. Kills the coordinator as soon as it has admitted the new member of the first group."""
+        self.cluster.await_in_sync()
+        node, known = self.coordinator(), wait_until(lambda: self.member_ids(self.groups[0]), "the members")
+        self.stop(slot, self.groups)
+        self.start(slot, protocol, self.groups)
+        wait_until(lambda: self.member_ids(self.groups[0]) - known, "the new member", self.timeout)
+        self.kill_coordinator(node)
+        self.settle(kind)
+
+    def restart_static_member(self, kind):
+        self.cluster.await_in_sync()
+        node, epoch = self.coordinator(), wait_until(lambda: self.epoch(STATIC), "the epoch")
+        self.stop(0, [STATIC])
+        self.start(0, kind, [STATIC])
+        self.kill_coordinator(node)
+        self.settle(kind)
+        equal(wait_until(lambda: self.epoch(STATIC), "the epoch"), epoch, "the group epoch or the generation")
 
     def finish(self):
         self.is_done.set()
@@ -156,31 +197,23 @@ class Story:
             wait_until(lambda: produced == {each for member in members for each in member.records["read"]}, f"{group} to read every record", 60, 0.25)
             twice = Counter(each for member in members for each in member.records["committed"]).most_common(1)
             require(all(count == 1 for _, count in twice), f"{group} read and committed a record again after its commit: {twice}")
-            require(bool(twice) or GROUPS[group][0] not in WITH_BOTH_PROTOCOLS, f"{group} has committed nothing")
 
     def run(self, suite):
         equal(wire.create_topic(self.cluster.bootstrap, TOPIC, PARTITIONS)[0], 0, "the error of CreateTopics")
         self.producer.start()
         with suite.check("two classic members in each group", needed=True):
-            self.replace(0, "classic")
-            self.replace(1, "classic")
+            self.start(0, "classic", self.groups)
+            self.start(1, "classic", self.groups)
             self.settle("classic")
-        for name, slot, protocol, kind, must_kill in (("one member of each protocol", 0, "consumer", "consumer", True),
-                                                      ("only the consumer protocol", 1, "consumer", "consumer", True),
-                                                      ("a classic member joins a consumer group", 0, "classic", "consumer", False),
-                                                      ("the groups are classic again", 1, "classic", "classic", True)):
-            with suite.check(name, needed=True):
-                self.replace(slot, protocol)
-                self.settle(kind)
-            if must_kill:
-                with suite.check(f"{name}: the coordinator is killed", needed=True):
-                    self.kill_coordinator(kind)
-            if (slot, protocol) == (1, "consumer") and "java-static" in self.groups:
-                with suite.check("a static member restarts without a rebalance", needed=True):
-                    epoch = self.epoch("java-static")
-                    self.replace(0, "consumer", ["java-static"])
-                    self.settle(kind)
-                    equal(self.epoch("java-static"), epoch, "the group epoch")
+        for name, slot, protocol, kind in (("one member of each protocol", 0, "consumer", "consumer"),
+                                           ("only the consumer protocol", 1, "consumer", "consumer"),
+                                           ("a classic member joins a consumer group", 0, "classic", "consumer"),
+                                           ("the groups are classic again", 1, "classic", "classic")):
+            with suite.check(f"{name}, while the coordinator is killed", needed=True):
+                self.roll(slot, protocol, kind)
+            if slot == 1 and STATIC in self.groups:
+                with suite.check(f"a static member of a {kind} group restarts without a rebalance, while the coordinator is killed", needed=True):
+                    self.restart_static_member(kind)
         with suite.check("no record is missed, and none is read again after its commit"):
             self.finish()
         with suite.check("the brokers logged no unexpected warning"):

@@ -181,7 +181,22 @@ async function follow(topic, groupId) {
   const consumer = kafka.consumer({ groupId, heartbeatInterval: 500, sessionTimeout: 10000, maxWaitTimeInMs: 500 })
   await consumer.connect()
   await consumer.subscribe({ topic, fromBeginning: true })
-  await consumer.run({ eachMessage: async ({ partition, message }) => console.log(`read ${partition} ${message.offset}`) })
+  // The records of this generation that have no commit yet.
+  let pending = []
+  consumer.on(consumer.events.GROUP_JOIN, () => (pending = []))
+  consumer.on(consumer.events.COMMIT_OFFSETS, ({ payload }) => {
+    for (const { partition, offset } of payload.topics.flatMap((each) => each.partitions)) {
+      const isCommitted = (each) => each.partition === Number(partition) && each.offset < Number(offset)
+      for (const each of pending.filter(isCommitted)) console.log(`committed ${each.partition} ${each.offset}`)
+      pending = pending.filter((each) => !isCommitted(each))
+    }
+  })
+  await consumer.run({
+    eachMessage: async ({ partition, message }) => {
+      console.log(`read ${partition} ${message.offset}`)
+      pending.push({ partition, offset: Number(message.offset) })
+    },
+  })
   await new Promise((resolve) => process.stdin.on('end', resolve).resume())
   await consumer.disconnect()
 }

@@ -8,7 +8,8 @@
 
 `consume` starts at the group's committed offsets, or at the beginning. It writes COUNT records to ROWS, commits their offsets and exits.
 `follow` reads and commits until its standard input is closed, and then leaves the group. It prints `read PARTITION OFFSET` for each record.
-A library that cannot rebalance between a read and its commit also prints `committed PARTITION OFFSET` for each record of a successful commit.
+It prints `committed PARTITION OFFSET` for the records of an acknowledged commit, or at least for the last one. No rebalance may come between
+a read and its commit. So a record is reported as committed twice only if the group has read it again after its commit.
 
 The variable CLIENT_SECURITY may hold security settings: a JSON object with the setting names of Kafka's Java client. Each adapter translates
 them for its library. Stores are PEM files, and the key store contains both the key and the certificates.
@@ -82,6 +83,11 @@ def main(client):
         print(json.dumps(client.offsets(topic, int(partition), [int(each) for each in timestamps])))
     else:
         sys.exit(f"unknown command {verb}")
+
+
+def report(kind, messages):
+    for message in messages:
+        print(kind, message.partition, message.offset)
 
 
 def next_offsets(rows):

@@ -1,17 +1,33 @@
 """The aiokafka adapter."""
 
 import asyncio
+import logging
 
-from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, TopicPartition
+from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, ConsumerRebalanceListener, TopicPartition
 from aiokafka.admin import AIOKafkaAdminClient, NewTopic
 from aiokafka.abc import AbstractTokenProvider
+from aiokafka.errors import KafkaError
 
-from adapter import SECURITY, main, to_bytes, next_offsets, python_security, text
+from adapter import SECURITY, main, to_bytes, next_offsets, python_security, report, text
 
 
 class Token(AbstractTokenProvider):
     async def token(self):
         return SECURITY["sasl.password"]
+
+
+class Rebalances(ConsumerRebalanceListener):
+    """aiokafka rebalances in the background. This listener makes it wait while `blocked` is locked."""
+
+    def __init__(self):
+        self.blocked = asyncio.Lock()
+
+    async def on_partitions_revoked(self, revoked):
+        async with self.blocked:
+            pass
+
+    def on_partitions_assigned(self, assigned):
+        pass
 
 
 class Client:
@@ -71,12 +87,20 @@ class Client:
         return rows
 
     async def _follow(self, topic, group, _, is_running):
-        async with AIOKafkaConsumer(topic, **self.connection(), group_id=group, auto_offset_reset="earliest", heartbeat_interval_ms=500,
-                                    session_timeout_ms=30_000, auto_commit_interval_ms=500) as consumer:
+        async with AIOKafkaConsumer(**self.connection(), group_id=group, auto_offset_reset="earliest", heartbeat_interval_ms=500,
+                                    session_timeout_ms=30_000, enable_auto_commit=False) as consumer:
+            consumer.subscribe([topic], listener=(rebalances := Rebalances()))
             while is_running():
-                for batch in (await consumer.getmany(timeout_ms=200)).values():
-                    for message in batch:
-                        print("read", message.partition, message.offset)
+                if not (batches := await consumer.getmany(timeout_ms=200)):
+                    continue
+                async with rebalances.blocked:
+                    read = [message for batch in batches.values() for message in batch]
+                    report("read", read)
+                    try:
+                        await consumer.commit({where: batch[-1].offset + 1 for where, batch in batches.items()})
+                        report("committed", read)
+                    except KafkaError as error:
+                        logging.warning("a commit failed: %r", error)
 
     async def _offsets(self, topic, partition, timestamps):
         consumer = AIOKafkaConsumer(topic, **self.connection())

@@ -5,11 +5,11 @@ import logging
 
 from kafka import KafkaConsumer, KafkaProducer, TopicPartition
 from kafka.admin import KafkaAdminClient, NewTopic
-from kafka.errors import KafkaConnectionError
+from kafka.errors import KafkaConnectionError, KafkaError
 from kafka.structs import OffsetAndMetadata
 from kafka.net.sasl.oauth import AbstractTokenProvider
 
-from adapter import SECURITY, main, to_bytes, next_offsets, python_security, text
+from adapter import SECURITY, main, to_bytes, next_offsets, python_security, report, text
 
 
 def messages(consumer):
@@ -70,13 +70,18 @@ class Client:
         logging.basicConfig()
         logging.getLogger("kafka.coordinator").setLevel(logging.INFO)
         consumer = KafkaConsumer(topic, **self.connection(), group_id=group, auto_offset_reset="earliest", heartbeat_interval_ms=500,
-                                 session_timeout_ms=45_000, auto_commit_interval_ms=500)
+                                 session_timeout_ms=45_000, enable_auto_commit=False)
         while is_running():
             with contextlib.suppress(KafkaConnectionError):
                 # kafka-python 3.0 loses an assignment that arrives after a poll has timed out.
-                for batch in consumer.poll(60_000).values():
-                    for message in batch:
-                        print("read", message.partition, message.offset)
+                batches = consumer.poll(60_000)
+                read = [message for batch in batches.values() for message in batch]
+                report("read", read)
+                try:
+                    consumer.commit({where: OffsetAndMetadata(batch[-1].offset + 1, "", -1) for where, batch in batches.items()})
+                    report("committed", read)
+                except KafkaError as error:
+                    logging.warning("a commit failed: %r", error)
         consumer.close()
 
     def offsets(self, topic, partition, timestamps):

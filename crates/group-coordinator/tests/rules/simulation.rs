@@ -1,19 +1,21 @@
 //! A simulation of one group in simulated time. Members of both protocols join, leave, die, pause
 //! and revoke slowly. Topics change, responses are lost, appends fail and the coordinator moves.
 //!
-//! It checks that no partition has two owners, that no acknowledged commit is lost, that owners can
-//! commit, and that the group converges. `STRANDLINE_GROUP_SEEDS` sets the number of histories.
+//! It checks that no partition has two owners, that the coordinator removes only members that missed
+//! a timeout, and that the group converges. `simulation/commits.rs` checks the offset commits.
+//! `STRANDLINE_GROUP_SEEDS` sets the number of histories.
 
+mod commits;
 mod member;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use strandline_coordinator::{AppendError, RequestId};
-use strandline_group_coordinator::{Cluster, GroupConfig, GroupError, Request};
+use strandline_coordinator::AppendError;
+use strandline_group_coordinator::{Cluster, GroupConfig, GroupState};
 use strandline_types::TopicId;
 
-use crate::cluster::member_commit;
 use crate::harness::{GROUP, Harness, SESSION_MS, config};
+use commits::Commits;
 use member::{Kind, Member, Partition, REVOKE_TIMEOUT_MS};
 
 const STEP_MS: i64 = 100;
@@ -32,10 +34,11 @@ struct World {
     started: u64,
     /// The slot that each partition was given to in each member epoch.
     owners: BTreeMap<(Partition, i32), usize>,
-    /// Each commit's request, partition and offset, and whether it must not be stale.
-    commits: Vec<(RequestId, Partition, i64, bool)>,
-    acknowledged: BTreeMap<Partition, i64>,
-    last_offset: i64,
+    /// The number of failovers.
+    term: u64,
+    /// The last time at which the generations of a classic group may have started again.
+    reset_ms: i64,
+    commits: Commits,
     /// What has happened, to show that the histories cover it.
     seen: BTreeSet<String>,
 }
@@ -58,9 +61,9 @@ impl World {
             classic_share: seed % 4,
             started: 0,
             owners: BTreeMap::new(),
-            commits: Vec::new(),
-            acknowledged: BTreeMap::new(),
-            last_offset: 0,
+            term: 0,
+            reset_ms: 0,
+            commits: Commits::default(),
             seen: BTreeSet::new(),
         }
     }
@@ -83,7 +86,10 @@ impl World {
         let delay_ms = self.below(15_000) as i64;
         let (choice, now_ms) = (self.below(120), self.h.monotonic_ms);
         match (choice, &mut self.members[slot]) {
-            (0..30, None) => self.start_member(slot, topics),
+            (0..30, None) => {
+                let is_static = self.below(3) == 0;
+                self.start_member(slot, topics, is_static);
+            }
             (0..3, Some(member)) => {
                 member.leave(&mut self.h);
                 self.members[slot] = None;
@@ -93,6 +99,12 @@ impl World {
             (5, Some(member)) => member.revokes_after_ms = now_ms + delay_ms,
             (6..8, Some(member)) => member.subscribe(topics),
             (8..18, Some(member)) => member.loses_response = true,
+            // A member restarts at once, perhaps with the other protocol.
+            (18..20, Some(member)) => {
+                let is_static = member.instance_id.is_some();
+                member.leave(&mut self.h);
+                self.start_member(slot, topics, is_static);
+            }
             (30, _) => self.change_topic(TOPICS[slot % 3], delay_ms % 3 == 0),
             (31, _) => self.fail_over(),
             (32..36, _) => self.h.time_out_appends(),
@@ -101,19 +113,20 @@ impl World {
         }
     }
 
-    fn start_member(&mut self, slot: usize, topics: BTreeSet<String>) {
+    fn start_member(&mut self, slot: usize, topics: BTreeSet<String>, is_static: bool) {
         let kind = match (self.below(4) < self.classic_share, self.below(4)) {
             (true, 0 | 1) => Kind::Eager,
             (true, _) => Kind::Cooperative,
             (false, variant) => Kind::Consumer {
-                instance_id: (variant == 0).then(|| format!("instance-{slot}")),
                 uses_regex: variant == 1,
                 prefers_range: variant == 2,
             },
         };
+        let instance_id = is_static.then(|| format!("instance-{slot}"));
         self.started += 1;
         self.members[slot] = Some(Member::new(
             format!("member-{}", self.started),
+            instance_id,
             kind,
             topics,
         ));
@@ -136,41 +149,63 @@ impl World {
             self.h.write(append.batch);
         }
         self.h.fail_over();
-        self.check_commits();
+        (self.term, self.reset_ms) = (self.term + 1, self.h.monotonic_ms);
+        self.collect_commits();
     }
 
     fn step(&mut self, has_faults: bool) {
         if has_faults {
             self.fault();
+            self.observe();
         }
         if !has_faults || self.below(2) == 0 {
             self.h.commit_all();
         }
         self.h.run_for(STEP_MS);
+        self.observe();
         for slot in 0..self.members.len() {
-            self.observe();
             let Some(member) = &mut self.members[slot] else {
                 continue;
             };
-            if let Some(event) = member.step(&mut self.h) {
+            if let Some(event) = member.step(&mut self.h, self.term) {
                 self.seen.insert(event);
             }
+            self.observe();
             self.check_owners(slot);
-            if self.below(10) == 0 {
-                self.commit(slot);
+            match self.below(10) {
+                0 => self.commit(slot),
+                1 => self.commit_late(),
+                _ => {}
             }
         }
         self.collect_commits();
     }
 
-    /// A member that the coordinator has removed may still believe that it owns partitions.
+    /// A member that missed a timeout may still believe that it owns partitions. Any other member
+    /// with partitions must be in the group.
     fn observe(&mut self) {
         let group = self.h.shard.describe_any_group(GROUP);
         let known = group.map(|group| group.members).unwrap_or_default();
-        for member in self.members.iter_mut().flatten() {
-            member.is_removed |= !known.iter().any(|it| it.member_id == member.id);
-        }
         let is_classic = self.h.shard.describe_group(GROUP).is_ok();
+        let now_ms = self.h.monotonic_ms;
+        for member in self.members.iter_mut().flatten() {
+            let is_slow = member.may_have_missed_step(now_ms);
+            if !member.is_removed && !known.iter().any(|it| it.member_id == member.id) {
+                let is_late = is_slow || member.may_have_missed_session(now_ms);
+                assert!(
+                    is_late || !member.has_partitions(),
+                    "the coordinator has forgotten {member:?} at {now_ms}"
+                );
+                member.is_removed = true;
+            }
+            // G-6: a classic group keeps a static member that does not rejoin, and assigns its
+            // partitions again.
+            let is_static = member.is_classic() && member.instance_id.is_some();
+            member.is_removed |= is_classic && is_static && is_slow && member.has_partitions();
+        }
+        if !is_classic {
+            self.reset_ms = now_ms;
+        }
         if is_classic && !self.owners.is_empty() {
             // The epochs may start again.
             self.owners.clear();
@@ -200,50 +235,6 @@ impl World {
         }
     }
 
-    fn commit(&mut self, slot: usize) {
-        let pick = self.below(4) as usize;
-        let Some(member) = &self.members[slot] else {
-            return;
-        };
-        let Some(&(id, index)) = member.owned.iter().nth(pick) else {
-            return;
-        };
-        let Some(name) = self.h.cluster.topic_name(id) else {
-            return;
-        };
-        self.last_offset += 1;
-        let mut request = member_commit(&member.id, member.epoch, index);
-        let topic = &mut request.topics[0];
-        (topic.name, topic.id) = (name.to_owned(), Some(id));
-        topic.partitions[0].offset = self.last_offset;
-        let is_owner = !member.is_removed && !member.is_classic();
-        let request = self.h.send(Request::OffsetCommit(request));
-        self.commits
-            .push((request, (id, index), self.last_offset, is_owner));
-    }
-
-    fn collect_commits(&mut self) {
-        let done = self.commits.extract_if(.., |it| self.h.has_reply(it.0));
-        for (request, partition, offset, is_owner) in done.collect::<Vec<_>>() {
-            match self.h.commit_reply(request).topics[0].partitions[0].1 {
-                None => drop(self.acknowledged.insert(partition, offset)),
-                Some(GroupError::CoordinatorNotAvailable | GroupError::NotCoordinator) => {}
-                Some(error) => assert!(!is_owner, "an owner cannot commit: {error}"),
-            }
-        }
-    }
-
-    fn check_commits(&self) {
-        for ((id, index), offset) in &self.acknowledged {
-            if let Some(name) = self.h.cluster.topic_name(*id) {
-                assert!(
-                    self.h.fetch(name, *index).offset >= *offset,
-                    "a commit is lost"
-                );
-            }
-        }
-    }
-
     fn check_convergence(&self) {
         let members = || self.members.iter().flatten();
         let (mut wanted, mut owned) = (BTreeSet::<(TopicId, i32)>::new(), Vec::new());
@@ -258,6 +249,13 @@ impl World {
             assert!(member.owned.is_subset(&own), "{member:?}");
             wanted.extend(own);
             owned.extend(member.owned.iter().copied());
+        }
+        if members().count() > 0 {
+            let group = self.h.shard.describe_any_group(GROUP).unwrap();
+            let ids = group.members.iter().map(|it| &it.member_id);
+            let running = BTreeSet::from_iter(members().map(|it| &it.id));
+            assert_eq!(BTreeSet::from_iter(ids), running);
+            assert_eq!(group.state, GroupState::Stable, "{:#?}", self.h.shard);
         }
         owned.sort_unstable();
         assert_eq!(
@@ -308,6 +306,15 @@ fn random_histories_keep_the_promises() {
         "UnreleasedInstanceId",
         "CoordinatorNotAvailable",
         "RebalanceInProgress",
+        "a classic owner",
+        "a classic static owner",
+        "an owner with an old epoch",
+        "a stranger",
+        "a future epoch",
+        "a partition that the member lacks",
+        "a partition that had another owner",
+        "an old generation",
+        "a member without its assignment",
     ] {
         assert!(seen.contains(event), "no history has {event}: {seen:?}");
     }

@@ -11,7 +11,7 @@ use strandline_group_coordinator::{
 use strandline_types::TopicId;
 
 use crate::cluster::{HEARTBEAT_MS, Named, beat, classic_assignment, classic_subscription};
-use crate::harness::{GROUP, Harness, join, sync};
+use crate::harness::{GROUP, Harness, SESSION_MS, join, sync};
 
 pub(super) const REVOKE_TIMEOUT_MS: i64 = 8_000;
 
@@ -20,7 +20,6 @@ pub(super) type Partition = (TopicId, i32);
 #[derive(Debug, PartialEq)]
 pub(super) enum Kind {
     Consumer {
-        instance_id: Option<String>,
         uses_regex: bool,
         prefers_range: bool,
     },
@@ -32,6 +31,7 @@ pub(super) enum Kind {
 #[derive(Debug)]
 pub(super) struct Member {
     pub(super) id: String,
+    pub(super) instance_id: Option<String>,
     kind: Kind,
     pub(super) topics: BTreeSet<String>,
     /// The member epoch or the generation.
@@ -46,7 +46,19 @@ pub(super) struct Member {
     /// The JoinGroup response that a SyncGroup must follow.
     joined: Option<JoinReply>,
     request: Option<RequestId>,
-    due_ms: i64,
+    sent_ms: i64,
+    /// The number of failovers before the last request.
+    sent_in_term: u64,
+    /// When the member sent the last request that is known to have renewed its session.
+    renewed_ms: i64,
+    /// The earliest time at which the coordinator can have started the rebalance timeout.
+    step_since_ms: Option<i64>,
+    /// The term of the coordinator that has confirmed a classic member's generation.
+    pub(super) confirmed_in_term: Option<u64>,
+    /// The newest generation that a classic group has announced to the member, and when it asked.
+    pub(super) announced: Option<(i32, i64)>,
+    /// A classic static member has taken over an assignment, which may be for other topics.
+    must_enforce_rebalance: bool,
     pub(super) paused_until_ms: i64,
     pub(super) revokes_after_ms: i64,
     pub(super) loses_response: bool,
@@ -55,13 +67,19 @@ pub(super) struct Member {
 }
 
 impl Member {
-    pub(super) fn new(id: String, kind: Kind, topics: BTreeSet<String>) -> Self {
+    pub(super) fn new(
+        id: String,
+        instance_id: Option<String>,
+        kind: Kind,
+        topics: BTreeSet<String>,
+    ) -> Self {
         Self {
             id: if matches!(kind, Kind::Consumer { .. }) {
                 id
             } else {
                 String::new()
             },
+            instance_id,
             kind,
             topics,
             epoch: 0,
@@ -71,7 +89,13 @@ impl Member {
             must_acknowledge: false,
             joined: None,
             request: None,
-            due_ms: 0,
+            sent_ms: 0,
+            sent_in_term: 0,
+            renewed_ms: 0,
+            step_since_ms: None,
+            confirmed_in_term: None,
+            announced: None,
+            must_enforce_rebalance: false,
             paused_until_ms: 0,
             revokes_after_ms: 0,
             loses_response: false,
@@ -81,6 +105,18 @@ impl Member {
 
     pub(super) fn is_classic(&self) -> bool {
         !matches!(self.kind, Kind::Consumer { .. })
+    }
+
+    pub(super) fn has_partitions(&self) -> bool {
+        !(self.owned.is_empty() && self.assigned.is_empty())
+    }
+
+    pub(super) fn may_have_missed_session(&self, now_ms: i64) -> bool {
+        now_ms - self.renewed_ms >= SESSION_MS
+    }
+
+    pub(super) fn may_have_missed_step(&self, now_ms: i64) -> bool {
+        (self.step_since_ms).is_some_and(|since_ms| now_ms - since_ms >= REVOKE_TIMEOUT_MS)
     }
 
     pub(super) fn subscribe(&mut self, topics: BTreeSet<String>) {
@@ -97,11 +133,12 @@ impl Member {
     }
 
     pub(super) fn leave(&self, h: &mut Harness) {
-        if let Kind::Consumer { instance_id, .. } = &self.kind {
+        let instance_id = &self.instance_id;
+        if !self.is_classic() {
             let mut request = beat(&self.id, if instance_id.is_some() { -2 } else { -1 });
             request.instance_id.clone_from(instance_id);
             h.send_beat(request);
-        } else {
+        } else if instance_id.is_none() {
             let members = vec![LeavingMember {
                 member_id: self.id.clone(),
                 group_instance_id: None,
@@ -114,7 +151,7 @@ impl Member {
     }
 
     /// Returns the name of the error that the member received, if any.
-    pub(super) fn step(&mut self, h: &mut Harness) -> Option<String> {
+    pub(super) fn step(&mut self, h: &mut Harness, term: u64) -> Option<String> {
         if h.monotonic_ms < self.paused_until_ms {
             return None;
         }
@@ -140,10 +177,11 @@ impl Member {
             self.must_send_all |= must_revoke && self.is_classic();
         }
         let may_join = self.must_send_all && self.owned == self.assigned;
-        let is_due = h.monotonic_ms >= self.due_ms;
+        let is_due = h.monotonic_ms >= self.sent_ms + i64::from(HEARTBEAT_MS);
         if is_due || may_join || self.must_acknowledge || self.joined.is_some() {
-            self.due_ms = h.monotonic_ms + i64::from(HEARTBEAT_MS);
-            self.is_removed &= !(self.owned.is_empty() && self.assigned.is_empty());
+            (self.sent_ms, self.sent_in_term) = (h.monotonic_ms, term);
+            self.step_since_ms.get_or_insert(h.monotonic_ms);
+            self.is_removed &= self.has_partitions();
             self.request = Some(match self.is_classic() {
                 true => self.send_classic(h, may_join),
                 false => h.send_beat(self.heartbeat()),
@@ -155,7 +193,6 @@ impl Member {
     fn heartbeat(&mut self) -> ConsumerHeartbeatRequest {
         let mut request = beat(&self.id, self.epoch);
         let Kind::Consumer {
-            instance_id,
             uses_regex,
             prefers_range,
         } = &self.kind
@@ -166,7 +203,10 @@ impl Member {
         if std::mem::take(&mut self.must_acknowledge) || is_full {
             request.owned = Some(self.owned.iter().map(|(id, it)| (*id, vec![*it])).collect());
         }
-        request.instance_id.clone_from(instance_id);
+        request.instance_id.clone_from(&self.instance_id);
+        if *uses_regex {
+            request.viewer = "user".to_owned();
+        }
         if is_full {
             request.rebalance_timeout_ms = Some(REVOKE_TIMEOUT_MS as i32);
             request.server_assignor = prefers_range.then(|| "range".to_owned());
@@ -186,18 +226,25 @@ impl Member {
                 assignments: assignments
                     .map(|(id, it)| (id, classic_assignment(&it)))
                     .collect(),
+                group_instance_id: self.instance_id.clone(),
                 ..sync(self.epoch, &self.id, &[])
             })
         } else if may_join {
-            self.must_send_all = false;
+            (self.must_send_all, self.confirmed_in_term) = (false, None);
             let mut owned = Named::new();
             for (id, index) in &self.owned {
                 if let Some(name) = h.cluster.topic_name(*id) {
                     owned.entry(name.to_owned()).or_default().insert(*index);
                 }
             }
+            let mut protocols = vec![("p".to_owned(), classic_subscription(&self.topics, &owned))];
+            if self.instance_id.is_some() && !self.id.is_empty() {
+                // Only changed metadata makes the group rebalance for a follower.
+                protocols.push(("q".to_owned(), protocols[0].1.clone()));
+            }
             Request::Join(JoinRequest {
-                protocols: vec![("p".to_owned(), classic_subscription(&self.topics, &owned))],
+                protocols,
+                group_instance_id: self.instance_id.clone(),
                 rebalance_timeout_ms: REVOKE_TIMEOUT_MS as i32,
                 require_known_member_id: true,
                 ..join(&self.id)
@@ -207,7 +254,7 @@ impl Member {
                 group_id: GROUP.to_owned(),
                 generation_id: self.epoch,
                 member_id: self.id.clone(),
-                group_instance_id: None,
+                group_instance_id: self.instance_id.clone(),
             })
         };
         h.send(request)
@@ -224,10 +271,18 @@ impl Member {
                     self.assigned = topics.into_iter().flat_map(each).collect();
                     self.must_acknowledge = true;
                 }
+                if !self.must_acknowledge && self.owned == self.assigned {
+                    self.step_since_ms = None;
+                }
             }
             Reply::Join(reply) => {
-                self.id.clone_from(&reply.member_id);
+                let is_classic_group = !reply.leader.is_empty();
+                self.must_enforce_rebalance = is_classic_group && self.id.is_empty();
+                if matches!(reply.error, None | Some(GroupError::MemberIdRequired)) {
+                    self.id.clone_from(&reply.member_id);
+                }
                 reply.error.map_or(Ok(()), Err)?;
+                self.announced = is_classic_group.then_some((reply.generation_id, self.sent_ms));
                 self.epoch = reply.generation_id;
                 self.joined = Some(reply);
             }
@@ -246,10 +301,24 @@ impl Member {
                     )
                 });
                 self.assigned = topics.flatten().collect();
+                self.is_removed &= !self.owned.is_subset(&self.assigned);
+                self.step_since_ms = Some(self.sent_ms);
+                self.confirmed_in_term = Some(self.sent_in_term);
             }
-            Reply::Heartbeat(outcome) => outcome?,
+            Reply::Heartbeat(outcome) => {
+                if matches!(outcome, Ok(()) | Err(GroupError::RebalanceInProgress)) {
+                    self.renewed_ms = self.sent_ms;
+                    self.confirmed_in_term = Some(self.sent_in_term);
+                }
+                outcome?;
+                if !self.must_send_all {
+                    self.step_since_ms = Some(self.sent_ms);
+                }
+                self.must_send_all |= std::mem::take(&mut self.must_enforce_rebalance);
+            }
             other => panic!("unexpected {other:?}"),
         }
+        self.renewed_ms = self.sent_ms;
         Ok(())
     }
 
@@ -257,17 +326,18 @@ impl Member {
         use GroupError as E;
         self.must_send_all = true;
         match error {
-            E::UnknownMemberId
+            // After the errors about instances, a real client exits and is started again.
+            E::UnreleasedInstanceId
+            | E::FencedInstanceId
+            | E::UnknownMemberId
             | E::FencedMemberEpoch
             | E::IllegalGeneration
             | E::GroupIdNotFound => {
                 (self.epoch, self.assigned, self.owned) = (0, BTreeSet::new(), BTreeSet::new());
-                if error == E::UnknownMemberId && self.is_classic() {
+                if error != E::IllegalGeneration && self.is_classic() {
                     self.id.clear();
                 }
             }
-            // A real client would exit, and its supervisor would start it again.
-            E::UnreleasedInstanceId | E::FencedInstanceId => self.epoch = 0,
             E::CoordinatorNotAvailable
             | E::NotCoordinator
             | E::RebalanceInProgress
