@@ -75,4 +75,10 @@ def settle(members, partitions):
 
 
 def connect(address, count):
-    return [wire.Connection(address, timeout=120) for _ in range(count)]
+    connections = []
+    for number in range(1, count + 1):
+        connections.append(wire.Connection(address, timeout=120))
+        # Wait for the broker to accept. If its backlog overflows, TCP retries only after a second.
+        if number % 40 == 0:
+            messages.call(connections[-1], "ApiVersions", 0, {})
+    return connections

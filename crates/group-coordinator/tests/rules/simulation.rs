@@ -298,7 +298,7 @@ fn run(seed: u64) -> World {
 
 #[test]
 fn random_histories_keep_the_promises() {
-    let seeds = std::env::var("STRANDLINE_GROUP_SEEDS").map_or(40, |it| it.parse().unwrap());
+    let seeds = std::env::var("STRANDLINE_GROUP_SEEDS").map_or(80, |it| it.parse().unwrap());
     let seen: BTreeSet<_> = (0..seeds).flat_map(|seed| run(seed).seen).collect();
     for event in [
         "downgrade",

@@ -325,6 +325,9 @@ impl Member {
     fn handle_error(&mut self, error: GroupError) {
         use GroupError as E;
         self.must_send_all = true;
+        let is_stranger = matches!(error, E::UnknownMemberId | E::FencedInstanceId);
+        let is_owner = self.has_partitions() && !self.is_removed;
+        assert!(!(is_stranger && is_owner), "{error:?} for {self:?}");
         match error {
             // After the errors about instances, a real client exits and is started again.
             E::UnreleasedInstanceId
