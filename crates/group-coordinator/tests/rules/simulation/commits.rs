@@ -166,7 +166,7 @@ impl World {
         let request = self.h.send(Request::OffsetCommit(request));
         let error = self.h.has_reply(request).then(|| {
             let error = self.h.commit_reply(request).topics[0].partitions[0].1;
-            error.expect("a commit was acknowledged before its append")
+            error.unwrap_or_else(|| panic!("{commit:?} was acknowledged before its append"))
         });
         if let Some((why, errors)) = refusal {
             let is_refused = error.is_some_and(|error| errors.contains(&error));
