@@ -111,6 +111,8 @@ def with_kafkas_tool(cluster):
             proposed = tool(*command, "--generate", "--topics-to-move-json-file", topics.name, "--broker-list", "4")
         require('"replicas":[4]' in proposed, proposed)
         tool(*planned, "--execute", "--throttle", "1000")
+        said = tool(*planned, "--execute", "--additional", "--throttle", "1001")
+        require("throttle limit was set to 1001" in said, said)
         listed = tool(*command, "--list")
         require("tool-0: replicas: 3,4,1. adding: 3,4. removing: 1." in listed, listed)
         # This succeeds with one in-sync replica although min.insync.replicas is 2, because the replicas being added do not count yet.

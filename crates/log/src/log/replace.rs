@@ -201,6 +201,10 @@ impl Log {
             }
             let _paths = self.paths.read();
             let file = self.open_by_name(segment, kind, self.has_swap_suffix(segment))?;
+            // After a move, nothing would remove this file from the old directory's cache.
+            if key != self.file_key(segment, kind) {
+                return Ok(file.into());
+            }
             Ok(files.put(key, file))
         })
     }
