@@ -221,6 +221,7 @@ impl LogRange {
     /// Returns the state of the producers at the end of the range, in Kafka's format. Replays the
     /// log if no snapshot was taken there.
     pub fn producer_snapshot(&self) -> Result<Bytes, LogError> {
+        let _same_folder = self.log.hold_paths();
         let folder = self.log.folder();
         let path = SegmentFile::ProducerSnapshot.path(folder, self.next_offset);
         match std::fs::read(&path) {

@@ -135,6 +135,27 @@ fn appends_and_reads_never_fail_during_moves() {
     assert_eq!(contents(fixture.log()), before);
 }
 
+// Without a snapshot at its end, a range lists the directory and replays the log.
+#[test]
+fn ranges_for_uploads_stay_readable_during_moves() {
+    let fixture = Fixture::new(small(), 0);
+    fill(&fixture, 40, 10);
+    let (_temp, other) = second(&fixture);
+    std::thread::scope(|scope| {
+        let mover = scope.spawn(|| {
+            for target in [&other, fixture.dir()].repeat(5) {
+                caught_up(fixture.log(), target).finish().unwrap();
+            }
+        });
+        while !mover.is_finished() {
+            let range = fixture.log().range_from(0, 5).unwrap().unwrap();
+            range.producer_snapshot().unwrap();
+            range.aborted_transactions().unwrap();
+            assert_eq!(range.find_damage().unwrap(), None);
+        }
+    });
+}
+
 // The writer flushes each rolled segment itself, also while a move waits for it.
 #[test]
 fn a_move_does_not_block_a_writer_that_flushes() {

@@ -5,6 +5,8 @@
 
 use std::path::Path;
 
+use parking_lot::RwLockReadGuard;
+
 use super::{Log, LogState};
 use crate::error::LogError;
 
@@ -35,6 +37,11 @@ impl Log {
         self.wait_until(&mut state, |s| !s.is_moving)?;
         self.check_open(&state)?;
         Ok(self.use_folder_locked(&mut state))
+    }
+
+    /// Keeps a move from renaming the directory. A reader that opens files by path needs this.
+    pub(crate) fn hold_paths(&self) -> RwLockReadGuard<'_, ()> {
+        self.paths.read()
     }
 
     /// Acquires the guard for an open log. Release the lock before dropping the guard.

@@ -199,7 +199,7 @@ impl Log {
             if let Some(file) = files.get(key) {
                 return Ok(file);
             }
-            let _paths = self.paths.read();
+            let _paths = self.hold_paths();
             let file = self.open_by_name(segment, kind, self.has_swap_suffix(segment))?;
             // After a move, nothing would remove this file from the old directory's cache.
             if key != self.file_key(segment, kind) {

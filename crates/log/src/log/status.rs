@@ -94,7 +94,7 @@ impl Log {
     /// Checkpoints the log start offset now. Without this call, a crash before the next periodic
     /// checkpoint would bring back the previous offset. Blocks.
     pub fn persist_log_start(&self) -> Result<(), LogError> {
-        let _same_dir = self.paths.read();
+        let _same_dir = self.hold_paths();
         self.dir.write_log_start_checkpoint()
     }
 
