@@ -6,6 +6,7 @@
 
 mod following;
 mod history;
+mod moving;
 mod promises;
 mod recovery;
 mod simulated;

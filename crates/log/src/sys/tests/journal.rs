@@ -278,6 +278,9 @@ impl Disk {
         if let Some(id) = self.names.remove(from) {
             self.names.insert(to.to_path_buf(), id);
         }
+        for folder in self.folders.iter_mut().filter(|folder| *folder == from) {
+            to.clone_into(folder);
+        }
         // Renaming a directory also moves its contents.
         let inside: Vec<_> = self
             .names
