@@ -13,6 +13,7 @@ use std::time::Instant;
 
 use futures::{TryStreamExt, future, stream};
 use object_store::aws::AmazonS3Builder;
+use object_store::path::Path;
 use object_store::{GetOptions, ObjectStore};
 use strandline_bench::Outcome;
 
@@ -32,8 +33,9 @@ async fn main() -> Outcome<()> {
         .list(Some(&prefix.as_str().into()))
         .try_collect()
         .await?;
-    // Skip manifests, which would slow the baseline.
-    objects.retain(|object| object.size >= 1 << 20);
+    // Skip manifests, which would slow the baseline, and the export, which a replay does not read.
+    let is_exported = |path: &Path| path.parts().any(|part| part.as_ref() == "recovery");
+    objects.retain(|object| object.size >= 1 << 20 && !is_exported(&object.location));
     let ranges = objects.iter().flat_map(|object| {
         let starts = (0..object.size).step_by(RANGE_BYTES as usize);
         starts.map(move |start| {
