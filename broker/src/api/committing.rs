@@ -1,7 +1,7 @@
 //! Shared code for requests that commit or delete offsets: filters out unknown partitions (G-50)
 //! and topics that the client may not read, and computes each partition's error code.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use strandline_group_coordinator::{
@@ -15,7 +15,33 @@ use strandline_wire::ErrorCode;
 use crate::api::context::RequestContext;
 
 /// The coordinator's result for each partition that was passed to it.
-pub(super) type Errors = BTreeMap<String, BTreeMap<i32, Option<GroupError>>>;
+pub(super) struct Errors(Vec<PartitionErrors>);
+
+impl Errors {
+    /// Sorts the results for lookups. If a request repeats a partition, its last result counts.
+    pub(super) fn new(mut topics: Vec<PartitionErrors>) -> Self {
+        topics.sort_by(|a, b| a.name.cmp(&b.name));
+        topics.dedup_by(|later, first| {
+            let is_repeated = later.name == first.name;
+            if is_repeated {
+                first.partitions.append(&mut later.partitions);
+            }
+            is_repeated
+        });
+        for topic in &mut topics {
+            topic.partitions.sort_by_key(|(partition, _)| *partition);
+        }
+        Self(topics)
+    }
+
+    fn get(&self, topic: &str, partition: i32) -> Option<&Option<GroupError>> {
+        let at = self.0.binary_search_by(|it| it.name.as_str().cmp(topic));
+        let partitions = &self.0[at.ok()?].partitions;
+        let end = partitions.partition_point(|(index, _)| *index <= partition);
+        let (index, error) = partitions[..end].last()?;
+        (*index == partition).then_some(error)
+    }
+}
 
 /// A metadata snapshot, so that all steps of a request agree on which partitions exist.
 pub(super) struct ExistingPartitions {
@@ -51,12 +77,15 @@ impl ExistingPartitions {
     where
         P: Iterator<Item = OffsetCommitPartition>,
     {
-        let topics = topics.map(|(name, partitions)| OffsetCommitTopic {
-            name: name.to_owned(),
-            id: self.image.topics().by_name(name).map(|topic| topic.id()),
-            partitions: partitions
-                .filter(|p| self.exists(name, p.partition))
-                .collect(),
+        let topics = topics.filter(|(name, _)| !self.denied.contains(*name));
+        let topics = topics.filter_map(|(name, partitions)| {
+            let topic = self.image.topics().by_name(name)?;
+            let existing = partitions.filter(|p| topic.partition(p.partition).is_some());
+            Some(OffsetCommitTopic {
+                name: name.to_owned(),
+                id: Some(topic.id()),
+                partitions: existing.collect(),
+            })
         });
         topics.filter(|t| !t.partitions.is_empty()).collect()
     }
@@ -72,16 +101,11 @@ impl ExistingPartitions {
         if self.denied.contains(topic) {
             return ErrorCode::TopicAuthorizationFailed;
         }
-        if !self.exists(topic, partition) {
-            return ErrorCode::UnknownTopicOrPartition;
-        }
-        match outcome {
-            Err(code) => *code,
-            Ok(errors) => match errors.get(topic).and_then(|errors| errors.get(&partition)) {
-                Some(error) => error.map_or(ErrorCode::None, to_code),
-                // The topic was deleted before the request reached the coordinator.
-                None => ErrorCode::UnknownTopicOrPartition,
-            },
+        match outcome.as_ref().map(|errors| errors.get(topic, partition)) {
+            Ok(Some(error)) => error.map_or(ErrorCode::None, to_code),
+            Err(code) if self.exists(topic, partition) => *code,
+            // The partition does not exist, or was deleted before the request reached the coordinator.
+            Ok(None) | Err(_) => ErrorCode::UnknownTopicOrPartition,
         }
     }
 }
@@ -101,11 +125,26 @@ pub(super) fn partition(
     }
 }
 
-/// Indexes the errors by topic and partition.
-pub(super) fn by_partition(topics: Vec<PartitionErrors>) -> Errors {
-    let mut out = Errors::new();
-    for topic in topics {
-        out.entry(topic.name).or_default().extend(topic.partitions);
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_last_result_of_a_repeated_partition_counts() {
+        let large = Some(GroupError::OffsetMetadataTooLarge);
+        let topic = |name: &str, partitions| PartitionErrors {
+            name: name.to_owned(),
+            partitions,
+        };
+        let errors = Errors::new(vec![
+            topic("b", vec![(7, None), (2, large)]),
+            topic("a", vec![(1, large), (1, None)]),
+            topic("b", vec![(7, large)]),
+        ]);
+        let asked = [("a", 1), ("b", 2), ("b", 7), ("b", 1), ("b", 3), ("c", 1)];
+        assert_eq!(
+            asked.map(|(topic, partition)| errors.get(topic, partition).copied()),
+            [Some(None), Some(large), Some(large), None, None, None]
+        );
     }
-    out
 }

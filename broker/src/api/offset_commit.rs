@@ -7,7 +7,7 @@ use strandline_wire::messages::offset_commit_response::{
     OffsetCommitResponse, OffsetCommitResponsePartition, OffsetCommitResponseTopic,
 };
 
-use super::committing::{self, ExistingPartitions};
+use super::committing::{self, Errors, ExistingPartitions};
 use crate::api::context::RequestContext;
 use crate::error_codes;
 
@@ -45,7 +45,7 @@ pub(super) async fn handle(
         .commit(Request::OffsetCommit(commit), committing.image(), None)
         .await;
     let outcome = match outcome {
-        Ok(Reply::OffsetCommit(reply)) => Ok(committing::by_partition(reply.topics)),
+        Ok(Reply::OffsetCommit(reply)) => Ok(Errors::new(reply.topics)),
         Ok(_) => Err(ErrorCode::UnknownServerError),
         Err(e) => Err(error_codes::for_group(e)),
     };

@@ -10,7 +10,7 @@ use strandline_wire::messages::offset_delete_response::{
     OffsetDeleteResponse, OffsetDeleteResponsePartition, OffsetDeleteResponseTopic,
 };
 
-use super::committing::{self, ExistingPartitions};
+use super::committing::{Errors, ExistingPartitions};
 use crate::api::context::RequestContext;
 use crate::error_codes;
 
@@ -44,7 +44,7 @@ pub(super) async fn handle(
         return OffsetDeleteResponse::default()
             .with_error_code(error_codes::for_group(error).code());
     }
-    let outcome = Ok(committing::by_partition(reply.topics));
+    let outcome = Ok(Errors::new(reply.topics));
     let code = |topic: &str, partition: i32| {
         existing.code(topic, partition, &outcome, error_codes::for_group)
     };

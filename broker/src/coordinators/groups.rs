@@ -203,7 +203,11 @@ impl GroupCoordinators {
             // Also skip a recreated topic while the old topic's deletion is pending, because that
             // deletion would remove the new offsets.
             let (newest, applied) = (self.metadata.image(), self.applied.load());
+            let is_unchanged = std::ptr::eq(image, &*newest) && std::ptr::eq(image, &**applied);
             let same = |name: &str| {
+                if is_unchanged {
+                    return true;
+                }
                 let id_in = |image: &Image| image.topics().by_name(name).map(|t| t.id());
                 let id = id_in(image);
                 // If the name is not in the applied image, no deletion is pending for it.

@@ -80,6 +80,14 @@ impl<M: Machine> fmt::Debug for Runtime<M> {
 /// The token and result of an append that is not committed yet.
 type InFlight = (AppendToken, Result<Appended, AppendError>);
 
+/// The effects of a call that are carried out after the lock is released.
+struct Remaining<M: Machine> {
+    /// Waking a request under the lock would keep the lock for a system call.
+    replies: Vec<(oneshot::Sender<M::Reply>, M::Reply)>,
+    in_flight: Vec<InFlight>,
+    orders: Vec<M::Order>,
+}
+
 impl<M: Machine> Runtime<M> {
     /// Starts a task that loads the partition and then runs the coordinator. `start` receives the
     /// result of `load`.
@@ -254,12 +262,12 @@ impl<M: Machine> Runtime<M> {
     /// Calls the state machine and applies its effects.
     pub(super) fn call(self: &Arc<Self>, call: impl FnOnce(&mut M, Now) -> Effects<M::Reply>) {
         let now = self.now();
-        let (in_flight, orders) = {
+        let remaining = {
             let mut state = self.state.lock();
             let effects = call(&mut state.machine, now);
             self.apply_effects(&mut state, effects, None)
         };
-        self.track_effects(in_flight, orders);
+        self.track_effects(remaining);
     }
 
     /// Submits a request and waits for the reply. `guard` is used if the request appends a
@@ -271,7 +279,7 @@ impl<M: Machine> Runtime<M> {
     ) -> Option<M::Reply> {
         let (sender, receiver) = oneshot::channel();
         let now = self.now();
-        let (in_flight, orders) = {
+        let remaining = {
             let mut state = self.state.lock();
             let id = RequestId(state.next_request);
             state.next_request += 1;
@@ -279,7 +287,7 @@ impl<M: Machine> Runtime<M> {
             state.waiting.insert(id, sender);
             self.apply_effects(&mut state, effects, guard)
         };
-        self.track_effects(in_flight, orders);
+        self.track_effects(remaining);
         receiver.await.ok()
     }
 
@@ -290,18 +298,16 @@ impl<M: Machine> Runtime<M> {
         self.deadline_changed.notify_one();
     }
 
-    /// Sends replies and appends records. Appends happen under the lock, in token order.
+    /// Appends records. Appends happen under the lock, in token order.
     fn apply_effects(
         &self,
         state: &mut State<M>,
         effects: Effects<M::Reply>,
         guard: Option<VerificationGuard>,
-    ) -> (Vec<InFlight>, Vec<M::Order>) {
+    ) -> Remaining<M> {
+        let mut replies = Vec::with_capacity(effects.replies.len());
         for (id, reply) in effects.replies {
-            if let Some(waiting) = state.waiting.remove(&id) {
-                // The client may have disconnected.
-                let _ = waiting.send(reply);
-            }
+            replies.extend(state.waiting.remove(&id).map(|waiting| (waiting, reply)));
         }
         // Most requests postpone a session timeout. The timer task need not wake up for that: it
         // finds the later deadline when the earlier one has passed.
@@ -319,7 +325,11 @@ impl<M: Machine> Runtime<M> {
                 .in_flight
                 .extend(in_flight.iter().map(|(token, _)| (*token, until)));
         }
-        (in_flight, state.machine.take_orders())
+        Remaining {
+            replies,
+            in_flight,
+            orders: state.machine.take_orders(),
+        }
     }
 
     fn append(
@@ -368,16 +378,20 @@ impl<M: Machine> Runtime<M> {
         Ok(batch)
     }
 
-    /// Reports each append to the state machine once it is committed, in log order. Passes
-    /// `orders`, the work that the state machine requests, to the `on_order` callback.
+    /// Sends the replies. Reports each append to the state machine once it is committed, in log
+    /// order. Passes the orders, which request work, to the `on_order` callback.
     ///
     /// The thread that commits an append also reports it, so a chain of dependent appends needs no
     /// task wake-ups.
-    fn track_effects(self: &Arc<Self>, in_flight: Vec<InFlight>, orders: Vec<M::Order>) {
-        if !in_flight.is_empty() {
+    fn track_effects(self: &Arc<Self>, remaining: Remaining<M>) {
+        for (waiting, reply) in remaining.replies {
+            // The client may have disconnected.
+            let _ = waiting.send(reply);
+        }
+        if !remaining.in_flight.is_empty() {
             self.watch();
         }
-        for (token, appended) in in_flight {
+        for (token, appended) in remaining.in_flight {
             let runtime = Arc::clone(self);
             match appended {
                 Ok(appended) => self.partition.on_committed(&appended, move |committed| {
@@ -386,7 +400,7 @@ impl<M: Machine> Runtime<M> {
                 Err(error) => runtime.report(token, Err(error)),
             }
         }
-        for order in orders {
+        for order in remaining.orders {
             (self.on_order)(order);
         }
     }
@@ -395,13 +409,13 @@ impl<M: Machine> Runtime<M> {
     /// the log (G-53, G-61). An unloaded state machine ignores the result.
     fn report(self: &Arc<Self>, token: AppendToken, result: Result<(), AppendError>) {
         let now = self.now();
-        let (in_flight, orders) = {
+        let remaining = {
             let mut state = self.state.lock();
             state.in_flight.remove(&token);
             let effects = state.machine.on_append_result(token, result, now);
             self.apply_effects(&mut state, effects, None)
         };
-        self.track_effects(in_flight, orders);
+        self.track_effects(remaining);
     }
 
     /// Starts the task that checks for append timeouts, unless it is already running.

@@ -2,7 +2,7 @@
 //!
 //! Rules: G-3, G-5, G-32, G-41, G-60, T-50, T-51.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// The current time for one call into a shard.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -18,16 +18,21 @@ pub struct Now {
 #[derive(Debug)]
 pub struct Timers<K> {
     now_ms: i64,
-    by_time: BTreeSet<(i64, K)>,
-    by_key: BTreeMap<K, i64>,
+    by_time: BTreeMap<Place, K>,
+    by_key: BTreeMap<K, Place>,
+    next_number: u64,
 }
+
+/// A deadline, and a number that orders equal deadlines. Comparing the keys would be slower.
+type Place = (i64, u64);
 
 impl<K> Default for Timers<K> {
     fn default() -> Self {
         Self {
             now_ms: 0,
-            by_time: BTreeSet::new(),
+            by_time: BTreeMap::new(),
             by_key: BTreeMap::new(),
+            next_number: 0,
         }
     }
 }
@@ -48,25 +53,25 @@ impl<K: Ord + Clone> Timers<K> {
     /// new timer is never due immediately. Otherwise a loop over due timers might never end.
     pub fn set(&mut self, key: K, delay_ms: i64) {
         let deadline = self.now_ms.saturating_add(delay_ms.max(1));
-        if let Some(old) = self.by_key.insert(key.clone(), deadline) {
-            if old == deadline {
-                return;
-            }
-            self.by_time.remove(&(old, key.clone()));
+        let place = (deadline, self.next_number);
+        self.next_number += 1;
+        match self.by_key.get_mut(&key) {
+            Some(old) => drop(self.by_time.remove(&std::mem::replace(old, place))),
+            None => drop(self.by_key.insert(key.clone(), place)),
         }
-        self.by_time.insert((deadline, key));
+        self.by_time.insert(place, key);
     }
 
     /// Cancels the key's deadline.
     pub fn cancel(&mut self, key: &K) {
         if let Some(old) = self.by_key.remove(key) {
-            self.by_time.remove(&(old, key.clone()));
+            self.by_time.remove(&old);
         }
     }
 
     /// Removes the earliest deadline that is due and returns its key.
     pub fn pop_due(&mut self) -> Option<K> {
-        if self.by_time.first()?.0 > self.now_ms {
+        if self.next_deadline_ms()? > self.now_ms {
             return None;
         }
         let (_, key) = self.by_time.pop_first()?;
@@ -76,7 +81,7 @@ impl<K: Ord + Clone> Timers<K> {
 
     /// Returns the earliest deadline.
     pub fn next_deadline_ms(&self) -> Option<i64> {
-        self.by_time.first().map(|(deadline, _)| *deadline)
+        self.by_time.keys().next().map(|(deadline, _)| *deadline)
     }
 
     /// Returns true if the key has a deadline.

@@ -1,8 +1,11 @@
 //! Tracks a connection's in-flight requests and times out idle or stalled clients (W-10).
 
+use std::future::poll_fn;
 use std::io;
+use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::task::{Poll, ready};
 use std::time::Duration;
 
 use strandline_env::Clock;
@@ -79,6 +82,11 @@ impl YieldCounter {
     }
 }
 
+/// The timer of a connection's idle timeout. It keeps running from one request to the next, because
+/// setting a timer costs more than an early wake-up once per timeout.
+#[derive(Default)]
+pub(crate) struct IdleTimer(Option<Pin<Box<dyn Future<Output = ()> + Send + Sync>>>);
+
 /// Applies the idle and stall timeouts while waiting for a client's socket.
 #[derive(Debug)]
 pub(crate) struct ClientTimeouts<'c> {
@@ -143,28 +151,76 @@ impl<'c> ClientTimeouts<'c> {
     pub(crate) async fn readable(
         &self,
         socket: &TcpStream,
+        timer: &mut IdleTimer,
         progress: &Progress,
         has_share: bool,
     ) -> io::Result<()> {
         if !has_share {
-            return self.readable_or_idle(socket).await;
+            return self.readable_or_idle(socket, timer).await;
         }
         tokio::select! {
-            ready = self.readable_or_idle(socket) => ready,
+            ready = self.readable_or_idle(socket, timer) => ready,
             () = self.memory.wait_for_stall(progress, || true) => Err(io::ErrorKind::OutOfMemory.into()),
         }
     }
 
-    async fn readable_or_idle(&self, socket: &TcpStream) -> io::Result<()> {
+    async fn readable_or_idle(&self, socket: &TcpStream, timer: &mut IdleTimer) -> io::Result<()> {
         let Some(idle) = self.idle else {
             return socket.readable().await;
         };
-        loop {
-            match self.clock.timeout(idle, socket.readable()).await {
-                Ok(ready) => return ready,
-                Err(_) if self.in_flight.count() > 0 => {}
-                Err(_) => return Err(io::ErrorKind::TimedOut.into()),
+        let mut deadline = self.clock.after(idle);
+        poll_fn(|cx| {
+            if let Poll::Ready(ready) = socket.poll_read_ready(cx) {
+                return Poll::Ready(ready);
             }
-        }
+            loop {
+                let start = || Box::pin(self.clock.sleep_until(deadline)) as _;
+                ready!(timer.0.get_or_insert_with(start).as_mut().poll(cx));
+                timer.0 = None;
+                if self.clock.instant() >= deadline {
+                    if self.in_flight.count() == 0 {
+                        return Poll::Ready(Err(io::ErrorKind::TimedOut.into()));
+                    }
+                    deadline = self.clock.after(idle);
+                }
+            }
+        })
+        .await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::net::TcpListener;
+
+    use super::*;
+
+    // W-10
+    #[tokio::test]
+    async fn the_idle_timeout_counts_from_the_last_read_and_waits_for_requests() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let socket = TcpStream::connect(listener.local_addr().unwrap());
+        let socket = socket.await.unwrap();
+        let ((clock, time), idle) = (Clock::manual(0), Duration::from_secs(600));
+        let (memory, in_flight) = (RequestMemory::new(0, clock.clone()), InFlight::default());
+        let timeouts = ClientTimeouts::new(&clock, Some(idle), &memory, &in_flight);
+        let mut timer = IdleTimer::default();
+        assert!(
+            futures::poll!(Box::pin(timeouts.readable_or_idle(&socket, &mut timer))).is_pending()
+        );
+
+        // The second wait inherits the timer of the first.
+        time.advance(idle / 2);
+        let mut wait = Box::pin(timeouts.readable_or_idle(&socket, &mut timer));
+        assert!(futures::poll!(&mut wait).is_pending());
+        time.advance(idle / 2);
+        assert!(futures::poll!(&mut wait).is_pending());
+
+        let _request = in_flight.begin(1).await;
+        time.advance(idle / 2);
+        assert!(futures::poll!(&mut wait).is_pending());
+        in_flight.complete(1);
+        time.advance(idle);
+        assert_eq!(wait.await.unwrap_err().kind(), io::ErrorKind::TimedOut);
     }
 }

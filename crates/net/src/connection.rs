@@ -20,7 +20,7 @@ use tokio::io::Interest;
 use tokio::sync::mpsc::error::TryRecvError;
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
 
-use crate::client_timeouts::{ClientTimeouts, InFlight, YieldCounter};
+use crate::client_timeouts::{ClientTimeouts, IdleTimer, InFlight, YieldCounter};
 use crate::login::LoggedIn;
 use crate::muting;
 use crate::network::Network;
@@ -39,6 +39,8 @@ const MAX_IN_FLIGHT: usize = 128;
 const DECODE_GROWTH_FACTOR: usize = 16;
 /// Buffer size for the first read of an idle connection, in bytes.
 const READ_BYTES: usize = 64 << 10;
+/// Replaces [`READ_BYTES`] after a read of at most half this size. Such a buffer is cheaper to get.
+const SMALL_READ_BYTES: usize = 512;
 /// Responses that are ready are written together up to this size.
 const COALESCE_BYTES: usize = 256 << 10;
 
@@ -92,6 +94,8 @@ pub(crate) async fn serve<S: Service>(
         slots,
         in_flight: &in_flight,
         login,
+        idle_timer: IdleTimer::default(),
+        last_read_bytes: 0,
     };
     let read = read.run(buffer.unwrap_or_default(), &timeouts);
     let write = write_responses(&transport, responses, network, &in_flight, &timeouts);
@@ -198,6 +202,8 @@ struct RequestReader<'c, S> {
     in_flight: &'c InFlight,
     /// `None` on a listener without SASL.
     login: Option<Box<Login>>,
+    idle_timer: IdleTimer,
+    last_read_bytes: usize,
 }
 
 impl<S: Service> RequestReader<'_, S> {
@@ -257,10 +263,7 @@ impl<S: Service> RequestReader<'_, S> {
             if let Err(end) = self.readable(timeouts, &progress, share.is_some()).await {
                 return end;
             }
-            if buffer.capacity() - buffer.len() < 4096 {
-                buffer.reserve(READ_BYTES);
-            }
-            match self.transport.try_read(&mut buffer) {
+            match self.try_read(&mut buffer) {
                 Ok(0) => return CloseReason::ClosedByClient,
                 Ok(n) => {
                     progress.record(n);
@@ -277,6 +280,17 @@ impl<S: Service> RequestReader<'_, S> {
         }
     }
 
+    /// Makes room in `buffer` and appends input to it without waiting.
+    fn try_read(&mut self, buffer: &mut BytesMut) -> io::Result<usize> {
+        if buffer.is_empty() && self.last_read_bytes <= SMALL_READ_BYTES / 2 {
+            buffer.reserve(SMALL_READ_BYTES + self.transport.extra_room());
+        } else if buffer.capacity() - buffer.len() < 4096 {
+            buffer.reserve(READ_BYTES);
+        }
+        self.last_read_bytes = self.transport.try_read(buffer)?;
+        Ok(self.last_read_bytes)
+    }
+
     /// Waits for the client's next bytes.
     async fn readable(
         &mut self,
@@ -287,7 +301,8 @@ impl<S: Service> RequestReader<'_, S> {
         if self.transport.has_input() {
             return Ok(());
         }
-        let readable = timeouts.readable(&self.transport.socket, progress, has_share);
+        let socket = &self.transport.socket;
+        let readable = timeouts.readable(socket, &mut self.idle_timer, progress, has_share);
         match self.login.as_mut().filter(|login| login.is_renewing()) {
             None => Ok(readable.await?),
             // The box keeps this rare state out of every connection's task.

@@ -100,6 +100,9 @@ impl PartQueue {
                     return Err(io::ErrorKind::UnexpectedEof.into());
                 }
                 attempt
+            } else if let (Part::Bytes(bytes), 1) = (first, self.parts.len()) {
+                // This system call is cheaper than a vectored write.
+                socket.try_write(&bytes[self.sent..bytes.len().min(self.sent + MAX_PLAIN_BYTES)])
             } else {
                 let mut slices = Vec::with_capacity(self.parts.len().min(16) * 2);
                 self.memory_slices(&mut slices);

@@ -133,6 +133,7 @@ impl BatchBuilder {
             });
         }
         let out = &mut self.records;
+        out.reserve(varint_len(length as i32) + length);
         put_varint(out, length as i32);
         out.push(0);
         put_varlong(out, delta);
