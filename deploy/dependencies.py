@@ -1,12 +1,23 @@
 #!/usr/bin/env python3
-"""Writes docs/dependencies.md: the crates that the broker's binary links, and their licences. Run it before a release."""
+"""Describes the crates that the broker's binary links.
 
+Without options, writes the list in docs/dependencies.md. Run this before a release.
+With --licences, prints the licence texts from the crates' sources. release.sh does this, after the build has downloaded the sources.
+"""
+
+import argparse
+import os
+import re
 import subprocess
+import sys
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[1]
-TREE = ["cargo", "tree", "--locked", "--package", "strandline-broker", "--edges", "normal,no-proc-macro", "--prefix", "none", "--format", "{p}|{l}|",
-        "--target", "x86_64-unknown-linux-gnu", "--target", "aarch64-unknown-linux-gnu"]
+TREE = ["cargo", "tree", "--locked", "--package", "strandline-broker", "--edges", "normal,no-proc-macro", "--prefix", "none", "--format", "{p}|{l}|"]
+TARGETS = ["x86_64-unknown-linux-gnu", "aarch64-unknown-linux-gnu"]
+LICENCE_FILE = re.compile(r"(?i)((un)?licen[cs]e|copying|copyright|notice)(?!.*\.rs$)")
+# The binary contains no code from these directories of a crate. Some have other licences, such as the GPL of lz4's programs.
+NOT_LINKED = {".github", "contrib", "examples", "programs", "tests"}
 HEAD = """\
 # Dependencies
 
@@ -15,19 +26,26 @@ The binary `strandline` links these {count} crates on amd64 or arm64. The list l
 
 Each licence is the one that the crate declares. Where it offers a choice, Strandline uses one that `deny.toml` allows, and
 `cargo xtask audit` checks that. `aws-lc-sys`, `libmimalloc-sys`, `lz4-sys` and `zstd-sys` also contain C libraries, which have their
-own licence files. `cargo vendor` collects all sources with their licence texts.
+own licence files. A release has all texts in `licences.txt`. The Debian package and the image have that file in `/usr/share/doc/strandline`.
 
 The container image adds Debian's C library, `libgcc` and certificate authorities. Their licences are in its `/usr/share/doc`.
 
 | crate | version | licence |
 |---|---|---|
 """
+LICENCES_HEAD = """\
+The licences of the libraries in Strandline
+
+Each text follows the names of the libraries that it applies to. A library that offers a choice of licences has several texts.
+Strandline then uses a permissive one. For example, it uses zstd under the BSD licence.
+"""
 
 
-def crates():
+def crates(targets, *options):
     """Returns (name, version, licence) for each crate that is not in this repository."""
     found = set()
-    for line in filter(None, subprocess.check_output(TREE, cwd=ROOT, text=True).splitlines()):
+    command = [*TREE, *(f"--target={target}" for target in targets), *options]
+    for line in filter(None, subprocess.check_output(command, cwd=ROOT, text=True).splitlines()):
         package, licence, _ = line.split("|")
         name, version = package.split()[:2]
         if str(ROOT) not in package:
@@ -37,6 +55,44 @@ def crates():
     return sorted(found)
 
 
+def licence_files(name, version):
+    """Returns the licence files of a crate and of the code that it bundles, by their paths in the crate."""
+    sources = Path(os.environ.get("CARGO_HOME", Path.home() / ".cargo")) / "registry/src"
+    crate = min(sources.glob(f"*/{name}-{version}"), default=None)
+    if crate is None:
+        raise SystemExit(f"the source of {name} {version} is not in {sources}: run cargo fetch")
+    paths = (path.relative_to(crate) for path in crate.rglob("*"))
+    wanted = (path for path in paths if (LICENCE_FILE.match(path.name) or path.parent.name == "LICENSES") and NOT_LINKED.isdisjoint(path.parts))
+    return {path: crate / path for path in sorted(wanted) if (crate / path).is_file()}
+
+
+def licences(target):
+    """Returns each distinct licence text once, after the crates that it applies to."""
+    apache = (ROOT / "LICENSE").read_text().strip("\n")
+    users = {apache: ["the Rust standard library"]}
+    for name, version, licence in crates([target], "--offline"):
+        files = licence_files(name, version)
+        for path, file in files.items():
+            users.setdefault(file.read_text(encoding="utf-8", errors="replace").strip("\n"), []).append(f"{name} {version} ({path})")
+        if not files:
+            # Unlike the text of MIT or BSD, the text of Apache-2.0 names no copyright holder.
+            if "Apache-2.0" not in re.split(" OR |/", licence):
+                raise SystemExit(f"{name} {version} contains no text of its licence, {licence}")
+            users[apache].append(f"{name} {version}")
+    rule = "=" * 100
+    return LICENCES_HEAD + "".join(f"\n{rule}\n" + "\n".join(names) + f"\n{rule}\n\n{text}\n" for text, names in users.items())
+
+
+def main():
+    options = argparse.ArgumentParser(description=__doc__)
+    options.add_argument("--licences", choices=TARGETS, help="print the licence texts for this target")
+    target = options.parse_args().licences
+    if target:
+        sys.stdout.buffer.write(licences(target).encode())
+    else:
+        rows = [f"| {' | '.join(crate)} |\n" for crate in crates(TARGETS)]
+        (ROOT / "docs/dependencies.md").write_text(HEAD.format(count=len(rows)) + "".join(rows))
+
+
 if __name__ == "__main__":
-    rows = [f"| {' | '.join(crate)} |\n" for crate in crates()]
-    (ROOT / "docs/dependencies.md").write_text(HEAD.format(count=len(rows)) + "".join(rows))
+    main()

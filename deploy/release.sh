@@ -52,6 +52,7 @@ mkdir -p "$files"
 "$tools-objcopy" --only-keep-debug --compress-debug-sections=zlib "$binary" "$files/strandline.debug"
 "$tools-objcopy" --strip-all --remove-section=.comment --add-gnu-debuglink="$files/strandline.debug" "$binary" "$files/strandline"
 chmod 644 "$files/strandline.debug"
+"$deploy/dependencies.py" --licences "$cpu-unknown-linux-gnu" >"$files/licences.txt"
 
 version=$(sed -n 's/^version = "\(.*\)"/\1/p' "$root/Cargo.toml")
 "$deploy/debian/build.sh" "$files" "$arch" "$version"

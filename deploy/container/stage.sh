@@ -23,6 +23,7 @@ echo 'strandline:x:10001:10001::/var/lib/strandline:/sbin/nologin' >"$image/etc/
 echo 'strandline:x:10001:' >"$image/etc/group"
 
 install -D -m 644 "$(dirname "$0")/../../LICENSE" "$image/usr/share/doc/strandline/copyright"
+install -m 644 "$files/licences.txt" "$image/usr/share/doc/strandline"
 for package in libc6 libgcc-s1 ca-certificates; do
   install -D -m 644 "/usr/share/doc/$package/copyright" "$image/usr/share/doc/$package/copyright"
 done

@@ -36,6 +36,8 @@ sed -e 's|^Description=.*|& (%i)|' -e 's|/server\.properties|/%i.properties|' -e
   -e 's|^StateDirectory=.*|&-%i|' "$units/strandline.service" >"$units/strandline@.service"
 install -D -m 644 -t "$tree/etc/strandline" "$here/server.properties"
 install -m 600 "$here/environment" "$tree/etc/strandline"
+install -D -m 644 -t "$tree/usr/share/doc/strandline" "$files/licences.txt"
+gzip -9n "$tree/usr/share/doc/strandline/licences.txt"
 manuals=$here/../manuals
 install -D -m 644 -t "$tree/usr/share/man/man1" "$manuals"/*.1
 gzip -9n "$tree"/usr/share/man/man1/*

@@ -29,6 +29,12 @@ def check(suite, site):
         sections = run("readelf", "--sections", "--wide", site.files / "strandline")
         equal(re.findall(r"\.(symtab|debug_info|gnu_debuglink)\b", sections), ["gnu_debuglink"], "sections")
         require(".symtab" in run("readelf", "--sections", "--wide", site.files / "strandline.debug"), "the debug file has no symbols")
+    with suite.check("the package has the licence texts of the crates and of their C libraries"):
+        [package] = site.files.glob("strandline_*.deb")
+        run("dpkg-deb", "--extract", package, site.dir / "package")
+        licences = run("zcat", site.dir / "package/usr/share/doc/strandline/licences.txt.gz")
+        for part in ("Tokio Contributors", "(aws-lc/LICENSE)", "\nopenraft "):
+            require(part in licences, f"the licences lack {part!r}")
     place = site.dir / "overlay"
     place.mkdir()
     with subprocess.Popen(["unshare", "--mount", "sh", "-c", OVERLAY, "sh", place, site.files], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as shell:

@@ -6,6 +6,8 @@ BOOTSTRAP = "127.0.0.1:9092"
 
 
 def check(suite, site):
+    with suite.check("the image has the licence texts of the crates"):
+        require("Tokio Contributors" in (site.files / "image/usr/share/doc/strandline/licences.txt").read_text(), "tokio's licence is missing")
     with suite.check("a container serves a client, as non-root and with a read-only root", needed=True):
         container = site.start(1, mounts=["single:/var/lib/strandline"])
         container.await_ready()
