@@ -7,7 +7,7 @@ use std::sync::Arc;
 use strandline_config::{
     BrokerConfig, CLIENT_MATCH_KEYS, ConfigEntry, ConfigErrors, ConfigType, DynamicConfigs,
     DynamicFor, LiveConfig, Overrides, Scope, TopicConfig, TopicKind, settings_of,
-    validate_broker_dynamic, validate_client_metrics, validate_topic_overrides,
+    validate_broker_dynamic, validate_client_metrics,
 };
 use strandline_group_coordinator::TopicPattern;
 use strandline_metadata::{
@@ -102,7 +102,7 @@ impl ConfigValidator for Validator {
         match resource.kind {
             ConfigResourceType::Topic => {
                 let previous = configs.get(resource).map(|map| &**map);
-                validate_topic_overrides(previous, overrides, &broker, kind(&resource.name))
+                TopicConfig::resolve_change(previous, overrides, &broker, kind(&resource.name))
                     .map(|_| overrides.clone())
                     .map_err(|e| RequestError::InvalidConfig(join_errors(&e)))
             }

@@ -13,7 +13,7 @@ use crate::metrics::{StateLabel, TopicLabel};
 /// find-hanging`.
 const LATE_SLACK_MS: i64 = 5 * 60 * 1000;
 
-fn signed(n: u64) -> i64 {
+pub(crate) fn signed(n: u64) -> i64 {
     i64::try_from(n).unwrap_or(i64::MAX)
 }
 

@@ -3,9 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use strandline_config::SecurityProtocol as ConfiguredProtocol;
 use strandline_env::Shutdown;
-use strandline_metadata::{Listener, SecurityProtocol};
+use strandline_metadata::Listener;
 use strandline_telemetry::Throttle;
 
 use crate::broker::Broker;
@@ -42,16 +41,6 @@ pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) {
     });
 }
 
-/// Returns a listener's protocol as the metadata stores it.
-pub(crate) fn registered_protocol(protocol: ConfiguredProtocol) -> SecurityProtocol {
-    match protocol {
-        ConfiguredProtocol::Plaintext => SecurityProtocol::Plaintext,
-        ConfiguredProtocol::Ssl => SecurityProtocol::Ssl,
-        ConfiguredProtocol::SaslPlaintext => SecurityProtocol::SaslPlaintext,
-        ConfiguredProtocol::SaslSsl => SecurityProtocol::SaslSsl,
-    }
-}
-
 /// Returns this broker's listeners if they differ from the registered ones.
 fn changed_listeners(broker: &Broker) -> Option<Vec<Listener>> {
     let (image, config) = (broker.metadata.image(), broker.config.get());
@@ -65,7 +54,7 @@ fn changed_listeners(broker: &Broker) -> Option<Vec<Listener>> {
             name: listener.name.clone(),
             host,
             port,
-            security_protocol: registered_protocol(listener.security_protocol),
+            security_protocol: listener.security_protocol,
         })
     });
     let current: Vec<_> = current.collect();

@@ -13,10 +13,10 @@ use parking_lot::Mutex;
 use strandline_config::{BrokerConfig, LiveConfig};
 use strandline_env::Clock;
 use strandline_hosting::Controller;
-use strandline_metadata::{BrokerImage, Image, Listener, Metadata, SecurityProtocol};
+use strandline_metadata::{BrokerImage, Image, Listener, Metadata};
 use strandline_net::{BrokerClient, CallError};
 use strandline_security::{NodeLogin, TlsContext, TlsContexts};
-use strandline_types::BrokerId;
+use strandline_types::{BrokerId, SecurityProtocol};
 use strandline_wire::Request;
 
 pub(crate) use bundle::Bundles;

@@ -65,3 +65,8 @@ pub(crate) fn size(bytes: u64) -> String {
     let tenths = bytes.saturating_mul(10) / unit;
     format!("{}.{} {name}", tenths / 10, tenths % 10)
 }
+
+/// Returns the number with its noun, such as "1 file" or "2 files".
+pub(crate) fn count(number: u64, noun: &str) -> String {
+    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
+}

@@ -6,6 +6,7 @@
 
 pub(crate) mod acls;
 pub(crate) mod balancing;
+mod broker_epoch;
 pub(crate) mod cluster;
 pub(crate) mod configs;
 pub(crate) mod drains;

@@ -1,22 +1,20 @@
 //! The metadata directory: its lock, its raft id and its `meta.properties` file.
-//!
-//! `meta.properties` stores the cluster id and the node id in Kafka's format. Rule: A-23.
 
+mod properties;
 mod raft_id;
 
 use std::fs::{self, File, OpenOptions, TryLockError};
-use std::io::{self, Write};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
 use strandline_types::{BrokerId, TopicId};
 
+use crate::directory::properties::{PROPERTIES, check_cluster_id, parse_properties, write};
 use crate::error::OpenError;
 
 pub(crate) use raft_id::RaftId;
-
-const PROPERTIES: &str = "meta.properties";
 
 /// An opened and locked directory.
 #[derive(Debug)]
@@ -162,13 +160,6 @@ pub(crate) fn new_id() -> String {
     TopicId::random().to_string()
 }
 
-fn check_cluster_id(id: &str) -> Result<(), OpenError> {
-    match id.parse::<TopicId>() {
-        Ok(parsed) if !parsed.is_zero() => Ok(()),
-        _ => Err(OpenError::InvalidClusterId(id.to_owned())),
-    }
-}
-
 fn lock(dir: &Path) -> Result<File, OpenError> {
     let path = dir.join(".lock");
     let file = OpenOptions::new()
@@ -186,78 +177,6 @@ fn lock(dir: &Path) -> Result<File, OpenError> {
             source,
         }),
     }
-}
-
-/// Parses `meta.properties` and checks the node id and cluster id. Returns the cluster id and the
-/// directory id.
-fn parse_properties(
-    path: &Path,
-    text: &str,
-    node_id: BrokerId,
-    wanted: Option<String>,
-) -> Result<(String, String), OpenError> {
-    let bad = |reason: String| OpenError::Properties {
-        path: path.to_path_buf(),
-        reason,
-    };
-    let value = |key: &str| {
-        text.lines()
-            .filter_map(|line| line.split_once('='))
-            .find(|(name, _)| name.trim() == key)
-            .map(|(_, value)| value.trim().to_owned())
-            .ok_or_else(|| bad(format!("{key} is missing")))
-    };
-    let version = value("version")?;
-    if version != "1" {
-        return Err(bad(format!(
-            "format version {version} is not supported, expected 1"
-        )));
-    }
-    let dir = path.parent().unwrap_or(path).to_path_buf();
-    let found = value("node.id")?;
-    let found: i32 = found
-        .parse()
-        .map_err(|_| bad(format!("node.id is {found}, not a number")))?;
-    if found != node_id.0 {
-        return Err(OpenError::WrongNode {
-            path: dir,
-            found,
-            expected: node_id.0,
-        });
-    }
-    let cluster_id = value("cluster.id")?;
-    check_cluster_id(&cluster_id)
-        .map_err(|_| bad(format!("cluster.id is {cluster_id}, not an id")))?;
-    if let Some(expected) = wanted.filter(|wanted| *wanted != cluster_id) {
-        return Err(OpenError::WrongCluster {
-            path: dir,
-            found: cluster_id,
-            expected,
-        });
-    }
-    Ok((cluster_id, value("directory.id")?))
-}
-
-/// Writes `meta.properties` atomically.
-fn write(
-    dir: &Path,
-    cluster_id: &str,
-    node_id: BrokerId,
-    directory_id: &str,
-) -> Result<(), OpenError> {
-    let path = dir.join(PROPERTIES);
-    let tmp = dir.join("meta.properties.tmp");
-    let text = format!(
-        "#\nversion=1\ncluster.id={cluster_id}\nnode.id={node_id}\ndirectory.id={directory_id}\n"
-    );
-    let write = || {
-        let mut file = File::create(&tmp)?;
-        file.write_all(text.as_bytes())?;
-        file.sync_all()?;
-        fs::rename(&tmp, &path)?;
-        File::open(dir)?.sync_all()
-    };
-    write().map_err(OpenError::io("write", &path))
 }
 
 #[cfg(test)]

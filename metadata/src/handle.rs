@@ -3,18 +3,12 @@
 mod membership;
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
 
-use strandline_env::{Clock, Shutdown, Tasks};
-use strandline_peer::{ClusterSecret, PeerEncryption};
-use strandline_types::{Acl, BrokerId, ProducerId, TopicId, VoterAddress};
-use tokio::net::TcpListener;
+use strandline_types::{Acl, BrokerId, ProducerId, TopicId};
 use tokio::sync::watch;
 use uuid::Uuid;
 
-use crate::controller::ConfigValidator;
 use crate::controller::acls::AclFilter;
 use crate::controller::cluster::BrokerRegistration;
 use crate::controller::configs::AlterConfigs;
@@ -31,73 +25,15 @@ use crate::error::{OpenError, RequestError};
 use crate::format;
 use crate::image::Image;
 use crate::member::Member;
+use crate::options::{ClusterOptions, MetadataOptions};
 use crate::quorum::{StartOptions, open_alone, open_cluster};
 use crate::raft::QuorumState;
 use crate::record::{Listener, UserScramCredentialRecord};
 use crate::requests::{
     AllocateProducerIds, AlterPartitions, AlterScram, BeginStop, Bootstrap, CreateAcls,
     CreatePartitions, DeleteAcls, DeleteTopics, ElectLeaders, GiveUpReplicas, Heartbeat,
-    RaiseLeaderEpochs, ReportLogEnds, UnfenceBroker, UpdateFeatures, UpdateListeners, UseBucket,
+    RaiseLeaderEpochs, ReportLogEnds, UpdateFeatures, UpdateListeners, UseBucket,
 };
-
-/// Options for opening a node's metadata.
-#[derive(Debug, Clone)]
-pub struct MetadataOptions {
-    /// `metadata.log.dir`. It is created if it does not exist.
-    pub dir: PathBuf,
-    /// `node.id`, which must not be negative. Opening another node's directory fails.
-    pub node_id: BrokerId,
-    /// The expected cluster id, which is also stored in a new directory. `None` accepts any stored
-    /// id and generates an id for a new cluster.
-    pub cluster_id: Option<String>,
-    /// Checks configs before they are committed.
-    pub validator: Arc<dyn ConfigValidator>,
-    /// Features that a new cluster finalizes, with their levels.
-    pub bootstrap_features: Vec<(String, i16)>,
-    /// How long a request waits to be committed.
-    pub request_timeout: Duration,
-    /// Number of log entries between snapshots.
-    pub snapshot_entries: u64,
-    /// The clock for request timeouts and snapshot retries. Raft's own timers do not use it.
-    pub clock: Clock,
-}
-
-impl MetadataOptions {
-    /// Creates the default options: any cluster id, no features, a request timeout of 30 s, and a
-    /// snapshot every 5000 entries.
-    pub fn new(dir: PathBuf, node_id: BrokerId, validator: Arc<dyn ConfigValidator>) -> Self {
-        Self {
-            dir,
-            node_id,
-            cluster_id: None,
-            validator,
-            bootstrap_features: Vec::new(),
-            request_timeout: Duration::from_secs(30),
-            snapshot_entries: 5000,
-            clock: Clock::system(),
-        }
-    }
-}
-
-/// Options for connecting to the voters of the metadata quorum.
-#[derive(Debug)]
-pub struct ClusterOptions {
-    /// `controller.quorum.voters`: 1, 3 or 5 voters. A node that is not listed is an observer.
-    pub voters: Vec<VoterAddress>,
-    /// This node's bound controller listener. Only voters need it.
-    pub listener: Option<TcpListener>,
-    /// `strandline.cluster.secret`.
-    pub secret: Option<ClusterSecret>,
-    /// Encrypts the connections to and from the controller listeners, if set.
-    pub encryption: Option<Arc<dyn PeerEncryption>>,
-    /// `broker.session.timeout.ms`: the controller fences a broker after this long without a
-    /// heartbeat.
-    pub session_timeout: Duration,
-    /// The task group for connections and background work.
-    pub tasks: Tasks,
-    /// The signal that stops these tasks.
-    pub shutdown: Shutdown,
-}
 
 /// A handle to the cluster metadata. Clones share the same state.
 #[derive(Debug, Clone)]
@@ -229,11 +165,6 @@ impl Metadata {
             url,
         };
         self.inner.member.submit_until_decided(request).await
-    }
-
-    /// Unfences a broker that registered as fenced.
-    pub async fn unfence_broker(&self, id: BrokerId, epoch: i64) -> Result<(), RequestError> {
-        self.inner.member.submit(UnfenceBroker { id, epoch }).await
     }
 
     /// Sends a broker's heartbeat to the controller. This unfences a fenced broker.

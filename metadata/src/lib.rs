@@ -16,6 +16,7 @@ mod image;
 mod invariants;
 mod member;
 mod observer;
+mod options;
 mod peers;
 mod quorum;
 mod raft;
@@ -47,13 +48,14 @@ pub use controller::{ConfigValidator, MAX_RECORDS_PER_USER_OP, ReplicaRules};
 pub use delta::ImageChanges;
 pub use error::{OpenError, ReplayError, RequestError};
 pub use format::format;
-pub use handle::{ClusterOptions, Metadata, MetadataOptions};
+pub use handle::Metadata;
 pub use image::{
     AclsImage, BrokerImage, ClusterImage, ConfigMap, ConfigsImage, FeaturesImage, Image,
     PartitionImage, ProducerIdsImage, ScramImage, TopicImage, TopicsImage,
 };
 pub use image::{AppliedQuota, QuotaValues, QuotasImage};
 pub use invariants::check as check_invariants;
+pub use options::{ClusterOptions, MetadataOptions};
 pub use raft::{QuorumState, QuorumVoter, Recovered};
 pub use rebuild::{
     REBUILD_MARKER, create_from_image, decode_records, encode_records, has_unfinished_rebuild,
@@ -64,8 +66,8 @@ pub use record::{
     BrokerLeadershipsRecord, BrokerRegistrationChangeRecord, BucketRecord, ConfigRecord,
     ConfigResource, ConfigResourceType, FeatureLevelRecord, GenerationRecord,
     LATEST_METADATA_VERSION, Listener, METADATA_VERSION, PartitionChangeRecord, PartitionRecord,
-    ProducerIdsRecord, Record, RegisterBrokerRecord, RemoveTopicRecord, SecurityProtocol,
-    SupportedFeature, TopicRecord, UnregisterBrokerRecord, UserScramCredentialRecord,
+    ProducerIdsRecord, Record, RegisterBrokerRecord, RemoveTopicRecord, SupportedFeature,
+    TopicRecord, UnregisterBrokerRecord, UserScramCredentialRecord,
 };
 pub use record::{ClientQuotaRecord, EntityType, QuotaEntity, QuotaKey, QuotaValue};
 pub use recover::recover;

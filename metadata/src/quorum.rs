@@ -17,6 +17,7 @@ mod options;
 pub(crate) mod retry;
 mod returning;
 mod service;
+mod sessions;
 mod start;
 mod upkeep;
 
@@ -33,8 +34,8 @@ use tokio::sync::Mutex;
 use crate::controller::ConfigValidator;
 use crate::error::RequestError;
 use crate::peers::Peers;
-use crate::quorum::brokers::Sessions;
 use crate::quorum::messages::{Answer, Call, decode_json, encode, encode_response};
+use crate::quorum::sessions::Sessions;
 use crate::raft::{Leadership, QuorumState, RaftNode};
 use crate::record::Record;
 use crate::requests::{CatchUp, Request, RequestHandler};

@@ -5,12 +5,13 @@
 //! `record/encoding.rs` and `docs/formats/metadata-log.md`.
 
 mod encoding;
+mod levels;
 mod quota;
 mod scram;
 
 use serde::{Deserialize, Serialize};
 use strandline_replication::Reassignment;
-use strandline_types::{Acl, BrokerId, LeaderEpoch, TopicId, TopicName};
+use strandline_types::{Acl, BrokerId, LeaderEpoch, SecurityProtocol, TopicId, TopicName};
 use uuid::Uuid;
 
 use strandline_types::BrokerList;
@@ -25,43 +26,6 @@ pub const METADATA_VERSION: &str = "strandline.metadata.version";
 
 /// The highest level of [`METADATA_VERSION`] that this release can read.
 pub const LATEST_METADATA_VERSION: i16 = 1;
-
-/// The security protocol of a listener. The numbers are Kafka's ids.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub enum SecurityProtocol {
-    /// No encryption, no authentication (0).
-    Plaintext,
-    /// TLS (1).
-    Ssl,
-    /// SASL without encryption (2).
-    SaslPlaintext,
-    /// SASL over TLS (3).
-    SaslSsl,
-}
-
-impl SecurityProtocol {
-    /// Returns Kafka's id for this protocol.
-    pub fn id(self) -> i16 {
-        match self {
-            Self::Plaintext => 0,
-            Self::Ssl => 1,
-            Self::SaslPlaintext => 2,
-            Self::SaslSsl => 3,
-        }
-    }
-
-    /// Returns the protocol with this Kafka id.
-    pub fn from_id(id: i16) -> Option<Self> {
-        [
-            Self::Plaintext,
-            Self::Ssl,
-            Self::SaslPlaintext,
-            Self::SaslSsl,
-        ]
-        .into_iter()
-        .find(|protocol| protocol.id() == id)
-    }
-}
 
 /// An advertised listener of a broker.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -433,22 +397,4 @@ pub enum Record {
     BrokerDrain(BrokerDrainRecord),
     /// Starts or ends a requested run of the balancer.
     Balance(BalanceRecord),
-}
-
-impl Record {
-    /// Returns the name of the record type. Types that exist in Kafka have Kafka's name.
-    pub fn name(&self) -> &'static str {
-        encoding::kind_of(self).name
-    }
-
-    /// Returns the level of [`METADATA_VERSION`] that the cluster needs for this record.
-    pub(crate) fn required_level(&self) -> i16 {
-        match self {
-            // An older version would neither convert the topic nor delete its table.
-            Self::Config(it) if it.name == "strandline.table.format" => {
-                i16::from(it.value.as_ref().is_some_and(|v| v.trim() != "none"))
-            }
-            _ => encoding::kind_of(self).level,
-        }
-    }
 }

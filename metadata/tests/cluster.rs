@@ -170,7 +170,7 @@ impl Cluster {
                 name: "PLAINTEXT".to_owned(),
                 host: "127.0.0.1".to_owned(),
                 port: self.brokers.local_addr().unwrap().port(),
-                security_protocol: strandline_metadata::SecurityProtocol::Plaintext,
+                security_protocol: strandline_types::SecurityProtocol::Plaintext,
             }],
             rack: None,
             // A restarted broker has the same directory id.

@@ -13,9 +13,8 @@ use std::time::{Duration, Instant};
 use strandline_metadata::{
     BrokerRegistration, ConfigMap, ConfigResource, ConfigValidator, ConfigsImage, CreateTopics,
     Listener, Metadata, MetadataOptions, NewTopic, OpenError, ReplicaRules, RequestError,
-    SecurityProtocol,
 };
-use strandline_types::BrokerId;
+use strandline_types::{BrokerId, SecurityProtocol};
 use uuid::Uuid;
 
 /// A validator that accepts `retention.ms` (a number) and `cleanup.policy` (a list).

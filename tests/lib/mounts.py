@@ -21,9 +21,6 @@ class SmallDisk:
     def read_only(self):
         self._mount("-o", "remount,ro", str(self.path))
 
-    def writable(self):
-        self._mount("-o", "remount,rw", str(self.path))
-
     @staticmethod
     def _mount(*arguments):
         subprocess.run(["mount", *arguments], check=True)

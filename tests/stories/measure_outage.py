@@ -27,7 +27,7 @@ from checks import require  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from flight_topic import MIB  # noqa: E402
 from measured_stores import STORES  # noqa: E402
-from steady_load import SteadyLoad, summary  # noqa: E402
+from steady_load import SteadyLoad  # noqa: E402
 
 TOPIC = "steady"
 PERIOD_S = 0.25

@@ -6,7 +6,7 @@ use strandline_bucket::BucketError;
 use strandline_types::{LeaderEpoch, Offset};
 use uuid::Uuid;
 
-use crate::invariants::Violation;
+use crate::violation::Violation;
 use crate::wire::{DecodeError, VERSION};
 
 /// An error from a cold tier operation.

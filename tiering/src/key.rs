@@ -12,12 +12,17 @@
 //! Names of segments and lists are never reused. At each start and stop, a broker overwrites
 //! `<4 hex digits>/<cluster id>/broker-<id>/last-run`.
 
-use strandline_types::{BrokerId, LeaderEpoch, Offset, TopicId};
+pub(crate) mod names;
+
+use strandline_types::{BrokerId, TopicId};
 use uuid::Uuid;
 
 use crate::error::TieringError;
+use crate::key::names::{SegmentName, is_cluster_id};
 use crate::manifest::SegmentEntry;
-use crate::table::TABLES;
+
+/// The first part of all keys of tables.
+pub(crate) const TABLES: &str = "tables";
 
 /// The first part of the keys of the recovery catalogues. The cluster id follows it.
 pub const RECOVERY_PREFIX: &str = "recovery";
@@ -92,12 +97,6 @@ pub(crate) fn topic_id(key: &str) -> Option<TopicId> {
     key.split('/').nth(2)?.parse().ok()
 }
 
-/// Returns `true` if `name` can be the cluster id in a key.
-pub(crate) fn is_cluster_id(name: &str) -> bool {
-    let legal = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_' | b'.');
-    !name.is_empty() && !name.starts_with('.') && name.bytes().all(legal)
-}
-
 /// Returns `true` if `name` can be the first part of a key.
 pub(crate) fn is_hash(name: &str) -> bool {
     name.len() == 4 && name.bytes().all(|b| b.is_ascii_hexdigit())
@@ -109,17 +108,6 @@ pub(crate) fn is_sealed_list(relative: &str) -> bool {
         .strip_prefix("sealed/")
         .and_then(|name| name.splitn(5, '-').nth(4));
     uuid.is_some_and(|uuid| uuid.parse::<Uuid>().is_ok())
-}
-
-/// The name of a segment object within its partition.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub struct SegmentName {
-    /// First offset of the segment's range.
-    pub base_offset: Offset,
-    /// Epoch of the leader that uploaded it.
-    pub leader_epoch: LeaderEpoch,
-    /// Unique id of the upload.
-    pub uuid: Uuid,
 }
 
 impl PartitionKeys {
@@ -188,29 +176,6 @@ impl PartitionKeys {
         let parts = key.split('/').enumerate();
         let parts = parts.map(|(at, part)| if at == 1 { lender } else { part });
         parts.collect::<Vec<_>>().join("/")
-    }
-}
-
-impl SegmentName {
-    /// Returns the name relative to the partition's prefix.
-    pub fn relative(&self) -> String {
-        format!(
-            "{:020}-{:010}-{}",
-            self.base_offset, self.leader_epoch, self.uuid
-        )
-    }
-
-    /// Parses a name relative to the partition's prefix. Returns `None` if it is not a segment
-    /// name.
-    pub fn parse(relative: &str) -> Option<Self> {
-        let (base, rest) = relative.split_once('-')?;
-        let (epoch, uuid) = rest.split_once('-')?;
-        let name = Self {
-            base_offset: base.parse().ok()?,
-            leader_epoch: epoch.parse().ok()?,
-            uuid: uuid.parse().ok()?,
-        };
-        (name.relative() == relative).then_some(name)
     }
 }
 

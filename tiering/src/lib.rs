@@ -20,6 +20,7 @@ mod partition;
 mod prices;
 mod read;
 mod segment_object;
+mod shared;
 mod source;
 mod survey;
 mod table;
@@ -27,6 +28,7 @@ mod table;
 pub mod testing;
 mod tier;
 mod upload;
+mod violation;
 mod wire;
 
 pub use bucket_id::BucketIdentity;
@@ -37,15 +39,16 @@ pub use inspect::{
     Finding, FindingKind, Findings, InspectError, StoredPartition, StoredRange, StoredTopic,
     VerifyProgress, VerifyReport, describe_topic, verify_bucket,
 };
-pub use invariants::Violation;
-pub use key::{PartitionKeys, RECOVERY_PREFIX, SegmentName};
+pub use key::names::SegmentName;
+pub use key::{PartitionKeys, RECOVERY_PREFIX};
 pub use last_run::LastRun;
 pub use leadership::Leadership;
 pub use manifest::{
     Encoding, Manifest, ManifestView, PendingDelete, SealedPointer, SegmentEntry, Superseded,
 };
 pub use metrics::{TieringMetrics, TopicLabel};
-pub use partition::{MergeLimits, RemotePartition, RemotePartitionId};
+pub use partition::id::RemotePartitionId;
+pub use partition::{MergeLimits, RemotePartition};
 pub use prices::{ParsePricesError, Prices};
 pub use read::collector::RemoteRead;
 pub use read::lookup::TimestampedOffset;
@@ -53,4 +56,6 @@ pub use segment_object::{AbortedTransaction, BLOCK_BYTES, EpochStart};
 pub use survey::{Survey, SurveyedPartition};
 pub use table::{RetiredFile, TableFile, TableKeys, TableState};
 pub use tier::{RemoteTier, RemoteTierOptions};
-pub use upload::{SegmentSource, Uploaded};
+pub use upload::Uploaded;
+pub use upload::source::SegmentSource;
+pub use violation::Violation;

@@ -3,6 +3,7 @@
 mod borrowing;
 mod deletion;
 mod expiry;
+pub(crate) mod id;
 mod lookups;
 mod merge;
 mod reading;
@@ -16,7 +17,7 @@ use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use strandline_bucket::Bucket;
-use strandline_types::{LeaderEpoch, Offset, TopicId};
+use strandline_types::{LeaderEpoch, Offset};
 use tokio::sync::RwLock;
 
 use crate::cost::Account;
@@ -26,21 +27,11 @@ use crate::leadership::Leadership;
 use crate::manifest::chain::{Chain, Verdict};
 use crate::manifest::{Manifest, ManifestView};
 use crate::metrics::{TieringMetrics, TopicLabel};
+use crate::partition::id::RemotePartitionId;
 use crate::read::read_ahead::ReadAhead;
-use crate::tier::Shared;
+use crate::shared::Shared;
+use crate::upload::Written;
 pub use merge::MergeLimits;
-use uploading::Written;
-
-/// Identifies a partition in the bucket.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub struct RemotePartitionId {
-    /// Id of the topic. A recreated topic has a new id.
-    pub topic_id: TopicId,
-    /// Name of the topic, for metrics and diagnostics.
-    pub topic: String,
-    /// Index of the partition.
-    pub partition: i32,
-}
 
 /// The cold tier of one partition. All methods take `&self`. There are normally several readers and
 /// one uploader, but concurrent uploaders are also safe.

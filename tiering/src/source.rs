@@ -7,7 +7,7 @@ use strandline_log::{EpochEntry, LogRange};
 use strandline_types::Offset;
 
 use crate::segment_object::{AbortedTransaction, EpochStart};
-use crate::upload::SegmentSource;
+use crate::upload::source::SegmentSource;
 
 impl From<&EpochEntry> for EpochStart {
     fn from(entry: &EpochEntry) -> Self {

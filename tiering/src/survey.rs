@@ -7,7 +7,7 @@ use strandline_types::TopicId;
 use crate::error::TieringError;
 use crate::key::PartitionKeys;
 use crate::leadership::Leadership;
-use crate::partition::RemotePartitionId;
+use crate::partition::id::RemotePartitionId;
 use crate::table::TableKeys;
 use crate::tier::RemoteTier;
 

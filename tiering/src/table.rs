@@ -12,7 +12,7 @@ use std::ops::Range;
 use strandline_types::{LeaderEpoch, Offset};
 
 pub use keys::TableKeys;
-pub(crate) use keys::{TABLES, staged_epoch};
+pub(crate) use keys::staged_epoch;
 
 use crate::error::TieringError;
 use crate::manifest::Manifest;

@@ -1,5 +1,4 @@
-//! The cold tier's settings and the state that all partitions share: bucket, caches, budgets and
-//! metrics.
+//! The cold tier of a broker: its settings, and the opening of partitions.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -11,16 +10,16 @@ use strandline_bucket::{Bucket, Op, SINGLE_PUT_BYTES, StoreKind};
 use strandline_env::{Background, random_uuid};
 use strandline_types::BrokerId;
 use tokio::sync::Semaphore;
-use uuid::Uuid;
 
 use crate::cost::Costs;
 use crate::error::TieringError;
 use crate::key::{self, PartitionKeys};
 use crate::leadership::Leadership;
 use crate::manifest::SealedLists;
-use crate::manifest::chain::{Chain, ChainIdentity, ChainOptions};
+use crate::manifest::chain::{Chain, ChainOptions};
 use crate::metrics::TieringMetrics;
-use crate::partition::{RemotePartition, RemotePartitionId};
+use crate::partition::RemotePartition;
+use crate::partition::id::RemotePartitionId;
 use crate::prices::Prices;
 use crate::read::budget::ByteBudget;
 use crate::read::chunk_cache::{ChunkCache, ChunkCacheOptions};
@@ -28,6 +27,7 @@ use crate::read::fill::{Fetcher, TailCache};
 use crate::read::read_ahead::ReadAheadBudget;
 use crate::read::run::PREFETCH_REQUESTS;
 use crate::segment_object::{BLOCK_BYTES, WriterOptions};
+use crate::shared::Shared;
 use crate::upload::Transfers;
 
 /// Settings of the cold tier. [`RemoteTierOptions::new`] fills in the defaults.
@@ -162,45 +162,6 @@ impl RemoteTierOptions {
             StoreKind::LocalDirectory | StoreKind::Memory => 0,
         };
         self.cache_disk_bytes.unwrap_or(default)
-    }
-}
-
-/// State shared by all partitions.
-#[derive(Debug)]
-pub(crate) struct Shared {
-    pub(crate) fetcher: Fetcher,
-    pub(crate) costs: Arc<Costs>,
-    pub(crate) transfers: Transfers,
-    pub(crate) uploads: Background,
-    pub(crate) lists: Arc<SealedLists>,
-    pub(crate) read_ahead_budget: ReadAheadBudget,
-    pub(crate) read_ahead_max_bytes: u64,
-    pub(crate) chain_options: ChainOptions,
-    pub(crate) writer_options: WriterOptions,
-    pub(crate) delete_grace_ms: i64,
-    pub(crate) max_pending_deletes: usize,
-    /// Limits the partitions that change storage classes at once, so that uploads keep their turns.
-    pub(crate) class_changes: Semaphore,
-    cluster_id: String,
-    node_id: BrokerId,
-    pub(crate) writer_id: Uuid,
-    is_locked: AtomicBool,
-}
-
-impl Shared {
-    pub(crate) fn keys(&self, id: &RemotePartitionId) -> Result<PartitionKeys, TieringError> {
-        PartitionKeys::new(&self.cluster_id, id.topic_id, id.partition)
-    }
-
-    pub(crate) fn identity(&self, id: &RemotePartitionId) -> ChainIdentity {
-        ChainIdentity {
-            cluster_id: self.cluster_id.clone(),
-            topic_id: id.topic_id,
-            topic: id.topic.clone(),
-            partition: id.partition,
-            broker_id: self.node_id.0,
-            writer_id: self.writer_id,
-        }
     }
 }
 

@@ -4,45 +4,24 @@
 //! **Retries**: the caller starts again with a new object name. **Cancellation**: has the same
 //! effect as a crash.
 
+pub(crate) mod source;
 mod transfer;
 
-use std::io;
 use std::sync::Arc;
 
-use bytes::Bytes;
 use strandline_bucket::{Bucket, BucketErrorKind};
 use strandline_env::random_uuid;
-use strandline_types::{Offset, TopicId};
+use strandline_types::TopicId;
 
 use crate::error::TieringError;
-use crate::key::{PartitionKeys, SegmentName};
+use crate::key::PartitionKeys;
+use crate::key::names::SegmentName;
 use crate::manifest::{Encoding, SegmentEntry};
 use crate::segment_object::seek_hints::SEEK_HINTS_TAG;
-use crate::segment_object::{
-    AbortedTransaction, EpochStart, SegmentObjectWriter, SegmentSummary, WriterOptions,
-};
+use crate::segment_object::{SegmentObjectWriter, SegmentSummary, WriterOptions};
+use crate::upload::source::SegmentSource;
 use crate::wire::TaggedFields;
 pub(crate) use transfer::Transfers;
-
-/// A range of consecutive batches already written to the local log. Its methods may block on the
-/// disk, so they are called on a blocking thread.
-pub trait SegmentSource: Send + Sync + 'static {
-    /// Returns the first offset of the range.
-    fn base_offset(&self) -> Offset;
-    /// Returns the offset after the range.
-    fn next_offset(&self) -> Offset;
-    /// Returns the total size of the batches.
-    fn size_in_bytes(&self) -> u64;
-    /// Returns the leader epochs that intersect the range, oldest first. If the list is empty, the
-    /// uploader derives them from the batches (S-4).
-    fn leader_epochs(&self) -> Vec<EpochStart>;
-    /// Returns the transactions whose abort markers are in the range.
-    fn aborted_transactions(&self) -> io::Result<Vec<AbortedTransaction>>;
-    /// Returns the producer state at the end of the range, in Kafka's format. May be empty.
-    fn producer_snapshot(&self) -> io::Result<Bytes>;
-    /// Reads exactly `len` bytes starting at `position`.
-    fn read_at(&self, position: u64, len: usize) -> io::Result<Bytes>;
-}
 
 /// The result of an upload.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -151,4 +130,12 @@ fn entry(name: SegmentName, summary: &SegmentSummary, now_ms: i64) -> SegmentEnt
         location: 0,
         tagged,
     }
+}
+
+/// An uploaded object that no manifest references yet.
+#[derive(Debug, Clone)]
+pub(crate) struct Written {
+    pub(crate) entry: SegmentEntry,
+    /// The expected size and footer.
+    pub(crate) summary: Arc<SegmentSummary>,
 }

@@ -6,7 +6,7 @@ use strandline_types::BrokerId;
 
 use crate::admin::text;
 use crate::balancer::messages::Report;
-use crate::progress::size;
+use crate::progress::{count, size};
 
 /// The state of work that the cluster does for a command.
 pub(super) trait Status {
@@ -76,7 +76,7 @@ impl Status for DrainStatus {
     }
 
     fn progress(&self) -> String {
-        let (id, replicas) = (self.broker, text::count(self.replicas, "replica"));
+        let (id, replicas) = (self.broker, count(self.replicas, "replica"));
         match (self.placement, self.replicas) {
             (Placement::Draining, 0) => format!("broker {id} is drained: it holds no replicas"),
             (Placement::Unregistered, 0) => {
@@ -89,7 +89,7 @@ impl Status for DrainStatus {
             (Placement::Draining, _) => format!(
                 "broker {id} still holds {replicas}: {} to copy, {} in progress",
                 size(self.copy_bytes),
-                text::count(self.running_moves as u64, "move")
+                count(self.running_moves as u64, "move")
             ),
             (Placement::Unregistered, _) => format!(
                 "broker {id} still holds {replicas} and is not registered: run 'strandline balance'"

@@ -6,7 +6,7 @@ use strandline_balancer::{BrokerSummary, Cost, Goal, Placement, Plan, Skipped};
 use strandline_types::BrokerId;
 
 use crate::balancer::messages::Report;
-use crate::progress::size;
+use crate::progress::{count, size};
 
 /// Formats the brokers, the moves and the obstacles.
 pub(super) fn plan(report: &Report) -> String {
@@ -104,10 +104,6 @@ pub(super) fn stuck(plan: &Plan) -> Vec<String> {
 pub(super) fn queued(plan: &Plan) -> String {
     let others = count(plan.running.len() as u64, "other move");
     format!("{others} in progress, limited by strandline.balancer.max.moves")
-}
-
-pub(super) fn count(number: u64, noun: &str) -> String {
-    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
 }
 
 fn examples(first: &str, partitions: u64) -> String {

@@ -16,6 +16,7 @@ use crate::api::context::{RequestContext, respond_with, text};
 use crate::api::gates::Gate;
 use crate::balancer::messages::{self, BALANCER_TAG};
 use crate::export::messages::EXPORT_TAG;
+use crate::gauges::signed;
 
 /// The name under which the tiered bytes are listed.
 const REMOTE_DIR: &str = "remote://bucket";
@@ -107,10 +108,6 @@ async fn handle(
         results.push(remote.with_topics(tiered));
     }
     DescribeLogDirsResponse::default().with_results(results)
-}
-
-fn signed(n: u64) -> i64 {
-    i64::try_from(n).unwrap_or(i64::MAX)
 }
 
 fn entry(id: &TopicPartition, bytes: u64) -> DescribeLogDirsPartition {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use chrono::{DateTime, SecondsFormat};
 use strandline_tiering::{Findings, StoredPartition, StoredTopic, VerifyProgress, VerifyReport};
 
-use crate::progress::{load, size};
+use crate::progress::{count, load, size};
 
 const COLUMNS: [&str; 7] = [
     "PARTITION",
@@ -161,10 +161,6 @@ fn throughput(bytes: u64, elapsed: Duration) -> String {
     let seconds = elapsed.as_secs_f64().max(0.001);
     let speed = size((bytes as f64 / seconds) as u64);
     format!("{} in {seconds:.1} s ({speed}/s)", size(bytes))
-}
-
-fn count(number: u64, noun: &str) -> String {
-    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
 }
 
 #[cfg(test)]

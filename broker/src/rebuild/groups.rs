@@ -9,7 +9,7 @@ use strandline_group_coordinator::{CommittedOffset, GroupMetadata, RecordKey};
 use strandline_records::{Batch, BatchError, EndTransactionMarker, records};
 use strandline_types::{NO_PARTITION_LEADER_EPOCH, Offset, ProducerId};
 
-pub(super) const MAX_DECOMPRESSED_BYTES: usize = 64 << 20;
+use crate::coordinators::batches::MAX_DECOMPRESSED_BYTES;
 
 /// The key versions of a member of a consumer group (KIP-848): its subscription, its target and its
 /// assignment.

@@ -21,8 +21,9 @@ use strandline_types::{
     CONSUMER_OFFSETS_TOPIC, LeaderEpoch, Offset, TRANSACTION_STATE_TOPIC, TimestampType, TopicName,
 };
 
+use crate::coordinators::batches::MAX_DECOMPRESSED_BYTES;
 use crate::rebuild::error::RebuildError;
-use crate::rebuild::groups::{Groups, MAX_DECOMPRESSED_BYTES};
+use crate::rebuild::groups::Groups;
 use crate::rebuild::plan::Planned;
 use crate::rebuild::transactions::{Fate, Rebuilt, Transactions};
 

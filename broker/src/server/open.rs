@@ -376,7 +376,7 @@ fn registered_listeners(
             } else {
                 l.address.port
             },
-            security_protocol: heartbeat::registered_protocol(l.security_protocol),
+            security_protocol: l.security_protocol,
         }
     });
     with_ports(listeners.collect())
@@ -403,7 +403,7 @@ mod tests {
             name: name.to_owned(),
             host: "here".to_owned(),
             port,
-            security_protocol: strandline_metadata::SecurityProtocol::Plaintext,
+            security_protocol: strandline_types::SecurityProtocol::Plaintext,
         };
         let (open, not_yet) = (listener("A", 9092), listener("B", 0));
         let registered = with_ports(vec![not_yet.clone(), open.clone()]);

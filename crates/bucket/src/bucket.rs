@@ -204,20 +204,6 @@ impl Bucket {
         .await
     }
 
-    /// Reads several ranges of one object concurrently and returns them in the given order.
-    pub async fn get_ranges(
-        &self,
-        key: &str,
-        ranges: &[Range<u64>],
-    ) -> Result<Vec<Bytes>, BucketError> {
-        let parts: Vec<RangeRead> = stream::iter(ranges.iter().cloned())
-            .map(|range| self.get_range(key, range))
-            .buffered(8)
-            .try_collect()
-            .await?;
-        Ok(parts.into_iter().map(|part| part.bytes).collect())
-    }
-
     /// Returns the size and modification time of an object.
     pub async fn head(&self, key: &str) -> Result<ObjectInfo, BucketError> {
         let path = self.path(key);
@@ -412,12 +398,7 @@ impl Bucket {
             maybe_done |= error.outcome() == Outcome::MaybeDone;
             // Retrying is safe: PUT of the same bytes and DELETE are idempotent.
             if !policy.may_retry(error.kind(), number) {
-                let outcome = if maybe_done {
-                    Outcome::MaybeDone
-                } else {
-                    error.outcome()
-                };
-                return Err(error.with_outcome(outcome));
+                return Err(error.after_attempts(maybe_done));
             }
             tracing::debug!(%error, attempt = number, "request to the store failed, trying again");
             self.back_off(policy, number).await;

@@ -171,6 +171,15 @@ impl BucketError {
         self.outcome = outcome;
         self
     }
+
+    /// Returns the error of the last attempt. If any attempt may have succeeded, so may the request.
+    pub(crate) fn after_attempts(self, maybe_done: bool) -> Self {
+        if maybe_done {
+            self.with_outcome(Outcome::MaybeDone)
+        } else {
+            self
+        }
+    }
 }
 
 impl fmt::Display for BucketError {

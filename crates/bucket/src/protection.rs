@@ -6,6 +6,7 @@
 
 mod azure;
 mod gcs;
+mod request;
 mod s3;
 mod settings;
 
@@ -13,8 +14,8 @@ use crate::bucket::Bucket;
 use crate::error::{BucketError, BucketErrorKind};
 use crate::metrics::Op;
 use crate::options::StoreKind;
+use crate::protection::request::SETTINGS_KEY;
 use crate::rest::Signer;
-use settings::SETTINGS_KEY;
 pub(crate) use settings::{OldVersions, Protection};
 
 impl Bucket {

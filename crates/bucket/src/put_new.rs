@@ -45,12 +45,7 @@ impl Bucket {
                 }
             }
             if !policy.may_retry(error.kind(), number) {
-                let outcome = if maybe_done {
-                    Outcome::MaybeDone
-                } else {
-                    error.outcome()
-                };
-                return Err(error.with_outcome(outcome));
+                return Err(error.after_attempts(maybe_done));
             }
             tracing::debug!(%error, attempt = number, "conditional put failed, trying again");
             self.back_off(policy, number).await;

@@ -112,35 +112,28 @@ impl Default for RetryPolicies {
 impl RetryPolicies {
     /// Returns the default timeouts without retries, for tests.
     pub fn once() -> Self {
-        let mut all = Self::default();
-        for policy in [
-            &mut all.read,
-            &mut all.write,
-            &mut all.part,
-            &mut all.conditional,
-            &mut all.list,
-            &mut all.delete,
-        ] {
-            policy.attempts = 1;
-        }
-        all
+        Self::default().change_each(|policy| policy.attempts = 1)
     }
 
     /// Returns policies with very short delays, for tests.
     pub fn eager() -> Self {
-        let mut all = Self::default();
-        for policy in [
-            &mut all.read,
-            &mut all.write,
-            &mut all.part,
-            &mut all.conditional,
-            &mut all.list,
-            &mut all.delete,
-        ] {
+        Self::default().change_each(|policy| {
             policy.first_backoff = Duration::from_micros(100);
             policy.max_backoff = Duration::from_millis(1);
-        }
-        all
+        })
+    }
+
+    fn change_each(mut self, change: impl Fn(&mut RetryPolicy)) -> Self {
+        let all = [
+            &mut self.read,
+            &mut self.write,
+            &mut self.part,
+            &mut self.conditional,
+            &mut self.list,
+            &mut self.delete,
+        ];
+        all.into_iter().for_each(change);
+        self
     }
 }
 

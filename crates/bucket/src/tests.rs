@@ -58,8 +58,6 @@ async fn objects_are_written_read_listed_and_deleted() {
         assert_eq!((&read.bytes[..], read.object_size), (&b"world"[..], 11));
         let read = bucket.get_suffix("a/b/2", 3).await.unwrap();
         assert_eq!(read.bytes, "rld");
-        let ranges = bucket.get_ranges("a/b/2", &[4..6, 0..2]).await.unwrap();
-        assert_eq!(ranges, ["o ", "he"]);
         assert_eq!(bucket.head("a/b/1").await.unwrap().size, 3);
         let keys = |infos: Vec<crate::ObjectInfo>| -> Vec<String> {
             infos.into_iter().map(|info| info.key).collect()

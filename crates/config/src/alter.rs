@@ -1,164 +1,19 @@
-//! Applies and validates changes of topic and broker settings at runtime.
+//! Validates changes of broker settings at runtime. The controller applies the operations.
 //!
-//! Rules: D-40, D-41, D-42, D-43.
+//! Rules: D-42, D-43.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod limits;
 
-use crate::broker::known::{KafkaStatus, kafka_status};
-use crate::broker::{BrokerConfig, broker_setting, unsupported};
-use crate::def::{ConfigType, Setting};
-use crate::describe::{ConfigEntry, describe_broker, describe_topic};
-use crate::dynamic_security::{self, check_is_used, is_security};
-use crate::error::{ConfigError, ConfigErrors, Origin, quote};
-use crate::layers::{DynamicFor, setting_of, unknown_broker_name};
-use crate::listener_overrides::listener_override;
-use crate::rules::{check_change, check_default_policy};
-use crate::secrets;
-use crate::table::{Given, parse};
-use crate::topic::{Overrides, TopicConfig, TopicKind, topic_setting, unknown_topic_name};
+use std::collections::BTreeMap;
 
-/// The operation that IncrementalAlterConfigs applies to a setting (D-41).
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum AlterOp {
-    /// Sets the value.
-    Set,
-    /// Restores the default.
-    Delete,
-    /// Adds items to a list, skipping duplicates.
-    Append,
-    /// Removes items from a list.
-    Subtract,
-}
-
-impl AlterOp {
-    /// Parses the wire value.
-    pub fn from_wire(value: i8) -> Option<Self> {
-        Some(match value {
-            0 => Self::Set,
-            1 => Self::Delete,
-            2 => Self::Append,
-            3 => Self::Subtract,
-            _ => return None,
-        })
-    }
-}
-
-/// One operation of IncrementalAlterConfigs.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct AlterEntry {
-    /// Name of the setting.
-    pub name: String,
-    /// The operation.
-    pub op: AlterOp,
-    /// The value; may be `None` for DELETE only.
-    pub value: Option<String>,
-}
-
-/// Applies the operations and returns the topic's new overrides. List operations start from the
-/// effective value. Use [`TopicConfig::resolve_change`] to validate the result.
-pub fn apply_to_topic(
-    current: &Overrides,
-    entries: &[AlterEntry],
-    broker: &BrokerConfig,
-    kind: TopicKind,
-) -> Result<Overrides, ConfigErrors> {
-    apply(
-        current,
-        entries,
-        topic_setting,
-        unknown_topic_name,
-        &|name| describe_topic(current, broker, kind, Some(&[name.to_owned()])),
-    )
-}
-
-/// Applies the operations and returns the new dynamic settings of one broker or of all brokers. Use
-/// [`validate_broker_dynamic`] to validate the result.
-pub fn apply_to_broker(
-    current: &BTreeMap<String, String>,
-    entries: &[AlterEntry],
-    broker: &BrokerConfig,
-) -> Result<BTreeMap<String, String>, ConfigErrors> {
-    let unknown = |name: &str| unknown_broker_name(name, Origin::Request);
-    apply(current, entries, broker_setting, unknown, &|name| {
-        describe_broker(broker, Some(&[name.to_owned()]))
-    })
-}
-
-fn apply(
-    current: &BTreeMap<String, String>,
-    entries: &[AlterEntry],
-    setting_of: impl Fn(&str) -> Option<&'static Setting>,
-    unknown: impl Fn(&str) -> ConfigError,
-    described: &dyn Fn(&str) -> Vec<ConfigEntry>,
-) -> Result<BTreeMap<String, String>, ConfigErrors> {
-    let mut result = current.clone();
-    let mut errors = ConfigErrors::default();
-    for entry in entries {
-        let name = &entry.name;
-        let value = match (entry.op, &entry.value) {
-            (AlterOp::Delete, _) => {
-                result.remove(name);
-                continue;
-            }
-            (_, Some(value)) => value,
-            (_, None) => {
-                errors.0.push(ConfigError::NullValue { name: quote(name) });
-                continue;
-            }
-        };
-        let value = match (entry.op, setting_of(name)) {
-            (AlterOp::Set, _) => value.clone(),
-            (_, None) => {
-                errors.0.push(unknown(name));
-                continue;
-            }
-            (_, Some(setting)) if setting.config_type != ConfigType::List => {
-                errors.0.push(ConfigError::NotAList { name: quote(name) });
-                continue;
-            }
-            (op, Some(_)) => {
-                let inherited = described(name)
-                    .into_iter()
-                    .next()
-                    .and_then(|entry| entry.value);
-                let before = result.get(name).cloned().or(inherited).unwrap_or_default();
-                changed_list(&before, op, value)
-            }
-        };
-        result.insert(name.clone(), value);
-    }
-    errors.into_result(result)
-}
-
-fn changed_list(before: &str, op: AlterOp, value: &str) -> String {
-    fn items(text: &str) -> impl Iterator<Item = &str> {
-        text.split(',')
-            .map(str::trim)
-            .filter(|item| !item.is_empty())
-    }
-    if op == AlterOp::Subtract {
-        let removed: BTreeSet<&str> = items(value).collect();
-        return items(before)
-            .filter(|item| !removed.contains(item))
-            .collect::<Vec<_>>()
-            .join(",");
-    }
-    let mut seen: BTreeSet<&str> = items(before).collect();
-    let mut list: Vec<&str> = items(before).collect();
-    list.extend(items(value).filter(|item| seen.insert(item)));
-    list.join(",")
-}
-
-/// Validates the new overrides of a topic. `previous` is `None` when the topic is created. The
-/// client receives errors as INVALID_CONFIG (D-4, D-43).
-pub fn validate_topic_overrides(
-    previous: Option<&Overrides>,
-    overrides: &Overrides,
-    broker: &BrokerConfig,
-    kind: TopicKind,
-) -> Result<TopicConfig, ConfigErrors> {
-    TopicConfig::resolve_change(previous, overrides, broker, kind)
-}
+use crate::alter::limits::check_change;
+use crate::broker::BrokerConfig;
+use crate::broker::names::setting_of;
+use crate::describe::describe_broker;
+use crate::dynamic_security::{check_is_used, is_security};
+use crate::dynamic_value::check_dynamic;
+use crate::error::{ConfigError, ConfigErrors, quote};
+use crate::layers::DynamicFor;
 
 /// Settings that cannot be set cluster-wide.
 const PER_BROKER_ONLY: [&str; 4] = [
@@ -189,7 +44,7 @@ pub fn validate_broker_dynamic(
             errors.0.push(ConfigError::Refused { name, reason });
             continue;
         }
-        match check_dynamic(name, value, broker) {
+        match check_dynamic(name, value, &broker.settings) {
             Ok(()) => {
                 to_store.insert(name.clone(), value.clone());
             }
@@ -220,47 +75,6 @@ fn drop_unused(wanted: &mut BTreeMap<String, String>, broker: &BrokerConfig) -> 
         is_kept
     });
     errors
-}
-
-/// Checks that a broker setting may be changed to this value at runtime.
-pub(crate) fn check_dynamic(
-    name: &str,
-    value: &str,
-    broker: &BrokerConfig,
-) -> Result<(), ConfigError> {
-    let cannot_be_set = || {
-        unsupported(
-            name,
-            &secrets::hide_unknown(name, value),
-            "it cannot be set",
-        )
-    };
-    let Some(setting) = setting_of(name) else {
-        return Err(match kafka_status(name) {
-            KafkaStatus::Known => dynamic_security::unsupported(name).unwrap_or_else(cannot_be_set),
-            KafkaStatus::Removed | KafkaStatus::Unknown => {
-                unknown_broker_name(name, Origin::Request)
-            }
-        });
-    };
-    if !setting.supported {
-        return Err(cannot_be_set());
-    }
-    // As in Kafka, every override of a listener is dynamic.
-    if !setting.dynamic && listener_override(name).is_none() {
-        return Err(ConfigError::ReadOnly { name: quote(name) });
-    }
-    dynamic_security::check_value(name, setting, value)?;
-    let given = Given {
-        text: value.to_owned(),
-        origin: Origin::Request,
-    };
-    parse(setting, &given)?;
-    let has_cold_tier = broker.settings.remote_log_storage_system_enable;
-    match check_default_policy(value, has_cold_tier) {
-        Some(error) if name == "log.cleanup.policy" => Err(error),
-        _ => Ok(()),
-    }
 }
 
 fn is_in_effect(name: &str, value: &str, broker: &BrokerConfig) -> bool {

@@ -4,6 +4,7 @@
 //! Rules: D-33.
 
 pub(crate) mod known;
+pub(crate) mod names;
 pub(crate) mod no_effect;
 pub(crate) mod settings;
 pub(crate) mod topic_defaults;
@@ -13,20 +14,19 @@ use std::fmt;
 use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
-use crate::broker::no_effect::NO_EFFECT;
-use crate::broker::settings::{BrokerSettings, KAFKA_SETTINGS};
-use crate::broker::topic_defaults::TOPIC_DEFAULTS;
+use crate::broker::settings::BrokerSettings;
 use crate::def::Setting;
-use crate::error::{ConfigError, ConfigErrors, ConfigWarning, quote};
-use crate::group::{CONSUMER_GROUP_SETTINGS, ConsumerGroupSettings};
+use crate::dynamic_value::check_dynamic;
+use crate::error::{ConfigErrors, ConfigWarning, conflict};
+use crate::group::ConsumerGroupSettings;
 use crate::layers::{DynamicConfigs, Layers, Sources};
 use crate::listeners::{HostPort, Listener, ListenerSettings};
 use crate::quorum::{check_quorum, read_voters};
-use crate::rules::{check_broker, check_inter_broker_listener, conflict};
-use crate::sasl::{SASL_SETTINGS, SaslSettings};
-use crate::ssl::{SSL_SETTINGS, SslSettings};
+use crate::rules::{check_broker, check_inter_broker_listener};
+use crate::sasl::SaslSettings;
+use crate::ssl::SslSettings;
 use crate::storage_class;
-use crate::strandline::{STRANDLINE_SETTINGS, StrandlineSettings};
+use crate::strandline::StrandlineSettings;
 use crate::table::{Given, Reader};
 use strandline_types::VoterAddress;
 
@@ -105,23 +105,6 @@ pub struct Loaded {
     pub config: BrokerConfig,
     /// Warnings to log once at startup.
     pub warnings: Vec<ConfigWarning>,
-}
-
-/// Returns all supported broker settings, plus the unsupported ones that provide topic defaults.
-pub(crate) fn broker_settings() -> impl Iterator<Item = &'static Setting> {
-    KAFKA_SETTINGS
-        .iter()
-        .chain(CONSUMER_GROUP_SETTINGS)
-        .chain(SSL_SETTINGS)
-        .chain(SASL_SETTINGS)
-        .chain(TOPIC_DEFAULTS)
-        .chain(NO_EFFECT)
-        .chain(STRANDLINE_SETTINGS)
-}
-
-/// Looks up a broker setting by its exact name.
-pub(crate) fn broker_setting(name: &str) -> Option<&'static Setting> {
-    broker_settings().find(|setting| setting.name == name)
 }
 
 impl BrokerConfig {
@@ -327,7 +310,7 @@ fn usable(
 ) -> BTreeMap<String, String> {
     let mut usable = BTreeMap::new();
     for (name, value) in stored {
-        match crate::alter::check_dynamic(name, value, broker) {
+        match check_dynamic(name, value, &broker.settings) {
             Ok(()) => {
                 usable.insert(name.clone(), value.clone());
             }
@@ -441,37 +424,5 @@ fn absolute_url(current_dir: &Path, url: &str) -> String {
     match url.strip_prefix("file://") {
         Some(path) => format!("file://{}", absolute(current_dir, path).to_string_lossy()),
         None => url.to_owned(),
-    }
-}
-
-/// Returns a broker setting followed by the synonyms that it overrides, highest precedence first
-/// (D-34).
-pub(crate) fn broker_synonyms(name: &'static str) -> Vec<&'static str> {
-    const GROUPS: [&[&str]; 6] = [
-        &[
-            "log.retention.ms",
-            "log.retention.minutes",
-            "log.retention.hours",
-        ],
-        &["log.roll.ms", "log.roll.hours"],
-        &["log.roll.jitter.ms", "log.roll.jitter.hours"],
-        &["log.flush.interval.ms", "log.flush.scheduler.interval.ms"],
-        &["log.dirs", "log.dir"],
-        &["node.id", "broker.id"],
-    ];
-    for group in GROUPS {
-        if let Some(position) = group.iter().position(|other| *other == name) {
-            return group[position..].to_vec();
-        }
-    }
-    vec![name]
-}
-
-/// Creates the error for a value that Kafka accepts but Strandline does not support yet.
-pub(crate) fn unsupported(name: &str, value: &str, allowed: &str) -> ConfigError {
-    ConfigError::Unsupported {
-        name: name.to_owned(),
-        value: quote(value),
-        allowed: allowed.to_owned(),
     }
 }

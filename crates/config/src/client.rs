@@ -1,8 +1,10 @@
 //! The security settings of a command that connects to a broker, from a Kafka client's properties file.
 
+use strandline_types::SecurityProtocol;
+
 use crate::error::{ConfigError, ConfigErrors};
 use crate::layers::Sources;
-use crate::listeners::{SecurityProtocol, supported};
+use crate::listeners::supported;
 use crate::properties::parse_properties;
 use crate::sasl::SaslSettings;
 use crate::ssl::SslSettings;

@@ -3,9 +3,8 @@
 use std::net::IpAddr;
 
 use crate::broker::BrokerConfig;
-
-/// The limits that a listener can have in addition to those of the broker.
-pub(crate) const PER_LISTENER: [&str; 2] = ["max.connections", "max.connection.creation.rate"];
+use crate::broker::settings::ip_overrides;
+use crate::listener_overrides::PER_LISTENER;
 
 /// Limits on the connections of one listener, or of all listeners together.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -48,7 +47,7 @@ impl BrokerConfig {
 
     /// Returns the maximum number of open connections from an address.
     pub fn max_connections_of(&self, address: IpAddr) -> usize {
-        let overrides = overrides(&self.settings.max_connections_per_ip_overrides).flatten();
+        let overrides = ip_overrides(&self.settings.max_connections_per_ip_overrides).flatten();
         let own = overrides
             .filter(|(other, _)| *other == address.to_canonical())
             .last();
@@ -67,17 +66,4 @@ impl BrokerConfig {
         let windows = f64::from((self.settings.quota_window_num - 1).max(1));
         windows * f64::from(self.settings.quota_window_size_seconds) * 1000.0
     }
-}
-
-pub(crate) fn is_overrides(text: &str) -> bool {
-    overrides(text).all(|pair| pair.is_some())
-}
-
-/// Parses `max.connections.per.ip.overrides`. Yields `None` for an invalid pair.
-fn overrides(text: &str) -> impl Iterator<Item = Option<(IpAddr, usize)>> {
-    text.split_terminator(',').map(|pair| {
-        let (address, count) = pair.rsplit_once(':')?;
-        let address: IpAddr = address.trim_matches([' ', '[', ']']).parse().ok()?;
-        Some((address.to_canonical(), count.trim().parse().ok()?))
-    })
 }

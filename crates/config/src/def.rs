@@ -3,67 +3,7 @@
 //! Parsing, validation, DescribeConfigs, synonyms and the reference page all use this definition.
 //! Rules: D-34, D-35, D-36.
 
-use crate::value::{Value, parse_typed};
-
-/// Type of a setting, as DescribeConfigs v3 reports it (D-35).
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ConfigType {
-    /// `true` or `false`, case-insensitive.
-    Boolean,
-    /// Any text, trimmed.
-    String,
-    /// 32-bit integer.
-    Int,
-    /// 16-bit integer.
-    Short,
-    /// 64-bit integer.
-    Long,
-    /// Floating point number.
-    Double,
-    /// Values separated by commas.
-    List,
-    /// Name of a Java class. Settings of this type are not supported.
-    Class,
-    /// Text that is never shown.
-    Password,
-}
-
-impl ConfigType {
-    /// Returns the wire value.
-    pub fn wire(self) -> i8 {
-        match self {
-            Self::Boolean => 1,
-            Self::String => 2,
-            Self::Int => 3,
-            Self::Short => 4,
-            Self::Long => 5,
-            Self::Double => 6,
-            Self::List => 7,
-            Self::Class => 8,
-            Self::Password => 9,
-        }
-    }
-
-    /// Returns Kafka's name for the type.
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Boolean => "BOOLEAN",
-            Self::String => "STRING",
-            Self::Int => "INT",
-            Self::Short => "SHORT",
-            Self::Long => "LONG",
-            Self::Double => "DOUBLE",
-            Self::List => "LIST",
-            Self::Class => "CLASS",
-            Self::Password => "PASSWORD",
-        }
-    }
-
-    /// Returns `true` if values of this type must be hidden (D-35).
-    pub fn is_sensitive(self) -> bool {
-        matches!(self, Self::Password)
-    }
-}
+use crate::value::{ConfigType, Value, parse_typed};
 
 /// The default value of a setting.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -5,14 +5,17 @@
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
-use crate::broker::{BrokerConfig, broker_setting, broker_settings, broker_synonyms};
+use crate::broker::BrokerConfig;
+use crate::broker::names::{broker_setting, broker_settings, broker_synonyms, setting_of};
 use crate::client_metrics::CLIENT_METRICS_SETTINGS;
-use crate::def::{ConfigType, Setting};
+use crate::def::Setting;
 use crate::group::GROUP_SETTINGS;
-use crate::layers::{ConfigSource, setting_of};
+use crate::layers::ConfigSource;
 use crate::listener_overrides::listener_override;
 use crate::secrets::hide_in_url;
-use crate::topic::{Overrides, TOPIC_SETTINGS, TopicConfig, TopicKind, given};
+use crate::topic::inheritance::given;
+use crate::topic::{Overrides, TOPIC_SETTINGS, TopicConfig, TopicKind};
+use crate::value::ConfigType;
 
 /// The sources (layers) of a broker setting, highest precedence first.
 const BROKER_SOURCES: [ConfigSource; 4] = [

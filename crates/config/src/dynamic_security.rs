@@ -3,10 +3,11 @@
 
 use std::sync::Arc;
 
+use crate::broker::names::setting_of;
 use crate::broker::{BrokerConfig, HTTP_LISTENER};
 use crate::def::Setting;
-use crate::error::{ConfigError, quote};
-use crate::layers::setting_of;
+use crate::dynamic_value::refuse;
+use crate::error::ConfigError;
 use crate::sasl::{SASL_SETTINGS, SaslSettings};
 use crate::ssl::SSL_SETTINGS;
 use crate::table::Given;
@@ -15,40 +16,6 @@ use crate::table::Given;
 pub(crate) fn is_security(setting: &Setting) -> bool {
     let mut all = SSL_SETTINGS.iter().chain(SASL_SETTINGS);
     all.any(|other| other.name == setting.name)
-}
-
-/// Returns the error for one of Kafka's security settings that Strandline lacks.
-pub(crate) fn unsupported(name: &str) -> Option<ConfigError> {
-    let is_security = ["ssl.", "sasl.", "principal.", "delegation.token."]
-        .iter()
-        .any(|word| name.contains(word));
-    is_security.then(|| {
-        refuse(
-            name,
-            "Strandline does not have this security setting, and will not ignore it silently",
-        )
-    })
-}
-
-/// Checks the name and the value of a supported setting.
-pub(crate) fn check_value(name: &str, setting: &Setting, value: &str) -> Result<(), ConfigError> {
-    let is_store = ["ssl.keystore.", "ssl.truststore.", "ssl.key.password"]
-        .iter()
-        .any(|start| name.starts_with(start));
-    if is_store {
-        return Err(refuse(
-            name,
-            "at runtime, it needs the prefix listener.name.<name>.",
-        ));
-    }
-    // The text of the reference would otherwise become the password.
-    if setting.config_type.is_sensitive() && value.contains("${") {
-        return Err(refuse(
-            name,
-            "a value that is set at runtime cannot contain a ${…} reference",
-        ));
-    }
-    Ok(())
 }
 
 /// Checks that a listener of `next` takes its value from this very name.
@@ -116,9 +83,4 @@ fn readers(
         false if setting.name == "sasl.mechanism.controller.protocol" => Vec::new(),
         false => vec![None],
     }
-}
-
-fn refuse(name: &str, reason: &'static str) -> ConfigError {
-    let name = quote(name);
-    ConfigError::Refused { name, reason }
 }

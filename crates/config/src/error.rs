@@ -92,18 +92,6 @@ pub enum ConfigError {
         /// Name of the setting.
         name: String,
     },
-    /// APPEND or SUBTRACT on a setting that is not a list (D-41).
-    #[error("{name} is not a list: only SET and DELETE are allowed")]
-    NotAList {
-        /// Name of the setting.
-        name: String,
-    },
-    /// SET, APPEND or SUBTRACT without a value (D-40).
-    #[error("{name} has no value")]
-    NullValue {
-        /// Name of the setting.
-        name: String,
-    },
     /// Settings contradict each other.
     #[error("{0}")]
     Conflict(Conflict),
@@ -246,4 +234,24 @@ pub enum ConfigWarning {
     /// A standalone node has a listener from `controller.listener.names`.
     #[error("{0} is a controller listener, but controller.quorum.voters is empty: ignored")]
     ControllerListener(String),
+}
+
+pub(crate) fn conflict(
+    settings: &[(&'static str, &dyn std::fmt::Display)],
+    reason: &'static str,
+) -> ConfigError {
+    let settings = settings
+        .iter()
+        .map(|(name, value)| (*name, value.to_string()))
+        .collect();
+    ConfigError::Conflict(Conflict { settings, reason })
+}
+
+/// Creates the error for a value that Kafka accepts but Strandline does not support yet.
+pub(crate) fn unsupported(name: &str, value: &str, allowed: &str) -> ConfigError {
+    ConfigError::Unsupported {
+        name: name.to_owned(),
+        value: quote(value),
+        allowed: allowed.to_owned(),
+    }
 }

@@ -6,8 +6,7 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use crate::def::{Setting, Synonym, int, list, one_of};
-use crate::error::{ConfigError, ConfigErrors};
-use crate::rules::conflict;
+use crate::error::{ConfigError, ConfigErrors, conflict};
 use crate::table::{parse_overrides, settings};
 
 settings! {

@@ -8,9 +8,9 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use crate::broker::known::{KNOWN_TO_KAFKA, KafkaStatus, REMOVED_FROM_KAFKA, kafka_status};
+use crate::broker::known::{KafkaStatus, kafka_status};
+use crate::broker::names::{broker_setting, known_names, setting_of, unknown_broker_name};
 use crate::broker::no_effect::NO_EFFECT;
-use crate::broker::{broker_setting, broker_settings};
 use crate::def::Setting;
 use crate::error::{ConfigError, ConfigErrors, ConfigWarning, Origin, quote};
 use crate::listener_overrides::{listener_override, override_of_variable};
@@ -19,7 +19,6 @@ use crate::properties::parse_properties;
 use crate::providers::{Providers, ReadFile, declared_name};
 use crate::secrets::HIDDEN;
 use crate::table::{Given, parse};
-use crate::topic::topic_setting;
 
 const ENVIRONMENT_PREFIX: &str = "STRANDLINE_";
 
@@ -427,33 +426,6 @@ impl Merged {
             origin,
         });
     }
-}
-
-/// Returns the definition of a broker setting or of a listener's override.
-pub(crate) fn setting_of(name: &str) -> Option<&'static Setting> {
-    broker_setting(name).or_else(|| Some(listener_override(name)?.1))
-}
-
-/// Creates the error for an unknown broker setting. For a topic setting, suggests its broker
-/// equivalent.
-pub(crate) fn unknown_broker_name(name: &str, origin: Origin) -> ConfigError {
-    let broker_synonym = topic_setting(name).and_then(|setting| setting.synonyms.first());
-    let nearest = broker_synonym
-        .map(|synonym| synonym.name)
-        .or_else(|| nearest(name, known_names()));
-    ConfigError::UnknownName {
-        name: quote(name),
-        origin,
-        nearest: nearest.map(Into::into),
-    }
-}
-
-/// Returns all names that a file may contain, except names that are matched by prefix.
-pub(crate) fn known_names() -> impl Iterator<Item = &'static str> {
-    broker_settings()
-        .map(|setting| setting.name)
-        .chain(KNOWN_TO_KAFKA.iter().copied())
-        .chain(REMOVED_FROM_KAFKA.iter().copied())
 }
 
 /// Returns the environment variable for a setting: the name in upper case, with `_` in place of `.`

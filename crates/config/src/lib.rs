@@ -18,11 +18,13 @@ mod connection_limits;
 mod def;
 mod describe;
 mod dynamic_security;
+mod dynamic_value;
 mod error;
 mod group;
 mod lake;
 mod layers;
 mod listener_overrides;
+mod listener_security;
 mod listeners;
 mod live;
 mod named_rates;
@@ -42,16 +44,14 @@ mod throttled;
 mod topic;
 mod value;
 
-pub use alter::{
-    AlterEntry, AlterOp, apply_to_broker, apply_to_topic, validate_broker_dynamic,
-    validate_topic_overrides,
-};
+pub use alter::validate_broker_dynamic;
+pub use broker::names::may_be_secret;
 pub use broker::settings::BrokerSettings;
 pub use broker::{BrokerConfig, HTTP_LISTENER, Loaded, Machine};
 pub use client::ClientConfig;
 pub use client_metrics::{CLIENT_MATCH_KEYS, validate_client_metrics};
 pub use connection_limits::ConnectionLimits;
-pub use def::{Allowed, ConfigType, DefaultValue, Scope, Setting, Synonym};
+pub use def::{Allowed, DefaultValue, Scope, Setting, Synonym};
 pub use describe::{
     ConfigEntry, ConfigSynonym, describe_broker, describe_broker_defaults, describe_client_metrics,
     describe_group, describe_topic,
@@ -60,27 +60,26 @@ pub use error::{ConfigError, ConfigErrors, ConfigWarning, Conflict, Origin};
 pub use group::ConsumerGroupSettings;
 pub use lake::{HistoryOrder, TableFormat, TableValue};
 pub use layers::{ConfigSource, DynamicConfigs, DynamicFor, Sources, environment_name};
-pub use listeners::{HostPort, Listener, SecurityProtocol};
+pub use listeners::{HostPort, Listener};
 pub use live::LiveConfig;
 pub use named_rates::NamedRates;
 pub use properties::{PropertiesError, Property, parse_properties};
 pub use providers::ReadFile;
 pub use reference::reference_markdown;
 pub use sasl::SaslSettings;
-pub use secrets::may_be_secret;
 pub use ssl::SslSettings;
 pub use strandline::StrandlineSettings;
 pub use throttled::lists_replica;
 pub use topic::{Overrides, TopicConfig, TopicKind};
 pub use value::{
-    CleanupPolicy, ClientAuth, CompressionType, LogLineFormat, OutagePolicy, ProduceCheck, Secret,
-    Value,
+    CleanupPolicy, ClientAuth, CompressionType, ConfigType, LogLineFormat, OutagePolicy,
+    ProduceCheck, Secret, Value,
 };
 
 /// Returns all settings defined for a scope in table order, including unsupported ones.
 pub fn settings_of(scope: Scope) -> Vec<&'static Setting> {
     match scope {
-        Scope::Broker => broker::broker_settings().collect(),
+        Scope::Broker => broker::names::broker_settings().collect(),
         Scope::Topic => topic::TOPIC_SETTINGS.iter().collect(),
     }
 }

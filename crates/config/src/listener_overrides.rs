@@ -2,10 +2,12 @@
 
 use crate::broker::no_effect::NO_EFFECT;
 use crate::broker::settings::KAFKA_SETTINGS;
-use crate::connection_limits::PER_LISTENER;
 use crate::def::Setting;
 use crate::sasl::SASL_SETTINGS;
 use crate::ssl::SSL_SETTINGS;
+
+/// The limits that a listener can have in addition to those of the broker.
+pub(crate) const PER_LISTENER: [&str; 2] = ["max.connections", "max.connection.creation.rate"];
 
 const MECHANISMS: [&str; 4] = ["plain", "scram-sha-256", "scram-sha-512", "oauthbearer"];
 

@@ -3,6 +3,8 @@
 use std::fmt;
 use std::sync::LazyLock;
 
+use strandline_types::SecurityProtocol;
+
 use crate::broker::settings::BrokerSettings;
 use crate::error::{ConfigError, ConfigErrors, ConfigWarning, Conflict};
 
@@ -48,31 +50,6 @@ impl HostPort {
 
 pub(crate) fn is_host_port_or_empty(text: &str) -> bool {
     text.is_empty() || HostPort::parse(text).is_some()
-}
-
-/// How a listener protects its connections.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub enum SecurityProtocol {
-    /// Unencrypted TCP.
-    Plaintext,
-    /// TLS.
-    Ssl,
-    /// A SASL login without encryption.
-    SaslPlaintext,
-    /// A SASL login over TLS.
-    SaslSsl,
-}
-
-impl SecurityProtocol {
-    /// Returns `true` if connections are encrypted.
-    pub fn has_tls(self) -> bool {
-        matches!(self, Self::Ssl | Self::SaslSsl)
-    }
-
-    /// Returns `true` if clients must log in.
-    pub fn has_sasl(self) -> bool {
-        matches!(self, Self::SaslPlaintext | Self::SaslSsl)
-    }
 }
 
 /// A named address that clients connect to.

@@ -3,9 +3,8 @@
 use strandline_types::VoterAddress;
 
 use crate::broker::settings::BrokerSettings;
-use crate::error::ConfigError;
+use crate::error::{ConfigError, conflict};
 use crate::listeners::ResolvedListeners;
-use crate::rules::conflict;
 
 const VOTERS: &str = "controller.quorum.voters";
 const ROLES: &str = "process.roles";

@@ -2,8 +2,8 @@
 
 use std::fmt::Write as _;
 
-use crate::broker::broker_settings;
 use crate::broker::known::{KNOWN_PREFIXES, KNOWN_TO_KAFKA};
+use crate::broker::names::broker_settings;
 use crate::client_metrics::CLIENT_METRICS_SETTINGS;
 use crate::def::{DefaultValue, Setting};
 use crate::group::GROUP_SETTINGS;

@@ -1,9 +1,8 @@
-//! The table of SASL settings, and their overrides for one listener or mechanism.
+//! The table of SASL settings.
 
-use crate::def::ConfigType::{Password, String as Text};
-use crate::def::{Setting, boolean, int, list, long, optional, string};
-use crate::layers::Layers;
-use crate::table::{Given, Reader, settings};
+use crate::def::{boolean, int, list, long, optional, string};
+use crate::table::settings;
+use crate::value::ConfigType::{Password, String as Text};
 use crate::value::Secret;
 
 settings! {
@@ -50,36 +49,4 @@ settings! {
     scope_claim_name: String = string("sasl.oauthbearer.scope.claim.name", "scope");
     "A token must have all of these scopes."
     required_scopes: Vec<String> = list("strandline.sasl.oauthbearer.required.scopes", "");
-}
-
-impl SaslSettings {
-    /// Reads the settings of a listener. A mechanism's overrides take precedence over the
-    /// listener's, and those over the general settings.
-    pub(crate) fn of_listener(
-        layers: &Layers,
-        listener: &str,
-        mechanism: Option<&str>,
-        is_controller: bool,
-    ) -> Self {
-        let lookup = Self::lookup(layers, listener, mechanism, is_controller);
-        // The values were validated when the layers were merged.
-        Self::read(&mut Reader::new(&lookup, &|_| None))
-    }
-
-    pub(crate) fn lookup(
-        layers: &Layers,
-        listener: &str,
-        mechanism: Option<&str>,
-        is_controller: bool,
-    ) -> impl Fn(&Setting) -> Option<Given> {
-        move |setting| {
-            let own = |prefix: &str| layers.listener_value(prefix, setting.name);
-            // The general entry may list clients, which must not be able to log in as nodes.
-            let inherits = !is_controller || setting.name != "sasl.jaas.config";
-            mechanism
-                .and_then(|mechanism| own(&format!("{listener}.{mechanism}")))
-                .or_else(|| own(listener))
-                .or_else(|| layers.value(setting.name).filter(|_| inherits))
-        }
-    }
 }

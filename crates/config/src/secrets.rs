@@ -2,12 +2,6 @@
 
 pub(crate) const HIDDEN: &str = "[hidden]";
 
-/// Returns `true` if a broker setting is a password, a URL that may contain one, or unknown.
-pub fn may_be_secret(name: &str) -> bool {
-    let setting = crate::layers::setting_of(name);
-    setting.is_none_or(|it| it.config_type.is_sensitive() || it.name.ends_with(".endpoint.url"))
-}
-
 /// Hides the user, the password and the query if the setting is a URL. The value may be invalid.
 pub(crate) fn hide_in_url(name: &str, value: &str) -> String {
     let is_url = name.ends_with(".url") || name.ends_with(".endpoint");

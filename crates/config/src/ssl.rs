@@ -1,9 +1,8 @@
-//! The table of TLS settings (`ssl.*`), and their overrides for one listener.
+//! The table of TLS settings (`ssl.*`).
 
-use crate::def::ConfigType::{Password, String as Text};
-use crate::def::{Setting, list, optional, string};
-use crate::layers::{ConfigSource, Layers};
-use crate::table::{Given, Lookup, Reader, settings};
+use crate::def::{list, optional, string};
+use crate::table::settings;
+use crate::value::ConfigType::{Password, String as Text};
 use crate::value::{ClientAuth, Secret};
 
 const STORE_TYPES: &str = "one of PEM, PKCS12, JKS";
@@ -43,33 +42,6 @@ settings! {
     cipher_suites: Vec<String> = list("ssl.cipher.suites", "").dynamic();
     "With `https`, this node checks that another node's certificate contains that node's host name. An empty value disables the check."
     endpoint_identification_algorithm: String = string("ssl.endpoint.identification.algorithm", "https").check("`https`, or empty", is_identification).dynamic();
-}
-
-impl SslSettings {
-    /// Finds the values of a listener. Its overrides take precedence over the general settings.
-    /// A general setting that changes at runtime applies only to listeners `for_clients`.
-    pub(crate) fn lookup(
-        layers: &Layers,
-        listener: &str,
-        has_login: bool,
-        for_clients: bool,
-    ) -> impl Fn(&Setting) -> Option<Given> {
-        move |setting| {
-            // As in Kafka, a listener with logins asks for certificates only if its own setting says so.
-            let inherits = !has_login || setting.name != "ssl.client.auth";
-            let own = layers.listener_value(listener, setting.name);
-            let general = || match for_clients {
-                true => layers.value(setting.name),
-                false => layers.layer(ConfigSource::StaticBroker, setting.name),
-            };
-            own.or_else(|| general().filter(|_| inherits))
-        }
-    }
-
-    /// Reads the values that `lookup` finds. They were validated when the layers were merged.
-    pub(crate) fn of(lookup: Lookup<'_>) -> Self {
-        Self::read(&mut Reader::new(lookup, &|_| None))
-    }
 }
 
 fn is_any_of(text: &str, words: &[&str]) -> bool {

@@ -1,7 +1,6 @@
 //! The storage classes with instant access to which old segments can move.
 
-use crate::error::ConfigError;
-use crate::rules::conflict;
+use crate::error::{ConfigError, conflict};
 use crate::secrets::hide_in_url;
 
 const URL: &str = "strandline.store.url";

@@ -1,9 +1,9 @@
 //! The table of Strandline-specific settings (`strandline.*`).
 
-use crate::def::ConfigType::{Long, Password, String as Text};
 use crate::def::{boolean, derived, long, one_of, optional, string};
 use crate::storage_class;
 use crate::table::settings;
+use crate::value::ConfigType::{Long, Password, String as Text};
 use crate::value::{LogLineFormat, OutagePolicy, ProduceCheck, Secret};
 
 settings! {

@@ -1,26 +1,25 @@
-//! The table of topic settings, and their resolution from overrides, broker settings and defaults.
+//! The table of topic settings.
 //!
 //! Rules: D-4, D-33, D-34, D-36, D-42, D-43, D-44, L-33, L-34.
+
+pub(crate) mod inheritance;
+mod resolve;
+mod rules;
 
 use std::collections::BTreeMap;
 
 use strandline_types::{TimestampType, TopicName};
 
-use crate::broker::BrokerConfig;
-use crate::def::ConfigType::Int;
 use crate::def::{Setting, Synonym, boolean, derived, fraction, int, list, long, one_of, string};
-use crate::error::{ConfigError, ConfigErrors, Origin, quote};
+use crate::error::{ConfigError, Origin, quote};
 use crate::lake::{HistoryOrder, TableFormat, TableValue};
-use crate::layers::Layers;
 use crate::nearest::nearest;
-use crate::rules::{check_topic, check_transition};
 use crate::storage_class;
-use crate::table::{Given, Reader, settings};
+use crate::table::settings;
 use crate::throttled;
+use crate::value::ConfigType::Int;
 use crate::value::{CleanupPolicy, CompressionType, OutagePolicy};
 
-/// Maximum number of unknown names reported per topic.
-const MAX_UNKNOWN_NAMES: usize = 20;
 const MAX: &str = "9223372036854775807";
 
 const fn same(name: &'static str) -> Synonym {
@@ -187,128 +186,6 @@ impl TopicKind {
 
 /// The settings that were set explicitly on a topic, by name.
 pub type Overrides = BTreeMap<String, String>;
-
-impl TopicConfig {
-    /// Resolves the overrides that a client requests. Fails if any of them is invalid.
-    ///
-    /// Precedence (D-33): topic override, dynamic broker, dynamic default, static broker, default.
-    pub fn resolve(
-        overrides: &Overrides,
-        broker: &BrokerConfig,
-        kind: TopicKind,
-    ) -> Result<Self, ConfigErrors> {
-        let (config, errors) = Self::resolve_stored(overrides, broker, kind);
-        errors.into_result(config)
-    }
-
-    /// Resolves the overrides stored in the metadata.
-    ///
-    /// A stored value can be invalid if the broker's configuration file changed, or if a newer
-    /// version of Strandline stored the value. Such a value is reported and falls back to its
-    /// default, so it cannot prevent a log from opening.
-    pub fn resolve_stored(
-        overrides: &Overrides,
-        broker: &BrokerConfig,
-        kind: TopicKind,
-    ) -> (Self, ConfigErrors) {
-        let layers = &broker.layers;
-        let lookup = |setting: &Setting| given(setting, overrides, layers);
-        let derived = |name: &str| layers.derived.get(name).cloned();
-        let mut reader = Reader::new(&lookup, &derived);
-        let mut config = Self::read(&mut reader);
-        let mut errors = reader.errors;
-        errors.0.extend(unknown_names(overrides));
-        errors
-            .0
-            .extend(check_topic(&config, overrides, broker, kind));
-        config.make_effective(broker, kind);
-        (config, errors)
-    }
-
-    /// Like [`TopicConfig::resolve`], but also checks that the transition from `previous` is
-    /// allowed (KIP-950). `previous` is `None` when the topic is created.
-    pub fn resolve_change(
-        previous: Option<&Overrides>,
-        overrides: &Overrides,
-        broker: &BrokerConfig,
-        kind: TopicKind,
-    ) -> Result<Self, ConfigErrors> {
-        let (config, mut errors) = Self::resolve_stored(overrides, broker, kind);
-        if let Some(previous) = previous {
-            let (before, _) = Self::resolve_stored(previous, broker, kind);
-            errors.0.extend(check_transition(&before, &config));
-        }
-        errors.into_result(config)
-    }
-
-    /// Replaces configured values with effective values.
-    fn make_effective(&mut self, broker: &BrokerConfig, kind: TopicKind) {
-        self.remote_storage_enable &= broker.settings.remote_log_storage_system_enable
-            && kind == TopicKind::User
-            && !self.cleanup_policy.compact;
-        let follows_total = !self.remote_storage_enable || self.remote_log_copy_disable;
-        let local = |local: i64, total: i64| match (local, total) {
-            (-2, _) => total,
-            _ if follows_total => total,
-            (local, -1) => local,
-            (-1, total) => total,
-            (local, total) => local.min(total),
-        };
-        self.local_retention_ms = local(self.local_retention_ms, self.retention_ms);
-        self.local_retention_bytes = local(self.local_retention_bytes, self.retention_bytes);
-    }
-}
-
-/// Returns the topic's override, or else the value inherited from the broker.
-pub(crate) fn given(setting: &Setting, overrides: &Overrides, layers: &Layers) -> Option<Given> {
-    match overrides.get(setting.name) {
-        Some(text) => Some(Given {
-            text: text.clone(),
-            origin: Origin::Request,
-        }),
-        None => inherited(setting, layers),
-    }
-}
-
-/// Returns the value inherited from the broker: a configured value or a computed default.
-pub(crate) fn inherited(setting: &Setting, layers: &Layers) -> Option<Given> {
-    let set = setting.synonyms.iter().find_map(|synonym| {
-        let given = layers.value(synonym.name)?;
-        Some(Given {
-            text: multiplied(&given.text, synonym.multiplier),
-            origin: given.origin,
-        })
-    });
-    let computed = || {
-        let mut names = setting.synonyms.iter().map(|synonym| synonym.name);
-        let text = names.find_map(|name| layers.derived.get(name).cloned())?;
-        Some(Given {
-            text,
-            origin: Origin::Table,
-        })
-    };
-    set.or_else(computed)
-}
-
-/// Converts minutes or hours to ms. Leaves -1 (no limit) unchanged.
-fn multiplied(text: &str, multiplier: i64) -> String {
-    match text.trim().parse::<i64>() {
-        Ok(number) if multiplier != 1 && number >= 0 => {
-            number.saturating_mul(multiplier).to_string()
-        }
-        _ => text.to_owned(),
-    }
-}
-
-fn unknown_names(overrides: &Overrides) -> impl Iterator<Item = ConfigError> {
-    let unknown = overrides
-        .keys()
-        .filter(|name| topic_setting(name).is_none());
-    // A request may contain millions of unknown names.
-    unknown
-        .take(MAX_UNKNOWN_NAMES)
-        .map(|name| unknown_topic_name(name))
-}
 
 /// Creates the error for an unknown topic setting. For a broker setting, suggests its topic
 /// equivalent.

@@ -7,8 +7,6 @@ use std::path::PathBuf;
 
 use strandline_types::TimestampType;
 
-use crate::def::ConfigType;
-
 /// The typed value of a setting. `Display` uses Kafka's format.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Value {
@@ -318,6 +316,66 @@ impl Field for LogLineFormat {
             Value::Text(text) if text == "json" => Some(Self::Json),
             _ => None,
         }
+    }
+}
+
+/// Type of a setting, as DescribeConfigs v3 reports it (D-35).
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ConfigType {
+    /// `true` or `false`, case-insensitive.
+    Boolean,
+    /// Any text, trimmed.
+    String,
+    /// 32-bit integer.
+    Int,
+    /// 16-bit integer.
+    Short,
+    /// 64-bit integer.
+    Long,
+    /// Floating point number.
+    Double,
+    /// Values separated by commas.
+    List,
+    /// Name of a Java class. Settings of this type are not supported.
+    Class,
+    /// Text that is never shown.
+    Password,
+}
+
+impl ConfigType {
+    /// Returns the wire value.
+    pub fn wire(self) -> i8 {
+        match self {
+            Self::Boolean => 1,
+            Self::String => 2,
+            Self::Int => 3,
+            Self::Short => 4,
+            Self::Long => 5,
+            Self::Double => 6,
+            Self::List => 7,
+            Self::Class => 8,
+            Self::Password => 9,
+        }
+    }
+
+    /// Returns Kafka's name for the type.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Boolean => "BOOLEAN",
+            Self::String => "STRING",
+            Self::Int => "INT",
+            Self::Short => "SHORT",
+            Self::Long => "LONG",
+            Self::Double => "DOUBLE",
+            Self::List => "LIST",
+            Self::Class => "CLASS",
+            Self::Password => "PASSWORD",
+        }
+    }
+
+    /// Returns `true` if values of this type must be hidden (D-35).
+    pub fn is_sensitive(self) -> bool {
+        matches!(self, Self::Password)
     }
 }
 

@@ -4,6 +4,9 @@
 
 use bytes::{BufMut, Bytes};
 
+/// Maximum length of a string in the record formats, in bytes.
+pub const MAX_TEXT_BYTES: usize = i16::MAX as usize;
+
 /// An error in decoding or encoding a record of an internal topic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum RecordError {

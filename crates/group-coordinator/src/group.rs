@@ -10,7 +10,7 @@ use crate::consumer::ConsumerGroup;
 use crate::offsets::{GroupOffsets, tombstones};
 use crate::query::GroupState;
 use crate::records::RecordKey;
-use crate::writer::GroupWriter;
+use crate::writer::pending::GroupWriter;
 use strandline_coordinator::CoordinatorRecord;
 use strandline_coordinator::RecordError;
 

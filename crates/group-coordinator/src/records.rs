@@ -18,9 +18,6 @@ pub use offset_commit::CommittedOffset;
 
 use strandline_coordinator::{Reader, RecordError, Writer};
 
-/// Maximum length of a string in the record formats, in bytes.
-pub(crate) const MAX_TEXT_BYTES: usize = i16::MAX as usize;
-
 const OFFSET_KEY_VERSION: i16 = 1;
 const GROUP_KEY_VERSION: i16 = 2;
 

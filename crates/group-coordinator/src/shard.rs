@@ -28,13 +28,12 @@ use crate::group::{Group, Groups, Protocol};
 use crate::id_source::IdSource;
 use crate::load::Loader;
 use crate::query::GroupState;
-use crate::records::MAX_TEXT_BYTES;
 use crate::reply::Effects;
 use crate::reply::Reply;
 use crate::request::Request;
 use crate::staged::Staged;
 use crate::timers::{TimerKey, Timers};
-use strandline_coordinator::{AppendError, AppendToken, Now, RequestId};
+use strandline_coordinator::{AppendError, AppendToken, MAX_TEXT_BYTES, Now, RequestId};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Phase {

@@ -10,10 +10,12 @@
 //!
 //! Rules: G-70, N-24, N-30.
 
-use std::collections::{BTreeSet, VecDeque};
+pub(crate) mod pending;
+
+use std::collections::VecDeque;
 use std::sync::Arc;
 
-use strandline_coordinator::{AppendError, CoordinatorRecord, RecordError, RequestId};
+use strandline_coordinator::{AppendError, CoordinatorRecord, RecordError};
 
 use crate::consumer::downgrade;
 use crate::context::Context;
@@ -21,78 +23,14 @@ use crate::error::GroupError;
 use crate::group::{Group, Protocol};
 use crate::query::GroupState;
 use crate::records::{ConsumerKey, RecordKey};
-use crate::reply::Reply;
 use crate::staged::Change;
 use crate::timers::TimerKey;
+use crate::writer::pending::Work;
 
 /// A batch ends before it exceeds this size, unless it has only one record.
 const MAX_BATCH_BYTES: usize = 256 * 1024;
 /// The pause after a failed round.
 const RETRY_DELAY_MS: i64 = 500;
-
-#[derive(Debug, Default)]
-pub(crate) struct GroupWriter {
-    /// The work of the next round.
-    next: Work,
-    /// The round in progress, which always has one append in flight.
-    current: Option<(Work, VecDeque<Vec<CoordinatorRecord>>)>,
-    /// True from a failed or late append until a round succeeds.
-    is_failing: bool,
-    /// True from a batch that was too large until a round succeeds. Each record then has its own.
-    is_splitting: bool,
-}
-
-#[derive(Debug, Default)]
-struct Work {
-    keys: BTreeSet<ConsumerKey>,
-    /// Whether the log may have a record of the classic group that the consumer group replaced.
-    must_delete_classic: bool,
-    /// Set until the log has the classic group that replaced the consumer group. No member has
-    /// this generation.
-    downgraded_generation: Option<i32>,
-    replies: Vec<(RequestId, Reply)>,
-}
-
-impl Work {
-    fn has_records(&self) -> bool {
-        !self.keys.is_empty() || self.must_delete_classic
-    }
-}
-
-impl GroupWriter {
-    /// Returns true if the log has every change.
-    pub(crate) fn is_idle(&self) -> bool {
-        self.current.is_none() && !self.next.has_records()
-    }
-
-    pub(crate) fn is_failing(&self) -> bool {
-        self.is_failing
-    }
-
-    /// Queues keys. Those that the group does not have get tombstones.
-    pub(crate) fn write(&mut self, keys: BTreeSet<ConsumerKey>) {
-        self.next.keys.extend(keys);
-    }
-
-    pub(crate) fn delete_classic(&mut self) {
-        self.next.must_delete_classic = true;
-    }
-
-    /// Sends a response once the log has all changes up to now.
-    pub(crate) fn reply_when_written(&mut self, id: RequestId, reply: Reply) {
-        self.next.replies.push((id, reply));
-    }
-
-    /// Replaces all waiting responses with an error.
-    pub(crate) fn fail_replies(&mut self, error: GroupError, context: &mut Context<'_>) {
-        let current = self.current.iter_mut().map(|(work, _)| work);
-        for work in current.chain([&mut self.next]) {
-            for (id, reply) in work.replies.drain(..) {
-                context.effects.reply(id, reply.into_failure(error));
-            }
-        }
-    }
-}
 
 impl Group {
     /// Starts a round if one is needed and possible. The shard calls this after each event.

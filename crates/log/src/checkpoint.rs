@@ -62,6 +62,17 @@ fn decode(text: &str) -> Option<OffsetMap> {
     (map.len() == count).then_some(map)
 }
 
+/// The last written content of each checkpoint, by file name.
+pub(crate) type LastWritten = HashMap<&'static str, Written>;
+
+/// The offsets last written to a checkpoint. They are compared unsorted, because sorting and
+/// formatting thousands of partitions every few seconds would dominate an idle broker's CPU use.
+#[derive(PartialEq)]
+pub(crate) struct Written {
+    pub(crate) of_logs: Vec<(u64, Option<Offset>)>,
+    pub(crate) unloaded: Vec<(TopicPartition, Offset)>,
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -7,10 +7,11 @@
 //! replaced. The next round starts where the last completed round ended.
 
 mod offset_map;
+pub(crate) mod options;
 mod output;
 pub(crate) mod plan;
 mod retention;
-mod round;
+pub(crate) mod round;
 mod source;
 mod throttle;
 mod transactions;
@@ -20,9 +21,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use strandline_env::Clock;
-use strandline_types::TopicPartition;
 
+use crate::cleaner::options::CleanerOptions;
+use crate::cleaner::round::CleanReport;
 use crate::error::LogError;
 use crate::log::Log;
 use plan::CleanPlan;
@@ -32,58 +33,6 @@ use throttle::Throttle;
 /// Initial backoff after a failed round, in ms. Doubles with each failure.
 const FIRST_RETRY_MS: i64 = 15_000;
 const MAX_RETRY_MS: i64 = 3_600_000;
-
-/// Cleaner options, from Kafka's `log.cleaner.…` settings.
-#[derive(Debug, Clone)]
-pub struct CleanerOptions {
-    /// Number of threads that call [`LogCleaner::clean_dirtiest`]. They share `dedupe_buffer_bytes`
-    /// and `io_buffer_bytes` equally.
-    pub threads: usize,
-    /// Memory for the offset maps, in bytes (`dedupe.buffer.size`).
-    pub dedupe_buffer_bytes: usize,
-    /// How full a map may be, 0 to 1 (`io.buffer.load.factor`).
-    pub load_factor: f64,
-    /// Memory for reading and writing, in bytes (`io.buffer.size`).
-    pub io_buffer_bytes: usize,
-    /// Bytes that all threads together read and write in a second (`io.max.bytes.per.second`).
-    pub max_bytes_per_second: f64,
-    /// Maximum decompressed size of a batch, in bytes. The cleaner keeps a larger batch unchanged
-    /// and cannot see its keys. It therefore removes no older records because of that batch, and
-    /// does not expire tombstones after it.
-    pub max_decompressed_bytes: usize,
-    /// Clock for throttling. [`LogCleaner::set_options`] does not change it.
-    pub clock: Clock,
-}
-
-impl Default for CleanerOptions {
-    /// Returns Kafka's defaults.
-    fn default() -> Self {
-        Self {
-            threads: 1,
-            dedupe_buffer_bytes: 128 * 1024 * 1024,
-            load_factor: 0.9,
-            io_buffer_bytes: 512 * 1024,
-            max_bytes_per_second: f64::MAX,
-            max_decompressed_bytes: 256 * 1024 * 1024,
-            clock: Clock::system(),
-        }
-    }
-}
-
-/// Statistics of one cleaning round.
-#[derive(Debug, Clone, PartialEq)]
-pub struct CleanReport {
-    /// The log that was cleaned.
-    pub partition: TopicPartition,
-    /// Bytes read. The dirty part is read twice.
-    pub read_bytes: u64,
-    /// Bytes of the cleaned segments.
-    pub written_bytes: u64,
-    /// Bytes of the replaced segments.
-    pub replaced_bytes: u64,
-    /// Utilization of the offset map, 0 to 1.
-    pub map_utilization: f64,
-}
 
 /// The result of [`LogCleaner::clean_dirtiest`].
 #[derive(Debug, Clone, PartialEq)]

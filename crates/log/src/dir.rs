@@ -15,21 +15,18 @@ use parking_lot::{Mutex, RwLock};
 use strandline_env::Clock;
 use strandline_types::TopicPartition;
 
-use crate::checkpoint::OffsetMap;
+use crate::checkpoint::{LastWritten, OffsetMap};
 use crate::error::{LogError, StorageFault};
 use crate::files::FileCache;
 use crate::janitor::Janitor;
 use crate::log::Log;
-use crate::reserve::DiskReserve;
+use crate::reserve::{DiskReserve, SPACE_RETRY};
 use crate::tail::TailBudget;
 use crate::vouching;
 use crate::write_queue::WriteQueue;
-use checkpoints::LastWritten;
 
 /// Retry interval when no file handle is available.
 const HANDLE_RETRY: Duration = Duration::from_millis(100);
-/// Retry interval for writes to a full disk.
-pub(crate) const SPACE_RETRY: Duration = Duration::from_millis(200);
 
 /// Called once when the directory goes offline.
 pub type OnOffline = Box<dyn Fn(&StorageFault) + Send + Sync>;

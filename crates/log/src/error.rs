@@ -7,8 +7,6 @@ use std::sync::Arc;
 use strandline_records::BatchError;
 use strandline_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, TopicPartition};
 
-use crate::sys;
-
 /// An I/O error that took a whole log directory offline. Cheap to clone, because every log in the
 /// directory gets a copy.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -155,7 +153,7 @@ impl LogError {
     pub(crate) fn is_disk_full(&self) -> bool {
         match self {
             Self::DiskFull(_) => true,
-            Self::Io { source, .. } => sys::is_disk_full(source),
+            Self::Io { source, .. } => is_disk_full(source),
             _ => false,
         }
     }
@@ -249,4 +247,12 @@ pub enum AppendError {
     /// The log cannot accept appends.
     #[error(transparent)]
     Log(#[from] LogError),
+}
+
+/// Returns true if there is no space on the disk, or in the quota of this process.
+fn is_disk_full(error: &io::Error) -> bool {
+    matches!(
+        error.kind(),
+        io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded
+    )
 }

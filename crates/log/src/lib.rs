@@ -48,7 +48,9 @@ mod vouching;
 mod write_queue;
 mod writer;
 
-pub use cleaner::{CleanReport, CleanerOptions, CleanerStatus, Cleaning, LogCleaner};
+pub use cleaner::options::CleanerOptions;
+pub use cleaner::round::CleanReport;
+pub use cleaner::{CleanerStatus, Cleaning, LogCleaner};
 pub use config::LogConfig;
 pub use dir::OnOffline;
 pub use error::{AppendError, LogError, StorageFault};

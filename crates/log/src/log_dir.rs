@@ -1,6 +1,7 @@
 //! A locked log directory: opening, creating logs, checkpointing and clean shutdown (L-20…L-27,
 //! S-24).
 
+mod folders;
 mod load;
 mod moving;
 mod restore;
@@ -23,7 +24,6 @@ use strandline_types::{BrokerId, TopicId, TopicPartition};
 use crate::config::LogConfig;
 use crate::dir::{DirShared, OnOffline};
 use crate::error::{LogError, StorageFault};
-use crate::janitor::{Janitor, Task};
 use crate::leader_epochs::LeaderEpochs;
 use crate::loader;
 use crate::log::{Log, LogParts, marked_name};
@@ -36,12 +36,12 @@ use crate::stop_summary::StopSummary;
 use crate::tail::TailBudget;
 pub use load::{FailedLog, LoadedLogs};
 
+use crate::janitor::{Janitor, Task};
 use crate::vouching::{self, LastRun};
 use crate::{meta_properties, partition_metadata, sys, writer};
 
 pub use moving::{LogMove, MoveProgress};
 pub use restore::RemoteStart;
-pub use strays::Strays;
 
 /// How many producer ids may have been allocated since the backup from which the metadata was
 /// restored. A thousand new producers per second would use this many ids in two years.
@@ -117,7 +117,7 @@ impl LogDir {
         if !sys::try_lock(&lock).map_err(|e| LogError::io("lock", lock_path, e))? {
             return Err(LogError::DirectoryInUse(path.to_path_buf()));
         }
-        load::reject_foreign_partitions(&path)?;
+        folders::reject_foreign_partitions(&path)?;
         // Open the reserve first. On a full disk, this frees space for the writes below.
         let reserve = DiskReserve::open(&path, options.reserve_bytes);
         let directory_id = meta_properties::claim(&path, &options.cluster_id, options.node_id.0)?;
@@ -479,6 +479,15 @@ impl fmt::Debug for LogDir {
             .field("path", &self.path())
             .finish_non_exhaustive()
     }
+}
+
+/// Number and size of the stray directories.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Strays {
+    /// Number of directories.
+    pub folders: u64,
+    /// Size of their files.
+    pub bytes: u64,
 }
 
 #[cfg(test)]

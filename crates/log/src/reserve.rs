@@ -11,10 +11,14 @@
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 
 use crate::sys;
+
+/// Retry interval for writes to a full disk.
+pub(crate) const SPACE_RETRY: Duration = Duration::from_millis(200);
 
 /// Name of the placeholder file.
 const FILE_NAME: &str = "reserved-space";

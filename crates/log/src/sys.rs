@@ -98,14 +98,6 @@ fn flush_failed(error: io::Error) -> io::Error {
     io::Error::other(error)
 }
 
-/// Returns true if there is no space on the disk, or in the quota of this process.
-pub(crate) fn is_disk_full(error: &io::Error) -> bool {
-    matches!(
-        error.kind(),
-        io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded
-    )
-}
-
 fn open_to_flush(path: &Path) -> io::Result<File> {
     #[cfg(test)]
     handles::check(path)?;

@@ -16,8 +16,8 @@ use parking_lot::{Condvar, Mutex};
 use strandline_env::Clock;
 use strandline_types::CONSUMER_OFFSETS_TOPIC;
 
-use crate::dir::SPACE_RETRY;
 use crate::log::Log;
+use crate::reserve::SPACE_RETRY;
 
 /// Maximum consecutive turns for new logs while other logs are waiting.
 const MAX_NEW_IN_A_ROW: usize = 16;

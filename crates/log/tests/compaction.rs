@@ -1,7 +1,11 @@
 //! Shared helpers for the compaction tests, which use the public interface.
 
+mod failures;
 mod history;
-mod rules;
+mod records;
+mod schedule;
+mod segments;
+mod transactions;
 mod view;
 
 use std::sync::Arc;

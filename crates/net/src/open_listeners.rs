@@ -9,9 +9,10 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use strandline_config::{BrokerConfig, HostPort, Listener, SecurityProtocol};
+use strandline_config::{BrokerConfig, HostPort, Listener};
 use strandline_env::{Shutdown, Tasks};
 use strandline_security::{NodeLogin, SaslContext, SaslError};
+use strandline_types::SecurityProtocol;
 use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 

@@ -5,6 +5,7 @@ use std::fmt;
 use bytes::{Bytes, BytesMut};
 use strandline_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, TimestampType};
 
+use crate::codec::Compression;
 use crate::error::BatchError;
 
 /// Length of a batch header, in bytes.
@@ -24,34 +25,6 @@ const PRODUCER_ID: usize = 43;
 const PRODUCER_EPOCH: usize = 51;
 const BASE_SEQUENCE: usize = 53;
 const RECORD_COUNT: usize = 57;
-
-/// Codec of the records of a batch (attribute bits 0 to 2).
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub enum Compression {
-    /// No compression.
-    None,
-    /// gzip.
-    Gzip,
-    /// snappy, raw or in xerial frames.
-    Snappy,
-    /// LZ4 frames.
-    Lz4,
-    /// Zstandard.
-    Zstd,
-}
-
-impl Compression {
-    /// Returns the codec's attribute bits.
-    pub fn bits(self) -> u8 {
-        match self {
-            Self::None => 0,
-            Self::Gzip => 1,
-            Self::Snappy => 2,
-            Self::Lz4 => 3,
-            Self::Zstd => 4,
-        }
-    }
-}
 
 /// Attribute bits of a batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]

@@ -6,7 +6,8 @@ use strandline_types::{
     NO_TIMESTAMP, Offset, ProducerEpoch, ProducerId, TimestampType,
 };
 
-use crate::batch::{Attributes, BATCH_HEAD_BYTES, Batch, BatchHeader, Compression};
+use crate::batch::{Attributes, BATCH_HEAD_BYTES, Batch, BatchHeader};
+use crate::codec::Compression;
 use crate::compression::compress;
 use crate::error::{BatchError, RecordFault};
 use crate::varint::{put_varint, put_varlong, varint_len, varlong_len};

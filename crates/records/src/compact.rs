@@ -8,7 +8,8 @@
 use bytes::Bytes;
 use strandline_types::{NO_TIMESTAMP, Offset, TimestampType};
 
-use crate::batch::{Attributes, Batch, BatchHeader, Compression};
+use crate::batch::{Attributes, Batch, BatchHeader};
+use crate::codec::Compression;
 use crate::compression::{compress, decompress};
 use crate::error::{BatchError, RecordFault};
 use crate::varint::{Cursor, put_varint, put_varlong, varint_len, varlong_len};
@@ -282,17 +283,7 @@ fn read<'a>(
 }
 
 fn field<'a>(cursor: &mut Cursor<'_>, bytes: &'a [u8]) -> Result<Option<&'a [u8]>, RecordFault> {
-    let size = cursor.varint()?;
-    let Ok(count) = usize::try_from(size) else {
-        return if size == -1 {
-            Ok(None)
-        } else {
-            Err(RecordFault::FieldLength(size))
-        };
-    };
-    let begin = cursor.used();
-    cursor.skip(count)?;
-    Ok(bytes.get(begin..cursor.used()))
+    Ok(cursor.field()?.and_then(|range| bytes.get(range)))
 }
 
 impl Batch {

@@ -6,18 +6,17 @@
 #![cfg_attr(not(test), deny(clippy::indexing_slicing))]
 
 mod buffer;
+mod decoding;
 mod gzip;
 mod lz4;
 mod snappy;
 mod xxh32;
 mod zstd;
 
-use crate::batch::Compression;
+use crate::codec::Compression;
+use crate::compression::decoding::CodecError;
 use crate::error::BatchError;
 pub(crate) use buffer::Buffer;
-
-/// Size of one read from a streaming codec, in bytes.
-const PIECE_BYTES: usize = 64 * 1024;
 
 /// Decompresses `data`. Fails if the output would exceed `max` bytes, or if the input is corrupt or
 /// has trailing bytes.
@@ -60,24 +59,6 @@ enum Inner<'a> {
     Snappy(snappy::Decoder<'a>),
     Lz4(lz4::Decoder<'a>),
     Zstd(zstd::Decoder<'a>),
-}
-
-/// An error from a decoder.
-pub(crate) enum CodecError {
-    /// The output exceeds the limit.
-    TooLarge,
-    /// The input is not valid for this codec.
-    Corrupt(String),
-}
-
-impl From<std::io::Error> for CodecError {
-    fn from(error: std::io::Error) -> Self {
-        Self::Corrupt(error.to_string())
-    }
-}
-
-fn corrupt(reason: &str) -> CodecError {
-    CodecError::Corrupt(reason.to_owned())
 }
 
 impl<'a> Decoder<'a> {
@@ -135,18 +116,6 @@ fn batch_error(codec: Compression, max: usize, error: CodecError) -> BatchError 
         CodecError::TooLarge => BatchError::DecompressedTooLarge { max },
         CodecError::Corrupt(reason) => BatchError::Decompress { codec, reason },
     }
-}
-
-/// Appends one read from a streaming codec to `out` and returns false at the end. Reads at most
-/// `limit + 1` bytes, which is enough to detect an exceeded limit.
-fn read_piece(
-    reader: &mut impl std::io::Read,
-    out: &mut Buffer,
-    limit: usize,
-) -> Result<bool, CodecError> {
-    let read = reader.read(out.room(PIECE_BYTES.min(limit.saturating_add(1))))?;
-    out.grow(read);
-    Ok(read > 0)
 }
 
 /// A streaming encoder.

@@ -2,8 +2,9 @@
 
 use strandline_types::{NO_SEQUENCE, ProducerEpoch, ProducerId, TimestampType};
 
-use crate::batch::{Batch, Compression};
+use crate::batch::Batch;
 use crate::builder::BatchBuilder;
+use crate::codec::Compression;
 use crate::error::BatchError;
 use crate::record::records;
 

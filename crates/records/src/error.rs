@@ -1,6 +1,6 @@
 //! Errors in reading or writing record batches and records (P-5, P-22, P-24, P-33).
 
-use crate::batch::Compression;
+use crate::codec::Compression;
 
 /// An error in reading or writing a batch.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -6,6 +6,7 @@
 
 mod batch;
 mod builder;
+mod codec;
 mod compact;
 pub mod compression;
 mod control;
@@ -17,17 +18,15 @@ mod validate;
 mod varint;
 mod walk;
 
-pub use batch::{
-    Attributes, BATCH_HEAD_BYTES, Batch, BatchHeader, Compression, LOG_OVERHEAD_BYTES,
-};
+pub use batch::{Attributes, BATCH_HEAD_BYTES, Batch, BatchHeader, LOG_OVERHEAD_BYTES};
 pub use builder::BatchBuilder;
+pub use codec::Compression;
 pub use compact::{Compacted, DecompressedBatch, DeleteHorizon, KeyedRecord};
 pub use control::{ControlRecordType, EndTransactionMarker};
 pub use error::{BatchError, RecordFault};
 pub use record::{Record, Records, records};
-pub use validate::{
-    CheckDepth, RejectKind, RejectedBatch, TargetCompression, ValidateOptions, validate_produce,
-};
+pub use validate::options::{CheckDepth, TargetCompression, ValidateOptions};
+pub use validate::{RejectKind, RejectedBatch, validate_produce};
 pub use varint::{put_varint, put_varlong, read_varint, read_varlong, varint_len, varlong_len};
 pub use walk::{
     MAX_LOOKUP_BYTES, RecordHead, RecordPosition, first_record_at_or_after, max_timestamp_record,

@@ -6,7 +6,8 @@
 use bytes::Bytes;
 use strandline_types::Offset;
 
-use crate::batch::{Batch, BatchHeader, Compression};
+use crate::batch::{Batch, BatchHeader};
+use crate::codec::Compression;
 use crate::compression::decompress;
 use crate::error::{BatchError, RecordFault};
 use crate::varint::Cursor;
@@ -138,17 +139,7 @@ fn read_record(header: &BatchHeader, bytes: &Bytes) -> Result<Record, RecordFaul
 }
 
 fn field(cursor: &mut Cursor<'_>, bytes: &Bytes) -> Result<Option<Bytes>, RecordFault> {
-    let size = cursor.varint()?;
-    let Ok(count) = usize::try_from(size) else {
-        return if size == -1 {
-            Ok(None)
-        } else {
-            Err(RecordFault::FieldLength(size))
-        };
-    };
-    let begin = cursor.used();
-    cursor.skip(count)?;
-    Ok(Some(bytes.slice(begin..cursor.used())))
+    Ok(cursor.field()?.map(|range| bytes.slice(range)))
 }
 
 #[cfg(test)]

@@ -2,6 +2,8 @@
 //! accepted.
 #![cfg_attr(not(test), deny(clippy::indexing_slicing))]
 
+use std::ops::Range;
+
 use crate::error::RecordFault;
 
 /// Longest encoding of a 32-bit value, in bytes.
@@ -162,6 +164,18 @@ impl<'a> Cursor<'a> {
         self.rest = self.rest.get(count..).ok_or(RecordFault::Truncated)?;
         self.used += count;
         Ok(())
+    }
+
+    /// Skips a field that starts with its length. Returns the range of its bytes, or `None` for null.
+    pub(crate) fn field(&mut self) -> Result<Option<Range<usize>>, RecordFault> {
+        let size = self.varint()?;
+        if size == -1 {
+            return Ok(None);
+        }
+        let count = usize::try_from(size).map_err(|_| RecordFault::FieldLength(size))?;
+        let begin = self.used();
+        self.skip(count)?;
+        Ok(Some(begin..self.used()))
     }
 }
 

@@ -8,13 +8,16 @@ use std::ops::ControlFlow;
 
 use strandline_types::{Offset, TimestampType};
 
-use crate::batch::{Batch, BatchHeader, Compression};
+use crate::batch::{Batch, BatchHeader};
+use crate::codec::Compression;
 use crate::compression::Decoder;
 use crate::error::{BatchError, RecordFault};
-use crate::varint::{Cursor, MAX_VARINT_BYTES, MAX_VARLONG_BYTES};
+use crate::varint::{MAX_VARINT_BYTES, MAX_VARLONG_BYTES};
+use crate::walk::raw_head::RawHead;
 
 mod lookup;
 mod quick;
+pub(crate) mod raw_head;
 mod source;
 
 pub use lookup::{
@@ -69,47 +72,6 @@ pub fn walk(
             }
         },
     )
-}
-
-/// The first fields of a record as they are written.
-#[derive(Clone, Copy)]
-pub(crate) struct RawHead {
-    /// Number of bytes after the length field.
-    pub(crate) length: i32,
-    pub(crate) attributes: u8,
-    pub(crate) timestamp_delta: i64,
-    pub(crate) offset_delta: i32,
-}
-
-impl RawHead {
-    #[inline]
-    fn read(bytes: &[u8]) -> Result<(Self, HeadSize), RecordFault> {
-        let mut cursor = Cursor::new(bytes);
-        let length = cursor.varint()?;
-        if length < 0 {
-            return Err(RecordFault::Length(length));
-        }
-        let length_field = cursor.used();
-        let head = Self {
-            length,
-            attributes: cursor.byte()?,
-            timestamp_delta: cursor.varlong()?,
-            offset_delta: cursor.varint()?,
-        };
-        Ok((
-            head,
-            HeadSize {
-                length_field,
-                all: cursor.used(),
-            },
-        ))
-    }
-}
-
-/// The encoded size of a record's head.
-struct HeadSize {
-    length_field: usize,
-    all: usize,
 }
 
 /// Walks records that may be compressed, until `visit` returns `Break` or an error. Does not

@@ -5,7 +5,7 @@ mod reassignment;
 
 use strandline_types::{BrokerId, BrokerList, LeaderEpoch, Offset};
 
-pub use reassignment::{CancelError, Reassignment};
+pub use reassignment::CancelError;
 
 /// The controller's view of a partition's replicas.
 ///
@@ -257,6 +257,25 @@ fn except(list: &BrokerList, broker: BrokerId) -> BrokerList {
 fn with(list: &BrokerList, broker: BrokerId) -> BrokerList {
     let others = list.iter().copied().filter(|id| *id != broker);
     others.chain([broker]).collect()
+}
+
+/// A reassignment in progress.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Reassignment {
+    /// The replicas before the reassignment. Cancelling restores them.
+    pub original: BrokerList,
+    /// The replicas after the reassignment, preferred leader first.
+    pub target: BrokerList,
+}
+
+impl Reassignment {
+    /// Returns the replicas that are being added.
+    pub fn adding(&self) -> impl Iterator<Item = BrokerId> {
+        self.target
+            .iter()
+            .copied()
+            .filter(|id| !self.original.contains(id))
+    }
 }
 
 #[cfg(test)]

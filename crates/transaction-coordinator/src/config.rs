@@ -2,9 +2,10 @@
 //!
 //! Rules: T-2, T-50, T-51.
 
+use strandline_coordinator::MAX_TEXT_BYTES;
+
 use crate::error::TransactionError;
 use crate::request::Request;
-use crate::shard::MAX_TEXT_BYTES;
 
 /// Settings of the transaction coordinator. Durations are in ms.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -21,9 +21,6 @@ use crate::reply::{Effects, Reply};
 use crate::request::{AddPartitionsRequest, EndTxnRequest, InitProducerIdRequest, Request};
 use crate::transaction::Transaction;
 
-/// Maximum length of a string in the record formats, in bytes.
-pub(crate) const MAX_TEXT_BYTES: usize = i16::MAX as usize;
-
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Phase {
     Loading,

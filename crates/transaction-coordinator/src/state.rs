@@ -81,25 +81,6 @@ impl TransactionState {
     pub fn is_complete(self) -> bool {
         matches!(self, Self::CompleteCommit | Self::CompleteAbort)
     }
-
-    /// Returns true if this state may follow `previous` in the log. PrepareEpochFence never does,
-    /// because fencing is stored as PrepareAbort.
-    pub fn may_follow(self, previous: Self) -> bool {
-        match self {
-            Self::Empty | Self::Dead => previous == Self::Empty || previous.is_complete(),
-            Self::Ongoing => {
-                matches!(previous, Self::Ongoing | Self::Empty) || previous.is_complete()
-            }
-            Self::PrepareCommit => previous == Self::Ongoing,
-            // A KIP-890 client may abort before it has written anything.
-            Self::PrepareAbort => {
-                matches!(previous, Self::Ongoing | Self::Empty) || previous.is_complete()
-            }
-            Self::CompleteCommit => previous == Self::PrepareCommit,
-            Self::CompleteAbort => previous == Self::PrepareAbort,
-            Self::PrepareEpochFence => false,
-        }
-    }
 }
 
 #[cfg(test)]

@@ -9,6 +9,7 @@ mod isolation;
 mod offset;
 mod principal;
 mod scram;
+mod security_protocol;
 mod topic;
 mod voter;
 
@@ -25,6 +26,7 @@ pub use offset::{
 };
 pub use principal::Principal;
 pub use scram::{ScramCredential, ScramMechanism};
+pub use security_protocol::SecurityProtocol;
 pub use topic::{
     CONSUMER_OFFSETS_TOPIC, InvalidTopicName, SHARE_GROUP_STATE_TOPIC, TRANSACTION_STATE_TOPIC,
     TopicName, TopicPartition, is_internal_topic,

@@ -3,21 +3,13 @@
 mod cycles;
 mod english;
 mod files;
+mod finding;
 mod imports;
 mod index;
 mod merges;
 mod words;
 
 use crate::run::{Failure, root, say};
-
-/// A rule violation.
-#[derive(Debug)]
-pub(crate) struct Finding {
-    /// The path relative to the workspace root, with a line number if known.
-    place: String,
-    /// Description of the violation.
-    what: String,
-}
 
 /// Runs every check and reports all findings.
 pub(crate) fn run() -> Result<(), Failure> {

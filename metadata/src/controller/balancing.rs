@@ -11,8 +11,9 @@ use serde::{Deserialize, Serialize};
 use strandline_replication::PartitionState;
 use strandline_types::{BrokerId, BrokerList, TopicId};
 
+use crate::controller::broker_epoch::check_epoch;
 use crate::controller::topics::{check_record_limit, check_replicas};
-use crate::controller::{Decision, MAX_RECORDS_PER_USER_OP, cluster, partitions, throttles};
+use crate::controller::{Decision, MAX_RECORDS_PER_USER_OP, partitions, throttles};
 use crate::error::RequestError;
 use crate::image::{Image, PartitionImage};
 use crate::record::{BalanceRecord, Record};
@@ -54,7 +55,7 @@ pub(crate) fn set(image: &Image, is_requested: bool) -> Decision<()> {
 
 /// Starts the moves that are still valid.
 pub(crate) fn step(image: &Image, request: &BalancerStep) -> Decision<Vec<bool>> {
-    cluster::check_epoch(image, request.id, request.epoch)?;
+    check_epoch(image, request.id, request.epoch)?;
     if image.cluster().balancer() != Some(request.id) {
         let text = format!("broker {} does not run the balancer", request.id);
         return Err(RequestError::InvalidRequest(text));

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use strandline_types::{BrokerId, TopicId};
 use uuid::Uuid;
 
+use crate::controller::broker_epoch::check_epoch;
 use crate::controller::partitions::{change_all, may_lead_without};
 use crate::controller::{ConfigValidator, Decision};
 use crate::error::RequestError;
@@ -31,8 +32,7 @@ pub struct BrokerRegistration {
     pub log_dirs: Vec<Uuid>,
     /// The feature levels that the broker supports.
     pub features: Vec<SupportedFeature>,
-    /// Whether the broker starts fenced. If so, it calls `unfence_broker` when it is ready to
-    /// serve.
+    /// Whether the broker starts fenced. If so, its first heartbeat unfences it.
     pub fenced: bool,
     /// The highest broker epoch stored in the log directories, or -1. The new epoch is always
     /// higher, even after older metadata was restored.
@@ -349,24 +349,6 @@ fn set_fenced(
         in_controlled_shutdown: None,
     };
     Ok(vec![Record::BrokerRegistrationChange(record)])
-}
-
-/// Returns the broker if it is registered with this epoch.
-pub(crate) fn check_epoch(
-    image: &Image,
-    broker_id: BrokerId,
-    given: i64,
-) -> Result<&BrokerImage, RequestError> {
-    let broker = image.cluster().broker(broker_id);
-    let broker = broker.ok_or(RequestError::BrokerIdNotRegistered(broker_id.0))?;
-    if broker.epoch == given {
-        Ok(broker)
-    } else {
-        Err(RequestError::StaleBrokerEpoch {
-            given,
-            current: broker.epoch,
-        })
-    }
 }
 
 #[cfg(test)]

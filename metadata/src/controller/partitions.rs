@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use strandline_replication::{AlterError, LogEnd, PartitionState};
 use strandline_types::{BrokerId, TopicId};
 
-use crate::controller::cluster::check_epoch;
+use crate::controller::broker_epoch::check_epoch;
 use crate::controller::{ConfigValidator, Decision, ReplicaRules};
 use crate::error::RequestError;
 use crate::image::{ClusterImage, Image, PartitionImage, TopicImage};

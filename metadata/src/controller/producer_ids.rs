@@ -3,7 +3,8 @@
 use serde::{Deserialize, Serialize};
 use strandline_types::{BrokerId, ProducerId};
 
-use crate::controller::{Decision, cluster};
+use crate::controller::Decision;
+use crate::controller::broker_epoch::check_epoch;
 use crate::error::RequestError;
 use crate::image::Image;
 use crate::record::{ProducerIdsRecord, Record};
@@ -30,7 +31,7 @@ pub(crate) fn allocate(
     broker_epoch: i64,
     at_least: ProducerId,
 ) -> Decision<ProducerIdBlock> {
-    cluster::check_epoch(image, broker_id, broker_epoch)?;
+    check_epoch(image, broker_id, broker_epoch)?;
     let next = image.producer_ids().next_producer_id();
     let first = if at_least > next {
         // Skip the block that contains `at_least`, because its other ids may also be in use.

@@ -15,6 +15,7 @@ use std::time::SystemTime;
 
 use strandline_types::BrokerId;
 
+use crate::directory::properties::PROPERTIES;
 use crate::error::OpenError;
 
 const FILE: &str = "raft-id";
@@ -143,7 +144,7 @@ fn random() -> u64 {
 /// Returns the inode number and timestamps of `meta.properties`, which differ in a copy. Returns an
 /// empty string if the file does not exist.
 fn fingerprint(dir: &Path) -> String {
-    fs::metadata(dir.join(super::PROPERTIES)).map_or_else(
+    fs::metadata(dir.join(PROPERTIES)).map_or_else(
         |_| String::new(),
         |file| {
             // Some file systems do not record the creation time.
@@ -172,14 +173,14 @@ mod tests {
         fs::create_dir_all(&other).unwrap();
         let first = RaftId::open(&one, NODE).unwrap();
         assert!(first.id > u64::from(u32::MAX) && !first.is_copy);
-        fs::write(one.join(super::super::PROPERTIES), "x").unwrap();
+        fs::write(one.join(PROPERTIES), "x").unwrap();
         first.save(&one).unwrap();
         assert_eq!(RaftId::open(&one, NODE).unwrap(), first);
         // `chmod` and `chown` must not make the directory look like a copy.
         let private = fs::Permissions::from_mode(0o600);
-        fs::set_permissions(one.join(super::super::PROPERTIES), private).unwrap();
+        fs::set_permissions(one.join(PROPERTIES), private).unwrap();
         assert_eq!(RaftId::open(&one, NODE).unwrap(), first);
-        for file in [super::super::PROPERTIES, FILE] {
+        for file in [PROPERTIES, FILE] {
             fs::copy(one.join(file), other.join(file)).unwrap();
         }
         let copy = RaftId::open(&other, NODE).unwrap();

@@ -1,155 +1,31 @@
-//! Tracks broker sessions and fences dead brokers so that clients stop using them. Rules: R-16.
+//! Fences dead brokers so that clients stop using them. Rules: R-16.
 //!
 //! The controller fences a broker immediately if its process has exited: its connections close and
 //! the operating system refuses new connections. An unresponsive broker is fenced after
 //! `broker.session.timeout.ms`. A new controller probes every broker, because it has not seen
 //! earlier disconnects.
 
-use std::any::Any;
 use std::collections::HashMap;
 use std::net::IpAddr;
-use std::ops::Range;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures::future::{join, join_all};
-use parking_lot::Mutex;
 use strandline_peer::Reachability;
 use strandline_types::{BrokerId, VoterAddress};
-use tokio::sync::Notify;
 
-use crate::controller::cluster::BrokerRegistration;
-use crate::controller::partitions::ReplicaEnd;
-use crate::image::{BrokerImage, Image};
+use crate::image::BrokerImage;
 use crate::quorum::Quorum;
+use crate::quorum::sessions::CHECK_INTERVAL;
 use crate::raft::Leadership;
 use crate::record::Listener;
-use crate::requests::{FenceBroker, Heartbeat, ReportLogEnds};
+use crate::requests::FenceBroker;
 
 /// How long a broker may take to accept a connection.
 const PROBE_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// Interval between probes of a broker that may have exited. Probing stops at its next heartbeat.
 const PROBE_INTERVAL: Duration = Duration::from_millis(50);
-
-/// Interval between checks for expired sessions.
-const CHECK_INTERVAL: Duration = Duration::from_millis(250);
-
-/// A broker's latest heartbeat or registration.
-#[derive(Debug, Clone, Copy)]
-struct LastContact {
-    at: Instant,
-    /// Whether the broker has stayed connected since then.
-    is_connected: bool,
-}
-
-/// The controller's in-memory state about brokers. It is not replicated, so a new controller starts
-/// without it.
-#[derive(Debug, Default)]
-pub(crate) struct Sessions {
-    contacts: Mutex<HashMap<BrokerId, LastContact>>,
-    /// The previous controller and the time of its last message. That node's broker session timeout
-    /// runs from this time and not from the election.
-    predecessor: Mutex<Option<(BrokerId, Instant)>>,
-    /// Nodes whose last connection ended.
-    disconnected: Mutex<Vec<BrokerId>>,
-    on_disconnect: Notify,
-    /// The new start time of each session timeout that [`Sessions::extend`] has postponed.
-    extended: Mutex<HashMap<BrokerId, Instant>>,
-    /// Each broker's epoch and the log ends that it reported for leaderless partitions.
-    ends: Mutex<HashMap<BrokerId, (i64, Vec<ReplicaEnd>)>>,
-}
-
-impl Sessions {
-    /// Records a heartbeat or registration as contact with the broker. For a [`ReportLogEnds`]
-    /// request, stores the log ends and attaches the log ends of all brokers to the request.
-    pub(crate) fn observe_request(&self, request: &mut dyn Any, image: &Image, now: Instant) {
-        if let Some(Heartbeat { id, epoch }) = request.downcast_ref() {
-            match image.cluster().broker(*id) {
-                Some(broker) if broker.epoch > *epoch => tracing::info!(
-                    broker = id.0,
-                    epoch,
-                    current = broker.epoch,
-                    "rejected a heartbeat from an old broker process: a newer process has registered with the same node.id"
-                ),
-                _ => self.record_contact(*id, now),
-            }
-        }
-        if let Some(BrokerRegistration { broker_id, .. }) = request.downcast_ref() {
-            self.record_contact(*broker_id, now);
-        }
-        if let Some(report) = request.downcast_mut::<ReportLogEnds>() {
-            let mut ends = self.ends.lock();
-            ends.insert(report.id, (report.epoch, report.ends.clone()));
-            let all = ends.iter();
-            let all = all
-                .flat_map(|(id, (epoch, ends))| ends.iter().map(|end| (*id, *epoch, end.clone())));
-            report.known = all.collect();
-        }
-    }
-
-    /// Records a heartbeat or registration.
-    fn record_contact(&self, id: BrokerId, now: Instant) {
-        let heard = LastContact {
-            at: now,
-            is_connected: true,
-        };
-        self.contacts.lock().insert(id, heard);
-    }
-
-    pub(super) fn was_heard_after(&self, id: BrokerId, moment: Instant) -> bool {
-        let heard = self.contacts.lock().get(&id).copied();
-        heard.is_some_and(|heard| heard.at > moment)
-    }
-
-    /// Returns whether the broker has stayed connected since its last contact, or `None` if there
-    /// was no contact.
-    pub(super) fn is_connected(&self, id: BrokerId) -> Option<bool> {
-        let heard = self.contacts.lock().get(&id).copied();
-        heard.map(|heard| heard.is_connected)
-    }
-
-    /// Records that a node's last connection ended.
-    ///
-    /// If another node with the same id is still connected, the session stays connected, because
-    /// that node may be the sender of the heartbeats.
-    pub(crate) fn record_disconnect(&self, id: BrokerId, has_duplicate_id: bool) {
-        if let Some(heard) = self.contacts.lock().get_mut(&id) {
-            heard.is_connected &= has_duplicate_id;
-        }
-        let mut lost = self.disconnected.lock();
-        if !lost.contains(&id) {
-            lost.push(id);
-        }
-        self.on_disconnect.notify_one();
-    }
-
-    /// Returns the time from which a broker's session timeout runs: its last contact or the
-    /// election time `since`, whichever is later. The previous controller's timeout may start
-    /// before `since`.
-    fn last_heard(&self, id: BrokerId, since: Instant) -> Instant {
-        let heard = self.contacts.lock().get(&id).map(|heard| heard.at);
-        let began = match *self.predecessor.lock() {
-            Some((predecessor, heard)) if predecessor == id => heard.min(since),
-            _ => since,
-        };
-        let latest = heard.max(self.extended.lock().get(&id).copied());
-        latest.unwrap_or(began).max(began)
-    }
-
-    /// Postpones a broker's session timeout if the controller itself was frozen or cut off, and so
-    /// could not receive heartbeats.
-    ///
-    /// `gap` is the time between two confirmations of the controller's leadership. At most two
-    /// check intervals of it count towards the timeout. Some time always counts, so that even a
-    /// slow controller eventually fences dead brokers.
-    fn extend(&self, id: BrokerId, since: Instant, gap: Range<Instant>) {
-        if let Some(excess) = (gap.end - gap.start).checked_sub(2 * CHECK_INTERVAL) {
-            let start = gap.end.min(self.last_heard(id, since) + excess);
-            self.extended.lock().insert(id, start);
-        }
-    }
-}
 
 impl Quorum {
     /// Fences dead brokers whenever this node is the controller. Runs until cancelled.
@@ -299,7 +175,7 @@ fn listeners_to_probe(listeners: &[Listener]) -> Vec<&Listener> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::record::SecurityProtocol;
+    use strandline_types::SecurityProtocol;
 
     #[test]
     fn loopback_listeners_are_probed_only_if_there_are_no_others() {
@@ -326,36 +202,5 @@ mod tests {
                 .collect();
             assert_eq!(found, probed);
         }
-    }
-
-    #[test]
-    fn session_timeout_runs_from_the_election_or_the_last_heartbeat() {
-        let (sessions, id) = (Sessions::default(), BrokerId(1));
-        let (clock, control) = strandline_env::Clock::manual(0);
-        let began = clock.instant();
-        assert_eq!(sessions.last_heard(id, began), began);
-        control.advance(Duration::from_secs(1));
-        let heard = clock.instant();
-        sessions.record_contact(id, heard);
-        assert_eq!(sessions.last_heard(id, began), heard);
-        control.advance(Duration::from_secs(1));
-        let newer = clock.instant();
-        assert_eq!(sessions.last_heard(id, newer), newer);
-        // The previous controller's session runs from its last message before the election.
-        *sessions.predecessor.lock() = Some((id, heard));
-        assert_eq!(sessions.last_heard(id, newer), heard);
-    }
-
-    #[test]
-    fn session_does_not_run_while_the_controller_is_cut_off() {
-        let (sessions, id) = (Sessions::default(), BrokerId(1));
-        let start = strandline_env::Clock::manual(0).0.instant();
-        let at = |seconds| start + Duration::from_secs(seconds);
-        *sessions.predecessor.lock() = Some((id, start));
-        sessions.extend(id, start, start..start + CHECK_INTERVAL);
-        assert_eq!(sessions.last_heard(id, start), start);
-        sessions.extend(id, start, at(1)..at(11));
-        sessions.extend(id, start, at(11)..at(21));
-        assert_eq!(sessions.last_heard(id, start), at(19));
     }
 }

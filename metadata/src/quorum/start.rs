@@ -9,9 +9,9 @@ use strandline_types::VoterAddress;
 
 use crate::directory::Directory;
 use crate::error::OpenError;
-use crate::handle::ClusterOptions;
 use crate::member::Member;
 use crate::observer::Observer;
+use crate::options::ClusterOptions;
 use crate::peers::Peers;
 use crate::quorum::Quorum;
 use crate::quorum::joiner::Joiner;

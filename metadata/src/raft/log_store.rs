@@ -11,6 +11,7 @@
 
 mod index;
 mod recovery;
+mod state;
 
 use std::fmt::Debug;
 use std::fs::File;
@@ -26,19 +27,14 @@ use openraft::{OptionalSend, RaftLogReader};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-use crate::codec::Writer;
 use crate::error::OpenError;
-use crate::raft::encoding::{decode_entry, encode_entry, encode_log_id, encode_opt_log_id};
-use crate::raft::log_store::index::{Index, Location, Slot};
+use crate::raft::encoding::{decode_entry, encode_entry};
+use crate::raft::log_store::index::{Location, Slot};
+use crate::raft::log_store::state::{
+    COMMITTED, ENTRY, PURGE, State, TRUNCATE, VOTE, log_id_body, opt_log_id_body,
+};
 use crate::raft::types::{Entry, LogId, TypeConfig, Vote};
-use crate::raft::wal::{FRAME_HEADER_LEN, Job, MAX_BODY_LEN, Parsed, Wal, parse_frame};
-
-/// Kinds of frames.
-const ENTRY: u8 = 1;
-const VOTE: u8 = 2;
-const COMMITTED: u8 = 3;
-const TRUNCATE: u8 = 4;
-const PURGE: u8 = 5;
+use crate::raft::wal::{Job, MAX_BODY_LEN, Parsed, Wal, parse_frame};
 
 /// Size limits of the log store. Tests use small values.
 #[derive(Debug, Clone, Copy)]
@@ -75,21 +71,6 @@ struct Shared {
     /// Holds the directory lock. This prevents a second writer if the node is dropped without a
     /// shutdown.
     _lock: Option<Arc<File>>,
-}
-
-/// The state of the log, including all queued frames.
-#[derive(Debug, Default)]
-struct State {
-    index: Index,
-    vote: Option<Vote>,
-    committed: Option<LogId>,
-    purged: Option<LogId>,
-    /// The number of the file that receives the next frame.
-    file: u64,
-    position: u64,
-    next_seq: u64,
-    /// Total size of the entries appended since the log was opened.
-    appended_bytes: u64,
 }
 
 impl LogStore {
@@ -183,79 +164,6 @@ impl LogStore {
                 Slot::OnDisk(file, location) => decode(&read_frame(&file, location)?),
             })
             .collect()
-    }
-}
-
-impl State {
-    /// Adds the write job for a frame and returns the frame's location. Rolls first if the current
-    /// file is full.
-    fn place(
-        &mut self,
-        kind: u8,
-        body: Bytes,
-        done: Option<crate::raft::wal::Done>,
-        file_bytes: u64,
-        jobs: &mut Vec<Job>,
-    ) -> Location {
-        if self.position >= file_bytes {
-            self.file += 1;
-            self.position = recovery::FIRST_POSITION;
-            jobs.push(Job::Roll {
-                number: self.file,
-                first_seq: self.next_seq,
-            });
-            // Write the vote and the commit and purge positions again in the new file, so that
-            // older files can be deleted.
-            for (kind, body) in self.state_frames() {
-                self.push_frame(kind, body, None, jobs);
-            }
-        }
-        self.push_frame(kind, body, done, jobs)
-    }
-
-    fn push_frame(
-        &mut self,
-        kind: u8,
-        body: Bytes,
-        done: Option<crate::raft::wal::Done>,
-        jobs: &mut Vec<Job>,
-    ) -> Location {
-        let len = (FRAME_HEADER_LEN + body.len()) as u64;
-        let location = Location {
-            file: self.file,
-            position: self.position,
-            len,
-            seq: self.next_seq,
-        };
-        jobs.push(Job::Write {
-            seq: self.next_seq,
-            kind,
-            body,
-            done,
-        });
-        self.position += len;
-        self.next_seq += 1;
-        location
-    }
-
-    fn state_frames(&self) -> Vec<(u8, Bytes)> {
-        let mut frames = Vec::new();
-        frames.extend(
-            self.vote
-                .map(|vote| (VOTE, crate::raft::encoding::encode_vote(&vote).into())),
-        );
-        frames.extend(self.purged.map(|id| (PURGE, log_id_body(&id))));
-        frames.push((COMMITTED, opt_log_id_body(self.committed.as_ref())));
-        frames
-    }
-
-    fn first_needed_file(&self) -> u64 {
-        self.index.first_file().unwrap_or(self.file).min(self.file)
-    }
-
-    fn forget_files(&mut self) {
-        let first = self.first_needed_file();
-        self.index.forget_files_below(first);
     }
 }
 
@@ -379,18 +287,6 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         })
         .await
     }
-}
-
-fn log_id_body(id: &LogId) -> Bytes {
-    let mut out = Writer::default();
-    encode_log_id(id, &mut out);
-    out.out.into()
-}
-
-fn opt_log_id_body(id: Option<&LogId>) -> Bytes {
-    let mut out = Writer::default();
-    encode_opt_log_id(id, &mut out);
-    out.out.into()
 }
 
 fn decode(body: &[u8]) -> io::Result<Entry> {

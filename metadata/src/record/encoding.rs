@@ -10,14 +10,14 @@ mod partition;
 mod quota;
 mod scram;
 
-use strandline_types::{BrokerId, TopicId, TopicName};
+use strandline_types::{BrokerId, SecurityProtocol, TopicId, TopicName};
 
 use crate::codec::{DecodeError, Reader, Writer};
 use crate::record::{
     BalanceRecord, BrokerDrainRecord, BrokerLeadershipsRecord, BrokerRegistrationChangeRecord,
     BucketRecord, ConfigRecord, ConfigResource, ConfigResourceType, FeatureLevelRecord,
     GenerationRecord, Listener, ProducerIdsRecord, Record, RegisterBrokerRecord, RemoveTopicRecord,
-    SecurityProtocol, SupportedFeature, TopicRecord, UnregisterBrokerRecord,
+    SupportedFeature, TopicRecord, UnregisterBrokerRecord,
 };
 
 /// The id, newest version and name of a record type.

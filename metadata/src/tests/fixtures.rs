@@ -4,7 +4,7 @@ use proptest::prelude::*;
 use strandline_replication::Reassignment;
 use strandline_types::{
     Acl, AclEntry, AclOperation, BrokerId, BrokerList, PatternType, Permission, ResourcePattern,
-    ResourceType, TopicId, TopicName,
+    ResourceType, SecurityProtocol, TopicId, TopicName,
 };
 use uuid::Uuid;
 
@@ -17,8 +17,7 @@ use crate::record::{
     BalanceRecord, BrokerDrainRecord, BrokerLeadershipsRecord, BrokerRegistrationChangeRecord,
     BucketRecord, ConfigRecord, ConfigResource, ConfigResourceType, FeatureLevelRecord,
     GenerationRecord, Listener, PartitionChangeRecord, PartitionRecord, ProducerIdsRecord, Record,
-    RegisterBrokerRecord, RemoveTopicRecord, SecurityProtocol, SupportedFeature, TopicRecord,
-    UnregisterBrokerRecord,
+    RegisterBrokerRecord, RemoveTopicRecord, SupportedFeature, TopicRecord, UnregisterBrokerRecord,
 };
 
 pub(crate) const CLUSTER: &str = "AAAAAAAAAAAAAAAAAAAAAQ";

@@ -7,8 +7,7 @@ use strandline_bucket::{Bucket, Children};
 use strandline_types::TopicId;
 
 use super::finding::{Finding, FindingKind, Findings, InspectError};
-use crate::key::{self, ObjectKind, PartitionKeys};
-use crate::table::TABLES;
+use crate::key::{self, ObjectKind, PartitionKeys, TABLES};
 
 const PARALLEL_LISTINGS: usize = 32;
 

@@ -20,11 +20,12 @@ use super::segment::{CHUNK_BYTES, PARALLEL_OBJECTS, SegmentChecker};
 use super::snapshot::{PARALLEL_READS, Snapshot, read_manifest};
 use super::unreferenced::Unreferenced;
 use crate::error::TieringError;
-use crate::invariants::{self, Violation};
+use crate::invariants;
 use crate::key::PartitionKeys;
 use crate::manifest::Manifest;
 use crate::read::fill::SegmentRef;
 use crate::table::TABLE_TAG;
+use crate::violation::Violation;
 
 /// The progress of a verification. Another task may read it at any time.
 #[derive(Debug, Default)]

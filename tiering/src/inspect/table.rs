@@ -13,8 +13,8 @@ use strandline_bucket::{Bucket, ObjectInfo};
 use super::finding::{Finding, FindingKind, InspectError};
 use super::snapshot::{PARALLEL_READS, newest_manifest, retry_corrupt};
 use crate::error::TieringError;
-use crate::key::PartitionKeys;
-use crate::table::{TABLES, TableFile, TableKeys, TableState};
+use crate::key::{PartitionKeys, TABLES};
+use crate::table::{TableFile, TableKeys, TableState};
 
 /// The verification of all tables of a bucket.
 #[derive(Debug)]

@@ -7,7 +7,8 @@ use strandline_bucket::{Bucket, ObjectInfo};
 
 use super::finding::{Finding, FindingKind};
 use super::snapshot::{PARALLEL_READS, Snapshot};
-use crate::key::{self, PartitionKeys, SegmentName};
+use crate::key::names::SegmentName;
+use crate::key::{self, PartitionKeys};
 use crate::table::{TableFile, TableState, staged_epoch};
 
 /// A partition's objects, and a snapshot that was read after they were listed.

@@ -4,7 +4,7 @@ use bytes::{BufMut, BytesMut};
 use strandline_types::{LeaderEpoch, NO_TIMESTAMP, Offset};
 use uuid::Uuid;
 
-use crate::key::{SegmentName, is_cluster_id};
+use crate::key::names::{SegmentName, is_cluster_id};
 use crate::segment_object::EpochStart;
 use crate::wire::{DecodeError, FormatVersion, Reader, TaggedFields, put_string};
 

@@ -13,12 +13,13 @@ use futures::{StreamExt, TryStreamExt, stream};
 use strandline_types::{LeaderEpoch, Offset};
 
 use super::RemotePartition;
-use super::uploading::{Written, check_not_swept};
+use super::uploading::check_not_swept;
 use crate::error::TieringError;
 use crate::manifest::chain::Verdict;
 use crate::manifest::{Manifest, PendingDelete, SegmentEntry};
 use crate::segment_object::{AbortedTransaction, EpochStart, SegmentTail};
-use crate::upload::SegmentSource;
+use crate::upload::Written;
+use crate::upload::source::SegmentSource;
 
 /// Only smaller objects are merged.
 const SMALL_BYTES: u64 = 1 << 20;

@@ -16,7 +16,8 @@ use strandline_types::{LeaderEpoch, Offset};
 
 use super::RemotePartition;
 use crate::error::TieringError;
-use crate::key::{self, SegmentName};
+use crate::key;
+use crate::key::names::SegmentName;
 use crate::manifest::chain::Verdict;
 use crate::manifest::{ManifestView, PendingDelete, SegmentEntry};
 use crate::table::staged_epoch;

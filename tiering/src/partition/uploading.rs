@@ -13,16 +13,9 @@ use super::RemotePartition;
 use crate::error::TieringError;
 use crate::manifest::chain::Verdict;
 use crate::manifest::{Manifest, SegmentEntry};
-use crate::segment_object::{EpochStart, SegmentSummary};
-use crate::upload::{SegmentSource, Uploaded, Uploader};
-
-/// An uploaded object that no manifest references yet.
-#[derive(Debug, Clone)]
-pub(super) struct Written {
-    pub(super) entry: SegmentEntry,
-    /// The expected size and footer.
-    pub(super) summary: Arc<SegmentSummary>,
-}
+use crate::segment_object::EpochStart;
+use crate::upload::source::SegmentSource;
+use crate::upload::{Uploaded, Uploader, Written};
 
 impl RemotePartition {
     /// Uploads a range and commits it as the leader for `epoch`. `limit` is the smaller of high

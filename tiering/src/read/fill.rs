@@ -12,19 +12,21 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use strandline_bucket::{Bucket, BucketErrorKind, RangeRead};
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, oneshot};
 use uuid::Uuid;
 
 use super::budget::ByteBudget;
 use super::chunk_cache::{ChunkCache, ChunkHandle};
 use super::plan::{ChunkLayout, Part};
-use super::run::Piece;
 use crate::error::TieringError;
 use crate::key::PartitionKeys;
 use crate::manifest::SegmentEntry;
 use crate::metrics::TieringMetrics;
 use crate::segment_object::SegmentTail;
 use crate::wire::DecodeError;
+
+/// Receives one chunk of a run, or an error if the run fails before that chunk.
+pub(crate) type Piece = oneshot::Receiver<RangeRead>;
 
 /// State shared by the cold reads of all partitions.
 #[derive(Debug, Clone)]

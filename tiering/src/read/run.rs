@@ -19,9 +19,6 @@ use super::plan::Part;
 /// Concurrent requests of read-ahead. By default, this leaves 16 of the bucket's slots to other reads.
 pub(crate) const PREFETCH_REQUESTS: usize = 48;
 
-/// Receives one chunk of a run, or an error if the run fails before that chunk.
-pub(crate) type Piece = oneshot::Receiver<RangeRead>;
-
 impl Fetcher {
     /// Returns handles to consecutive chunks. Fetches the uncached chunks in as few requests as
     /// possible.

@@ -7,6 +7,10 @@ use crate::wire::{
     DecodeError, FormatVersion, Reader, TaggedFields, VERSION, append_checksum, verify_checksum,
 };
 
+pub(super) const ABORTED_BYTES: usize = 32;
+pub(super) const EPOCH_BYTES: usize = 12;
+pub(super) const INDEX_ENTRY_BYTES: usize = 16;
+
 /// Size of the trailer, which holds the footer length, the version, the oldest reader version and
 /// the magic.
 pub(crate) const TRAILER_BYTES: usize = 16;

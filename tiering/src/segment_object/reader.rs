@@ -4,8 +4,8 @@ use bytes::Bytes;
 use strandline_types::Offset;
 
 use super::footer::{Footer, SectionKind};
-use super::writer::{ABORTED_BYTES, EPOCH_BYTES, INDEX_ENTRY_BYTES};
 use super::{AbortedTransaction, EpochStart};
+use crate::segment_object::footer::{ABORTED_BYTES, EPOCH_BYTES, INDEX_ENTRY_BYTES};
 use crate::wire::{DecodeError, Reader};
 
 /// Everything after the batches of a segment object.

@@ -7,7 +7,7 @@ use std::ops::Range;
 
 use bytes::{BufMut, Bytes, BytesMut};
 
-use super::writer::INDEX_ENTRY_BYTES;
+use crate::segment_object::footer::INDEX_ENTRY_BYTES;
 use crate::wire::{DecodeError, Reader};
 
 /// The tag of the hints in a manifest entry.

@@ -7,6 +7,7 @@ use super::footer::{Footer, Section, SectionKind};
 use super::seek_hints::SeekHints;
 use super::walker::{BatchWalker, ValidatedBatch};
 use super::{AbortedTransaction, EpochStart};
+use crate::segment_object::footer::{ABORTED_BYTES, EPOCH_BYTES};
 use crate::wire::TaggedFields;
 
 /// Larger segments get sparser indexes, because a reader downloads and caches them whole.
@@ -275,10 +276,6 @@ impl BlockChecksums {
         self.out
     }
 }
-
-pub(super) const ABORTED_BYTES: usize = 32;
-pub(super) const EPOCH_BYTES: usize = 12;
-pub(super) const INDEX_ENTRY_BYTES: usize = 16;
 
 fn encode_aborted(aborted: &[AbortedTransaction]) -> BytesMut {
     let mut out = BytesMut::with_capacity(aborted.len() * ABORTED_BYTES);

@@ -4,10 +4,9 @@ use chrono::NaiveDate;
 use strandline_types::{LeaderEpoch, TopicId};
 
 use super::TableFile;
+use crate::key::TABLES;
 use crate::manifest::Manifest;
 
-/// The first part of all keys of tables.
-pub(crate) const TABLES: &str = "tables";
 /// A file system allows 255 bytes for the whole file name.
 const MAX_TOPIC_CHARS: usize = 150;
 

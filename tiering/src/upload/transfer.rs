@@ -10,10 +10,10 @@ use parking_lot::Mutex;
 use strandline_bucket::{Bucket, PutBody};
 use strandline_env::{Background, yield_processor};
 
-use super::SegmentSource;
 use crate::error::TieringError;
 use crate::read::budget::ByteBudget;
 use crate::segment_object::{Extras, SegmentObjectWriter, SegmentSummary};
+use crate::upload::source::SegmentSource;
 
 /// Size of one read from the local log. Other threads can run between two reads.
 const READ_BYTES: u64 = 256 << 10;

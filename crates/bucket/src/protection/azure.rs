@@ -3,9 +3,10 @@
 use http::{Request, Response};
 use serde::Deserialize;
 
-use super::settings::{OldVersions, Protection, read_setting};
+use super::settings::{OldVersions, Protection};
 use crate::bucket::Bucket;
 use crate::error::BucketError;
+use crate::protection::request::read_setting;
 use crate::rest::Rest;
 
 const LOCKS: [(&str, &str); 2] = [

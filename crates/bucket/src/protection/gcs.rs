@@ -2,9 +2,10 @@
 
 use serde_json::Value;
 
-use super::settings::{OldVersions, Protection, read_setting};
+use super::settings::{OldVersions, Protection};
 use crate::bucket::Bucket;
 use crate::error::BucketError;
+use crate::protection::request::read_setting;
 use crate::rest::Rest;
 
 const SECONDS_PER_DAY: u64 = 86_400;

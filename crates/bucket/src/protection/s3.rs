@@ -3,9 +3,10 @@
 use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
 
-use super::settings::{OldVersions, Protection, read_setting};
+use super::settings::{OldVersions, Protection};
 use crate::bucket::Bucket;
 use crate::error::BucketError;
+use crate::protection::request::read_setting;
 use crate::rest::Rest;
 
 pub(super) async fn read(bucket: &Bucket, rest: &Rest) -> Result<Protection, BucketError> {

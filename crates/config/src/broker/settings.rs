@@ -3,9 +3,11 @@
 //! Each row is the only definition of a setting's name, type, bounds, default and description.
 //! Topic defaults are in `topic_defaults.rs`, and unsupported settings are in `known.rs`.
 
-use crate::def::ConfigType::{Int, List, Long, String as Text};
+use std::net::IpAddr;
+
 use crate::def::{boolean, derived, fraction, int, list, long, optional, short, string};
 use crate::table::settings;
+use crate::value::ConfigType::{Int, List, Long, String as Text};
 
 const GIB_MAX: i64 = i32::MAX as i64;
 
@@ -76,7 +78,7 @@ settings! {
     "Maximum number of connections from one IP address."
     max_connections_per_ip: i32 = int("max.connections.per.ip", "2147483647").at_least(0).dynamic();
     "Limits that replace `max.connections.per.ip` for single addresses, such as `10.0.0.7:200,[::1]:50`."
-    max_connections_per_ip_overrides: String = string("max.connections.per.ip.overrides", "").check("STRING, comma-separated `IP address:count` pairs", crate::connection_limits::is_overrides).dynamic();
+    max_connections_per_ip_overrides: String = string("max.connections.per.ip.overrides", "").check("STRING, comma-separated `IP address:count` pairs", is_ip_overrides).dynamic();
     "Maximum number of new connections per second. The broker delays further ones."
     max_connection_creation_rate: i32 = int("max.connection.creation.rate", "2147483647").at_least(0).dynamic();
     "An idle client may save its quotas for one window less than this number."
@@ -253,4 +255,17 @@ impl BrokerSettings {
         let name = self.inter_broker_listener_name.as_deref();
         name.or(self.security_inter_broker_protocol.as_deref())
     }
+}
+
+pub(crate) fn is_ip_overrides(text: &str) -> bool {
+    ip_overrides(text).all(|pair| pair.is_some())
+}
+
+/// Parses `max.connections.per.ip.overrides`. Yields `None` for an invalid pair.
+pub(crate) fn ip_overrides(text: &str) -> impl Iterator<Item = Option<(IpAddr, usize)>> {
+    text.split_terminator(',').map(|pair| {
+        let (address, count) = pair.rsplit_once(':')?;
+        let address: IpAddr = address.trim_matches([' ', '[', ']']).parse().ok()?;
+        Some((address.to_canonical(), count.trim().parse().ok()?))
+    })
 }

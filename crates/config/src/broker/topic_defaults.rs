@@ -2,9 +2,9 @@
 //!
 //! Rules: D-34.
 
-use crate::def::ConfigType::{Int, Long};
 use crate::def::{Setting, boolean, derived, fraction, int, list, long, one_of, optional};
 use crate::value::CompressionType;
+use crate::value::ConfigType::{Int, Long};
 
 const MAX: &str = "9223372036854775807";
 

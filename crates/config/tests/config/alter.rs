@@ -1,77 +1,10 @@
-//! Tests of runtime changes: list operations and dynamic broker settings.
+//! Tests of changes of broker settings at runtime.
 
 use strandline_config::{
-    AlterEntry, AlterOp, DynamicFor, TopicConfig, TopicKind, apply_to_broker, apply_to_topic,
-    describe_broker, validate_broker_dynamic,
+    DynamicFor, TopicConfig, TopicKind, describe_broker, validate_broker_dynamic,
 };
 
 use crate::{Map, broker, errors, map};
-
-fn entry(name: &str, op: AlterOp, value: Option<&str>) -> AlterEntry {
-    AlterEntry {
-        name: name.into(),
-        op,
-        value: value.map(Into::into),
-    }
-}
-
-fn after(current: &[(&str, &str)], entries: &[AlterEntry]) -> Map {
-    apply_to_topic(&map(current), entries, &broker(""), TopicKind::User).unwrap()
-}
-
-// D-41
-#[test]
-fn operations_set_delete_append_and_subtract() {
-    let set = entry("retention.ms", AlterOp::Set, Some("5"));
-    assert_eq!(
-        after(&[("retention.ms", "1")], &[set]),
-        map(&[("retention.ms", "5")])
-    );
-    let delete = entry("retention.ms", AlterOp::Delete, None);
-    assert_eq!(
-        after(&[("retention.ms", "1")], std::slice::from_ref(&delete)),
-        map(&[])
-    );
-    assert_eq!(after(&[], &[delete]), map(&[]));
-    // APPEND starts from the default if there is no override, and skips duplicates.
-    let append = entry("cleanup.policy", AlterOp::Append, Some("compact, delete"));
-    let both = map(&[("cleanup.policy", "delete,compact")]);
-    assert_eq!(after(&[], std::slice::from_ref(&append)), both);
-    let both_set = [("cleanup.policy", "delete,compact")];
-    assert_eq!(after(&both_set, &[append]), both);
-    let subtract = entry("cleanup.policy", AlterOp::Subtract, Some("delete"));
-    assert_eq!(
-        after(&both_set, &[subtract]),
-        map(&[("cleanup.policy", "compact")])
-    );
-    assert_eq!(AlterOp::from_wire(3), Some(AlterOp::Subtract));
-    assert_eq!(AlterOp::from_wire(4), None);
-}
-
-// D-40, D-41
-#[test]
-fn invalid_operations_are_rejected() {
-    let entries = [
-        entry("retention.ms", AlterOp::Append, Some("5")),
-        entry("segment.ms", AlterOp::Set, None),
-        entry("no.such", AlterOp::Append, Some("5")),
-    ];
-    let result = apply_to_topic(&map(&[]), &entries, &broker(""), TopicKind::User);
-    let messages = errors(result);
-    assert_eq!(
-        messages,
-        [
-            "retention.ms is not a list: only SET and DELETE are allowed",
-            "segment.ms has no value",
-            "request: unknown setting 'no.such'",
-        ]
-    );
-    let append = entry("max.connections", AlterOp::Append, Some("5"));
-    assert_eq!(
-        errors(apply_to_broker(&map(&[]), &[append], &broker(""))).len(),
-        1
-    );
-}
 
 #[test]
 fn long_names_and_values_are_truncated_in_messages() {

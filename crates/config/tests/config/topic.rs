@@ -2,8 +2,8 @@
 
 use proptest::prelude::*;
 use strandline_config::{
-    CompressionType, ConfigEntry, DynamicConfigs, Overrides, TopicConfig, TopicKind,
-    describe_topic, validate_topic_overrides,
+    CompressionType, ConfigEntry, DynamicConfigs, Overrides, Scope, TopicConfig, TopicKind,
+    describe_topic, settings_of,
 };
 
 use crate::{broker, errors, map};
@@ -156,7 +156,7 @@ fn a_compacted_topic_works_and_is_not_tiered() {
     );
     let change = |wanted: &[(&'static str, &'static str)]| {
         let kind = TopicKind::User;
-        validate_topic_overrides(Some(&map(&[])), &map(wanted), &broker(""), kind)
+        TopicConfig::resolve_change(Some(&map(&[])), &map(wanted), &broker(""), kind)
     };
     assert_eq!(errors(change(&[("cleanup.policy", "compact")])).len(), 1);
     let agreed = [
@@ -261,7 +261,7 @@ fn enabling_and_disabling_tiering_is_validated() {
     assert_eq!(errors(internal).len(), 1);
     let change = |before: &[(&str, &str)], after: &[(&str, &str)]| {
         let (before, after) = (map(before), map(after));
-        errors(validate_topic_overrides(
+        errors(TopicConfig::resolve_change(
             Some(&before),
             &after,
             &broker(""),
@@ -279,7 +279,7 @@ fn enabling_and_disabling_tiering_is_validated() {
     assert_eq!(change(&[off], &[off]), 0);
     assert_eq!(change(&[off], &[]), 0);
     let created = map(&[off]);
-    assert!(validate_topic_overrides(None, &created, &broker(""), TopicKind::User).is_ok());
+    assert!(TopicConfig::resolve_change(None, &created, &broker(""), TopicKind::User).is_ok());
 }
 
 #[test]
@@ -361,7 +361,7 @@ fn a_topic_is_described_with_sources_and_synonyms() {
 fn all_settings_are_described_in_order() {
     let all = describe_topic(&map(&[]), &broker(""), TopicKind::User, None);
     assert!(all.is_sorted_by_key(|entry| &entry.name));
-    assert_eq!(all.len(), 50);
+    assert_eq!(all.len(), settings_of(Scope::Topic).len());
     assert!(
         all.iter()
             .all(|entry| entry.source.wire() == 5 && entry.value.is_some())
@@ -427,7 +427,7 @@ proptest! {
         let written: Overrides =
             all.into_iter().map(|entry| (entry.name.into(), entry.value.unwrap())).collect();
         let after =
-            validate_topic_overrides(Some(&overrides), &written, &broker, TopicKind::User);
+            TopicConfig::resolve_change(Some(&overrides), &written, &broker, TopicKind::User);
         prop_assert_eq!(after, Ok(before));
     }
 }

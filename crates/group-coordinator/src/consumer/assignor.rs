@@ -3,13 +3,11 @@
 //!
 //! Rules: N-2, N-26.
 
+pub(crate) mod problem;
 mod range;
 mod uniform;
 
-use std::collections::BTreeSet;
-
-use strandline_types::TopicId;
-
+use crate::consumer::assignor::problem::Problem;
 use crate::records::Target;
 
 /// A way to distribute partitions.
@@ -19,25 +17,6 @@ pub enum Assignor {
     Uniform,
     /// Splits each topic into ranges, so that a member gets the same indexes of equal topics.
     Range,
-}
-
-/// The input of an assignor. Numbers are positions in these lists.
-#[derive(Debug)]
-pub(super) struct Problem<'a> {
-    /// The id and the partition count of each subscribed topic.
-    pub(super) topics: Vec<(TopicId, i32)>,
-    /// The topics of each distinct subscription.
-    pub(super) subscriptions: Vec<BTreeSet<usize>>,
-    /// Sorted by member id.
-    pub(super) members: Vec<Subscriber<'a>>,
-}
-
-#[derive(Debug)]
-pub(super) struct Subscriber<'a> {
-    pub(super) subscription: usize,
-    pub(super) instance_id: Option<&'a str>,
-    /// The previous target. It may contain any partitions, even those of other members.
-    pub(super) previous: &'a Target,
 }
 
 impl Assignor {
@@ -61,19 +40,6 @@ impl Assignor {
             Self::Uniform => uniform::assign(problem),
             Self::Range => range::assign(problem),
         }
-    }
-}
-
-impl Problem<'_> {
-    /// Returns the subscriptions that include each topic.
-    fn subscriptions_by_topic(&self) -> Vec<Vec<usize>> {
-        let mut by_topic = vec![Vec::new(); self.topics.len()];
-        for (subscription, topics) in self.subscriptions.iter().enumerate() {
-            for topic in topics {
-                by_topic[*topic].push(subscription);
-            }
-        }
-        by_topic
     }
 }
 

@@ -8,13 +8,17 @@ use std::sync::Arc;
 use bytes::Bytes;
 use strandline_coordinator::RecordError;
 
-use super::matches::MatchesByViewer;
 use super::member::Member;
 use super::messages::Rejection;
 use crate::context::Context;
 use crate::error::GroupError;
 use crate::query::GroupState;
-use crate::records::{ConsumerKey, Current, Details, Epoch, PartitionId, Subscription, Value};
+use crate::records::{
+    ConsumerKey, Current, Details, Epoch, Matches, PartitionId, Subscription, Value,
+};
+
+/// The results of one expression, by viewer. Never empty.
+pub(super) type MatchesByViewer = BTreeMap<String, Matches>;
 
 /// The epoch of a new group, as in Kafka. Members join with 0.
 pub(super) const FIRST_EPOCH: i32 = 1;

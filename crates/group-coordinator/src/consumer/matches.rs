@@ -6,15 +6,12 @@
 //!
 //! Rules: N-3.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::group::ConsumerGroup;
 use super::messages::MatchedTopics;
 use crate::records::{ConsumerKey, Matches, Subscription};
-
-/// The results of one expression, by viewer. Never empty.
-pub(super) type MatchesByViewer = BTreeMap<String, Matches>;
 
 impl ConsumerGroup {
     pub(crate) fn matches_for(&self, regex: &str, viewer: &str) -> Option<&Matches> {

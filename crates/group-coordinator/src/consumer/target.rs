@@ -6,11 +6,12 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
-use super::assignor::{Assignor, Problem, Subscriber};
+use super::assignor::Assignor;
 use super::group::ConsumerGroup;
 use super::messages::MatchedTopics;
 use crate::cluster::Cluster;
 use crate::config::GroupConfig;
+use crate::consumer::assignor::problem::{Problem, Subscriber};
 use crate::context::Context;
 use crate::records::{ConsumerKey, Details, Epoch};
 

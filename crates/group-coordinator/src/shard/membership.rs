@@ -6,11 +6,10 @@ use super::GroupShard;
 use crate::classic;
 use crate::error::GroupError;
 use crate::group::get_or_insert;
-use crate::records::MAX_TEXT_BYTES;
 use crate::reply::Effects;
 use crate::reply::{LeaveReply, LeaveReplyMember, Reply, SyncReply};
 use crate::request::{HeartbeatRequest, JoinRequest, LeaveRequest, SyncRequest};
-use strandline_coordinator::RequestId;
+use strandline_coordinator::{MAX_TEXT_BYTES, RequestId};
 
 /// Length of the dash and UUID that follow the client id or instance id in a generated member id.
 const MEMBER_ID_SUFFIX_BYTES: usize = 37;

@@ -8,7 +8,7 @@ use strandline_records::{
     Batch, BatchError, BatchHeader, Compacted, DecompressedBatch, DeleteHorizon,
     EndTransactionMarker,
 };
-use strandline_types::{Offset, ProducerId};
+use strandline_types::{Offset, ProducerId, TopicPartition};
 
 use super::offset_map::OffsetMap;
 use super::output::CleanedSegment;
@@ -17,7 +17,7 @@ use super::retention::{BatchFacts, decide_batch, keeps_record};
 use super::source::SegmentSource;
 use super::throttle::Throttle;
 use super::transactions::CleanedTransactions;
-use super::{CleanReport, CleanerOptions};
+use crate::cleaner::options::CleanerOptions;
 use crate::config::LogConfig;
 use crate::error::LogError;
 use crate::log::{FolderGuard, Log, ProducerPosition, SealedView};
@@ -451,6 +451,21 @@ impl Pass<'_> {
             None => header.attributes.is_control() && header.producer_epoch == last.epoch,
         })
     }
+}
+
+/// Statistics of one cleaning round.
+#[derive(Debug, Clone, PartialEq)]
+pub struct CleanReport {
+    /// The log that was cleaned.
+    pub partition: TopicPartition,
+    /// Bytes read. The dirty part is read twice.
+    pub read_bytes: u64,
+    /// Bytes of the cleaned segments.
+    pub written_bytes: u64,
+    /// Bytes of the replaced segments.
+    pub replaced_bytes: u64,
+    /// Utilization of the offset map, 0 to 1.
+    pub map_utilization: f64,
 }
 
 #[cfg(test)]

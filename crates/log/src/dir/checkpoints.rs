@@ -1,13 +1,12 @@
 //! Writes the checkpoint files of a log directory when their offsets change.
 
-use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use strandline_types::{Offset, TopicPartition};
 
 use super::{DirShared, UnloadedOffsets};
-use crate::checkpoint::{self, OffsetMap};
+use crate::checkpoint::{self, LastWritten, OffsetMap, Written};
 use crate::error::LogError;
 use crate::log::Log;
 use crate::sys;
@@ -45,17 +44,6 @@ const CHECKPOINTS: [Checkpoint; 4] = [
     },
     CLEANED_TO,
 ];
-
-/// The last written content of each checkpoint, by file name.
-pub(super) type LastWritten = HashMap<&'static str, Written>;
-
-/// The offsets last written to a checkpoint. They are compared unsorted, because sorting and
-/// formatting thousands of partitions every few seconds would dominate an idle broker's CPU use.
-#[derive(PartialEq)]
-pub(super) struct Written {
-    of_logs: Vec<(u64, Option<Offset>)>,
-    unloaded: Vec<(TopicPartition, Offset)>,
-}
 
 impl DirShared {
     /// Flags a change for [`Self::write_checkpoints`]. Call this after each change of a

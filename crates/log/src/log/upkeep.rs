@@ -384,7 +384,8 @@ mod tests {
     use strandline_types::{BrokerId, TimestampType, TopicId, TopicName, TopicPartition};
 
     use super::*;
-    use crate::cleaner::{CleanerOptions, LogCleaner};
+    use crate::cleaner::LogCleaner;
+    use crate::cleaner::options::CleanerOptions;
     use crate::config::LogConfig;
     use crate::loader;
     use crate::log_dir::{LogDir, LogDirOptions};

@@ -7,7 +7,7 @@ use std::sync::atomic::AtomicUsize;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use strandline_types::{TopicId, TopicName, TopicPartition};
+use strandline_types::{TopicId, TopicPartition};
 
 use super::LogDir;
 use crate::checkpoint::{self, OffsetMap};
@@ -16,9 +16,10 @@ use crate::error::LogError;
 use crate::janitor::Task;
 use crate::loader::{self, LoadRequest};
 use crate::log::{Log, marked_name};
+use crate::log_dir::folders::parse_folder_name;
+use crate::partition_metadata;
 use crate::stop_summary::StopSummary;
 use crate::sys;
-use crate::{meta_properties, partition_metadata};
 
 /// A partition that failed to load. Its directory is left in place.
 #[derive(Debug)]
@@ -264,30 +265,4 @@ impl Checkpoints {
             recovered: AtomicUsize::new(0),
         }
     }
-}
-
-/// Rejects a directory that has partitions but no `meta.properties`. It belongs to another broker
-/// or is a partial copy, and loading it would set its partitions aside as strays.
-pub(super) fn reject_foreign_partitions(dir: &Path) -> Result<(), LogError> {
-    if meta_properties::exists(dir)? {
-        return Ok(());
-    }
-    let fail = |e| LogError::io("list", dir, e);
-    for entry in fs::read_dir(dir).map_err(fail)? {
-        let entry = entry.map_err(fail)?;
-        let partition = entry.file_name().to_str().and_then(parse_folder_name);
-        if let Some(partition) = partition.filter(|_| entry.path().is_dir()) {
-            let dir = dir.to_path_buf();
-            return Err(LogError::UnknownOwner { dir, partition });
-        }
-    }
-    Ok(())
-}
-
-/// Reads `<topic>-<partition>`.
-pub(super) fn parse_folder_name(name: &str) -> Option<TopicPartition> {
-    let (topic, partition) = name.rsplit_once('-')?;
-    let digits = partition.bytes().all(|b| b.is_ascii_digit());
-    let partition = partition.parse().ok().filter(|_| digits)?;
-    Some(TopicPartition::new(TopicName::new(topic).ok()?, partition))
 }

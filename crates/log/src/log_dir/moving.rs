@@ -12,10 +12,10 @@ use std::sync::Arc;
 use strandline_types::{Offset, TopicPartition};
 
 use super::LogDir;
-use super::load::parse_folder_name;
 use crate::error::LogError;
 use crate::janitor::Task;
 use crate::log::{CLEANED, DELETED, Log, MOVED, SWAP, marked_name};
+use crate::log_dir::folders::parse_folder_name;
 use crate::segment::{SegmentFile, SegmentId};
 use crate::{loader, sys};
 

@@ -11,18 +11,10 @@ use super::LogDir;
 use crate::error::LogError;
 use crate::janitor::Task;
 use crate::log::MAX_FILE_NAME;
+use crate::log_dir::Strays;
 use crate::{partition_metadata, sys};
 
 const STRAY: &str = "-stray";
-
-/// Number and size of the stray directories.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Strays {
-    /// Number of directories.
-    pub folders: u64,
-    /// Size of their files.
-    pub bytes: u64,
-}
 
 impl LogDir {
     /// Removes the strays whose topic `was_deleted`, and counts the rest for [`LogDir::strays`].

@@ -3,7 +3,8 @@
 use flate2::bufread::MultiGzDecoder;
 use flate2::write::GzEncoder;
 
-use super::{Buffer, CodecError, read_piece};
+use super::Buffer;
+use crate::compression::decoding::{CodecError, read_piece};
 
 pub(super) struct Decoder<'a>(MultiGzDecoder<&'a [u8]>);
 

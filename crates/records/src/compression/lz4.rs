@@ -10,8 +10,9 @@
 use lz4_flex::block::{decompress_into, decompress_into_with_dict};
 use lz4_flex::frame::{BlockMode, BlockSize, FrameEncoder, FrameInfo};
 
+use super::Buffer;
 use super::xxh32::Xxh32;
-use super::{Buffer, CodecError, corrupt};
+use crate::compression::decoding::{CodecError, corrupt};
 
 const MAGIC: [u8; 4] = 0x184D_2204_u32.to_le_bytes();
 /// Maximum distance of a back-reference in a linked block, in bytes.

@@ -4,7 +4,8 @@
 
 use std::io;
 
-use super::{Buffer, CodecError, corrupt};
+use super::Buffer;
+use crate::compression::decoding::{CodecError, corrupt};
 
 /// The first bytes of a xerial stream. A raw block cannot be mistaken for one: read as raw Snappy,
 /// these bytes start with a back-reference, which is invalid.

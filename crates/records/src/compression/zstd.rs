@@ -7,7 +7,8 @@ use zstd::stream::raw::{InBuffer, Operation, OutBuffer, WriteBuf};
 use zstd::stream::zio::Reader;
 use zstd::zstd_safe::{DCtx, ResetDirective, get_error_name};
 
-use super::{Buffer, CodecError, corrupt, read_piece};
+use super::Buffer;
+use crate::compression::decoding::{CodecError, corrupt, read_piece};
 
 /// Kafka's default of `compression.zstd.level`.
 const DEFAULT_LEVEL: i32 = 3;
@@ -106,7 +107,7 @@ mod tests {
     use super::*;
 
     fn read(data: &[u8]) -> Result<Vec<u8>, String> {
-        super::super::decompress(crate::batch::Compression::Zstd, data, usize::MAX >> 1)
+        super::super::decompress(crate::codec::Compression::Zstd, data, usize::MAX >> 1)
             .map_err(|error| error.to_string())
     }
 

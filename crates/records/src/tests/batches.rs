@@ -4,7 +4,8 @@ use bytes::Bytes;
 use proptest::prelude::*;
 use strandline_types::TimestampType;
 
-use crate::batch::{Attributes, Batch, BatchHeader, Compression};
+use crate::batch::{Attributes, Batch, BatchHeader};
+use crate::codec::Compression;
 use crate::compression::compress;
 use crate::varint::{put_varint, put_varlong};
 

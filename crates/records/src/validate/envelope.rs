@@ -4,8 +4,10 @@
 use bytes::Bytes;
 use strandline_types::TimestampType;
 
-use super::{RejectKind, RejectedBatch, ValidateOptions};
-use crate::batch::{Batch, BatchHeader, Compression};
+use super::{RejectKind, RejectedBatch};
+use crate::batch::{Batch, BatchHeader};
+use crate::codec::Compression;
+use crate::validate::options::ValidateOptions;
 
 /// Position of the magic byte, which is the same in all format versions.
 const MAGIC_AT: usize = 16;

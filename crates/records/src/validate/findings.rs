@@ -2,8 +2,9 @@
 
 use strandline_types::{NO_TIMESTAMP, TimestampType};
 
-use super::{RejectKind, RejectedBatch, ValidateOptions};
+use super::{RejectKind, RejectedBatch};
 use crate::batch::BatchHeader;
+use crate::validate::options::ValidateOptions;
 use crate::walk::RecordHead;
 
 /// Maximum number of record errors in a response. Without a limit, a small compressed batch with

@@ -8,12 +8,15 @@ use std::ops::ControlFlow;
 use bytes::Bytes;
 
 use super::findings::Findings;
-use super::{RejectedBatch, TargetCompression, ValidateOptions, envelope, stored_max_timestamp};
-use crate::batch::{Attributes, BATCH_HEAD_BYTES, Batch, BatchHeader, Compression};
+use super::{RejectedBatch, envelope};
+use crate::batch::{Attributes, BATCH_HEAD_BYTES, Batch, BatchHeader};
+use crate::codec::Compression;
 use crate::compression::Encoder;
 use crate::error::{BatchError, RecordFault};
+use crate::validate::options::{TargetCompression, ValidateOptions, stored_max_timestamp};
 use crate::varint::{put_varint, put_varlong, varint_len};
-use crate::walk::{RawHead, Sink, walk_body};
+use crate::walk::raw_head::RawHead;
+use crate::walk::{Sink, walk_body};
 
 const CODEC_BITS: i16 = 7;
 

@@ -1,4 +1,5 @@
 use proptest::prelude::*;
+use strandline_types::TimestampType;
 
 use super::*;
 use crate::batch::{Attributes, BATCH_HEAD_BYTES};

@@ -5,7 +5,7 @@
 //! in `walk.rs`. Only the slow path reports errors.
 #![cfg_attr(not(test), deny(clippy::indexing_slicing))]
 
-use super::RawHead;
+use crate::walk::raw_head::RawHead;
 
 /// A record parsed by the fast path.
 pub(super) struct Quick {

@@ -2,9 +2,9 @@
 //! decoder, and a sink receives the bytes that were read.
 #![cfg_attr(not(test), deny(clippy::indexing_slicing))]
 
-use super::RawHead;
 use crate::compression::{Buffer, Decoder};
 use crate::error::BatchError;
+use crate::walk::raw_head::RawHead;
 
 /// Receives the bytes that a walk reads.
 pub(crate) trait Sink {

@@ -6,28 +6,10 @@
 //! **Stale peers**: removing a replica starts a new leader epoch. This prevents a leader from
 //! counting old fetches of a replica that has deleted its log.
 
-use strandline_types::{BrokerId, BrokerList};
+use strandline_types::BrokerList;
 
 use super::PartitionState;
-
-/// A reassignment in progress.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Reassignment {
-    /// The replicas before the reassignment. Cancelling restores them.
-    pub original: BrokerList,
-    /// The replicas after the reassignment, preferred leader first.
-    pub target: BrokerList,
-}
-
-impl Reassignment {
-    /// Returns the replicas that are being added.
-    pub fn adding(&self) -> impl Iterator<Item = BrokerId> {
-        self.target
-            .iter()
-            .copied()
-            .filter(|id| !self.original.contains(id))
-    }
-}
+use crate::partition::Reassignment;
 
 /// Why a reassignment cannot be cancelled.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

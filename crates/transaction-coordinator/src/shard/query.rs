@@ -5,10 +5,10 @@
 
 use std::collections::BTreeMap;
 
-use strandline_coordinator::Producer;
+use strandline_coordinator::{MAX_TEXT_BYTES, Producer};
 use strandline_types::TopicPartition;
 
-use super::{MAX_TEXT_BYTES, TransactionShard};
+use super::TransactionShard;
 use crate::decide;
 use crate::error::TransactionError;
 use crate::query::{ListedTransaction, TransactionFilter};

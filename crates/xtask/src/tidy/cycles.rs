@@ -1,24 +1,37 @@
 //! Finds import cycles. Files that import each other can only be understood together.
+//!
+//! An import counts for the file that defines the item. A file that only re-exports it is skipped.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
-use crate::tidy::Finding;
 use crate::tidy::files::Source;
+use crate::tidy::finding::Finding;
 
-/// Crates whose files are checked.
-const CRATES: [&str; 3] = ["broker/src", "crates/hosting/src", "crates/net/src"];
+/// The one import that may close a cycle, as directory, importer and imported module. A log and its
+/// directory hold each other at run time. Separating the types would add a dynamic call to appends.
+const EXCEPTION: (&str, &str, &str) = ("crates/log/src", "log", "dir");
 
 /// The imports of each module. Keys are module paths within the crate, such as `api::fetch`.
 type Imports = BTreeMap<String, BTreeSet<String>>;
 
 pub(crate) fn check(sources: &[Source]) -> Vec<Finding> {
+    let is_root = |path: &&Path| path.ends_with("lib.rs") || path.ends_with("main.rs");
+    let roots = sources.iter().map(|it| it.path.as_path()).filter(is_root);
+    let directories: BTreeSet<&str> = roots.filter_map(|it| it.parent()?.to_str()).collect();
     let mut findings = Vec::new();
-    for directory in CRATES {
+    for directory in directories {
         let files: BTreeMap<String, &Source> = sources
             .iter()
             .filter_map(|source| Some((module(source, directory)?, source)))
             .collect();
-        let imports = imports(&files);
+        let mut imports = Modules::of(&files).imports();
+        if let Some(allowed) = imports
+            .get_mut(EXCEPTION.1)
+            .filter(|_| directory == EXCEPTION.0)
+        {
+            allowed.remove(EXCEPTION.2);
+        }
         for (module, source) in &files {
             // Report each cycle once, at its first file.
             if let Some(cycle) = cycle(module, &imports).filter(|c| c.iter().min() == c.first()) {
@@ -33,68 +46,121 @@ pub(crate) fn check(sources: &[Source]) -> Vec<Finding> {
 }
 
 /// Returns a file's module path, or `None` if it is outside this crate. Also returns `None` for
-/// tests, which may import anything.
+/// tests, which may import anything. The path of `lib.rs` is `crate`.
 fn module(source: &Source, directory: &str) -> Option<String> {
     let path = source.path.to_str()?.strip_prefix(directory)?;
     let module = path.strip_prefix('/')?.strip_suffix(".rs")?;
+    let module = if module == "lib" { "crate" } else { module };
     (!source.is_test()).then(|| module.replace('/', "::"))
 }
 
-fn imports(files: &BTreeMap<String, &Source>) -> Imports {
-    let of = |(module, source): (&String, &&Source)| {
-        let found = paths(source.code());
-        let found = found.iter().filter_map(|path| resolve(module, path, files));
-        let others = found.filter(|other| other != module);
-        (module.clone(), others.collect())
-    };
-    files.iter().map(of).collect()
-}
+/// The paths in the files of one crate, by module.
+struct Modules(BTreeMap<String, Paths>);
 
-/// Resolves a path to a module of the same crate, if it refers to one.
-fn resolve(from: &str, path: &str, files: &BTreeMap<String, &Source>) -> Option<String> {
-    let mut base: Vec<&str> = from.split("::").collect();
-    let mut parts: Vec<&str> = path.split("::").collect();
-    match parts.first() {
-        Some(&"crate") => {
-            parts.remove(0);
-            base.clear();
-        }
-        Some(&"super") => {
-            while parts.first() == Some(&"super") {
-                parts.remove(0);
-                base.pop();
+impl Modules {
+    fn of(files: &BTreeMap<String, &Source>) -> Self {
+        let read =
+            |(module, source): (&String, &&Source)| (module.clone(), Paths::of(source.code()));
+        Self(files.iter().map(read).collect())
+    }
+
+    fn imports(&self) -> Imports {
+        let of = |(module, paths): (&String, &Paths)| {
+            let found = paths.used.iter().filter_map(|it| self.resolve(module, it));
+            (
+                module.clone(),
+                found.filter(|other| other != module).collect(),
+            )
+        };
+        self.0.iter().map(of).collect()
+    }
+
+    /// Returns the module of this crate that defines the item at `path`, if there is one.
+    fn resolve(&self, from: &str, path: &str) -> Option<String> {
+        let mut base: Vec<&str> = from.split("::").filter(|it| *it != "crate").collect();
+        let mut parts = path.split("::").peekable();
+        match *parts.peek()? {
+            "crate" => {
+                parts.next();
+                base.clear();
             }
+            "super" => {
+                while parts.next_if_eq(&"super").is_some() {
+                    base.pop();
+                }
+            }
+            // Any other path starts with a child module, or is outside this crate.
+            child if self.has_child(&base, child) => {}
+            _ => return None,
         }
-        // Any other path starts with a child module, or does not refer to a module of this crate.
-        Some(child) if files.contains_key(&format!("{from}::{child}")) => {}
-        _ => return None,
-    }
-    base.extend(parts);
-    while !base.is_empty() {
-        let module = base.join("::");
-        if files.contains_key(&module) {
-            return Some(module);
+        while let Some(child) = parts.next_if(|child| self.has_child(&base, child)) {
+            base.push(child);
         }
-        base.pop();
+        let module = if base.is_empty() {
+            "crate".to_owned()
+        } else {
+            base.join("::")
+        };
+        let exported = &self.0.get(&module)?.exported;
+        match parts.next().and_then(|item| exported.get(item)) {
+            Some(original) => self.resolve(&module, original),
+            None => Some(module),
+        }
     }
-    None
+
+    fn has_child(&self, parent: &[&str], child: &str) -> bool {
+        self.0.contains_key(&[parent, &[child]].concat().join("::"))
+    }
 }
 
-/// Returns all paths in the code, with `use` trees expanded.
-fn paths(code: &str) -> Vec<String> {
-    let code: String = code
-        .lines()
-        .map(|line| line.split("//").next().unwrap_or("").to_owned() + "\n")
-        .collect();
-    let mut found = Vec::new();
-    for statement in code.split("use ").skip(1) {
-        let tree = statement.split(';').next().unwrap_or("");
-        expand("", tree, &mut found);
+/// The paths in one file, with `use` trees expanded.
+#[derive(Default)]
+struct Paths {
+    used: Vec<String>,
+    /// The re-exported paths, by their last part.
+    exported: BTreeMap<String, String>,
+}
+
+impl Paths {
+    fn of(code: &str) -> Self {
+        let mut paths = Self::default();
+        let (mut exported, mut body) = (Vec::new(), String::new());
+        let mut lines = code
+            .lines()
+            .map(|it| it.split("//").next().unwrap_or("").trim());
+        while let Some(line) = lines.next() {
+            let statement = line.split_once("use ");
+            let is_use = |(start, _): &(&str, &str)| {
+                matches!(*start, "" | "pub " | "pub(crate) " | "pub(super) ")
+            };
+            let Some((visibility, tree)) = statement.filter(is_use) else {
+                body.extend([line, "\n"]);
+                continue;
+            };
+            let mut tree = tree.to_owned();
+            while !tree.ends_with(';') {
+                tree.push_str(lines.next().unwrap_or(";"));
+            }
+            let list = if visibility.is_empty() {
+                &mut paths.used
+            } else {
+                &mut exported
+            };
+            expand("", tree.trim_end_matches(';'), list);
+        }
+        let is_in_path = |c: char| c.is_alphanumeric() || c == '_' || c == ':';
+        let words: BTreeSet<&str> = body.split(|c| !is_in_path(c)).collect();
+        for path in exported {
+            let name = path.rsplit("::").next().unwrap_or("");
+            if words.iter().any(|it| it.split(':').next() == Some(name)) {
+                paths.used.push(path.clone());
+            }
+            paths.exported.insert(name.to_owned(), path.clone());
+        }
+        let inline = words.into_iter().filter(|word| word.contains("::"));
+        paths.used.extend(inline.map(str::to_owned));
+        paths
     }
-    let is_in_path = |c: char| c.is_alphanumeric() || c == '_' || c == ':';
-    let words = code.split(|c| !is_in_path(c));
-    found.extend(words.filter(|w| w.contains("::")).map(str::to_owned));
-    found
 }
 
 /// Expands `a::{b, c::{d, e}}` to `a::b`, `a::c::d` and `a::c::e`.
@@ -151,10 +217,14 @@ mod tests {
 
     fn findings(files: &[(&str, &str)]) -> Vec<String> {
         let source = |(name, text): &(&str, &str)| Source {
-            path: format!("crates/net/src/{name}.rs").into(),
+            path: format!("crates/any/src/{name}.rs").into(),
             text: (*text).to_owned(),
         };
-        let sources: Vec<_> = files.iter().map(source).collect();
+        let sources: Vec<_> = [("lib", "pub use b::B;")]
+            .iter()
+            .chain(files)
+            .map(source)
+            .collect();
         check(&sources).into_iter().map(|f| f.what).collect()
     }
 
@@ -169,11 +239,27 @@ mod tests {
     }
 
     #[test]
+    fn follows_re_exports_to_the_defining_file() {
+        let (a, b) = (("a", "use crate::B;"), ("b", "use crate::a::A;"));
+        assert_eq!(findings(&[a, b]), ["is in an import cycle: a → b"]);
+        let child = ("a/c", "use super::A;");
+        assert!(findings(&[("a", "pub use c::{\n    C,\n};"), child]).is_empty());
+        let uses_it = ("a", "pub use c::C;\nstruct A(C);");
+        assert_eq!(findings(&[uses_it, child]).len(), 1);
+    }
+
+    #[test]
+    fn reads_the_code_after_the_declaration_of_a_test_module() {
+        let a = ("a", "#[cfg(test)]\nmod tests;\nuse crate::b;");
+        assert_eq!(findings(&[a, ("b", "use crate::a;")]).len(), 1);
+    }
+
+    #[test]
     fn ignores_imports_in_tests_and_comments() {
         let a = ("a", "use crate::b;");
         let b = (
             "b",
-            "// crate::a\n#[cfg(test)]\nmod tests { use crate::a; }",
+            "// crate::a\n#[cfg(test)]\nmod tests {\nuse crate::a;\n}",
         );
         assert!(findings(&[a, b]).is_empty());
     }

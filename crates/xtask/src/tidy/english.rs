@@ -1,7 +1,7 @@
 //! Reports the words to avoid, which `docs/GLOSSARY.md` lists. Checks names as well as prose.
 
-use crate::tidy::Finding;
 use crate::tidy::files::Source;
+use crate::tidy::finding::Finding;
 
 const GLOSSARY: &str = "docs/GLOSSARY.md";
 /// The heading of the glossary's last section.

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use crate::run::Failure;
-use crate::tidy::Finding;
+use crate::tidy::finding::Finding;
 
 /// Maximum lines per file, excluding tests.
 const MAX_CODE_LINES: usize = 500;
@@ -22,7 +22,14 @@ pub(crate) struct Source {
 impl Source {
     /// Returns the text before the inline tests.
     pub(crate) fn code(&self) -> &str {
-        self.text.split("#[cfg(test)]\nmod ").next().unwrap_or("")
+        const MARKER: &str = "#[cfg(test)]\nmod ";
+        // Code may follow the declaration of a test module that has its own file.
+        let is_inline = |at: &usize| {
+            let mut lines = self.text[at + MARKER.len()..].lines();
+            lines.next().is_some_and(|line| line.ends_with('{'))
+        };
+        let mut starts = self.text.match_indices(MARKER).map(|(at, _)| at);
+        &self.text[..starts.find(is_inline).unwrap_or(self.text.len())]
     }
 
     pub(crate) fn is_rust(&self) -> bool {

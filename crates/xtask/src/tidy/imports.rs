@@ -8,7 +8,7 @@ use std::process::Command;
 use serde_json::Value;
 
 use crate::run::Failure;
-use crate::tidy::Finding;
+use crate::tidy::finding::Finding;
 
 /// The workspace crates, lowest layer first, each with the workspace crates that it may import.
 const ALLOWED_IMPORTS: [(&str, &[&str]); 26] = [
@@ -17,7 +17,7 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 26] = [
     ("records", &["types"]),
     ("config", &["types"]),
     ("telemetry", &[]),
-    ("wire", &["types"]),
+    ("wire", &[]),
     ("bucket", &["env"]),
     ("peer", &["env"]),
     ("security", &["types", "env", "config", "telemetry"]),
@@ -25,10 +25,7 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 26] = [
     ("coordinator", &["types"]),
     ("group-coordinator", &["types", "coordinator"]),
     ("transaction-coordinator", &["types", "coordinator"]),
-    (
-        "tiering",
-        &["types", "env", "telemetry", "records", "bucket", "log"],
-    ),
+    ("tiering", &["types", "env", "records", "bucket", "log"]),
     ("lake", &["types", "env", "records", "bucket", "tiering"]),
     (
         "recovery",

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use crate::tidy::Finding;
 use crate::tidy::files::Source;
+use crate::tidy::finding::Finding;
 
 pub(super) const PAGE: &str = "docs/FILES.md";
 

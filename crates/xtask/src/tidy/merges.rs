@@ -1,8 +1,8 @@
 //! Finds leftover merge conflict markers. The compiler catches them in code, but not in
 //! documentation.
 
-use crate::tidy::Finding;
 use crate::tidy::files::Source;
+use crate::tidy::finding::Finding;
 
 /// The markers at the start and end of a conflict.
 const MARKERS: [&str; 2] = ["<<<<<<< ", ">>>>>>> "];

@@ -1,7 +1,7 @@
 //! Finds forbidden code patterns and module names.
 
-use crate::tidy::Finding;
 use crate::tidy::files::Source;
+use crate::tidy::finding::Finding;
 
 /// Forbidden code patterns, each with the reason.
 const FORBIDDEN: [(&str, &str); 5] = [

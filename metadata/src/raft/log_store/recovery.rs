@@ -6,11 +6,10 @@ use crate::codec::{DecodeError, Reader};
 use crate::error::OpenError;
 use crate::raft::encoding::{decode_entry, decode_log_id, decode_opt_log_id, decode_vote};
 use crate::raft::log_store::index::{Index, Location};
-use crate::raft::log_store::{COMMITTED, ENTRY, PURGE, State, TRUNCATE, VOTE};
-use crate::raft::wal::{FILE_HEADER_LEN, FRAME_HEADER_LEN, RecoveredFrame, Wal, recover};
-
-/// The position of the first frame in a file.
-pub(super) const FIRST_POSITION: u64 = FILE_HEADER_LEN as u64;
+use crate::raft::log_store::state::{
+    COMMITTED, ENTRY, FIRST_POSITION, PURGE, State, TRUNCATE, VOTE,
+};
+use crate::raft::wal::{FRAME_HEADER_LEN, RecoveredFrame, Wal, recover};
 
 pub(super) fn open(dir: &Path) -> Result<(State, Wal), OpenError> {
     let mut state = State {

@@ -156,7 +156,7 @@ impl History {
     fn new() -> Self {
         let dir = tempfile::tempdir().unwrap();
         let store = LogStore::open(dir.path(), SMALL, None).unwrap();
-        let frames = vec![(1, recovery::FIRST_POSITION, Model::default())];
+        let frames = vec![(1, state::FIRST_POSITION, Model::default())];
         Self {
             dir,
             store,

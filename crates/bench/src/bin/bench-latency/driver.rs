@@ -1,10 +1,10 @@
 //! The latency driver's event loop, which serves all connections on one thread.
 
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 
 use hdrhistogram::Histogram;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
-use strandline_bench::{Connection, Outcome};
+use strandline_bench::{Connection, Outcome, now_ms};
 
 use crate::marks::Marks;
 use crate::options::Options;
@@ -101,11 +101,6 @@ fn worker(options: &Options, schedule: Schedule, number: u32) -> Outcome<Worker>
 
 fn since(started: Instant) -> Nanos {
     started.elapsed().as_nanos() as Nanos
-}
-
-fn now_ms() -> i64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH);
-    since.map_or(0, |d| d.as_millis() as i64)
 }
 
 /// Waits up to one second until a socket is ready or a record is due.

@@ -9,9 +9,9 @@ use strandline_bench::Outcome;
 use strandline_env::{Shutdown, Tasks};
 use strandline_metadata::{
     BrokerRegistration, ClusterOptions, ConfigMap, ConfigResource, ConfigValidator, ConfigsImage,
-    Listener, Metadata, MetadataOptions, ReplicaRules, RequestError, SecurityProtocol,
+    Listener, Metadata, MetadataOptions, ReplicaRules, RequestError,
 };
-use strandline_types::{BrokerId, VoterAddress};
+use strandline_types::{BrokerId, SecurityProtocol, VoterAddress};
 use tokio::net::TcpListener;
 
 pub(crate) const SNAPSHOT_ENTRIES: u64 = 500;

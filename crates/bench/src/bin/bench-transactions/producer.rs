@@ -1,10 +1,10 @@
 //! The state machine of one producer in the transaction benchmark.
 
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use strandline_bench::{Connection, Outcome, Values, decode_response, frame};
+use strandline_bench::{Connection, Outcome, Values, decode_response, frame, now_ms};
 use strandline_records::{BatchBuilder, Compression};
 use strandline_types::TimestampType;
 use strandline_wire::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
@@ -287,9 +287,4 @@ fn is_retriable(code: i16) -> bool {
         ErrorCode::NotEnoughReplicas,
     ];
     retriable.iter().any(|error| error.code() == code)
-}
-
-fn now_ms() -> i64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH);
-    since.map_or(0, |d| d.as_millis() as i64)
 }

@@ -1,6 +1,6 @@
 //! The `range` assignor. Rules: N-26.
 
-use super::Problem;
+use crate::consumer::assignor::problem::Problem;
 use crate::records::Target;
 
 pub(super) fn assign(problem: &Problem<'_>) -> Vec<Target> {

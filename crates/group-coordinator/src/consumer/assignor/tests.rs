@@ -1,9 +1,13 @@
 //! Tests of the assignors (N-26).
 
+use std::collections::BTreeSet;
+
 use proptest::prelude::*;
+use strandline_types::TopicId;
 use uuid::Uuid;
 
 use super::*;
+use crate::consumer::assignor::problem::Subscriber;
 
 fn topic(at: usize) -> TopicId {
     TopicId(Uuid::from_u128(at as u128))

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeSet, BinaryHeap, HashMap, VecDeque};
 
-use super::Problem;
+use crate::consumer::assignor::problem::Problem;
 use crate::records::Target;
 
 pub(super) fn assign(problem: &Problem<'_>) -> Vec<Target> {

@@ -9,7 +9,8 @@ use strandline_types::{BrokerId, TimestampType, TopicId, TopicName, TopicPartiti
 use tempfile::TempDir;
 
 use super::*;
-use crate::cleaner::{CleanerOptions, LogCleaner};
+use crate::cleaner::LogCleaner;
+use crate::cleaner::options::CleanerOptions;
 use crate::{LogConfig, LogDir, LogDirOptions, TailBudget};
 
 const SEGMENTS: i64 = 5;

@@ -1,0 +1,97 @@
+//! Checks whether one broker setting may take a value at runtime.
+//!
+//! Rules: D-42, D-43.
+
+use crate::broker::known::{KafkaStatus, kafka_status};
+use crate::broker::names::{setting_of, unknown_broker_name};
+use crate::broker::settings::BrokerSettings;
+use crate::def::Setting;
+use crate::error::{ConfigError, Origin, quote, unsupported};
+use crate::listener_overrides::listener_override;
+use crate::rules::check_default_policy;
+use crate::secrets;
+use crate::table::{Given, parse};
+
+/// Checks that a broker setting may be changed to this value at runtime.
+pub(crate) fn check_dynamic(
+    name: &str,
+    value: &str,
+    settings: &BrokerSettings,
+) -> Result<(), ConfigError> {
+    let cannot_be_set = || {
+        unsupported(
+            name,
+            &secrets::hide_unknown(name, value),
+            "it cannot be set",
+        )
+    };
+    let Some(setting) = setting_of(name) else {
+        return Err(match kafka_status(name) {
+            KafkaStatus::Known => unsupported_security(name).unwrap_or_else(cannot_be_set),
+            KafkaStatus::Removed | KafkaStatus::Unknown => {
+                unknown_broker_name(name, Origin::Request)
+            }
+        });
+    };
+    if !setting.supported {
+        return Err(cannot_be_set());
+    }
+    // As in Kafka, every override of a listener is dynamic.
+    if !setting.dynamic && listener_override(name).is_none() {
+        return Err(ConfigError::ReadOnly { name: quote(name) });
+    }
+    check_secure_value(name, setting, value)?;
+    let given = Given {
+        text: value.to_owned(),
+        origin: Origin::Request,
+    };
+    parse(setting, &given)?;
+    let has_cold_tier = settings.remote_log_storage_system_enable;
+    match check_default_policy(value, has_cold_tier) {
+        Some(error) if name == "log.cleanup.policy" => Err(error),
+        _ => Ok(()),
+    }
+}
+
+/// Returns the error for one of Kafka's security settings that Strandline lacks.
+pub(crate) fn unsupported_security(name: &str) -> Option<ConfigError> {
+    let is_security = ["ssl.", "sasl.", "principal.", "delegation.token."]
+        .iter()
+        .any(|word| name.contains(word));
+    is_security.then(|| {
+        refuse(
+            name,
+            "Strandline does not have this security setting, and will not ignore it silently",
+        )
+    })
+}
+
+/// Checks the name and the value of a supported setting.
+pub(crate) fn check_secure_value(
+    name: &str,
+    setting: &Setting,
+    value: &str,
+) -> Result<(), ConfigError> {
+    let is_store = ["ssl.keystore.", "ssl.truststore.", "ssl.key.password"]
+        .iter()
+        .any(|start| name.starts_with(start));
+    if is_store {
+        return Err(refuse(
+            name,
+            "at runtime, it needs the prefix listener.name.<name>.",
+        ));
+    }
+    // The text of the reference would otherwise become the password.
+    if setting.config_type.is_sensitive() && value.contains("${") {
+        return Err(refuse(
+            name,
+            "a value that is set at runtime cannot contain a ${…} reference",
+        ));
+    }
+    Ok(())
+}
+
+pub(crate) fn refuse(name: &str, reason: &'static str) -> ConfigError {
+    let name = quote(name);
+    ConfigError::Refused { name, reason }
+}

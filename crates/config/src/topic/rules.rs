@@ -1,0 +1,170 @@
+//! Consistency checks that involve several settings of a topic.
+//!
+//! Rules: D-42, D-43, D-44.
+
+use crate::broker::BrokerConfig;
+use crate::error::{ConfigError, conflict, unsupported};
+use crate::lake::TableFormat;
+use crate::rules::{LOCAL_ABOVE_TOTAL, exceeds_total};
+use crate::storage_class;
+use crate::table::Given;
+use crate::topic::inheritance::inherited;
+use crate::topic::{Overrides, TOPIC_SETTINGS, TopicConfig, TopicKind, topic_setting};
+
+/// Checks a topic's settings against each other. `config` holds the configured values, not the
+/// effective values.
+pub(crate) fn check_topic(
+    config: &TopicConfig,
+    overrides: &Overrides,
+    broker: &BrokerConfig,
+    kind: TopicKind,
+) -> Vec<ConfigError> {
+    let mut errors = Vec::new();
+    if kind == TopicKind::User {
+        errors.extend(check_supported(overrides));
+    }
+    if config.min_compaction_lag_ms > config.max_compaction_lag_ms {
+        errors.push(conflict(
+            &[
+                ("min.compaction.lag.ms", &config.min_compaction_lag_ms),
+                ("max.compaction.lag.ms", &config.max_compaction_lag_ms),
+            ],
+            "the minimum must not exceed the maximum",
+        ));
+    }
+    if config.remote_storage_enable && overrides.contains_key("remote.storage.enable") {
+        errors.extend(check_may_be_tiered(config, broker, kind));
+    }
+    if overrides.contains_key(storage_class::NAME) {
+        errors.extend(storage_class::check(
+            &config.strandline_tier_storage_class,
+            &broker.store_url,
+        ));
+    }
+    let is_tiered = config.remote_storage_enable && may_be_tiered(config, broker, kind);
+    if is_tiered {
+        errors.extend(check_local_retention(config, overrides, broker));
+    } else if config.strandline_table_format != TableFormat::None {
+        errors.push(conflict(
+            &[("strandline.table.format", &"parquet")],
+            "only a tiered topic can have a table",
+        ));
+    }
+    if config.strandline_table_iceberg_enable && broker.strandline.table_catalog_url.is_none() {
+        errors.push(conflict(
+            &[("strandline.table.iceberg.enable", &true)],
+            "the broker has no strandline.table.catalog.url",
+        ));
+    }
+    errors
+}
+
+/// Checks that unsupported settings have their default value. This way no value is silently
+/// ignored, and tools can still write back the values they read (D-42).
+fn check_supported(overrides: &Overrides) -> impl Iterator<Item = ConfigError> {
+    TOPIC_SETTINGS
+        .iter()
+        .filter(|setting| !setting.supported)
+        .filter_map(|setting| {
+            let text = overrides.get(setting.name)?;
+            let default = setting.default_text().unwrap_or_default();
+            // Skip an unparsable value: `Reader` has already reported it.
+            let differs = setting.parse(text).ok()? != setting.parse(default).ok()?;
+            let allowed = format!("only its default '{default}' is accepted");
+            differs.then(|| unsupported(setting.name, text, &allowed))
+        })
+}
+
+fn may_be_tiered(config: &TopicConfig, broker: &BrokerConfig, kind: TopicKind) -> bool {
+    check_may_be_tiered(config, broker, kind).is_empty()
+}
+
+/// Returns the reasons why the topic cannot have `remote.storage.enable=true`.
+fn check_may_be_tiered(
+    config: &TopicConfig,
+    broker: &BrokerConfig,
+    kind: TopicKind,
+) -> Vec<ConfigError> {
+    const ENABLE: (&str, &dyn std::fmt::Display) = ("remote.storage.enable", &true);
+    let mut errors = Vec::new();
+    if !broker.settings.remote_log_storage_system_enable {
+        let system = (
+            "remote.log.storage.system.enable",
+            &false as &dyn std::fmt::Display,
+        );
+        errors.push(conflict(&[ENABLE, system], "the broker has no cold tier"));
+    }
+    if config.cleanup_policy.compact {
+        errors.push(conflict(
+            &[ENABLE, ("cleanup.policy", &"compact")],
+            "a compacted topic cannot be tiered",
+        ));
+    }
+    if kind == TopicKind::Internal {
+        errors.push(conflict(&[ENABLE], "an internal topic cannot be tiered"));
+    }
+    errors
+}
+
+/// Checks that the topic's own `local.retention.*` does not exceed `retention.*`.
+///
+/// A value inherited from the broker is not checked, but capped later. Users can therefore lower
+/// `retention.ms` without also setting `local.retention.ms`.
+fn check_local_retention(
+    config: &TopicConfig,
+    overrides: &Overrides,
+    broker: &BrokerConfig,
+) -> Vec<ConfigError> {
+    let mut errors = Vec::new();
+    for (local_name, local, total_name, total) in [
+        (
+            "local.retention.ms",
+            config.local_retention_ms,
+            "retention.ms",
+            config.retention_ms,
+        ),
+        (
+            "local.retention.bytes",
+            config.local_retention_bytes,
+            "retention.bytes",
+            config.retention_bytes,
+        ),
+    ] {
+        if local == -2 || !is_overridden(local_name, overrides, broker) {
+            continue;
+        }
+        let both: [(&'static str, &dyn std::fmt::Display); 2] =
+            [(local_name, &local), (total_name, &total)];
+        if config.remote_log_copy_disable && local != total {
+            let reason = "with remote.log.copy.disable=true the local retention must be -2 or \
+                          equal to the total retention";
+            errors.push(conflict(&both, reason));
+        } else if exceeds_total(local, total) {
+            errors.push(conflict(&both, LOCAL_ABOVE_TOTAL));
+        }
+    }
+    errors
+}
+
+/// Returns `true` if the topic's override differs from the inherited value. An equal override does
+/// not count, because tools create these when they write back every setting they read (D-42).
+fn is_overridden(name: &'static str, overrides: &Overrides, broker: &BrokerConfig) -> bool {
+    let Some(own) = overrides.get(name) else {
+        return false;
+    };
+    let inherited = topic_setting(name).and_then(|setting| inherited(setting, &broker.layers));
+    inherited.is_none_or(|Given { text, .. }| text.trim() != own.trim())
+}
+
+/// Rejects disabling tiering unless the user agrees to delete the tiered data (KIP-950). Both
+/// arguments hold effective values.
+pub(crate) fn check_transition(before: &TopicConfig, after: &TopicConfig) -> Option<ConfigError> {
+    let leaves = before.remote_storage_enable && !after.remote_storage_enable;
+    (leaves && !after.remote_log_delete_on_disable).then(|| {
+        conflict(
+            &[("remote.storage.enable", &false), ("remote.log.delete.on.disable", &false)],
+            "disabling tiering deletes the topic's data in the bucket: set \
+             remote.log.delete.on.disable=true to confirm, or remote.log.copy.disable=true to keep it",
+        )
+    })
+}

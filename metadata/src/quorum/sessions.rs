@@ -1,0 +1,170 @@
+//! The controller's record of its last contact with each broker. Rule: R-16.
+
+use std::any::Any;
+use std::collections::HashMap;
+use std::ops::Range;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use strandline_types::BrokerId;
+use tokio::sync::Notify;
+
+use crate::controller::cluster::BrokerRegistration;
+use crate::controller::partitions::ReplicaEnd;
+use crate::image::Image;
+use crate::requests::{Heartbeat, ReportLogEnds};
+
+/// Interval between checks for expired sessions.
+pub(super) const CHECK_INTERVAL: Duration = Duration::from_millis(250);
+
+/// A broker's latest heartbeat or registration.
+#[derive(Debug, Clone, Copy)]
+struct LastContact {
+    pub(super) at: Instant,
+    /// Whether the broker has stayed connected since then.
+    is_connected: bool,
+}
+
+/// The controller's in-memory state about brokers. It is not replicated, so a new controller starts
+/// without it.
+#[derive(Debug, Default)]
+pub(crate) struct Sessions {
+    contacts: Mutex<HashMap<BrokerId, LastContact>>,
+    /// The previous controller and the time of its last message. That node's broker session timeout
+    /// runs from this time and not from the election.
+    pub(super) predecessor: Mutex<Option<(BrokerId, Instant)>>,
+    /// Nodes whose last connection ended.
+    pub(super) disconnected: Mutex<Vec<BrokerId>>,
+    pub(super) on_disconnect: Notify,
+    /// The new start time of each session timeout that [`Sessions::extend`] has postponed.
+    extended: Mutex<HashMap<BrokerId, Instant>>,
+    /// Each broker's epoch and the log ends that it reported for leaderless partitions.
+    ends: Mutex<HashMap<BrokerId, (i64, Vec<ReplicaEnd>)>>,
+}
+
+impl Sessions {
+    /// Records a heartbeat or registration as contact with the broker. For a [`ReportLogEnds`]
+    /// request, stores the log ends and attaches the log ends of all brokers to the request.
+    pub(crate) fn observe_request(&self, request: &mut dyn Any, image: &Image, now: Instant) {
+        if let Some(Heartbeat { id, epoch }) = request.downcast_ref() {
+            match image.cluster().broker(*id) {
+                Some(broker) if broker.epoch > *epoch => tracing::info!(
+                    broker = id.0,
+                    epoch,
+                    current = broker.epoch,
+                    "rejected a heartbeat from an old broker process: a newer process has registered with the same node.id"
+                ),
+                _ => self.record_contact(*id, now),
+            }
+        }
+        if let Some(BrokerRegistration { broker_id, .. }) = request.downcast_ref() {
+            self.record_contact(*broker_id, now);
+        }
+        if let Some(report) = request.downcast_mut::<ReportLogEnds>() {
+            let mut ends = self.ends.lock();
+            ends.insert(report.id, (report.epoch, report.ends.clone()));
+            let all = ends.iter();
+            let all = all
+                .flat_map(|(id, (epoch, ends))| ends.iter().map(|end| (*id, *epoch, end.clone())));
+            report.known = all.collect();
+        }
+    }
+
+    /// Records a heartbeat or registration.
+    pub(super) fn record_contact(&self, id: BrokerId, now: Instant) {
+        let heard = LastContact {
+            at: now,
+            is_connected: true,
+        };
+        self.contacts.lock().insert(id, heard);
+    }
+
+    pub(super) fn was_heard_after(&self, id: BrokerId, moment: Instant) -> bool {
+        let heard = self.contacts.lock().get(&id).copied();
+        heard.is_some_and(|heard| heard.at > moment)
+    }
+
+    /// Returns whether the broker has stayed connected since its last contact, or `None` if there
+    /// was no contact.
+    pub(super) fn is_connected(&self, id: BrokerId) -> Option<bool> {
+        let heard = self.contacts.lock().get(&id).copied();
+        heard.map(|heard| heard.is_connected)
+    }
+
+    /// Records that a node's last connection ended.
+    ///
+    /// If another node with the same id is still connected, the session stays connected, because
+    /// that node may be the sender of the heartbeats.
+    pub(crate) fn record_disconnect(&self, id: BrokerId, has_duplicate_id: bool) {
+        if let Some(heard) = self.contacts.lock().get_mut(&id) {
+            heard.is_connected &= has_duplicate_id;
+        }
+        let mut lost = self.disconnected.lock();
+        if !lost.contains(&id) {
+            lost.push(id);
+        }
+        self.on_disconnect.notify_one();
+    }
+
+    /// Returns the time from which a broker's session timeout runs: its last contact or the
+    /// election time `since`, whichever is later. The previous controller's timeout may start
+    /// before `since`.
+    pub(super) fn last_heard(&self, id: BrokerId, since: Instant) -> Instant {
+        let heard = self.contacts.lock().get(&id).map(|heard| heard.at);
+        let began = match *self.predecessor.lock() {
+            Some((predecessor, heard)) if predecessor == id => heard.min(since),
+            _ => since,
+        };
+        let latest = heard.max(self.extended.lock().get(&id).copied());
+        latest.unwrap_or(began).max(began)
+    }
+
+    /// Postpones a broker's session timeout if the controller itself was frozen or cut off, and so
+    /// could not receive heartbeats.
+    ///
+    /// `gap` is the time between two confirmations of the controller's leadership. At most two
+    /// check intervals of it count towards the timeout. Some time always counts, so that even a
+    /// slow controller eventually fences dead brokers.
+    pub(super) fn extend(&self, id: BrokerId, since: Instant, gap: Range<Instant>) {
+        if let Some(excess) = (gap.end - gap.start).checked_sub(2 * CHECK_INTERVAL) {
+            let start = gap.end.min(self.last_heard(id, since) + excess);
+            self.extended.lock().insert(id, start);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn session_timeout_runs_from_the_election_or_the_last_heartbeat() {
+        let (sessions, id) = (Sessions::default(), BrokerId(1));
+        let (clock, control) = strandline_env::Clock::manual(0);
+        let began = clock.instant();
+        assert_eq!(sessions.last_heard(id, began), began);
+        control.advance(Duration::from_secs(1));
+        let heard = clock.instant();
+        sessions.record_contact(id, heard);
+        assert_eq!(sessions.last_heard(id, began), heard);
+        control.advance(Duration::from_secs(1));
+        let newer = clock.instant();
+        assert_eq!(sessions.last_heard(id, newer), newer);
+        // The previous controller's session runs from its last message before the election.
+        *sessions.predecessor.lock() = Some((id, heard));
+        assert_eq!(sessions.last_heard(id, newer), heard);
+    }
+
+    #[test]
+    fn session_does_not_run_while_the_controller_is_cut_off() {
+        let (sessions, id) = (Sessions::default(), BrokerId(1));
+        let start = strandline_env::Clock::manual(0).0.instant();
+        let at = |seconds| start + Duration::from_secs(seconds);
+        *sessions.predecessor.lock() = Some((id, start));
+        sessions.extend(id, start, start..start + CHECK_INTERVAL);
+        assert_eq!(sessions.last_heard(id, start), start);
+        sessions.extend(id, start, at(1)..at(11));
+        sessions.extend(id, start, at(11)..at(21));
+        assert_eq!(sessions.last_heard(id, start), at(19));
+    }
+}

@@ -1,0 +1,59 @@
+//! The state that all partitions of the cold tier share: bucket, caches, budgets and metrics.
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+
+use strandline_env::Background;
+use strandline_types::BrokerId;
+use tokio::sync::Semaphore;
+use uuid::Uuid;
+
+use crate::cost::Costs;
+use crate::error::TieringError;
+use crate::key::PartitionKeys;
+use crate::manifest::SealedLists;
+use crate::manifest::chain::{ChainIdentity, ChainOptions};
+use crate::partition::id::RemotePartitionId;
+use crate::read::fill::Fetcher;
+use crate::read::read_ahead::ReadAheadBudget;
+use crate::segment_object::WriterOptions;
+use crate::upload::Transfers;
+
+/// State shared by all partitions.
+#[derive(Debug)]
+pub(crate) struct Shared {
+    pub(crate) fetcher: Fetcher,
+    pub(crate) costs: Arc<Costs>,
+    pub(crate) transfers: Transfers,
+    pub(crate) uploads: Background,
+    pub(crate) lists: Arc<SealedLists>,
+    pub(crate) read_ahead_budget: ReadAheadBudget,
+    pub(crate) read_ahead_max_bytes: u64,
+    pub(crate) chain_options: ChainOptions,
+    pub(crate) writer_options: WriterOptions,
+    pub(crate) delete_grace_ms: i64,
+    pub(crate) max_pending_deletes: usize,
+    /// Limits the partitions that change storage classes at once, so that uploads keep their turns.
+    pub(crate) class_changes: Semaphore,
+    pub(crate) cluster_id: String,
+    pub(crate) node_id: BrokerId,
+    pub(crate) writer_id: Uuid,
+    pub(crate) is_locked: AtomicBool,
+}
+
+impl Shared {
+    pub(crate) fn keys(&self, id: &RemotePartitionId) -> Result<PartitionKeys, TieringError> {
+        PartitionKeys::new(&self.cluster_id, id.topic_id, id.partition)
+    }
+
+    pub(crate) fn identity(&self, id: &RemotePartitionId) -> ChainIdentity {
+        ChainIdentity {
+            cluster_id: self.cluster_id.clone(),
+            topic_id: id.topic_id,
+            topic: id.topic.clone(),
+            partition: id.partition,
+            broker_id: self.node_id.0,
+            writer_id: self.writer_id,
+        }
+    }
+}
