@@ -27,13 +27,14 @@ fn moved(root: &Path, history: &mut History) {
     log.delete_records_to(2).unwrap();
     log.persist_log_start().unwrap();
     journal::mark(root, "durable", 8);
-    let mut running = LogMove::start(Arc::clone(&log), target.clone()).unwrap();
+    let mut running = LogMove::start(Arc::clone(&log), Arc::clone(&target)).unwrap();
     running.step(1000).unwrap();
     fill(&log, history, 4);
     journal::mark(root, "durable", 12);
     running.finish().unwrap();
     fill(&log, history, 1);
     journal::mark(root, "durable", 13);
+    drop((source, target));
 }
 
 #[test]
