@@ -3,7 +3,8 @@
 # Everything but Debian's packages goes into .tools/ of the repository (or in $STRANDLINE_TOOLS). A second run is fast, because
 # each step is skipped if the checksum of its input files is unchanged.
 #   install.sh           everything
-#   install.sh --python  only the Python environment, which has the S3 server
+#   install.sh --python  only the Python environment, which has the S3 server and DuckDB
+#   install.sh --azurite  only the emulator of Azure
 #   install.sh --tiered  also a Kafka with tiered storage, to validate the tests that read tiered data
 #   install.sh --kubernetes  also Kubernetes' control plane, for tests/stories/helm_upgrades.py
 set -euo pipefail
@@ -102,6 +103,10 @@ install_prometheus() {
 
 if [ "${1:-}" = --python ]; then
   step python "$tests/requirements.txt"
+  exit
+fi
+if [ "${1:-}" = --azurite ]; then
+  step azurite "$tests/azurite/package-lock.json"
   exit
 fi
 if ! command -v kcat >/dev/null || [ ! -e /usr/include/librdkafka/rdkafka.h ] || ! command -v valgrind >/dev/null ||
