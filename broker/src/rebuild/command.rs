@@ -130,7 +130,8 @@ impl Rebuild<'_> {
         self.bucket.probe().await?;
         let traces = catalogue.traces().await?;
         if !self.options.as_copy {
-            self.progress.begin("waiting for a sign of life", 0);
+            self.progress
+                .begin("checking that the cluster has stopped", 0);
             liveness::wait_until_lost(&catalogue, &traces.runs, &self.clock).await?;
         }
         let source = source::read(&catalogue, &old_id, &self.live.get()).await?;
