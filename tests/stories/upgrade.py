@@ -33,6 +33,7 @@ SETTINGS = {"offsets.topic.num.partitions": "3", "transaction.state.log.num.part
 # Only this version knows these settings. They make it sweep the bucket and delete merged objects during the test.
 NEW_SETTINGS = {"strandline.recovery.interval.ms": "1000",
                 "strandline.disk.watermark.percent": "100", "strandline.tier.sweep.interval.ms": "3000", "strandline.tier.delete.delay.ms": "5000"}
+NEW_TOPIC_SETTING = "strandline.tier.outage.policy"
 # The number of small segments that the broker merges.
 MERGED = 24
 
@@ -164,13 +165,19 @@ def check(suite, story):
         says(balance.stderr, f"needs level {LEVEL}")
         story.verify_bucket()
     with suite.check("the brokers roll back, and the old version reads everything", needed=True):
+        equal(wire.set_config(story.cluster.bootstrap, wire.TOPIC, "small", NEW_TOPIC_SETTING, "drop"), 0, "error code")
         story.roll(story.old)
+        require(story.cluster.logged(NEW_TOPIC_SETTING), "the old version must warn about the setting that it ignores")
         story.replay_small_segments()
         story.verify_bucket()
     with suite.check("the brokers roll forward again", needed=True):
         story.roll(binary())
         story.replay_small_segments()
         equal(story.cluster.logged("may lack records"), [], "doubts about the disks")
+    with suite.check("consumer groups alone prevent a rollback", needed=True):
+        says(story.features("upgrade", "--feature", "group.version=1"), "was upgraded to 1")
+        says(story.refuses_rollback(1), "does not support level 1 of feature 'group.version'")
+        says(story.features("downgrade", "--feature", "group.version=0"), "was downgraded to 0")
     with suite.check("one command raises the level, which cannot be lowered", needed=True):
         says(story.raise_level(), f"was upgraded to {LEVEL}")
         says(story.features("downgrade", "--unsafe", "--feature", f"{FEATURE}=0"), "cannot be downgraded")
@@ -187,6 +194,7 @@ def check(suite, story):
     with suite.check("the logs have no unexpected lines"):
         # The refused start of node 1 has opened its log directory, which the next start therefore checks.
         lines = [line for line in story.cluster.complaints() if not re.match("node 1: .*the log directory may lack records", line)]
+        lines = [line for line in lines if NEW_TOPIC_SETTING not in line]
         require(not lines, "\n".join(lines[:30]))
 
 
