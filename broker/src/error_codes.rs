@@ -119,7 +119,10 @@ pub(crate) fn for_metadata(error: &RequestError) -> ErrorCode {
 pub(crate) fn for_auto_creation(outcome: AutoCreation) -> ErrorCode {
     match outcome {
         AutoCreation::IllegalName => ErrorCode::InvalidTopicException,
-        AutoCreation::InProgress | AutoCreation::NotCreated => ErrorCode::UnknownTopicOrPartition,
+        // As in Kafka with ZooKeeper. A group leader of kafka-go takes UNKNOWN_TOPIC_OR_PARTITION as
+        // final and assigns nothing. Its next request already finds the topic, so it sees no change.
+        AutoCreation::InProgress => ErrorCode::LeaderNotAvailable,
+        AutoCreation::NotCreated => ErrorCode::UnknownTopicOrPartition,
     }
 }
 

@@ -30,6 +30,7 @@ KNOWN = {
         "Kafka stores a cluster-wide min.insync.replicas; our default follows the number of brokers",
     r"^allowed AlterConfigs .*Cluster: \.Responses\.Error(Code: Strandline \[0\], Kafka \[40\]|Message: Strandline \[None\], Kafka \['text'\])$":
         "the request would remove that stored value in Kafka; we have none to remove (D-42)",
+    r"^allowed Metadata 12 .*: \.Topics\.ErrorCode: Strandline \[5\], Kafka \[3\]$": "the request creates the topic (A-25)",
     r"^allowed DescribeLogDirs .*: \.Results\.(LogDir|UsableBytes|Topics\.Partitions\.PartitionSize):": "the files on disk",
     r"^allowed DescribeQuorum .*: \.Topics\.Partitions\.(HighWatermark|LeaderEpoch|CurrentVoters\.(LogEndOffset|ReplicaDirectoryId)):": "the metadata log",
     r"^allowed DescribeQuorum .*: \.Nodes\.(NodeId|Listeners\.(Name|Host)): Strandline None": "a single node has no controller listener",

@@ -43,15 +43,16 @@ fn disabled_auto_creation_returns_unknown_topic() {
     assert_eq!(all(&broker), [offsets]);
 }
 
+// after UNKNOWN_TOPIC_OR_PARTITION, a group of kafka-go would never get the partitions.
 #[test]
-fn auto_creation_returns_unknown_topic_until_the_topic_exists() {
+fn request_that_creates_a_topic_returns_leader_not_available() {
     let broker = Broker::start(&[]);
     let [offsets, transactions] = COORDINATORS;
     assert_eq!(
         topic_errors(&broker, &["t", offsets, transactions]),
-        [3, 3, 3]
+        [5, 5, 5]
     );
-    assert_eq!(topic_errors(&broker, &["t", "a.b"]), [0, 3]);
+    assert_eq!(topic_errors(&broker, &["t", "a.b"]), [0, 5]);
     // `a_b` collides with `a.b`.
     assert_eq!(topic_errors(&broker, &["a_b", "a/b"]), [17, 17]);
 }
