@@ -1,0 +1,42 @@
+"""The tests whose results differ between Strandline and Apache Kafka, or that fail with both, and the reasons."""
+
+from typing import NamedTuple
+
+
+class Explained(NamedTuple):
+    """`tests` is a pattern for whole names. `strandline` and `kafka` list the possible results, separated by `|`."""
+
+    tests: str
+    strandline: str
+    kafka: str
+    reason: str
+
+
+EITHER = "passed|failed"
+
+EXPLAINED = {
+    "franz-go": [
+        Explained(r"\w*Share\w*(/.*)?", "skipped|absent", "passed", "Strandline has no share groups"),
+    ],
+    "kafka-go": [
+        Explained(r"TestClient(/retrieve_committed.*)?|TestRebalanceTooManyConsumers|TestConsumerGroupWith(Topic|GroupTopics\w+)", "passed", EITHER,
+                  "the group's leader creates the topic with a Metadata request. After Kafka's UNKNOWN_TOPIC_OR_PARTITION, it assigns nothing"),
+        Explained(r"TestConn(/test_delete_topics)?", "passed", EITHER, "Kafka's broker learns of a deletion only after it has responded"),
+        Explained(r"TestClientElectLeaders", "passed", EITHER, "the request has a timeout of 0 ms, which expires in Kafka's queue"),
+        Explained(r"TestErrorCannotConnectGroupSubscription", EITHER, EITHER, "the test gives a rejected connection only two seconds to fail"),
+        Explained(r"TestReaderConsumerGroup(/(verify_offset_committed\w*|consumer_group_commits_on_close))?", "failed", "failed",
+                  "the tests' own function getOffsets dereferences a nil pointer"),
+        Explained(r"TestReaderReadCompactedMessage", "failed", "failed", "the test sets segment.bytes=200, and the minimum is 1 MiB"),
+    ],
+    "kafka-python": [
+        Explained(r"test_alter_replica_log_dirs", EITHER, EITHER, "the test expects the first broker to have the only replica, as with one broker"),
+        Explained(r"test_delete_records", EITHER, EITHER, "the test expects one poll to return the responses of all three brokers"),
+    ],
+    "librdkafka": [
+        Explained(r"0045-consumer/.*", "failed", "passed|skipped",
+                  "resubscribe_with_regex expects a second assignment for the topics that match a regular expression. Strandline includes them "
+                  "in the first. The failure ends the file's other tests"),
+        Explained(r"0081-classic/do_test_(Incremental)?AlterConfigs", "failed", "passed", "the tests change a Kerberos setting, which Strandline rejects"),
+    ],
+    "sarama": [],
+}
