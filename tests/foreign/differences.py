@@ -23,9 +23,10 @@ EXPLAINED = {
                   "the group's leader creates the topic with a Metadata request. After Kafka's UNKNOWN_TOPIC_OR_PARTITION, it assigns nothing"),
         Explained(r"TestConn(/test_delete_topics)?", "passed", EITHER, "Kafka's broker learns of a deletion only after it has responded"),
         Explained(r"TestClientElectLeaders", "passed", EITHER, "the request has a timeout of 0 ms, which expires in Kafka's queue"),
-        Explained(r"TestErrorCannotConnectGroupSubscription", EITHER, EITHER, "the test gives a rejected connection only two seconds to fail"),
+        Explained(r"TestErrorCannotConnectGroupSubscription", "passed", EITHER, "a busy Kafka can take over two seconds to reject a client that does not log in"),
         Explained(r"TestReaderConsumerGroup(/(verify_offset_committed\w*|consumer_group_commits_on_close))?", "failed", "failed",
                   "the tests' own function getOffsets dereferences a nil pointer"),
+        Explained(r"TestReaderConsumerGroup/consumer_group_rebalance", EITHER, EITHER, "the test expects two members to share three partitions equally"),
         Explained(r"TestReaderReadCompactedMessage", "failed", "failed", "the test sets segment.bytes=200, and the minimum is 1 MiB"),
     ],
     "kafka-python": [
