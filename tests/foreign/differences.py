@@ -39,5 +39,9 @@ EXPLAINED = {
                   "in the first. The failure ends the file's other tests"),
         Explained(r"0081-classic/do_test_(Incremental)?AlterConfigs", "failed", "passed", "the tests change a Kerberos setting, which Strandline rejects"),
     ],
-    "sarama": [],
+    "sarama": [
+        Explained(r"TestConsumerFetchFollowerFailover|TestConsumerHighWaterMarkOffset", "passed", EITHER,
+                  "the topics are recreated just before each test, and a busy Kafka does not serve them yet"),
+        Explained(r"TestFuncTxnProduce", "passed", EITHER, "on a busy Kafka, the first record never arrived. The recreated topic is the likely cause"),
+    ],
 }
