@@ -34,6 +34,7 @@ SETTINGS = {"offsets.topic.num.partitions": "3", "transaction.state.log.num.part
 NEW_SETTINGS = {"strandline.recovery.interval.ms": "1000",
                 "strandline.disk.watermark.percent": "100", "strandline.tier.sweep.interval.ms": "3000", "strandline.tier.delete.delay.ms": "5000"}
 NEW_TOPIC_SETTING = "strandline.tier.outage.policy"
+INVALID_CONFIG = 40
 # The number of small segments that the broker merges.
 MERGED = 24
 
@@ -165,9 +166,10 @@ def check(suite, story):
         says(balance.stderr, f"needs level {LEVEL}")
         story.verify_bucket()
     with suite.check("the brokers roll back, and the old version reads everything", needed=True):
-        equal(wire.set_config(story.cluster.bootstrap, wire.TOPIC, "small", NEW_TOPIC_SETTING, "drop"), 0, "error code")
+        FlightTopic(story.cluster, "configured").set(NEW_TOPIC_SETTING, "drop")
         story.roll(story.old)
         require(story.cluster.logged(NEW_TOPIC_SETTING), "the old version must warn about the setting that it ignores")
+        equal(wire.set_topic_config(story.cluster.brokers[1].bootstrap, "configured", "retention.ms", 10**9), INVALID_CONFIG, "error code")
         story.replay_small_segments()
         story.verify_bucket()
     with suite.check("the brokers roll forward again", needed=True):
