@@ -12,7 +12,7 @@ use strandline_records::{Batch, EndTransactionMarker};
 use strandline_types::{LeaderEpoch, Offset};
 
 use super::append::{Appended, DETACH_BELOW_BYTES};
-use super::{Log, LogParts, LogState, Status};
+use super::{Log, LogParts, Status};
 use crate::error::{AppendError, LogError};
 use crate::loader::{self, LoadRequest};
 use crate::replay::{self, Extent};
@@ -107,9 +107,8 @@ impl Log {
             }
             state.status = Status::Truncating;
             // Wait for cleaner rounds and flushes that still use the files. A round stops as soon
-            // as it sees the new status, and so does the switch of a move.
-            let is_alone = |s: &LogState| s.folder_users == 0 && !s.is_moving;
-            if let Err(fault) = self.wait_until(&mut state, is_alone) {
+            // as it sees the new status.
+            if let Err(fault) = self.wait_until(&mut state, |s| s.folder_users == 0) {
                 state.status = Status::Open;
                 return Err(fault);
             }

@@ -1,7 +1,8 @@
 //! Switches an open log to a copy of its files in another log directory.
 //!
 //! The log accepts appends and serves reads all the time. Only its writer pauses, so nothing is
-//! acknowledged between the last copy and the switch.
+//! acknowledged between the last copy and the switch. The pause includes the wait for a flush in
+//! progress, and for an upload that is reading the producer state.
 //!
 //! **Crash safety**: at most one directory has the partition's name at any time. The switch renames
 //! the old directory to `…-moved`, then the copy to the partition's name, and then the old directory
@@ -50,6 +51,7 @@ impl Log {
         let source = Arc::clone(&*self.dir);
         let _no_close = (source.moving.lock(), target.moving.lock());
         target.check_running()?;
+        // This also excludes truncations.
         let _no_retention = self.retention_lock.lock();
         let _pause = self.pause()?;
         complete()?;

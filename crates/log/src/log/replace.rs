@@ -202,7 +202,7 @@ impl Log {
             let _paths = self.hold_paths();
             let file = self.open_by_name(segment, kind, self.has_swap_suffix(segment))?;
             // After a move, nothing would remove this file from the old directory's cache.
-            if key != self.file_key(segment, kind) {
+            if key != self.file_key(segment, kind) || !std::ptr::eq(files, &self.dir.files) {
                 return Ok(file.into());
             }
             Ok(files.put(key, file))
