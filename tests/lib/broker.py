@@ -1,5 +1,6 @@
 """The base class for brokers under test: a process with a data directory, a bootstrap address and a log file."""
 
+import collections
 import contextlib
 import ctypes
 import os
@@ -18,6 +19,8 @@ from checks import Failed, wait_until
 
 ROOT = Path(__file__).resolve().parents[2]
 TOOLS = Path(os.environ.get("STRANDLINE_TOOLS", ROOT / ".tools"))
+# A port that was handed out may not be bound yet, or its broker may be restarting.
+RECENT_PORTS = collections.deque(maxlen=2_000)
 
 
 def free_ports(count):
@@ -26,13 +29,14 @@ def free_ports(count):
     Parallel suites use separate ranges (STRANDLINE_TEST_LANE), so a broker's port is still free when it restarts.
     """
     lane = 12_000 + 4_000 * (int(os.environ.get("STRANDLINE_TEST_LANE", "0")) % 5)
-    found = []
-    for port in random.sample(range(lane, lane + 4_000), 4_000):
+    found, unused = [], sorted(set(range(lane, lane + 4_000)) - set(RECENT_PORTS))
+    for port in random.sample(unused, len(unused)):
         if len(found) == count:
             return found
         with socket.socket() as probe, contextlib.suppress(OSError):
             probe.bind(("127.0.0.1", port))
             found.append(port)
+            RECENT_PORTS.append(port)
     raise Failed(f"cannot find {count} free ports starting at {lane}")
 
 

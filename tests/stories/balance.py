@@ -41,8 +41,7 @@ class Story(AdminCommands):
             "sasl.jaas.config": access.jaas(["node", "alice"], own="node"), **access.authorizer("ANONYMOUS"),
             "replica.fetch.max.bytes": "250000"}))
         nodes = self.cluster.brokers
-        taken = ",".join(f"{node.settings['listeners']},{node.http}" for node in nodes.values())
-        self.with_login, self.with_certificate = [f"127.0.0.1:{port}" for port in free_ports(16) if f":{port}" not in taken][:2]
+        self.with_login, self.with_certificate = [f"127.0.0.1:{port}" for port in free_ports(2)]
         for number, node in nodes.items():
             node.settings["listeners"] += f",INTERNAL://{self.with_login if number == 1 else '127.0.0.1:0'}"
         nodes[1].settings["listeners"] += f",MUTUAL://{self.with_certificate}"

@@ -284,8 +284,7 @@ def scram_cluster(suite):
         "inter.broker.listener.name": "INTERNAL", "sasl.enabled.mechanisms": "SCRAM-SHA-512", "connections.max.reauth.ms": "2000",
         "sasl.mechanism.inter.broker.protocol": "SCRAM-SHA-512", "listener.name.internal.scram-sha-512.sasl.jaas.config": jaas,
         "sasl.mechanism.controller.protocol": "SCRAM-SHA-256", "listener.name.controller.scram-sha-256.sasl.jaas.config": jaas})
-    taken = ",".join(f"{broker.settings['listeners']},{broker.http}" for broker in cluster.brokers.values())
-    internal = [f"127.0.0.1:{port}" for port in free_ports(12) if f":{port}" not in taken][:3]
+    internal = [f"127.0.0.1:{port}" for port in free_ports(3)]
     for broker, address in zip(cluster.brokers.values(), internal):
         broker.settings["listeners"] += f",INTERNAL://{address}"
         add_scram(broker, f"SCRAM-SHA-512=[name=node,password={PASSWORD}]")
