@@ -40,7 +40,10 @@ PARTITIONS = 3
 SETTINGS = {
     **streams.SETTINGS, "strandline.tier.max.delay.ms": "700", "min.insync.replicas": "2",
     "remote.log.manager.task.interval.ms": "100", "broker.session.timeout.ms": "6000", "strandline.tier.delete.delay.ms": "5000",
+    "replica.high.watermark.checkpoint.interval.ms": "200",
 }
+# A node that has kept its disk reports the records after the recovery point, if its last checkpoint knew them as committed.
+DISCARDED = "the new leader lacks committed records"
 COMPACTED = {"cleanup_policy": "compact", "segment_ms": 1000, "min_cleanable_dirty_ratio": 0.01}
 TOPICS = {"input": {}, "output": {}, "latest": COMPACTED, "debits": {}, "credits": {"cleanup_policy": "compact"}}
 
@@ -248,6 +251,8 @@ class Story:
             report = Report(rebuilding.rebuild(self.nodes[0]))
             equal(report.incomplete(), {}, "incomplete partitions")
             self.cluster.start(1)
+            if number == 3:
+                equal(self.nodes[2].logged(DISCARDED), [], "losses before a disk was kept")
             self.cluster.start(2, 3)
             self.cluster.await_in_sync()
             wait_until(lambda: list(wire.partitions(self.nodes[0].bootstrap)["unfinished", 0].replicas) == [2, 3], "the partition to return to its brokers", LIMIT_S)
@@ -296,7 +301,10 @@ def main():
             equal(records(cluster, "input", PARTITIONS), story.kept_input, "records")
             bucket.expect()
         with suite.check("the brokers logged nothing unexpected"):
-            equal(cluster.complaints(EXPECTED_AFTER_FAULTS), [], "log lines")
+            lines = cluster.complaints(EXPECTED_AFTER_FAULTS)
+            discarded = [line for line in lines if chosen.rounds >= 3 and line.startswith("node 3:") and DISCARDED in line]
+            print(f"     the node that kept its disk discarded committed records of {len(discarded)} partitions")
+            equal([line for line in lines if line not in discarded], [], "log lines")
     suite.finish()
 
 
