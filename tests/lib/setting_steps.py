@@ -39,7 +39,8 @@ def setting_steps(ask):
         if "thread" in name or name == "num.replica.fetchers":
             for count in (0, 2 * int(value), 2 * int(value) + 1):
                 yield f"{name}: {count} threads", check(name, str(count))
-    for broker, name, value in (("1", "num.io.threads", "9"), ("", "num.network.threads", "4"), ("1", "listener.name.users.max.connections", "50"),
+    # Not num.network.threads: when Kafka removes such a thread, it closes the connection of a later step.
+    for broker, name, value in (("1", "num.io.threads", "9"), ("", "background.threads", "11"), ("1", "listener.name.users.max.connections", "50"),
                                 ("", "listener.name.users.max.connection.creation.rate", "500"), ("1", "group.share.assignor.offload.enable", "false")):
         yield f"{name}: set on {broker!r}", outcome(alter(ask, BROKER, broker, (SET, name, value)))
         yield f"{name}: stored on {broker!r}", changed(ask, BROKER, broker, name, value)
