@@ -6,6 +6,7 @@ import hashlib
 import hmac
 import http.server
 import json
+import re
 import resource
 import struct
 import subprocess
@@ -272,7 +273,9 @@ def single_broker(suite, folder):
         with check("10,000 connections that never log in use little memory, and clients are served"):
             crowd(broker, address["SASL_PLAINTEXT"])
         with check("the log shows no secret; the log and the metrics are clean"):
-            equal(broker.logged(PASSWORD) + broker.logged("eyJ") + broker.complaints() + broker.metrics_problems(), [], "problems")
+            # Each part of a token starts with these letters. So can a random id, which is shorter.
+            tokens = [line for line in broker.logged("eyJ") if re.search(r"eyJ[\w-]{22}", line)]
+            equal(broker.logged(PASSWORD) + tokens + broker.complaints() + broker.metrics_problems(), [], "problems")
 
 
 def scram_cluster(suite):
