@@ -152,11 +152,11 @@ def isolation(server, link, broker, records, scale, rounds):
             began = time.monotonic()
             replaying = beside(reader.process, theirs, measure)
             speed = broker.metric("strandline_cold_fetch_bytes_total") / 1e6 / (time.monotonic() - began)
-            found.append((replaying / alone, replaying / control, control / alone))
+            found.append((replaying / alone, replaying / control, control / alone, speed))
             print(f"       p99 {alone:.2f} ms alone, {control:.2f} ms in the control, {replaying:.2f} ms beside {speed:.0f} MB/s", flush=True)
-        to_alone, to_control, floor = map(statistics.median, zip(*found))
-        report(f"{producer.__name__}: p99 beside a replay is {to_alone:.2f} of p99 alone (goal 1.5), and {to_control:.2f} of the control; "
-               f"the control is {floor:.2f} of p99 alone", to_alone <= 1.5)
+        to_alone, to_control, floor, speed = map(statistics.median, zip(*found))
+        report(f"{producer.__name__}: p99 beside a replay of {speed:.0f} MB/s is {to_alone:.2f} of p99 alone (goal 1.5), and {to_control:.2f} of the control; "
+               f"the control is {floor:.2f} of p99 alone", to_alone <= 1.5 and speed * 1e6 >= 0.9 * link.bytes_per_s)
 
 
 def main():

@@ -23,6 +23,8 @@ use crate::upload::source::SegmentSource;
 
 /// Only smaller objects are merged.
 const SMALL_BYTES: u64 = 1 << 20;
+/// If the limits allow fewer segments, a merge costs about as many requests as it saves.
+const MIN_SEGMENTS: usize = 4;
 const PARALLEL_READS: usize = 8;
 /// Marks the entry of a merged segment, which is never merged again.
 const MERGED_TAG: u16 = 1;
@@ -30,7 +32,7 @@ const MERGED_TAG: u16 = 1;
 /// The limits of a merged segment. Retention deletes whole segments, so they must stay small enough.
 #[derive(Debug, Clone, Copy)]
 pub struct MergeLimits {
-    /// Number of segments to merge, at least 2.
+    /// Number of segments to merge if the other limits allow it, at least 2.
     pub segments: usize,
     /// Maximum size of their batches.
     pub bytes: u64,
@@ -51,18 +53,29 @@ impl MergeLimits {
         segment_ms.max(share_ms.min(DAY_MS))
     }
 
-    /// Returns the newest segments if they can be merged.
+    /// Returns the small segments at the end of the log, once no further one can join them.
     fn select<'m>(&self, manifest: &'m Manifest) -> Option<&'m [SegmentEntry]> {
-        let first = manifest.inline.len().checked_sub(self.segments)?;
-        let parts = manifest.inline.get(first..)?;
+        let newest = manifest.inline.iter().rev().take(self.segments);
+        let count = newest.take_while(|entry| may_be_merged(entry)).count();
+        let small = manifest.inline.get(manifest.inline.len() - count..)?;
+        if self.allows(small) {
+            return (count == self.segments).then_some(small);
+        }
+        // The newest segment begins the next merge.
+        let (_, older) = small.split_last()?;
+        (0..older.len())
+            .filter_map(|first| older.get(first..))
+            .find(|parts| parts.len() >= MIN_SEGMENTS && self.allows(parts))
+    }
+
+    fn allows(&self, parts: &[SegmentEntry]) -> bool {
         let times = parts.iter().map(SegmentEntry::retention_timestamp);
+        let span = times.clone().max().zip(times.min());
         // Otherwise the merge would change how retention finds the age of some records.
         let with_time = parts.iter().filter(|part| part.max_timestamp >= 0).count();
-        let fits = parts.iter().all(may_be_merged)
-            && (with_time == 0 || with_time == parts.len())
+        (with_time == 0 || with_time == parts.len())
             && parts.iter().map(|part| part.log_bytes).sum::<u64>() <= self.bytes
-            && times.clone().max()?.saturating_sub(times.min()?) <= self.span_ms;
-        fits.then_some(parts)
+            && span.is_some_and(|(last, first)| last.saturating_sub(first) <= self.span_ms)
     }
 }
 

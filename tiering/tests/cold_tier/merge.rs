@@ -79,6 +79,30 @@ async fn merge_respects_its_limits_and_never_repeats() {
 }
 
 #[tokio::test]
+async fn x2_fewer_segments_are_merged_if_the_time_span_is_short() {
+    // The segments are 100 ms apart. Three of them are not worth a merge.
+    for (span_ms, segments) in [(200, 11), (400, 3)] {
+        let mut options = small(&bucket("memory:"));
+        options.seal_segments = 1000;
+        let leader = lead(&tier(options), id(0), 0).await;
+        let log = Log::regular(11, 1);
+        let limits = MergeLimits {
+            span_ms,
+            ..merge_limits(24)
+        };
+        for at in 0..11 {
+            let source = Arc::new(log.source(at));
+            leader.upload(source, log.next, 0).await.unwrap();
+            leader.merge(limits, 0, 0).await.unwrap();
+        }
+        assert_eq!(leader.view().segment_count(), segments);
+        for offset in (0..log.next).step_by(10) {
+            assert_reads(&leader, &log, offset, 1 << 20, true).await;
+        }
+    }
+}
+
+#[tokio::test]
 async fn damaged_segment_is_not_merged() {
     let bucket = bucket("memory:");
     let leader = lead(&tier(small(&bucket)), id(0), 0).await;
