@@ -185,7 +185,7 @@ def tiers():
             stat("Un-tiered", "Bytes that are only on local disks.", f"sum(strandline_tier_lag_bytes{IN_TOPIC})", "bytes"),
             stat("Oldest un-tiered record", "Up to strandline.tier.max.delay.ms is normal.", f"max(strandline_tier_lag_seconds{IN_TOPIC})", "s"),
             stat("Overdue partitions", "Their uploads are far later than planned.", "sum(strandline_tier_overdue_partitions)", colors=ORANGE_ABOVE_0),
-            stat("Refusing partitions", "They reject records, because uploads fail and the disk is almost full.", "sum(strandline_refusing_partitions)", colors=RED_ABOVE_0),
+            stat("Refusing partitions", "They reject records, because uploads fail or are too slow, and the disk is almost full.", "sum(strandline_refusing_partitions)", colors=RED_ABOVE_0),
         ],
         "Uploads": [
             graph("Uploaded", "Bytes of batches committed to the bucket.", "Bps", {TOPIC: top_rates("strandline_uploaded_bytes_total")}),

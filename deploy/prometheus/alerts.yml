@@ -116,7 +116,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value }} replicas refuse records, because uploads fail and their disk is almost full"
+          summary: "{{ $value }} replicas refuse records, because uploads fail or are too slow, and their disk is almost full"
           runbook_url: docs/operations/alerts.md#strandlinerecordsrefused
   - name: strandline-clients
     rules:

@@ -206,7 +206,7 @@ tests:
         exp_alerts:
           - exp_labels: {job: strandline, severity: critical}
             exp_annotations:
-              summary: 2 replicas refuse records, because uploads fail and their disk is almost full
+              summary: 2 replicas refuse records, because uploads fail or are too slow, and their disk is almost full
               runbook_url: docs/operations/alerts.md#strandlinerecordsrefused
   - name: "ProduceLatency: waiting fetches do not count"
     interval: 1m

@@ -106,7 +106,7 @@ def errors(cluster):
 
 
 def lag(cluster):
-    """Each broker leads one partition, so the coordinator needs both other brokers."""
+    """G6: the group has no members. Each broker leads one partition, so the coordinator needs both other brokers."""
     commit(cluster, "slow", "hot", [2, 5, 7])
     commit(cluster, ODD_GROUP, "hot", [10, 10, 99])
     expect(cluster, "strandline_group_lag_records", [3, 5, 8], group="slow")

@@ -1,6 +1,6 @@
 """Brokers with small disks work without the store, apply each topic's outage policy, and catch up afterwards. Needs root.
 
-    store_outage.py [--only refuse|drop|stuck|order|stop]
+    store_outage.py [--only refuse|drop|stuck|slow|order|stop]
 """
 
 import argparse
@@ -18,7 +18,7 @@ from bucket_commands import BucketCommands, parsed, says  # noqa: E402
 from checks import Suite, equal, require, wait_until  # noqa: E402
 from cluster import EXPECTED_AFTER_FAULTS, Cluster  # noqa: E402
 from confluent_kafka import Consumer, TopicPartition  # noqa: E402
-from faulty_store import DENY, EXPECTED_WITHOUT_THE_STORE, HANG, FaultyStore  # noqa: E402
+from faulty_store import DENY, EXPECTED_WITHOUT_THE_STORE, HANG, THROTTLE, FaultyStore  # noqa: E402
 from flight_topic import LIMIT_S, RECORDS_PER_MIB, SWEEPING, FlightTopic  # noqa: E402
 from mounts import SmallDisk  # noqa: E402
 from seaweed import SeaweedFS  # noqa: E402
@@ -190,23 +190,31 @@ def lost_offsets(bucket, topic):
     return {offset for first, last in gaps for offset in range(first, last + 1)}
 
 
-def stuck(suite, proxy, bucket):
+def refuse_one_partition(suite, proxy, bucket, fault, title):
     with SmallDisk(DISK_MIB) as disk, Strandline({**proxy.settings(bucket.url), **SETTINGS, "log.dirs": str(disk.path / "log")},
                                                  proxy.environment()) as broker:
-        with suite.check("the store works, but denies one partition: only that partition refuses records above the watermark", needed=True):
-            denied, other = (FlightTopic(broker, name).send(0.25).make_cold() for name in ("denied", "other"))
-            prefix = min(bucket.segment_keys("denied")).rpartition("/")[0]
-            proxy.hook = lambda request: DENY if prefix in request.key else None
-            denied.send(20)
-            while disk.used_percent() <= WATERMARK + 5 and not denied.offer(broker):
+        with suite.check(f"{title}: only that partition refuses records above the watermark", needed=True):
+            faulty, other = (FlightTopic(broker, name).send(0.25).make_cold() for name in ("faulty", "other"))
+            prefix = min(bucket.segment_keys("faulty")).rpartition("/")[0]
+            proxy.hook = lambda request: fault if prefix in request.key else None
+            faulty.send(20)
+            while disk.used_percent() <= WATERMARK + 5 and not faulty.offer(broker):
                 pass
             wait_until(lambda: broker.metric("strandline_refusing_partitions") == 1, "the report", LIMIT_S)
-            equal((denied.offer(broker), other.offer(broker)), (wire.KAFKA_STORAGE_ERROR, 0), "error codes")
-        with suite.check("the permission returns: the partition continues, and no record is lost"):
+            equal((faulty.offer(broker), other.offer(broker)), (wire.KAFKA_STORAGE_ERROR, 0), "error codes")
+        with suite.check(f"{title}: afterwards the partition continues, and no record is lost"):
             proxy.heal()
-            wait_until(lambda: denied.offer(broker) == 0, "an accepted record", LIMIT_S, 0.25)
-            denied.make_cold().replay()
+            wait_until(lambda: faulty.offer(broker) == 0, "an accepted record", LIMIT_S, 0.25)
+            faulty.make_cold().replay()
         brokers.check_log(suite, broker, (*EXPECTED_WITHOUT_THE_STORE, "refusing records"))
+
+
+def stuck(suite, proxy, bucket):
+    refuse_one_partition(suite, proxy, bucket, DENY, "the store denies one partition")
+
+
+def slow(suite, proxy, bucket):
+    refuse_one_partition(suite, proxy, bucket, THROTTLE, "X1: the store throttles one partition")
 
 
 def order(suite, proxy, bucket):
@@ -246,7 +254,7 @@ def stop(suite, proxy, bucket):
 
 
 def main():
-    parts = {each.__name__: each for each in (refuse, drop, stuck, order, stop)}
+    parts = {each.__name__: each for each in (refuse, drop, stuck, slow, order, stop)}
     options = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     options.add_argument("--only", choices=parts, action="append")
     chosen, suite = options.parse_args(), Suite("store-outage")

@@ -5,7 +5,7 @@
 //! 1. It deletes local copies of tiered segments.
 //! 2. If the store is down, it deletes un-tiered segments of topics with the policy `drop`.
 //! 3. If the store is down, the other tiered partitions refuse new records. If it is up, only
-//!    those refuse whose uploads fail with a permanent error.
+//!    those refuse whose uploads fail with a permanent error, or do not keep up.
 //!
 //! The store is down if two test writes fail. Followers upload nothing, so they cannot find out in
 //! another way. `docs/formats/bucket-protocol.md` describes the crash safety of step 2.
@@ -175,7 +175,7 @@ impl Watermark {
         for p in self.host.replicas.led_and_followed() {
             let only_grows = || match store {
                 Store::Down => !p.can_drop_enough(),
-                Store::Untested | Store::Up => p.is_stuck(),
+                Store::Untested | Store::Up => p.is_stuck() || p.is_behind(),
             };
             let refuses = dirs.contains(&p.log.log_dir()) && p.is_uploading() && only_grows();
             p.set_refusing(refuses);
@@ -185,7 +185,7 @@ impl Watermark {
             (0, 1..) => tracing::error!(
                 ?dirs,
                 partitions,
-                "refusing records, because uploads fail and the disk is above its watermark: repair the object store or enlarge the disk"
+                "refusing records, because uploads fail or are too slow, and the disk is above its watermark: repair the object store or enlarge the disk"
             ),
             (1.., 0) => tracing::info!("tiered partitions accept records again"),
             _ => {}

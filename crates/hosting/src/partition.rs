@@ -208,7 +208,7 @@ impl Partition {
     pub fn set_config(&self, config: Arc<TopicConfig>, log: LogConfig) {
         self.log.update_config(log);
         if !config.remote_storage_enable {
-            self.remote.earlier_end.store(0, Ordering::Release);
+            self.remote.forget_reported_end();
         }
         self.config.store(config);
         // `min.insync.replicas` may have been lowered.

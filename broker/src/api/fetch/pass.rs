@@ -114,8 +114,7 @@ pub(super) async fn read(
             {
                 (*read, pass.must_respond) = (PartitionRead::from_error(error), true);
             }
-            let highest = partition.and_then(|partition| partition.remote.highest_offset());
-            read.tiered_end = highest.map(|highest| highest + 1);
+            read.tiered_end = partition.and_then(|partition| partition.remote.end_for_followers());
         }
     }
     let held = pass.batch_bytes();

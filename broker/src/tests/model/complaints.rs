@@ -2,9 +2,10 @@
 //! numbers.
 
 use std::fs;
+use std::sync::Arc;
 
 use bytes::Bytes;
-use strandline_hosting::LeaderOffsets;
+use strandline_hosting::{LeaderOffsets, Partition};
 use strandline_records::{BatchBuilder, Compression};
 use strandline_types::{BrokerId, TimestampType};
 
@@ -95,8 +96,8 @@ async fn k6_local_retention_needs_no_further_upload_or_restart() {
     assert_eq!((offsets.log_start, offsets.local_log_start), (0, 2));
 }
 
-#[tokio::test]
-async fn k7_follower_deletes_the_segments_that_its_leader_has_tiered() {
+/// Returns a follower that has the offsets 0 to 2 in a sealed segment.
+async fn follower() -> (World, Arc<Partition>) {
     let world = world_of(SETUP).await;
     write(&world, TIERED, 3).await;
     let partition = world.partition(TIERED);
@@ -109,19 +110,97 @@ async fn k7_follower_deletes_the_segments_that_its_leader_has_tiered() {
         change.leader = Some(Some(other));
     })
     .await;
+    (world, partition)
+}
+
+fn report_tiered_end(partition: &Partition, tiered_end: Option<i64>) {
     let position = partition.follower_position().unwrap();
+    let offsets = LeaderOffsets {
+        high_watermark: 3,
+        log_start: 0,
+        tiered_end,
+    };
+    partition
+        .append_fetched(&position, Bytes::new(), &offsets, 0)
+        .unwrap();
+}
+
+/// Applies local retention, and returns the local log start offset.
+fn delete_copies(world: &World, partition: &Partition) -> i64 {
+    partition.apply_local_retention(world.now_ms()).unwrap();
+    partition.log.local_log_start_offset()
+}
+
+async fn set_tiering(world: &World, is_enabled: bool) {
+    let (topic, purge) = (TOPICS[TIERED], "remote.log.delete.on.disable");
+    world.set_config(2, topic, purge, true).await;
+    let name = "remote.storage.enable";
+    world.set_config(2, topic, name, is_enabled).await;
+}
+
+#[tokio::test]
+async fn k7_follower_deletes_the_segments_that_its_leader_has_tiered() {
+    let (world, partition) = follower().await;
     for (tiered_end, local_start) in [(None, 0), (Some(2), 0), (Some(3), 3)] {
-        let offsets = LeaderOffsets {
-            high_watermark: 3,
-            log_start: 0,
-            tiered_end,
-        };
-        partition
-            .append_fetched(&position, Bytes::new(), &offsets, 0)
-            .unwrap();
-        partition.apply_local_retention(world.now_ms()).unwrap();
-        assert_eq!(partition.log.local_log_start_offset(), local_start);
+        report_tiered_end(&partition, tiered_end);
+        assert_eq!(delete_copies(&world, &partition), local_start);
     }
+}
+
+#[tokio::test]
+async fn k7_follower_keeps_the_segments_that_a_purge_has_removed_from_the_bucket() {
+    for sees_the_settings in [true, false] {
+        let (world, partition) = follower().await;
+        let untiered_bytes = || partition.tier_lag(world.now_ms()).bytes;
+        report_tiered_end(&partition, Some(3));
+        assert_eq!(untiered_bytes(), 0);
+        if sees_the_settings {
+            for is_enabled in [false, true] {
+                let mut config = partition.config();
+                Arc::make_mut(&mut config).remote_storage_enable = is_enabled;
+                partition.set_config(config, partition.log.config());
+            }
+        } else {
+            report_tiered_end(&partition, Some(0));
+        }
+        // A leader that cannot reach the store reports nothing.
+        report_tiered_end(&partition, None);
+        assert_eq!(delete_copies(&world, &partition), 0);
+        assert_ne!(untiered_bytes(), 0, "the watermark would delete them");
+    }
+}
+
+#[tokio::test]
+async fn k7_leader_reports_a_purge_until_it_has_tiered_records_again() {
+    let world = world_of(KEEP_LOCAL).await;
+    let partition = world.partition(TIERED);
+    write(&world, TIERED, 2).await;
+    for _ in 0..2 {
+        tier_all(&world, TIERED).await;
+        assert_eq!(partition.remote.end_for_followers(), Some(2));
+        set_tiering(&world, false).await;
+        tier_once(&world).await;
+        set_tiering(&world, true).await;
+        assert!(partition.needs_tiering(world.now_ms()));
+        assert_eq!(partition.remote.end_for_followers(), Some(0));
+    }
+}
+
+#[tokio::test]
+async fn x1_uploads_are_behind_when_a_sealed_segment_has_waited_for_30_s() {
+    let world = world_of(KEEP_LOCAL).await;
+    let partition = world.partition(TIERED);
+    write(&world, TIERED, 1).await;
+    world.advance(60_000);
+    assert!(!partition.is_behind(), "the segment is still active");
+    partition.log.roll(world.now_ms()).unwrap();
+    write(&world, TIERED, 1).await;
+    world.advance(29_000);
+    assert!(!partition.is_behind());
+    world.advance(2_000);
+    assert!(partition.is_behind());
+    tier_all(&world, TIERED).await;
+    assert!(!partition.is_behind());
 }
 
 #[tokio::test]

@@ -78,7 +78,7 @@ impl Partition {
         // Drop the epochs in which this broker led but appended nothing. The new leader does not
         // know them.
         self.log.forget_empty_epochs();
-        self.remote.set_followed_end(0);
+        self.remote.begin_following();
         *following = FollowedLeader {
             leader,
             ..FollowedLeader::default()
@@ -177,7 +177,7 @@ impl Partition {
         self.follow_high_watermark(following.committed);
         // L-26: a log start above the leader's would hide tiered records once this replica leads.
         let hides_tiered = offsets.log_start < self.log.log_start_offset()
-            && offsets.tiered_end >= Some(self.log.local_log_start_offset());
+            && offsets.tiered_end >= Some(self.log.local_log_start_offset().max(1));
         if hides_tiered || !self.log.is_log_start_known() {
             self.log.restore_log_start_offset(offsets.log_start)?;
         }

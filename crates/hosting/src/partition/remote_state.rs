@@ -48,7 +48,7 @@ pub struct RemoteState {
     /// Whether the last retention check failed. The broker retries at the next scheduled check, or
     /// earlier if an upload needs retention to run first.
     pub(super) has_expiry_failed: AtomicBool,
-    /// Whether the tiered data has been deleted after tiering was disabled.
+    /// Whether this leader has deleted the tiered data, and has not tiered anything since.
     pub(super) is_purged: AtomicBool,
     /// Whether the local log lacks the tiered records. If so, local segments must be neither
     /// deleted nor uploaded.
@@ -58,7 +58,7 @@ pub struct RemoteState {
     /// unknown.
     followed_end: AtomicI64,
     /// The tiered end before the last leader change, or 0.
-    pub(super) earlier_end: AtomicI64,
+    earlier_end: AtomicI64,
     pub(super) sweeps: Periodic,
     pub(super) class_changes: Periodic,
     pub(super) is_refusing: AtomicBool,
@@ -281,12 +281,29 @@ impl RemoteState {
         }
     }
 
+    /// Returns the offset after the tiered records, or `None` if this leader does not know it.
+    /// It is 0 if nothing is tiered, so that followers learn of a purge.
+    pub fn end_for_followers(&self) -> Option<Offset> {
+        self.leadership.epoch()?;
+        let is_known = self.get().is_some() || self.is_purged.load(Ordering::Relaxed);
+        is_known.then(|| self.highest_offset().map_or(0, |highest| highest + 1))
+    }
+
+    /// Starts following another leader, which has not reported its tiered end yet.
+    pub(super) fn begin_following(&self) {
+        self.followed_end.store(0, Ordering::Release);
+    }
+
     /// Stores the end of the tiered records as reported by the leader.
     pub(super) fn set_followed_end(&self, end: Offset) {
         self.followed_end.store(end, Ordering::Release);
-        if end > 0 {
-            self.earlier_end.store(end, Ordering::Release);
-        }
+        self.earlier_end.store(end, Ordering::Release);
+    }
+
+    /// Forgets what leaders have reported, because a purge may delete the tiered records.
+    pub(super) fn forget_reported_end(&self) {
+        self.followed_end.fetch_min(0, Ordering::AcqRel);
+        self.earlier_end.store(0, Ordering::Release);
     }
 
     /// Returns `true` if the error is about a missing segment object that the manifest still lists.

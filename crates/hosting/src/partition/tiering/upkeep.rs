@@ -101,7 +101,6 @@ impl Partition {
         if !config.remote_storage_enable {
             return self.must_purge();
         }
-        self.remote.is_purged.store(false, Ordering::Relaxed);
         // Until the manifest is loaded, assume that any record may need uploading.
         let Some(remote) = self.remote.get() else {
             return self.log.log_end_offset() > 0;
@@ -149,6 +148,7 @@ impl Partition {
             return Ok(false);
         }
         let remote = self.remote.open().await?;
+        self.remote.is_purged.store(false, Ordering::Relaxed);
         if remote.view().manifest().deleted {
             // Read the chain again next time, in case an operator removes the tombstone.
             self.remote.forget();
@@ -206,9 +206,12 @@ impl Partition {
     /// Returns `true` if tiering was disabled and the tiered data still has to be deleted.
     fn must_purge(&self) -> bool {
         let config = self.config();
-        !config.remote_storage_enable
-            && config.remote_log_delete_on_disable
-            && !self.remote.is_purged.load(Ordering::Relaxed)
+        // The policy `drop` may have deleted segments since the last purge.
+        let is_done = || {
+            self.remote.is_purged.load(Ordering::Relaxed)
+                && self.log.log_start_offset() >= self.log.local_log_start_offset()
+        };
+        !config.remote_storage_enable && config.remote_log_delete_on_disable && !is_done()
     }
 
     /// Moves the log start to the local log start and deletes the tiered data.
