@@ -64,8 +64,10 @@ impl MergeLimits {
         // The newest segment begins the next merge.
         let (_, older) = small.split_last()?;
         (0..older.len())
-            .filter_map(|first| older.get(first..))
-            .find(|parts| parts.len() >= MIN_SEGMENTS && self.allows(parts))
+            .filter_map(|first| older.get(first..).zip(small.get(first..)))
+            .find(|(parts, _)| self.allows(parts))
+            .filter(|(parts, all)| parts.len() >= MIN_SEGMENTS && !self.allows(all))
+            .map(|(parts, _)| parts)
     }
 
     fn allows(&self, parts: &[SegmentEntry]) -> bool {

@@ -80,12 +80,15 @@ async fn merge_respects_its_limits_and_never_repeats() {
 
 #[tokio::test]
 async fn x2_fewer_segments_are_merged_if_the_time_span_is_short() {
-    // The segments are 100 ms apart. Three of them are not worth a merge.
-    for (span_ms, segments) in [(200, 11), (400, 3)] {
+    // Three segments are not worth a merge. An old segment must not make the newer ones merge early.
+    for (first_ms, span_ms, segments) in [(9000, 200, 11), (9000, 400, 3), (0, 2000, 11)] {
         let mut options = small(&bucket("memory:"));
         options.seal_segments = 1000;
         let leader = lead(&tier(options), id(0), 0).await;
-        let log = Log::regular(11, 1);
+        let times = std::iter::once(first_ms).chain((9100..=10_000).step_by(100));
+        let log = Log::new(&Vec::from_iter(
+            times.map(|ms| vec![Spec::plain(10, 20, ms)]),
+        ));
         let limits = MergeLimits {
             span_ms,
             ..merge_limits(24)
