@@ -1,6 +1,6 @@
 """Brokers with small disks work without the store, apply each topic's outage policy, and catch up afterwards. Needs root.
 
-    store_outage.py [--only refuse|drop|stuck|slow|order|stop]
+    store_outage.py [--only refuse|drop|stuck|slow|turned_off|order|stop]
 """
 
 import argparse
@@ -217,6 +217,23 @@ def slow(suite, proxy, bucket):
     refuse_one_partition(suite, proxy, bucket, THROTTLE, "X1: the store throttles one partition")
 
 
+def turned_off(suite, proxy, bucket):
+    with small_cluster(proxy, bucket.url) as cluster:
+        with suite.check("a leader that runs with tiering turned off does not make its successors delete the tiered records"):
+            topic = FlightTopic(cluster, "history").send(2).make_cold()
+            first = cluster.brokers[1]
+            wait_until(lambda: len(first.log_files(topic.name)["history-0"]) == 1, "node 1 to delete its copies", LIMIT_S)
+            first.terminate()
+            first.settings["remote.log.storage.system.enable"] = "false"
+            make_leader(cluster.start(1), topic, 1)
+            require(topic.send(0.1).offset(wire.EARLIEST) > 0, "node 1 still serves the tiered records")
+            for node in (2, 3):
+                make_leader(cluster, topic, node)
+                equal(topic.send(0.1).offset(wire.EARLIEST), 0, f"log start offset of node {node}")
+                topic.replay()
+        brokers.check_log(suite, cluster, brokers.ONLY_PANICS)
+
+
 def order(suite, proxy, bucket):
     oldest_first = (2, 0, 3, 1)
     with Strandline({**proxy.settings(bucket.url), "remote.log.manager.copier.thread.pool.size": "1"}, proxy.environment()) as broker:
@@ -254,7 +271,7 @@ def stop(suite, proxy, bucket):
 
 
 def main():
-    parts = {each.__name__: each for each in (refuse, drop, stuck, slow, order, stop)}
+    parts = {each.__name__: each for each in (refuse, drop, stuck, slow, turned_off, order, stop)}
     options = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     options.add_argument("--only", choices=parts, action="append")
     chosen, suite = options.parse_args(), Suite("store-outage")

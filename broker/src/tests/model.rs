@@ -33,6 +33,7 @@ mod requested_markers;
 mod restored_backups;
 mod situations;
 mod tiering_faults;
+mod tiering_off;
 mod tiering_situations;
 mod upkeep;
 mod world;

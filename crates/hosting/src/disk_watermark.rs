@@ -10,6 +10,7 @@
 //! The store is down if two test writes fail. Followers upload nothing, so they cannot find out in
 //! another way. `docs/formats/bucket-protocol.md` describes the crash safety of step 2.
 
+mod backlogs;
 mod plan;
 
 use std::sync::Arc;
@@ -20,7 +21,9 @@ use parking_lot::Mutex;
 use strandline_env::Shutdown;
 use strandline_log::LogDir;
 use strandline_tiering::RemoteTier;
+use strandline_types::TopicId;
 
+use crate::disk_watermark::backlogs::Backlogs;
 use crate::host::Host;
 use crate::partition::Partition;
 
@@ -34,6 +37,7 @@ struct Watermark {
     host: Host,
     tier: Arc<RemoteTier>,
     store: Mutex<Store>,
+    backlogs: Mutex<Backlogs<(TopicId, i32)>>,
 }
 
 /// The result of the last test of the store.
@@ -53,6 +57,7 @@ pub fn start(host: &Host, shutdown: &Shutdown) {
         host: host.clone(),
         tier,
         store: Mutex::new(Store::Untested),
+        backlogs: Mutex::default(),
     });
     let shutdown = shutdown.clone();
     host.tasks.spawn("watch the disk watermark", async move {
@@ -168,14 +173,25 @@ impl Watermark {
     /// Makes the partitions in `dirs` that cannot free space refuse records. All others accept them.
     fn refuse_in(&self, dirs: &[&std::path::Path], store: Store) {
         let gauge = &self.tier.metrics().refusing_partitions;
+        let mut backlogs = self.backlogs.lock();
+        let earlier = std::mem::take(&mut *backlogs);
+        let now_ms = self.host.clock.monotonic_ms();
         if dirs.is_empty() && gauge.get() == 0 {
             return;
         }
         let mut partitions = 0;
         for p in self.host.replicas.led_and_followed() {
-            let only_grows = || match store {
+            let mut only_grows = || match store {
                 Store::Down => !p.can_drop_enough(),
-                Store::Untested | Store::Up => p.is_stuck() || p.is_behind(),
+                Store::Untested | Store::Up => {
+                    p.is_stuck()
+                        || backlogs.is_behind(
+                            &earlier,
+                            p.remote.identity(),
+                            p.backlog_bytes(),
+                            now_ms,
+                        )
+                }
             };
             let refuses = dirs.contains(&p.log.log_dir()) && p.is_uploading() && only_grows();
             p.set_refusing(refuses);

@@ -1,7 +1,7 @@
 //! Compares leader epochs to check that a local log and the bucket have the same records.
 
 use strandline_log::{LeaderEpochs, Log};
-use strandline_tiering::ManifestView;
+use strandline_tiering::{Manifest, ManifestView};
 use strandline_types::Offset;
 
 /// Returns the leader epochs of the tiered records.
@@ -24,4 +24,12 @@ pub(crate) fn has_tiered_records(log: &Log, tiered: &LeaderEpochs, end: Offset) 
     };
     let local = log.end_offset_for_epoch(epoch);
     log.local_log_start_offset() >= end || local.epoch == epoch && local.end_offset >= end
+}
+
+/// Returns `true` if the log has newer records, or will get some, at offsets that an empty chain
+/// counts as expired. That happens if the log was lost while tiering was disabled.
+pub(crate) fn reuses_expired_offsets(log: &Log, chain: &Manifest) -> bool {
+    let start = chain.log_start_offset;
+    let is_newer = || log.leader_epochs().latest_before(start) > Some(chain.leader_epoch);
+    log.log_start_offset() < start && (log.log_end_offset() < start || is_newer())
 }

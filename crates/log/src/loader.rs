@@ -112,8 +112,9 @@ pub(crate) fn load(request: LoadRequest<'_>) -> Result<LogParts, LogError> {
     let local_log_start = log_start.max(first_base);
     let is_log_start_known =
         !request.config.remote || request.log_start.is_some() || log_start == 0;
+    let hidden_start = request.log_start.filter(|start| *start < log_start);
     let producers = load_producers(&request, &mut loaded)?;
-    let epochs = load_epochs(&request, &loaded, log_start)?;
+    let epochs = load_epochs(&request, &loaded, hidden_start.unwrap_or(log_start))?;
     let high_watermark = request
         .high_watermark
         .unwrap_or(local_log_start)
@@ -139,6 +140,7 @@ pub(crate) fn load(request: LoadRequest<'_>) -> Result<LogParts, LogError> {
         cleaned_to: request.cleaned_to,
         is_changed: loaded.was_recovered || request.recovery_point != log_end || !request.is_clean,
         is_log_start_known,
+        hidden_start,
     })
 }
 

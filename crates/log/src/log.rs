@@ -6,6 +6,7 @@ mod file_names;
 mod first_unread;
 mod folder_use;
 mod follow;
+mod hidden_start;
 mod latest;
 mod lifecycle;
 mod read;
@@ -31,6 +32,7 @@ use crate::dir::DirShared;
 use crate::error::LogError;
 use crate::files::FileKey;
 use crate::leader_epochs::{EpochEnd, LeaderEpochs};
+use crate::log::hidden_start::HiddenStart;
 use crate::offsets::{LogOffsets, Offsets};
 use crate::producer_state::ProducerEntry;
 use crate::segment::{SegmentFile, SegmentId};
@@ -87,6 +89,7 @@ pub struct Log {
     progress: Condvar,
     on_written: RwLock<Option<Arc<OnWritten>>>,
     is_log_start_known: AtomicBool,
+    hidden_start: HiddenStart,
     names: Latest<DirEntries>,
     me: Weak<Log>,
 }
@@ -137,6 +140,7 @@ impl Log {
             progress: Condvar::new(),
             on_written: RwLock::new(None),
             is_log_start_known: AtomicBool::new(parts.is_log_start_known),
+            hidden_start: HiddenStart::new(parts.hidden_start),
             me: me.clone(),
         })
     }
@@ -253,6 +257,12 @@ impl Log {
         let flush_ms = config.flush_ms;
         {
             let mut state = self.state.lock();
+            if config.remote
+                && let Some(start) = self.hidden_start.get()
+            {
+                self.offsets.lower_log_start(start);
+                self.hidden_start.set(None);
+            }
             state.config = config;
             self.dir.note_change(); // the settings decide whether the log start is checkpointed
         }

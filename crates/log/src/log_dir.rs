@@ -325,6 +325,7 @@ impl LogDir {
             // A clean shutdown must flush `partition.metadata`.
             is_changed: true,
             is_log_start_known: true,
+            hidden_start: None,
         };
         let log = Log::assemble(parts, &self.shared);
         logs.insert(partition, Arc::clone(&log));

@@ -105,18 +105,6 @@ pub(super) async fn read(
     limits: &Limits,
 ) -> Pass {
     let mut pass = read_tiers(context, wanted, limits).await;
-    if limits.is_follower {
-        for (w, read) in wanted.iter().zip(&mut pass.reads) {
-            let partition = w.partition.as_ref().ok();
-            // Check the epoch again. If this broker lost leadership during the read, it may have
-            // truncated its log, and the records may come from the new leader.
-            if let Some(Err(error)) = partition.map(|p| p.check_epoch(w.fetch.current_leader_epoch))
-            {
-                (*read, pass.must_respond) = (PartitionRead::from_error(error), true);
-            }
-            read.tiered_end = partition.and_then(|partition| partition.remote.end_for_followers());
-        }
-    }
     let held = pass.batch_bytes();
     if held > FREE_BYTES {
         pass.memory = context.broker.network.memory.try_for_response(held);
@@ -128,6 +116,23 @@ pub(super) async fn read(
                 ..*limits
             };
             pass = read_tiers(context, wanted, &limits).await;
+        }
+    }
+    if limits.is_follower {
+        for (w, read) in wanted.iter().zip(&mut pass.reads) {
+            let partition = w.partition.as_ref().ok();
+            // Check the epoch again. If this broker lost leadership during the read, it may have
+            // truncated its log, and the records may come from the new leader.
+            if let Some(Err(error)) = partition.map(|p| p.check_epoch(w.fetch.current_leader_epoch))
+            {
+                (*read, pass.must_respond) = (PartitionRead::from_error(error), true);
+            }
+            if let (Some(partition), Some(visible)) = (partition, &mut read.visible) {
+                // The follower deletes all earlier records, and as a leader also those in the bucket.
+                let stored = partition.log.stored_start_offset();
+                visible.log_start_offset = visible.log_start_offset.min(stored);
+            }
+            read.tiered_end = partition.and_then(|partition| partition.remote.end_for_followers());
         }
     }
     if limits.isolation == IsolationLevel::ReadCommitted {

@@ -131,7 +131,7 @@ fn delete_copies(world: &World, partition: &Partition) -> i64 {
     partition.log.local_log_start_offset()
 }
 
-async fn set_tiering(world: &World, is_enabled: bool) {
+pub(super) async fn set_tiering(world: &World, is_enabled: bool) {
     let (topic, purge) = (TOPICS[TIERED], "remote.log.delete.on.disable");
     world.set_config(2, topic, purge, true).await;
     let name = "remote.storage.enable";
@@ -159,6 +159,8 @@ async fn k7_follower_keeps_the_segments_that_a_purge_has_removed_from_the_bucket
                 let mut config = partition.config();
                 Arc::make_mut(&mut config).remote_storage_enable = is_enabled;
                 partition.set_config(config, partition.log.config());
+                // The leader has not purged yet.
+                report_tiered_end(&partition, (!is_enabled).then_some(3));
             }
         } else {
             report_tiered_end(&partition, Some(0));
@@ -187,20 +189,16 @@ async fn k7_leader_reports_a_purge_until_it_has_tiered_records_again() {
 }
 
 #[tokio::test]
-async fn x1_uploads_are_behind_when_a_sealed_segment_has_waited_for_30_s() {
+async fn x1_only_sealed_untiered_segments_are_a_backlog() {
     let world = world_of(KEEP_LOCAL).await;
     let partition = world.partition(TIERED);
     write(&world, TIERED, 1).await;
-    world.advance(60_000);
-    assert!(!partition.is_behind(), "the segment is still active");
+    assert_eq!(partition.backlog_bytes(), 0);
     partition.log.roll(world.now_ms()).unwrap();
     write(&world, TIERED, 1).await;
-    world.advance(29_000);
-    assert!(!partition.is_behind());
-    world.advance(2_000);
-    assert!(partition.is_behind());
+    assert_eq!(partition.backlog_bytes(), plain_record().len() as u64);
     tier_all(&world, TIERED).await;
-    assert!(!partition.is_behind());
+    assert_eq!(partition.backlog_bytes(), 0);
 }
 
 #[tokio::test]

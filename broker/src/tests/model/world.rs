@@ -41,6 +41,8 @@ pub(super) struct World {
     manual_clock: ManualClock,
     shutdown: Shutdown,
     broker: Option<Arc<Broker>>,
+    /// Whether the next start has a cold tier.
+    pub(super) has_tier: bool,
 }
 
 impl World {
@@ -54,6 +56,7 @@ impl World {
             manual_clock,
             shutdown: Shutdown::new(),
             broker: None,
+            has_tier: true,
         };
         world.start().await;
         world
@@ -78,7 +81,11 @@ impl World {
 
     pub(super) async fn start(&mut self) {
         self.shutdown = Shutdown::new();
-        let config = config(&self.data_dir(), &self.root.path().join("bucket"));
+        let config = config(
+            &self.data_dir(),
+            &self.root.path().join("bucket"),
+            self.has_tier,
+        );
         let (registry, clock) = (MetricsRegistry::new(), self.clock.clone());
         let sockets = Sockets {
             clients: &[],
@@ -340,10 +347,11 @@ impl Drop for World {
     }
 }
 
-fn config(data_dir: &Path, bucket: &Path) -> BrokerConfig {
+fn config(data_dir: &Path, bucket: &Path, has_tier: bool) -> BrokerConfig {
     let flags = vec![
         format!("strandline.data.dir={}", data_dir.display()),
         format!("strandline.store.url=file://{}", bucket.display()),
+        format!("remote.log.storage.system.enable={has_tier}"),
         "strandline.http.listener=".to_owned(),
         "listeners=PLAINTEXT://127.0.0.1:0".to_owned(),
         "transaction.state.log.num.partitions=1".to_owned(),

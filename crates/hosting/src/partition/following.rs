@@ -181,10 +181,13 @@ impl Partition {
         if hides_tiered || !self.log.is_log_start_known() {
             self.log.restore_log_start_offset(offsets.log_start)?;
         }
-        if offsets.log_start > self.log.log_start_offset() {
+        if offsets.log_start > self.log.stored_start_offset() {
             self.log.set_log_start_offset(offsets.log_start)?;
         }
-        if let Some(tiered_end) = offsets.tiered_end {
+        // While tiering is disabled, the leader may be about to purge the records that it reports.
+        if let Some(tiered_end) = offsets.tiered_end
+            && self.config.load().remote_storage_enable
+        {
             self.remote.set_followed_end(tiered_end);
         }
         self.confirmed_in

@@ -358,8 +358,17 @@ impl RemoteState {
         log: &Log,
     ) -> Result<(), TieringError> {
         let view = remote.view();
-        let remote_end = view.end_offset().unwrap_or(0);
-        if !lineage::has_tiered_records(log, &lineage::epochs_of(&view), remote_end) {
+        let (remote_end, is_same_log) = match view.end_offset() {
+            Some(end) => (
+                end,
+                lineage::has_tiered_records(log, &lineage::epochs_of(&view), end),
+            ),
+            None => (
+                view.log_start_offset(),
+                !lineage::reuses_expired_offsets(log, view.manifest()),
+            ),
+        };
+        if !is_same_log {
             self.is_ahead.store(true, Ordering::Release);
         }
         if self.is_ahead.load(Ordering::Acquire) {

@@ -344,7 +344,10 @@ impl Log {
         } else {
             state.removed.not_durable > 0 || offsets.log_start > state.segments.first_base()
         };
-        let log_start = is_needed.then_some(offsets.log_start);
+        let log_start = self
+            .hidden_start
+            .get()
+            .or(is_needed.then_some(offsets.log_start));
         (
             self.offsets.recovery_point(),
             offsets.high_watermark,

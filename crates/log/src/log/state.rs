@@ -165,4 +165,6 @@ pub(crate) struct LogParts {
     pub(crate) is_changed: bool,
     /// False if a tiered log's start offset is unknown and defaults to the local log start (L-26).
     pub(crate) is_log_start_known: bool,
+    /// See [`Log::stored_start_offset`](crate::Log::stored_start_offset).
+    pub(crate) hidden_start: Option<Offset>,
 }

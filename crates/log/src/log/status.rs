@@ -91,6 +91,13 @@ impl Log {
         self.is_log_start_known.load(Ordering::Acquire)
     }
 
+    /// Returns the offset below which the records were deleted. It is below the log start offset
+    /// only if the broker's settings turned tiering off, and the bucket may still have those records.
+    pub fn stored_start_offset(&self) -> Offset {
+        let hidden = self.hidden_start.get();
+        hidden.unwrap_or(Offset::MAX).min(self.log_start_offset())
+    }
+
     /// Checkpoints the log start offset now. Without this call, a crash before the next periodic
     /// checkpoint would bring back the previous offset. Blocks.
     pub fn persist_log_start(&self) -> Result<(), LogError> {

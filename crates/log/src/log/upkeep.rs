@@ -118,7 +118,8 @@ impl Log {
 
     fn raise_log_start(&self, state: &mut LogState, offset: Offset) {
         self.raise_local_log_start(offset);
-        if offset > self.log_start_offset() {
+        let log_start = self.log_start_offset();
+        if self.hidden_start.raise(offset, log_start) || offset > log_start {
             self.offsets.advance_log_start(offset);
             self.dir.note_change();
             if state.epochs.truncate_from_start(offset) {

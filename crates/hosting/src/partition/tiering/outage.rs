@@ -15,8 +15,6 @@ use crate::partition::Partition;
 
 /// A smaller active segment is not rolled to be dropped.
 const MIN_ROLL_BYTES: u64 = 4 << 20;
-/// Uploads are behind if a sealed segment has waited this long.
-const MAX_WAIT_MS: i64 = 30_000;
 
 impl Partition {
     /// Returns `true` if the topic's records are uploaded before they are deleted locally.
@@ -35,23 +33,19 @@ impl Partition {
         self.remote.is_contested() || self.remote.has_failed_for_good.load(Ordering::Relaxed)
     }
 
-    /// Returns `true` if this leader's uploads do not keep up with its producers.
-    ///
-    /// The policy `drop` promises that producers continue, so its partitions are never behind.
-    pub fn is_behind(&self) -> bool {
+    /// Returns the size of the sealed segments that this leader could upload now. Returns 0 with
+    /// the policy `drop`, which promises that producers continue.
+    pub fn backlog_bytes(&self) -> u64 {
         let from = self.remote.last_known_end();
-        let due_ms = self.clock.now_ms().saturating_sub(MAX_WAIT_MS);
-        let segments = self.log.segment_statuses().into_iter();
-        let mut untiered = segments.filter(|segment| segment.next_offset > from);
-        let (Some(oldest), Some(next)) = (untiered.next(), untiered.next()) else {
-            return false;
-        };
-        self.remote.leadership.epoch().is_some()
-            && self.config().strandline_tier_outage_policy != OutagePolicy::Drop
-            && next.bytes > 0
-            && next.first_append_ms < due_ms
-            && oldest.next_offset <= self.log.offsets().last_stable
-            && self.is_sealed_and_due(from, due_ms)
+        if self.remote.leadership.epoch().is_none()
+            || self.config().strandline_tier_outage_policy == OutagePolicy::Drop
+            || !self.is_sealed_and_due(from, self.clock.now_ms())
+        {
+            return 0;
+        }
+        let stable = self.sealed_below(self.log.offsets().last_stable);
+        let waiting = stable.iter().filter(|segment| segment.next_offset > from);
+        waiting.map(|segment| segment.bytes).sum()
     }
 
     pub(crate) fn set_stuck(&self, is_stuck: bool) {
