@@ -218,19 +218,30 @@ def slow(suite, proxy, bucket):
 
 
 def turned_off(suite, proxy, bucket):
+    def lead_in_turns():
+        make_leader(cluster, topic, 1)
+        require(topic.send(0.1).offset(wire.EARLIEST) > 0, "node 1 still serves the tiered records")
+        for node in (2, 3):
+            make_leader(cluster, topic, node)
+            equal(topic.send(0.1).offset(wire.EARLIEST), 0, f"log start offset of node {node}")
+            topic.replay()
+
     with small_cluster(proxy, bucket.url) as cluster:
-        with suite.check("a leader that runs with tiering turned off does not make its successors delete the tiered records"):
+        with suite.check("a leader that runs with tiering turned off does not make its successors delete the tiered records", needed=True):
             topic = FlightTopic(cluster, "history").send(2).make_cold()
             first = cluster.brokers[1]
             wait_until(lambda: len(first.log_files(topic.name)["history-0"]) == 1, "node 1 to delete its copies", LIMIT_S)
             first.terminate()
             first.settings["remote.log.storage.system.enable"] = "false"
-            make_leader(cluster.start(1), topic, 1)
-            require(topic.send(0.1).offset(wire.EARLIEST) > 0, "node 1 still serves the tiered records")
-            for node in (2, 3):
-                make_leader(cluster, topic, node)
-                equal(topic.send(0.1).offset(wire.EARLIEST), 0, f"log start offset of node {node}")
-                topic.replay()
+            cluster.start(1)
+            lead_in_turns()
+        with suite.check("nor does it after it has missed records, and has begun a new log"):
+            first.terminate()
+            topic.send(2).make_cold()
+            cluster.start(1).await_in_sync()
+            # Node 1 learns the start of the log from its next fetches.
+            topic.send(0.1)
+            lead_in_turns()
         brokers.check_log(suite, cluster, brokers.ONLY_PANICS)
 
 

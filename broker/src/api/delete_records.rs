@@ -64,7 +64,8 @@ async fn low_watermark(
     deadline: Instant,
 ) -> Result<Offset, ErrorCode> {
     let (partition, log_start) = deletion?;
-    let deleted = partition.deleted_everywhere(log_start);
+    let stored = partition.log.stored_start_offset();
+    let deleted = partition.deleted_everywhere(log_start.min(stored));
     let deleted = context.broker.clock.timeout_at(deadline, deleted).await;
     let deleted = deleted.map_err(|_| ErrorCode::RequestTimedOut)?;
     deleted.map_err(error_codes::for_partition)?;

@@ -185,7 +185,7 @@ impl Watermark {
                 Store::Down => !p.can_drop_enough(),
                 Store::Untested | Store::Up => {
                     p.is_stuck()
-                        || backlogs.is_behind(
+                        || backlogs.is_lasting(
                             &earlier,
                             p.remote.identity(),
                             p.backlog_bytes(),

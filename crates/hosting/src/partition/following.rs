@@ -176,7 +176,7 @@ impl Partition {
         following.committed = offsets.high_watermark;
         self.follow_high_watermark(following.committed);
         // L-26: a log start above the leader's would hide tiered records once this replica leads.
-        let hides_tiered = offsets.log_start < self.log.log_start_offset()
+        let hides_tiered = offsets.log_start < self.log.stored_start_offset()
             && offsets.tiered_end >= Some(self.log.local_log_start_offset().max(1));
         if hides_tiered || !self.log.is_log_start_known() {
             self.log.restore_log_start_offset(offsets.log_start)?;

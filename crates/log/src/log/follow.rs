@@ -173,7 +173,7 @@ impl Log {
             stop_summary: &StopSummary::default(),
             recovery_point: self.recovery_point(),
             is_recovery_point_known: true,
-            log_start: Some(self.log_start_offset()),
+            log_start: Some(self.stored_start_offset()),
             high_watermark: Some(self.high_watermark()),
             cleaned_to: cleaned_to.map(|to| to.min(offset)),
             recovered: &AtomicUsize::default(),

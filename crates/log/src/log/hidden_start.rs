@@ -11,19 +11,25 @@ use strandline_types::Offset;
 /// need the log's lock.
 pub(super) struct HiddenStart(AtomicI64);
 
-const NONE: Offset = Offset::MAX;
+const NEVER_SET: Offset = -1;
+const CLEARED: Offset = -2;
 
 impl HiddenStart {
     pub(super) fn new(start: Option<Offset>) -> Self {
-        Self(AtomicI64::new(start.unwrap_or(NONE)))
+        Self(AtomicI64::new(start.unwrap_or(NEVER_SET)))
     }
 
     pub(super) fn get(&self) -> Option<Offset> {
-        Some(self.0.load(Ordering::Acquire)).filter(|start| *start != NONE)
+        Some(self.0.load(Ordering::Acquire)).filter(|start| *start >= 0)
+    }
+
+    /// Returns `true` if the checkpoint may hold a hidden start.
+    pub(super) fn was_set(&self) -> bool {
+        self.0.load(Ordering::Acquire) != NEVER_SET
     }
 
     pub(super) fn set(&self, start: Option<Offset>) {
-        self.0.store(start.unwrap_or(NONE), Ordering::Release);
+        self.0.store(start.unwrap_or(CLEARED), Ordering::Release);
     }
 
     /// Records that the records below `offset` were deleted. Returns `true` if the start changed.

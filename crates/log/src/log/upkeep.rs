@@ -92,12 +92,16 @@ impl Log {
     }
 
     /// Lowers a tiered log's start offset to the start of the remote tier if the checkpoint was
-    /// lost (L-26). Does not change the local log start offset.
+    /// lost (L-26). Does not change the local log start offset. If tiering is off, lowers only
+    /// [`Log::stored_start_offset`].
     pub fn restore_log_start_offset(&self, offset: Offset) -> Result<(), LogError> {
         let state = self.state.lock();
         self.check_open(&state)?;
-        if state.config.remote && offset >= 0 && offset < self.log_start_offset() {
-            self.offsets.lower_log_start(offset);
+        if (0..self.stored_start_offset()).contains(&offset) {
+            match state.config.remote {
+                true => self.offsets.lower_log_start(offset),
+                false => self.hidden_start.set(Some(offset)),
+            }
         }
         self.is_log_start_known
             .store(true, std::sync::atomic::Ordering::Release);
@@ -325,9 +329,9 @@ impl Log {
             let (config, first_kept) = (&state.config, state.segments.first_base());
             (config.remote, config.file_delete_delay_ms, first_kept)
         };
-        if is_remote {
+        if is_remote || self.hidden_start.was_set() {
             // L-26: without this checkpoint, recovery would take the first local segment as the
-            // start of the whole log.
+            // start of the whole log. With tiering off, it would bring back an outdated start.
             self.dir.write_log_start_checkpoint()?;
         }
         if let Err(error) = self.repair_snapshot(segments, first_kept) {
