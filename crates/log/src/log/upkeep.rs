@@ -124,7 +124,7 @@ impl Log {
         self.raise_local_log_start(offset);
         let log_start = self.log_start_offset();
         if self.hidden_start.raise(offset, log_start) || offset > log_start {
-            self.offsets.advance_log_start(offset);
+            self.offsets.advance_log_start(offset.max(log_start));
             self.dir.note_change();
             if state.epochs.truncate_from_start(offset) {
                 self.push_epochs(state);
