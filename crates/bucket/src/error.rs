@@ -26,7 +26,7 @@ pub enum BucketErrorKind {
     /// The host name did not resolve, or the connection was refused or reset before the request was
     /// sent.
     Unreachable,
-    /// The store failed (5xx), or the connection broke half-way.
+    /// The store failed (5xx), the connection broke half-way, or a directory vanished meanwhile.
     Server,
     /// The store rejected the request as invalid (4xx, a range past the end, a malformed key).
     Invalid,
@@ -262,8 +262,14 @@ fn classify_source(store: &str, source: &(dyn StdError + 'static)) -> BucketErro
             };
         }
         if let Some(io) = cause.downcast_ref::<std::io::Error>() {
+            use std::io::ErrorKind as K;
             return match io.kind() {
-                std::io::ErrorKind::PermissionDenied => BucketErrorKind::Denied,
+                K::PermissionDenied => BucketErrorKind::Denied,
+                // A deletion removes empty directories, even one that another request is about to
+                // use or flush. A retry creates it again.
+                K::NotFound | K::AlreadyExists if store == "LocalFileSystem" => {
+                    BucketErrorKind::Server
+                }
                 _ => BucketErrorKind::Io,
             };
         }
@@ -300,6 +306,17 @@ mod tests {
             store: "S3",
             source: text.to_owned().into(),
         }
+    }
+
+    #[test]
+    fn request_is_retried_if_its_directory_was_removed() {
+        use std::io::ErrorKind as K;
+        let is_retried = |kind: K| {
+            let (store, source) = ("LocalFileSystem", std::io::Error::from(kind).into());
+            classify(&object_store::Error::Generic { store, source }).is_retriable()
+        };
+        assert!(is_retried(K::NotFound) && is_retried(K::AlreadyExists));
+        assert!(!is_retried(K::StorageFull) && !is_retried(K::PermissionDenied));
     }
 
     #[test]

@@ -359,3 +359,22 @@ async fn timeouts_and_throttling_reduce_concurrency() {
     bucket.get("k").await.unwrap_err();
     assert_eq!((bucket.writes.limit(), bucket.reads.limit()), (3, 2));
 }
+
+// Each probe creates the directory `probe`, and removes it if it is empty. Without a retry, about
+// one probe in 3,000 fails on a disk.
+#[tokio::test(flavor = "multi_thread")]
+async fn brokers_probe_one_directory_at_the_same_time() {
+    let dir = tempfile::tempdir().unwrap();
+    let url = format!("file://{}", dir.path().display());
+    let brokers = (0..3).map(|_| {
+        let bucket = Bucket::open(&url, options(), &mut Registry::default()).unwrap();
+        tokio::spawn(async move {
+            for _ in 0..1000 {
+                bucket.probe().await.unwrap();
+            }
+        })
+    });
+    for broker in futures::future::join_all(brokers).await {
+        broker.unwrap();
+    }
+}
