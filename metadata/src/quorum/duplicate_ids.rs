@@ -33,7 +33,8 @@ impl Quorum {
             else {
                 break;
             };
-            if self.sessions.was_heard_after(id, requested_at) {
+            let contact = self.sessions.other_process(id, request.incarnation_id);
+            if contact.is_some_and(|(at, _)| at > requested_at) {
                 let error = RequestError::BrokerIdInUse {
                     id: id.0,
                     running: first_address(&other.listeners),
@@ -58,8 +59,8 @@ impl Quorum {
         let shares_log_dir = || other.log_dirs.iter().any(|dir| new.log_dirs.contains(dir));
         // A new controller may not have heard from the old process yet. If the two processes share
         // a log directory, assume that the broker has restarted.
-        let is_connected = self.sessions.is_connected(other.id);
-        is_connected.unwrap_or_else(|| !shares_log_dir())
+        let contact = self.sessions.other_process(other.id, new.incarnation_id);
+        contact.map_or_else(|| !shares_log_dir(), |(_, is_connected)| is_connected)
     }
 }
 

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use strandline_types::BrokerId;
 use tokio::sync::Notify;
+use uuid::Uuid;
 
 use crate::controller::cluster::BrokerRegistration;
 use crate::controller::partitions::ReplicaEnd;
@@ -23,6 +24,8 @@ struct LastContact {
     pub(super) at: Instant,
     /// Whether the broker has stayed connected since then.
     is_connected: bool,
+    /// The process that asked to register. `None` for a heartbeat.
+    registrant: Option<Uuid>,
 }
 
 /// The controller's in-memory state about brokers. It is not replicated, so a new controller starts
@@ -54,11 +57,11 @@ impl Sessions {
                     current = broker.epoch,
                     "rejected a heartbeat from an old broker process: a newer process has registered with the same node.id"
                 ),
-                _ => self.record_contact(*id, now),
+                _ => self.record_contact(*id, None, now),
             }
         }
-        if let Some(BrokerRegistration { broker_id, .. }) = request.downcast_ref() {
-            self.record_contact(*broker_id, now);
+        if let Some(new) = request.downcast_ref::<BrokerRegistration>() {
+            self.record_contact(new.broker_id, Some(new.incarnation_id), now);
         }
         if let Some(report) = request.downcast_mut::<ReportLogEnds>() {
             let mut ends = self.ends.lock();
@@ -71,10 +74,11 @@ impl Sessions {
     }
 
     /// Records a heartbeat or registration.
-    pub(super) fn record_contact(&self, id: BrokerId, now: Instant) {
+    fn record_contact(&self, id: BrokerId, registrant: Option<Uuid>, now: Instant) {
         let heard = LastContact {
             at: now,
             is_connected: true,
+            registrant,
         };
         self.contacts.lock().insert(id, heard);
     }
@@ -84,11 +88,11 @@ impl Sessions {
         heard.is_some_and(|heard| heard.at > moment)
     }
 
-    /// Returns whether the broker has stayed connected since its last contact, or `None` if there
-    /// was no contact.
-    pub(super) fn is_connected(&self, id: BrokerId) -> Option<bool> {
-        let heard = self.contacts.lock().get(&id).copied();
-        heard.map(|heard| heard.is_connected)
+    /// Returns the time of the last contact with another process than `new`, and whether that
+    /// process has stayed connected since. An earlier attempt of `new` to register does not count.
+    pub(super) fn other_process(&self, id: BrokerId, new: Uuid) -> Option<(Instant, bool)> {
+        let heard = self.contacts.lock().get(&id).copied()?;
+        (heard.registrant != Some(new)).then_some((heard.at, heard.is_connected))
     }
 
     /// Records that a node's last connection ended.
@@ -145,7 +149,7 @@ mod tests {
         assert_eq!(sessions.last_heard(id, began), began);
         control.advance(Duration::from_secs(1));
         let heard = clock.instant();
-        sessions.record_contact(id, heard);
+        sessions.record_contact(id, None, heard);
         assert_eq!(sessions.last_heard(id, began), heard);
         control.advance(Duration::from_secs(1));
         let newer = clock.instant();
@@ -153,6 +157,17 @@ mod tests {
         // The previous controller's session runs from its last message before the election.
         *sessions.predecessor.lock() = Some((id, heard));
         assert_eq!(sessions.last_heard(id, newer), heard);
+    }
+
+    //
+    #[test]
+    fn repeated_registration_is_not_taken_for_another_process() {
+        let (sessions, id) = (Sessions::default(), BrokerId(1));
+        let now = strandline_env::Clock::manual(0).0.instant();
+        let (first, second) = (Uuid::from_u128(1), Uuid::from_u128(2));
+        sessions.record_contact(id, Some(first), now);
+        assert_eq!(sessions.other_process(id, first), None);
+        assert_eq!(sessions.other_process(id, second), Some((now, true)));
     }
 
     #[test]
