@@ -297,7 +297,7 @@ impl Partition {
         if target < 0 || target > high_watermark {
             return Err(PartitionError::OffsetOutOfRange);
         }
-        let is_new = target > self.log.log_start_offset();
+        let is_new = target > self.log.stored_start_offset();
         self.log
             .delete_records_to(target)
             // The deletion must survive a crash. Persist the log start even if this call did not

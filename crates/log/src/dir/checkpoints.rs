@@ -112,6 +112,15 @@ impl DirShared {
         self.write_one(&LOG_START)
     }
 
+    /// Returns `false` if the checkpoint on disk is known to have no start offset for `log`.
+    pub(crate) fn may_list_log_start(&self, log: &Log) -> bool {
+        let is_listed =
+            |(number, at): &(u64, Option<Offset>)| *number == log.number() && at.is_some();
+        let written = self.checkpoints.lock();
+        let last = written.get(LOG_START.name);
+        last.is_none_or(|last| last.of_logs.iter().any(is_listed))
+    }
+
     fn write_one(&self, checkpoint: &Checkpoint) -> Result<(), LogError> {
         self.with_logs(|logs, written| {
             logs.extend(self.all_logs());

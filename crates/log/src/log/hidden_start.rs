@@ -11,25 +11,19 @@ use strandline_types::Offset;
 /// need the log's lock.
 pub(super) struct HiddenStart(AtomicI64);
 
-const NEVER_SET: Offset = -1;
-const CLEARED: Offset = -2;
+const NONE: Offset = -1;
 
 impl HiddenStart {
     pub(super) fn new(start: Option<Offset>) -> Self {
-        Self(AtomicI64::new(start.unwrap_or(NEVER_SET)))
+        Self(AtomicI64::new(start.unwrap_or(NONE)))
     }
 
     pub(super) fn get(&self) -> Option<Offset> {
         Some(self.0.load(Ordering::Acquire)).filter(|start| *start >= 0)
     }
 
-    /// Returns `true` if the checkpoint may hold a hidden start.
-    pub(super) fn was_set(&self) -> bool {
-        self.0.load(Ordering::Acquire) != NEVER_SET
-    }
-
     pub(super) fn set(&self, start: Option<Offset>) {
-        self.0.store(start.unwrap_or(CLEARED), Ordering::Release);
+        self.0.store(start.unwrap_or(NONE), Ordering::Release);
     }
 
     /// Records that the records below `offset` were deleted. Returns `true` if the start changed.

@@ -329,10 +329,16 @@ impl Log {
             let (config, first_kept) = (&state.config, state.segments.first_base());
             (config.remote, config.file_delete_delay_ms, first_kept)
         };
-        if is_remote || self.hidden_start.was_set() {
+        if is_remote {
             // L-26: without this checkpoint, recovery would take the first local segment as the
-            // start of the whole log. With tiering off, it would bring back an outdated start.
+            // start of the whole log.
             self.dir.write_log_start_checkpoint()?;
+        } else if self.dir.may_list_log_start(self) {
+            // Recovery would take an outdated start for the start of tiered records.
+            match self.dir.write_log_start_checkpoint() {
+                Err(error) if error.is_disk_full() => {} // the deletion frees space
+                written => written?,
+            }
         }
         if let Err(error) = self.repair_snapshot(segments, first_kept) {
             tracing::warn!(partition = %self.partition, %error, "cannot rebuild a lost producer snapshot: a restart may forget idle producers");
@@ -518,6 +524,30 @@ mod tests {
         assert_eq!(line(), Some(1));
         log.mark_deleted(&removed).unwrap();
         assert_eq!(line(), None);
+    }
+
+    // L-26, L-32
+    #[test]
+    fn crash_after_retention_leaves_no_outdated_start_in_the_checkpoint() {
+        let folder = tempfile::tempdir().unwrap();
+        let options = LogDirOptions::new("c", BrokerId(1), TailBudget::new(1 << 20));
+        let dir = LogDir::open(folder.path(), options).unwrap();
+        let partition = TopicPartition::new(TopicName::new("t").unwrap(), 0);
+        let log = dir.create_log(partition, TopicId::random(), LogConfig::default());
+        let log = log.unwrap();
+        for _ in 0..2 {
+            log.append_as_leader(BatchSpec::default().build(), 0, 0)
+                .unwrap();
+        }
+        log.roll(0).unwrap();
+        until(|| log.lock_state().writer_base == 2);
+        log.set_high_watermark(2);
+        log.delete_records_to(1).unwrap();
+        log.persist_log_start().unwrap();
+        let removed = log.detach_segments(&mut log.lock_state(), 1);
+        log.mark_deleted(&removed).unwrap();
+        let path = folder.path().join(crate::checkpoint::LOG_START);
+        assert_eq!(std::fs::read_to_string(path).unwrap(), "0\n1\nt 0 2\n");
     }
 
     // L-32
