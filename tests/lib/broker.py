@@ -64,6 +64,7 @@ class Broker:
         self.log_path = Path(tempfile.mkstemp(prefix=f"{self.kind}-", suffix=".log")[1])
         self.process = None
         self.was_killed = False
+        self.run_starts_at = 0
         self.port, self.second_port = free_ports(2)
 
     # Implemented by subclasses
@@ -101,6 +102,7 @@ class Broker:
     def spawn(self):
         """Starts the process and does not wait for it."""
         with open(self.log_path, "ab") as log:
+            self.run_starts_at = log.tell()
             self.process = subprocess.Popen(
                 self.command(), stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True,
                 preexec_fn=die_with_parent, env={**inherited(), **self.environment(), **self.env}, cwd=self.dir)
@@ -111,7 +113,7 @@ class Broker:
 
         def ready():
             if self.process.poll() is not None:
-                raise SystemExit(f"{self.kind} exited with code {self.process.returncode} during startup:\n{self.log_tail()}")
+                raise SystemExit(f"{self.kind} exited during startup with {self.last_words()}")
             return self.ready()
 
         try:
@@ -136,6 +138,11 @@ class Broker:
             os.killpg(self.process.pid, signal.SIGKILL)
             self.was_killed = True
         self.process.wait(timeout=30)
+
+    def freeze(self):
+        """Sends SIGSTOP and waits until all threads have stopped. On a busy machine, they can serve a few more requests before that."""
+        self.process.send_signal(signal.SIGSTOP)
+        os.waitid(os.P_PID, self.process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
 
     def terminate(self, timeout=30):
         """Sends SIGTERM and returns the exit code."""
@@ -173,6 +180,11 @@ class Broker:
 
     def log_tail(self, lines=25):
         return "\n".join(self.log_path.read_text(errors="replace").splitlines()[-lines:])
+
+    def last_words(self, lines=25):
+        """Returns the exit code and the end of the last run's log. The final line comes first, because CI may cut long output."""
+        written = self.log_path.read_bytes()[self.run_starts_at:].decode(errors="replace").splitlines()[-lines:]
+        return "\n".join([f"exit code {self.process.returncode}, last line: {written[-1] if written else 'none'}", *written[:-1]])
 
     # cold data
 

@@ -99,7 +99,7 @@ class Cluster:
         for broker in starting:
             def ready(broker=broker):
                 if not broker.running:
-                    raise SystemExit(f"node {broker.settings['node.id']} exited during startup:\n{broker.log_tail()}")
+                    raise SystemExit(f"node {broker.settings['node.id']} exited during startup with {broker.last_words()}")
                 return broker.ready()
 
             try:

@@ -159,7 +159,7 @@ def faults(suite, story, kills):
         require(median <= 1, f"the median pause in topic creation was {median:.2f} s")
     with suite.check("the controller is stopped and hands over"):
         print_pause(story.lose_controller(lambda number: nodes[number].terminate(), cluster.start, 3))
-    freeze = lambda number: nodes[number].process.send_signal(signal.SIGSTOP)  # noqa: E731
+    freeze = lambda number: nodes[number].freeze()  # noqa: E731
     thaw = lambda number: nodes[number].process.send_signal(signal.SIGCONT)  # noqa: E731
     with suite.check("the controller freezes and resumes as a stale leader"):
         print_pause(story.lose_controller(freeze, thaw, 15))

@@ -272,7 +272,7 @@ def main():
             require(cluster.brokers[5].running, "the first broker exited")
         with suite.check("a broker that was replaced while it was frozen stops when it wakes"):
             old, new = cluster.brokers[5], Node({**other, "listeners": f"PLAINTEXT://127.0.0.1:{free_ports(1)[0]}"})
-            old.process.send_signal(signal.SIGSTOP)
+            old.freeze()
             with new:
                 old.process.send_signal(signal.SIGCONT)
                 equal(old.process.wait(20), 1, "exit code")

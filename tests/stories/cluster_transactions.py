@@ -262,7 +262,7 @@ def lost_coordinator(suite, cluster):
     expected = []
     for away in ("killed", "frozen"):
         for ends in ("commit", "abort"):
-            with suite.check(f"the coordinator is killed after the {ends} and before a marker, whose broker is {away}"):
+            with suite.check(f"the coordinator is killed after the {ends} and before a marker, whose broker is {away}", needed=True):
                 elect_preferred_leaders(cluster, "__transaction_state")
                 mine = producer(cluster, coordinated_by(cluster, "__transaction_state", 1, f"lost-{away}-{ends}"))
                 mine.begin_transaction()
@@ -270,7 +270,7 @@ def lost_coordinator(suite, cluster):
                 if away == "killed":
                     cluster.kill(2)
                 else:
-                    os.kill(cluster.brokers[2].process.pid, signal.SIGSTOP)
+                    cluster.brokers[2].freeze()
                 getattr(mine, f"{ends}_transaction")(TIMEOUT)
                 expected += [f"{away} {ends}"] if ends == "commit" else []
                 # The unavailable node does not delay the markers for other nodes.

@@ -333,7 +333,7 @@ def faults(suite, story, kills, stops, silences):
         leader = wait_until(confirmed_leader, "a leader that reports the epoch as unknown")
         followers = [number for number in NODES if number != leader]
         for number in followers:
-            nodes[number].process.send_signal(signal.SIGSTOP)
+            nodes[number].freeze()
         try:
             wait_until(lambda: wire.end_of_epoch(nodes[leader].bootstrap, TOPIC, 0, 1 << 30)[0], "an error without a quorum")
         finally:

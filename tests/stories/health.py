@@ -136,7 +136,7 @@ def stays_ready(cluster):
 def dedicated_controllers(cluster):
     await_ready(cluster)
     await_response(cluster.brokers[1], "/may-stop", YES)
-    cluster.brokers[3].process.send_signal(signal.SIGSTOP)
+    cluster.brokers[3].freeze()
     await_response(cluster.brokers[1], "/may-stop", (503, "no\nthe metadata quorum would lose its majority, waiting for node 3\n"))
     cluster.kill(3)
     cluster.start(3)

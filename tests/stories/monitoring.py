@@ -173,7 +173,7 @@ def frozen_leader(cluster):
     """The frozen broker leads a partition of "hot", but neither "cold" nor "atomic"."""
     asking = cluster.brokers[coordinator(cluster)]
     frozen = cluster.brokers[(coordinator(cluster) + 1) % 3 + 1]
-    frozen.process.send_signal(signal.SIGSTOP)
+    frozen.freeze()
     try:
         wait_until(lambda: len(samples([asking], "strandline_group_lag_records", group="slow")) == 2, "the lag of the other partitions")
         equal(samples([asking], "kafka_consumergroup_lag_sum", consumergroup="slow"), [], "partial sums")

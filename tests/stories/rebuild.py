@@ -112,7 +112,7 @@ def many_cuts(suite, count):
                 time.sleep(0.08)
                 slow.process.send_signal(signal.SIGCONT)
                 time.sleep(0.001)
-            slow.process.send_signal(signal.SIGSTOP)
+            slow.freeze()
             return cluster.brokers[1].metric("strandline_recovery_cuts_total")
 
         def await_cuts():

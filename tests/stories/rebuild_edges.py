@@ -412,7 +412,7 @@ def survivor(check, stack):
             wait_until(lambda: not member.poll(0.05) and member.assignment(), "the assignment", LIMIT_S)
         await_cut(old)
         connection = stack.enter_context(wire.Connection(old.bootstrap, LIMIT_S))
-        old.process.send_signal(signal.SIGSTOP)
+        old.freeze()
         Report(rebuild(new))
         chains = site.contents("*/*/*/*/manifest/*")
         old.process.send_signal(signal.SIGCONT)

@@ -152,7 +152,7 @@ def lagging_replica_elected(cluster):
     cluster.kill(other)
     # Only the leader has these records, and it freezes while uploading them.
     produce(cluster, "unclean", 10, large)
-    cluster.brokers[leader].process.send_signal(signal.SIGSTOP)
+    cluster.brokers[leader].freeze()
     cluster.start(other)
     client = admin(cluster)
 

@@ -109,7 +109,7 @@ def inherits_no_offsets(cluster):
     in_sync(cluster, OFFSETS)
     frozen = partition(cluster, OFFSETS).leader
     others = ",".join(node.bootstrap for number, node in cluster.brokers.items() if number != frozen)
-    cluster.brokers[frozen].process.send_signal(signal.SIGSTOP)
+    cluster.brokers[frozen].freeze()
     wait_until(lambda: wire.controller(others) not in (None, frozen), "a running node to be the controller")
     equal(wire.delete_topic(others, "again"), 0, "delete the topic")
     equal(wire.create_topic(others, "again")[0], 0, "create it again")
