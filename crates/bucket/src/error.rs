@@ -26,7 +26,7 @@ pub enum BucketErrorKind {
     /// The host name did not resolve, or the connection was refused or reset before the request was
     /// sent.
     Unreachable,
-    /// The store failed (5xx), the connection broke half-way, or a directory vanished meanwhile.
+    /// The store failed (5xx), the connection broke half-way, or a directory was just removed.
     Server,
     /// The store rejected the request as invalid (4xx, a range past the end, a malformed key).
     Invalid,

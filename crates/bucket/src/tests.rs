@@ -360,8 +360,8 @@ async fn timeouts_and_throttling_reduce_concurrency() {
     assert_eq!((bucket.writes.limit(), bucket.reads.limit()), (3, 2));
 }
 
-// Each probe creates the directory `probe`, and removes it if it is empty. Without a retry, about
-// one probe in 3,000 fails on a disk.
+// Each probe creates the directory `probe`, and removes it if it is empty. Without a retry, one
+// probe in several thousand fails on a disk.
 #[tokio::test(flavor = "multi_thread")]
 async fn brokers_probe_one_directory_at_the_same_time() {
     let dir = tempfile::tempdir().unwrap();

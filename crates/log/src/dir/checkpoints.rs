@@ -118,7 +118,11 @@ impl DirShared {
             |(number, at): &(u64, Option<Offset>)| *number == log.number() && at.is_some();
         let written = self.checkpoints.lock();
         let last = written.get(LOG_START.name);
-        last.is_none_or(|last| last.of_logs.iter().any(is_listed))
+        // A log that has just moved here is still among the unloaded ones.
+        let has_moved = |(id, _): &(TopicPartition, Offset)| id == log.partition();
+        last.is_none_or(|last| {
+            last.of_logs.iter().any(is_listed) || last.unloaded.iter().any(has_moved)
+        })
     }
 
     fn write_one(&self, checkpoint: &Checkpoint) -> Result<(), LogError> {
