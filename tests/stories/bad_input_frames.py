@@ -12,6 +12,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 import brokers  # noqa: E402
 import ledger  # noqa: E402
 import load  # noqa: E402
+import member_threads  # noqa: E402
 import wire  # noqa: E402
 from checks import Suite, equal, require, wait_until  # noqa: E402
 from wire import Closed, Connection, Reader, compact, flexible, string, uvarint  # noqa: E402
@@ -55,7 +56,7 @@ class Story:
     def run(self):
         for name in ("lengths", "truncated", "headers", "unknown_apis", "unknown_versions", "bytes_too_many", "api_versions_127", "api_versions_name",
                      "absurd_arrays", "garbage", "mutations", "announced_memory", "slow_loris", "byte_by_byte", "never_reads",
-                     "named_often", "pipelined", "acks_zero", "acks_zero_error", "topic_names"):
+                     "named_often", "pipelined", "moving", "acks_zero", "acks_zero_error", "topic_names"):
             if self.jvm and name == "announced_memory":
                 continue  # Kafka allocates the declared frame size and runs out of memory
             body = getattr(self, name)
@@ -238,6 +239,13 @@ class Story:
             connection.send(3, 1, asked)
             require(len(connection.receive()) < MIB, "the response repeats the topic")
         self.alive()
+
+    def moving(self):
+        """a connection that alternates between heartbeats and other requests gets all responses in order"""
+        with Connection(self.address) as connection:
+            member_threads.move_back_and_forth(connection)
+            if self.broker.kind == "strandline":
+                member_threads.check_placement(self.broker, connection)
 
     def pipelined(self):
         """responses to 60 pipelined requests, including long polls, arrive in order"""

@@ -28,6 +28,7 @@ sys.path[:0] = [str(TESTS / each) for each in ("lib", "clients", "clients/python
 import access  # noqa: E402
 import ledger  # noqa: E402
 import load  # noqa: E402
+import member_threads  # noqa: E402
 import messages  # noqa: E402
 import wire  # noqa: E402
 from adapter import librdkafka_security  # noqa: E402
@@ -266,6 +267,11 @@ def single_broker(suite, folder):
             wait_until(lambda: not serves(login), "the session to expire")
             require(silent.closed() and broker.metric(FAILURES, reason="timeout"), "no timeout")
             equal(broker.metric("strandline_sasl_expired_connections_total"), 1, "expired connections")
+        with check("a session also expires if its connection moves between threads"), Login(address["SHORT"], "PLAIN") as login:  # Q-22
+            login.step(f"\0alice\0{PASSWORD}")
+            with contextlib.suppress(wire.Closed, ConnectionError):
+                member_threads.move_back_and_forth(login, rounds=20_000)
+            equal(broker.metric("strandline_sasl_expired_connections_total"), 2, "expired connections")
         with check("a re-authentication that is never completed times out"), Login(address["SHORT"], "PLAIN") as login:  # Q-20
             login.step(f"\0alice\0{PASSWORD}")
             equal(login.ask(17, 1, wire.string("PLAIN")).int16(), 0, "the second handshake")

@@ -18,6 +18,7 @@ sys.path[:0] = [str(TESTS / each) for each in ("lib", "clients", "clients/python
 import access  # noqa: E402
 import ledger  # noqa: E402
 import load  # noqa: E402
+import member_threads  # noqa: E402
 import wire  # noqa: E402
 from adapter import librdkafka_security, python_security  # noqa: E402
 from broker import free_ports  # noqa: E402
@@ -218,6 +219,8 @@ class SingleBroker:
             for version in (ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3):
                 with wire.Connection(self.mutual, tls=context(stores.alice, version)) as connection:
                     responds(connection)
+        with check("a connection moves between threads"), wire.Connection(self.tls, tls=context(stores.anonymous)) as connection:
+            member_threads.move_back_and_forth(connection)
         with check("a forged record closes the connection"), wire.Connection(self.tls, tls=context(stores.anonymous)) as connection:
             responds(connection)
             connection.socket = socket.socket(fileno=connection.socket.detach())

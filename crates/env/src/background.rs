@@ -1,7 +1,8 @@
 //! Low-priority async runtimes for bulk work that must not delay clients.
 //!
 //! A lower priority is not enough, because the kernel lets a running thread finish its time slice.
-//! Bulk work therefore also calls [`yield_processor`] between small steps.
+//! Bulk work therefore also calls [`yield_processor`] between small steps. Small requests that are
+//! not urgent use [`Background::batch_threads`] instead.
 
 use std::cell::Cell;
 use std::future::poll_fn;
@@ -13,6 +14,7 @@ use futures::future::Either;
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::sync::oneshot;
 
+use crate::batch_policy;
 use crate::clock::system_instant;
 use crate::pools::lower_priority;
 use crate::tasks::{Task, spawn};
@@ -40,17 +42,47 @@ pub struct Background(Option<Arc<Threads>>);
 #[derive(Debug)]
 struct Threads {
     name: &'static str,
-    niceness: i32,
+    priority: Priority,
     runtime: OnceLock<Option<Runtime>>,
+}
+
+#[derive(Debug, Clone, Copy)]
+enum Priority {
+    Low { niceness: i32 },
+    Batch,
+}
+
+impl Priority {
+    fn apply(self) {
+        match self {
+            Self::Low { niceness } => {
+                lower_priority(niceness);
+                let paid_at = system_instant();
+                DEBT.set(Some(Debt { paid_at }));
+            }
+            Self::Batch => batch_policy::apply(),
+        }
+    }
 }
 
 impl Background {
     /// Creates a runtime with one thread per two processors. The threads start on first use.
     pub fn threads(name: &'static str) -> Self {
         let own = rustix::process::getpriority_process(None).unwrap_or(0);
+        let niceness = own + NICENESS;
+        Self::with_priority(name, Priority::Low { niceness })
+    }
+
+    /// Like [`Background::threads`], but the threads keep their full share of the processor. They
+    /// only do not interrupt a running thread when they wake up.
+    pub fn batch_threads(name: &'static str) -> Self {
+        Self::with_priority(name, Priority::Batch)
+    }
+
+    fn with_priority(name: &'static str, priority: Priority) -> Self {
         Self(Some(Arc::new(Threads {
             name,
-            niceness: own + NICENESS,
+            priority,
             runtime: OnceLock::new(),
         })))
     }
@@ -105,16 +137,12 @@ impl Background {
 impl Threads {
     fn start(&self) -> Option<Runtime> {
         let processors = std::thread::available_parallelism().map_or(1, usize::from);
-        let niceness = self.niceness;
+        let priority = self.priority;
         Builder::new_multi_thread()
             .enable_all()
             .worker_threads((processors / 2).clamp(1, MAX_THREADS))
             .thread_name(self.name)
-            .on_thread_start(move || {
-                lower_priority(niceness);
-                let paid_at = system_instant();
-                DEBT.set(Some(Debt { paid_at }));
-            })
+            .on_thread_start(move || priority.apply())
             .build()
             .inspect_err(|error| {
                 tracing::warn!(%error, name = self.name, "cannot start background threads; their work may delay clients");
@@ -183,6 +211,17 @@ mod tests {
             let spawns = async { spawn("test", is_in_background()).join().await };
             assert_eq!(background.attach(spawns).await, Some(Ok(leaves)));
         }
+    }
+
+    #[cfg(target_os = "linux")]
+    #[tokio::test]
+    async fn batch_threads_use_the_batch_policy() {
+        let policy = async {
+            let stat = std::fs::read_to_string("/proc/thread-self/stat").unwrap();
+            stat.split(' ').nth(40).unwrap().parse().unwrap()
+        };
+        let threads = Background::batch_threads("batch");
+        assert_eq!(threads.run("test", policy).await, Some(libc::SCHED_BATCH));
     }
 
     #[test]

@@ -9,6 +9,7 @@
 )]
 
 mod background;
+mod batch_policy;
 mod clock;
 pub mod freed_memory;
 pub mod huge_pages;

@@ -24,6 +24,7 @@ mod metrics;
 mod muting;
 mod network;
 mod open_listeners;
+mod placement;
 mod request_memory;
 mod response;
 pub mod sasl;

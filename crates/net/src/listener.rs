@@ -100,7 +100,7 @@ async fn serve<S: Service>(
     socket: TcpStream,
     mut client: ClientConnection,
     phases: Arc<Phases>,
-    network: &Network,
+    network: &Arc<Network>,
     service: &Arc<S>,
 ) {
     let transport = match &phases.tls {

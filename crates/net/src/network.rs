@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use strandline_config::LiveConfig;
-use strandline_env::{Clock, Pool};
+use strandline_env::{Background, Clock, Pool};
 use strandline_security::{AuditLog, SaslMetrics, ScramUsers, TlsContexts};
 use strandline_telemetry::Throttle;
 
@@ -42,6 +42,8 @@ pub struct Network {
     pub(crate) audit: AuditLog,
     /// Pool for reads that may block on the disk.
     pub(crate) io: Pool,
+    /// Serves the connections that carry only heartbeats and offset commits.
+    pub(crate) member_threads: Background,
     pub(crate) connections: Arc<ConnectionCount>,
     pub(crate) rates: ConnectionRates,
     pub(crate) metrics: NetworkMetrics,
@@ -74,6 +76,7 @@ impl Network {
             sasl_metrics: security.sasl_metrics,
             audit: security.audit,
             io,
+            member_threads: Background::batch_threads("members"),
             metrics,
             clock,
             rates: ConnectionRates::default(),

@@ -1,6 +1,7 @@
 //! The socket of a client connection, with its TLS session if it has one.
 
 use std::io;
+use std::os::fd::AsFd as _;
 
 use bytes::BytesMut;
 use tokio::io::Interest;
@@ -16,6 +17,16 @@ pub(crate) struct Transport {
 }
 
 impl Transport {
+    /// Makes the caller's runtime watch the socket. After a failure, the previous runtime still
+    /// watches it, which works but wakes more threads.
+    pub(crate) fn watch_here(&mut self) {
+        let copy = self.socket.as_fd().try_clone_to_owned();
+        match copy.and_then(|copy| TcpStream::from_std(copy.into())) {
+            Ok(socket) => self.socket = socket,
+            Err(error) => tracing::debug!(%error, "cannot move a socket to other threads"),
+        }
+    }
+
     /// Returns `true` if the caller must read without waiting for the socket.
     pub(crate) fn has_input(&self) -> bool {
         self.tls.as_ref().is_some_and(|tls| tls.has_input())

@@ -1,0 +1,254 @@
+//! Reads a connection's requests and starts them.
+
+use std::io;
+use std::sync::Arc;
+
+use bytes::{Buf, Bytes, BytesMut};
+use strandline_env::Clock;
+use strandline_wire::{Api, FrameLimit, frame_length, parse_header, served};
+use tokio::sync::mpsc;
+
+use super::close_reason::CloseReason;
+use super::responses::{QueuedResponse, Weight};
+use crate::client_timeouts::{ClientTimeouts, IdleTimer, InFlight, YieldCounter};
+use crate::login::LoggedIn;
+use crate::muting;
+use crate::network::Network;
+use crate::placement::Placement;
+use crate::request_memory::{FREE_BYTES, Progress, Share};
+use crate::response::Outcome;
+use crate::sasl_requests::{Login, Reply};
+use crate::service::{ClientConnection, Service, Slot};
+use crate::transport::Transport;
+
+/// Maximum factor by which decoding increases the size of a request. It does not apply to produce
+/// requests, whose records stay encoded.
+const DECODE_GROWTH_FACTOR: usize = 16;
+/// Buffer size for the first read of an idle connection, in bytes.
+const READ_BYTES: usize = 64 << 10;
+/// Replaces [`READ_BYTES`] after a read of at most half this size. Such a buffer is cheaper to get.
+const SMALL_READ_BYTES: usize = 512;
+
+/// What the reader knows about a connection's requests.
+pub(super) struct Input<S: Service> {
+    buffer: BytesMut,
+    /// `None` on a listener without SASL.
+    login: Option<Box<Login>>,
+    session: S::Session,
+    placement: Placement,
+}
+
+impl<S: Service> Input<S> {
+    pub(super) fn new(logged_in: Option<LoggedIn>) -> Self {
+        let (login, buffer) = logged_in.unzip();
+        Self {
+            buffer: buffer.unwrap_or_default(),
+            login,
+            session: S::Session::default(),
+            placement: Placement::default(),
+        }
+    }
+}
+
+/// The read half of a connection.
+pub(super) struct RequestReader<'c, S: Service> {
+    pub(super) transport: &'c Transport,
+    pub(super) client: &'c ClientConnection,
+    pub(super) network: &'c Network,
+    pub(super) service: &'c Arc<S>,
+    pub(super) slots: mpsc::Sender<QueuedResponse>,
+    pub(super) in_flight: &'c InFlight,
+    pub(super) input: &'c mut Input<S>,
+    pub(super) idle_timer: IdleTimer,
+    pub(super) last_read_bytes: usize,
+}
+
+impl<S: Service> RequestReader<'_, S> {
+    pub(super) async fn run(mut self, timeouts: &ClientTimeouts<'_>) -> CloseReason {
+        let mut buffer = std::mem::take(&mut self.input.buffer);
+        let limit = FrameLimit(self.network.config.socket_request_max_bytes());
+        // The largest frame that this client has sent.
+        let mut largest = 0;
+        // Memory reserved for the incoming request.
+        let mut share = None;
+        let mut progress = timeouts.progress();
+        let mut yields = YieldCounter::default();
+        loop {
+            // A muted connection must not hold memory that other clients need.
+            let muted_until = self.service.muted_until(&self.input.session);
+            if let Some(end) = muted_until.filter(|_| share.is_none()) {
+                // The box keeps this rare state out of every connection's task.
+                let wait = muting::wait(&self.transport.socket, end, &self.network.clock);
+                match Box::pin(wait).await {
+                    Ok(()) => continue,
+                    Err(e) => return CloseReason::Io(e),
+                }
+            }
+            match frame_length(&buffer, limit) {
+                Ok(Some(length)) if buffer.len() >= 4 + length => {
+                    let api = api_key(&buffer).and_then(served).map(|row| row.api);
+                    if self
+                        .input
+                        .placement
+                        .moves_for(api, self.in_flight.count() == 0)
+                    {
+                        self.input.buffer = buffer;
+                        return CloseReason::Moves;
+                    }
+                    largest = largest.max(length);
+                    buffer.advance(4);
+                    let frame = buffer.split_to(length).freeze();
+                    if buffer.is_empty() {
+                        // An idle connection holds no buffer.
+                        buffer = BytesMut::new();
+                    }
+                    if let Err(end) = self.start(frame, share.take()).await {
+                        return end;
+                    }
+                    continue;
+                }
+                Ok(Some(length)) => {
+                    if length > FREE_BYTES && share.is_none() {
+                        // Move first, because a move may wait for a client that does not read.
+                        if self.input.placement.moves_for_large_request() {
+                            self.input.buffer = buffer;
+                            return CloseReason::Moves;
+                        }
+                        share = share_for(self.network, &buffer, length).await;
+                        progress = timeouts.progress();
+                    }
+                    // Do not trust the announced length. The buffer grows with the bytes received.
+                    // Only a client that has already sent large frames gets room for a whole frame.
+                    let missing = 4 + length - buffer.len();
+                    let trusted = READ_BYTES.max(buffer.len()).max(2 * largest);
+                    if length <= FREE_BYTES || share.is_some() {
+                        buffer.reserve(missing.min(trusted) + self.transport.extra_room());
+                    }
+                }
+                Ok(None) => {}
+                Err(e) => return CloseReason::Wire(e),
+            }
+            if let Err(end) = self.readable(timeouts, &progress, share.is_some()).await {
+                return end;
+            }
+            match self.try_read(&mut buffer) {
+                Ok(0) => return CloseReason::ClosedByClient,
+                Ok(n) => {
+                    progress.record(n);
+                    yields.record(n).await;
+                }
+                // No further request has arrived, so free the buffer before what may be a long
+                // wait. The socket may stay marked readable after a frame.
+                Err(e) if e.kind() == io::ErrorKind::WouldBlock && buffer.is_empty() => {
+                    buffer = BytesMut::new();
+                }
+                Err(e) if e.kind() == io::ErrorKind::WouldBlock => {}
+                Err(e) => return CloseReason::Io(e),
+            }
+        }
+    }
+
+    /// Makes room in `buffer` and appends input to it without waiting.
+    fn try_read(&mut self, buffer: &mut BytesMut) -> io::Result<usize> {
+        if buffer.is_empty() && self.last_read_bytes <= SMALL_READ_BYTES / 2 {
+            buffer.reserve(SMALL_READ_BYTES + self.transport.extra_room());
+        } else if buffer.capacity() - buffer.len() < 4096 {
+            buffer.reserve(READ_BYTES);
+        }
+        self.last_read_bytes = self.transport.try_read(buffer)?;
+        Ok(self.last_read_bytes)
+    }
+
+    /// Waits for the client's next bytes.
+    async fn readable(
+        &mut self,
+        timeouts: &ClientTimeouts<'_>,
+        progress: &Progress,
+        has_share: bool,
+    ) -> Result<(), CloseReason> {
+        if self.transport.has_input() {
+            return Ok(());
+        }
+        let socket = &self.transport.socket;
+        let readable = timeouts.readable(socket, &mut self.idle_timer, progress, has_share);
+        match self
+            .input
+            .login
+            .as_mut()
+            .filter(|login| login.is_renewing())
+        {
+            None => Ok(readable.await?),
+            // The box keeps this rare state out of every connection's task.
+            Some(login) => tokio::select! {
+                ready = readable => Ok(ready?),
+                () = Box::pin(login.time_out(self.in_flight)) => Err(CloseReason::SessionEnded),
+            },
+        }
+    }
+
+    /// Starts a request that was received completely.
+    async fn start(&mut self, frame: Bytes, mut share: Option<Share>) -> Result<(), CloseReason> {
+        let length = frame.len();
+        self.network.metrics.bytes_in(length + 4);
+        let (header, body) = parse_header(frame).map_err(CloseReason::Wire)?;
+        let api = header.api.api;
+        // Reserve the queue slot first, so that responses keep the order of the requests.
+        let Ok(permit) = self.slots.reserve().await else {
+            return Err(CloseReason::ClosedByClient);
+        };
+        // Reserve memory before decoding. If the client does not read its responses, the connection
+        // then waits here instead of decoding more requests.
+        let Some(room) = self.in_flight.begin(weight(api, length)).await else {
+            return Err(CloseReason::ClosedByClient);
+        };
+        if share.is_none() && self.in_flight.needs_share() {
+            share = Some(self.network.memory.for_request(Some(api), length).await);
+        }
+        let Input { login, session, .. } = &mut *self.input;
+        let reply = login
+            .as_mut()
+            .and_then(|login| login.intercept(&header, &body, self.in_flight));
+        let is_last = reply.as_ref().is_some_and(|reply| reply.is_last);
+        let slot = match reply {
+            None => self.service.start(self.client, session, header, body).await,
+            Some(reply) => Ok(login_slot(reply, self.network.clock.clone())),
+        };
+        permit.send((
+            slot.map_err(CloseReason::Wire)?,
+            Weight {
+                _room: room,
+                _share: share,
+            },
+        ));
+        if is_last {
+            return Err(CloseReason::SessionEnded);
+        }
+        Ok(())
+    }
+}
+
+/// Reserves memory for a large request that starts with `bytes`. Returns `None` until the API key
+/// has arrived.
+async fn share_for(network: &Network, bytes: &[u8], length: usize) -> Option<Share> {
+    let api = served(api_key(bytes)?).map(|row| row.api);
+    Some(network.memory.for_request(api, length).await)
+}
+
+/// Returns the API key of the request that starts with `bytes`, once the key has arrived.
+fn api_key(bytes: &[u8]) -> Option<i16> {
+    Some(i16::from_be_bytes(*bytes.get(4..)?.first_chunk()?))
+}
+
+fn login_slot(reply: Reply, clock: Clock) -> Slot {
+    Slot::pending(async move { Outcome::frame(reply.delayed(clock).await) })
+}
+
+/// Estimates the memory of a decoded request, which counts towards its connection's limit.
+fn weight(api: Api, length: usize) -> usize {
+    let factor = if api == Api::Produce {
+        1
+    } else {
+        DECODE_GROWTH_FACTOR
+    };
+    length.saturating_mul(factor)
+}
