@@ -87,13 +87,9 @@ impl<S: Service> RequestReader<'_, S> {
             match frame_length(&buffer, limit) {
                 Ok(Some(length)) if buffer.len() >= 4 + length => {
                     let api = api_key(&buffer).and_then(served).map(|row| row.api);
-                    if self
-                        .input
-                        .placement
-                        .moves_for(api, self.in_flight.count() == 0)
-                    {
-                        self.input.buffer = buffer;
-                        return CloseReason::Moves;
+                    let is_idle = self.in_flight.count() == 0;
+                    if self.input.placement.moves_for(api, is_idle) {
+                        return self.leave_with(buffer);
                     }
                     largest = largest.max(length);
                     buffer.advance(4);
@@ -111,8 +107,7 @@ impl<S: Service> RequestReader<'_, S> {
                     if length > FREE_BYTES && share.is_none() {
                         // Move first, because a move may wait for a client that does not read.
                         if self.input.placement.moves_for_large_request() {
-                            self.input.buffer = buffer;
-                            return CloseReason::Moves;
+                            return self.leave_with(buffer);
                         }
                         share = share_for(self.network, &buffer, length).await;
                         progress = timeouts.progress();
@@ -146,6 +141,12 @@ impl<S: Service> RequestReader<'_, S> {
                 Err(e) => return CloseReason::Io(e),
             }
         }
+    }
+
+    /// Keeps the bytes that have arrived for the reader on the other threads.
+    fn leave_with(self, buffer: BytesMut) -> CloseReason {
+        self.input.buffer = buffer;
+        CloseReason::Moves
     }
 
     /// Makes room in `buffer` and appends input to it without waiting.
