@@ -1,6 +1,7 @@
 //! The cluster features that this broker supports, and their levels in a new cluster. Rules: A-5,
 //! D-60, D-62.
 
+use strandline_config::BrokerConfig;
 use strandline_metadata::{Image, LATEST_METADATA_VERSION, METADATA_VERSION, SupportedFeature};
 
 /// The version of the transaction protocol. Level 1 introduces flexible records. With level
@@ -10,13 +11,20 @@ pub(crate) const TRANSACTION_VERSION: &str = "transaction.version";
 /// Level 1 enables consumer groups (KIP-848), whose records older brokers ignore.
 const GROUP_VERSION: &str = "group.version";
 
-/// The explanation for a consumer that needs [`GROUP_VERSION`].
-pub(crate) const GROUPS_DISABLED: &str = "consumer groups are disabled: set group.protocol=classic, \
-    or run `kafka-features upgrade --feature group.version=1`";
-
-/// Returns true if the cluster has enabled consumer groups.
-pub(crate) fn has_consumer_groups(image: &Image) -> bool {
-    image.features().level(GROUP_VERSION) >= 1
+/// Fails with an explanation for the client if consumer groups are disabled.
+pub(crate) fn require_consumer_groups(
+    image: &Image,
+    config: &BrokerConfig,
+) -> Result<(), &'static str> {
+    if !config.consumer_groups.are_allowed() {
+        return Err("consumer groups are disabled: set group.protocol=classic, \
+            or add `consumer` to the broker's group.coordinator.rebalance.protocols");
+    }
+    if image.features().level(GROUP_VERSION) < 1 {
+        return Err("consumer groups are disabled: set group.protocol=classic, \
+            or run `kafka-features upgrade --feature group.version=1`");
+    }
+    Ok(())
 }
 
 /// A feature and its inclusive range of supported levels.

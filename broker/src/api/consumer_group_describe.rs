@@ -44,7 +44,8 @@ fn describe(
     id: &str,
 ) -> Result<ConsumerGroupDescription, (ErrorCode, Option<&'static str>)> {
     // After this error, and after GROUP_ID_NOT_FOUND, an admin client tries DescribeGroups.
-    if !features::has_consumer_groups(&context.broker.metadata.image()) {
+    let (image, config) = (context.broker.metadata.image(), context.broker.config.get());
+    if features::require_consumer_groups(&image, &config).is_err() {
         return Err((ErrorCode::UnsupportedVersion, None));
     }
     let access = context.require(Describe, Resource::group(id));

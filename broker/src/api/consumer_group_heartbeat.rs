@@ -12,7 +12,7 @@ use strandline_wire::{ErrorCode, StrBytes};
 use super::matching_topics;
 use crate::api::context::{RequestContext, some_text, text};
 use crate::error_codes;
-use crate::features::{self, GROUPS_DISABLED};
+use crate::features;
 
 type Failure = (ErrorCode, Option<String>);
 
@@ -49,9 +49,11 @@ async fn heartbeat(
     request: ConsumerGroupHeartbeatRequest,
 ) -> Result<ConsumerHeartbeatReply, Failure> {
     let groups = &context.broker.groups;
-    if !features::has_consumer_groups(&context.broker.metadata.image()) {
-        return Err((ErrorCode::UnsupportedVersion, Some(GROUPS_DISABLED.into())));
-    }
+    features::require_consumer_groups(
+        &context.broker.metadata.image(),
+        &context.broker.config.get(),
+    )
+    .map_err(|why| (ErrorCode::UnsupportedVersion, Some(why.into())))?;
     for name in request.subscribed_topic_names.iter().flatten() {
         let access = context.require(Describe, Resource::topic(name));
         access.map_err(|code| (code, None))?;

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-use crate::def::{Setting, Synonym, int, list, one_of};
+use crate::def::{Setting, Synonym, boolean, int, list, one_of};
 use crate::error::{ConfigError, ConfigErrors, conflict};
 use crate::table::{parse_overrides, settings};
 
@@ -39,6 +39,15 @@ settings! {
     migration_policy: String = one_of("group.consumer.migration.policy", "bidirectional", &["bidirectional", "upgrade", "downgrade", "disabled"]);
     "How often the regular expression of a subscription is matched again without a reason, in ms. A new topic or a change of the ACLs always causes a new match."
     regex_refresh_interval_ms: i32 = int("group.consumer.regex.refresh.interval.ms", "600000").at_least(10_000);
+    "The group protocols that clients may use. Without `consumer`, the broker refuses `group.protocol=consumer`. `share` and `streams` have no effect."
+    rebalance_protocols: Vec<String> = list("group.coordinator.rebalance.protocols", "classic,consumer,streams").check("LIST of classic, consumer, share, streams, with classic", is_protocol_list);
+}
+
+fn is_protocol_list(text: &str) -> bool {
+    let text = text.to_ascii_lowercase();
+    let mut names = text.split(',').map(str::trim);
+    let is_known = |name| matches!(name, "classic" | "consumer" | "share" | "streams");
+    names.clone().all(is_known) && names.any(|name| name == "classic")
 }
 
 fn is_assignor_list(text: &str) -> bool {
@@ -62,8 +71,8 @@ const fn from(name: &'static str) -> [Synonym; 1] {
     }]
 }
 
-/// The settings of one group, in the order of [`ConsumerGroupSettings::bounded`].
-pub(crate) const GROUP_SETTINGS: [Setting; 3] = [
+/// The settings of one group. The first ones have the order of [`ConsumerGroupSettings::bounded`].
+pub(crate) const GROUP_SETTINGS: [Setting; 4] = [
     int("consumer.session.timeout.ms", "45000")
         .at_least(1)
         .inherits(&from("group.consumer.session.timeout.ms"))
@@ -76,9 +85,18 @@ pub(crate) const GROUP_SETTINGS: [Setting; 3] = [
         .at_least(0)
         .inherits(&from("group.consumer.assignment.interval.ms"))
         .doc("Minimum time between two assignments of the group, in ms."),
+    boolean("consumer.assignor.offload.enable", "true")
+        .inherits(&from("group.consumer.assignor.offload.enable"))
+        .doc("Has no effect. Strandline does not have this thread pool."),
 ];
 
 impl ConsumerGroupSettings {
+    /// Returns `true` unless `group.coordinator.rebalance.protocols` turns consumer groups off.
+    pub fn are_allowed(&self) -> bool {
+        let mut protocols = self.rebalance_protocols.iter();
+        protocols.any(|name| name.eq_ignore_ascii_case("consumer"))
+    }
+
     /// Returns the short names of the assignors.
     pub fn assignor_names(&self) -> impl Iterator<Item = &str> {
         self.assignors.iter().map(|name| short_name(name))

@@ -33,7 +33,6 @@ pub(crate) const KNOWN_TO_KAFKA: &[&str] = &[
     "fetch.purgatory.purge.interval.requests",
     "group.coordinator.append.linger.ms",
     "group.coordinator.background.threads",
-    "group.coordinator.rebalance.protocols",
     "group.coordinator.threads",
     "group.share.assignors",
     "group.share.delivery.count.limit",

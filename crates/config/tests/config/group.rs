@@ -8,6 +8,8 @@ use crate::{broker, errors, load, map};
 fn contradicting_broker_settings_are_rejected() {
     for file in [
         "group.consumer.session.timeout.ms=44999",
+        "group.coordinator.rebalance.protocols=consumer",
+        "group.coordinator.rebalance.protocols=classic,other",
         "group.consumer.max.heartbeat.interval.ms=4999",
         "group.consumer.max.heartbeat.interval.ms=45000\ngroup.consumer.heartbeat.interval.ms=45000",
         "group.consumer.assignors=",
