@@ -26,7 +26,8 @@ def configs(ask):
     session, heartbeat = "consumer.session.timeout.ms", "consumer.heartbeat.interval.ms"
     cases = {
         (GROUP, "tuned"): [(SET, session, "1"), (SET, session, "700000"), (SET, session, "x"), (SET, session, None), (SET, "none", "1"), (APPEND, session, "1"),
-                           (SET, heartbeat, "4999"), (SET, "consumer.assignment.interval.ms", "15001"), (DELETE, session, None), (SET, heartbeat, "6000")],
+                           (SET, heartbeat, "4999"), (SET, "consumer.assignment.interval.ms", "15001"), (DELETE, session, None), (SET, heartbeat, "6000"),
+                           (SET, "consumer.assignor.offload.enable", "maybe"), (SET, "consumer.assignor.offload.enable", "false")],
         (CLIENT_METRICS, "all"): [(SET, "interval.ms", "99"), (SET, "interval.ms", "x"), (SET, "none", "1"), (SET, "match", "none=a"), (SET, "match", "client_id"),
                                   (SET, "match", "client_id=["), (SET, "match", "client_id=a.*"), (APPEND, "metrics", "a,b"), (SUBTRACT, "metrics", "a"),
                                   (SET, "interval.ms", "60000")],

@@ -40,13 +40,29 @@ def fields(response):
     return {path: sorted(values, key=repr) for path, values in found.items()}
 
 
+def nested(value, skipped, path=""):
+    """Returns a form that also shows which values belong to the same item of a list. It omits the paths in `skipped`."""
+    if isinstance(value, dict):
+        items = ((name, nested(each, skipped, f"{path}.{name}")) for name, each in value.items())
+        return {name: each for name, each in sorted(items) if each not in ("skipped", [], {})}
+    if isinstance(value, list):
+        return sorted((item for each in value if (item := nested(each, skipped, path)) not in ("skipped", [], {})), key=repr)
+    if path in skipped or IGNORED.search(path):
+        return "skipped"
+    return value and "text" if path.endswith("ErrorMessage") else value
+
+
 def compare(ours, kafkas, known):
     """Prints the differences, and returns whether they are exactly those that match a pattern in `known`."""
     steps, unexplained, equal_steps = Counter(), 0, 0
     for step in ours:
         own, other = fields(ours[step]), fields(kafkas[step])
-        equal_steps += own == other
-        lines = [f"{step}: {path}: Strandline {own.get(path)}, Kafka {other.get(path)}" for path in sorted(own | other) if own.get(path) != other.get(path)]
+        paths = [path for path in sorted(own | other) if own.get(path) != other.get(path)]
+        lines = [f"{step}: {path}: Strandline {own.get(path)}, Kafka {other.get(path)}" for path in paths]
+        own, other = (nested(keyed(each[step]), paths) for each in (ours, kafkas))
+        if own != other:
+            lines.append(f"{step}: the values are in other items: Strandline {own}, Kafka {other}")
+        equal_steps += not lines
         steps.update(pattern for pattern in known if any(re.search(pattern, line) for line in lines))
         for line in lines:
             if not any(re.search(pattern, line) for pattern in known):

@@ -3,6 +3,7 @@
 compare_admin.py checks the error codes of wrong epochs, unknown members and groups of the wrong kind against Kafka.
 """
 
+import contextlib
 import random
 import resource
 import sys
@@ -11,14 +12,17 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "lib"))
 
 import brokers  # noqa: E402
+import load  # noqa: E402
 import messages  # noqa: E402
 import raw_group  # noqa: E402
 import wire  # noqa: E402
 from checks import Suite, equal, require, wait_until  # noqa: E402
+from confluent_kafka import Consumer  # noqa: E402
 from kafka_tools import dump  # noqa: E402
 from strandline import Strandline  # noqa: E402
 
 MEMBERS, PARTITIONS, SLOW_TOPICS = 3000, 50, 1500
+PROTOCOLS = "group.coordinator.rebalance.protocols"
 # Takes about 4 ms for each name from `create_varied_topics`.
 SLOW_EXPRESSION = "(.*a.{20})?" * 130
 
@@ -38,6 +42,31 @@ class Story:
     def describe(self, group):
         return self.ask("ConsumerGroupDescribe", 1, {"GroupIds": [group]})["Groups"][0]
 
+    @contextlib.contextmanager
+    def bounded_memory(self):
+        """Requires that the peak memory stays within 150 MiB of the memory before the block."""
+        Path(f"/proc/{self.broker.process.pid}/clear_refs").write_text("5")  # resets the peak
+        before = self.broker.memory()[0]
+        yield
+        grown = self.broker.memory()[1] - before
+        print(f"     the peak was {grown >> 20} MiB higher")
+        require(grown < 150 << 20, f"the broker has grown by {grown >> 20} MiB")
+
+    def real_client(self):
+        raw_group.prepare(self.connections[0], **{"shop-a": 2, "workshop": 1})
+        settings = {"bootstrap.servers": self.broker.bootstrap, "group.id": "shops", "group.protocol": "consumer", "group.remote.assignor": "range"}
+        with contextlib.closing(Consumer(settings)) as consumer:
+            def owned():
+                consumer.poll(0.05)
+                return sorted(each.topic for each in consumer.assignment())
+
+            consumer.subscribe(["^shop-.*"])
+            wait_until(lambda: owned() == ["shop-a"] * 2, "the partitions of the first topic")
+            load.create(self.broker, "shop-b", 1)
+            wait_until(lambda: owned() == ["shop-a", "shop-a", "shop-b"], "the partition of the new topic")
+            group = self.describe("shops")
+            equal((group["AssignorName"], "shop-.*" in group["Members"][0]["SubscribedTopicRegex"]), ("range", True), "the group")
+
     def expressions(self):
         for expression in ("((a{1000}){1000}){1000}", "(" * 15_000 + ")" * 15_000, "(.*){1000}" * 100, "a)|(b"):
             equal(self.join("bombs", SubscribedTopicRegex=expression)["ErrorCode"], 128, f"the error for {expression[:30]}")
@@ -54,7 +83,7 @@ class Story:
         self.create_varied_topics(range(4))
         resident = raw_group.Member(self.connections[0], "resident", "member", SubscribedTopicRegex="ev.*")
         raw_group.settle([resident], PARTITIONS)
-        before, connections = self.broker.memory()[0], raw_group.connect(self.broker.bootstrap, MEMBERS)
+        connections = raw_group.connect(self.broker.bootstrap, MEMBERS)
         requests = [raw_group.joining("expressions", f"member-{at}", SubscribedTopicRegex=f"{SLOW_EXPRESSION}[c-z]{at}") for at in range(MEMBERS)]
         waiting = [messages.send(connection, "ConsumerGroupHeartbeat", 1, request) for connection, request in zip(connections, requests)]
         # The new topic makes the resident's expression out of date. Its heartbeat must succeed nevertheless.
@@ -64,8 +93,6 @@ class Story:
         equal(set(codes), {0, 14}, "the errors of the joins")
         equal(len(self.describe("expressions")["Members"]), codes.count(0), "members")
         equal(self.ask("ConsumerGroupHeartbeat", 1, requests[codes.index(14)])["ErrorCode"], 0, "the error of a retry")
-        grown = self.broker.memory()[0] - before
-        require(grown < 150 << 20, f"the broker has grown by {grown >> 20} MiB")
         for connection in connections:
             connection.socket.close()
 
@@ -75,7 +102,7 @@ class Story:
         require(response["ErrorCode"] == 128 and "to search the topics" in response["ErrorMessage"], response)
 
     def classic_crowd(self):
-        before, connections = self.broker.memory()[0], raw_group.connect(self.broker.bootstrap, MEMBERS)
+        connections = raw_group.connect(self.broker.bootstrap, MEMBERS)
         protocols = [{"Name": "range", "Metadata": bytes(1000)}]
         request = {"GroupId": "classic-crowd", "SessionTimeoutMs": 600_000, "RebalanceTimeoutMs": 600_000, "ProtocolType": "other", "Protocols": protocols}
 
@@ -90,8 +117,6 @@ class Story:
         equal(len(leader["Members"]), MEMBERS, "members")
         sync = {"GroupId": "classic-crowd", "MemberId": leader["MemberId"], "GenerationId": 1}
         equal(self.ask("SyncGroup", 3, sync)["ErrorCode"], -1, "the error for 3 MB of metadata, which the log refuses")  # G-70
-        grown = self.broker.memory()[0] - before
-        require(grown < 150 << 20, f"the broker has grown by {grown >> 20} MiB")
         for connection in connections:
             connection.socket.close()
 
@@ -105,13 +130,10 @@ class Story:
         equal(len(self.describe("mixed")["Members"]), 1, "members")
 
     def crowd(self):
-        before = self.broker.memory()[0]
         topics = ["events", *(f"missing-{number:0100}" for number in range(30))]
         members = [raw_group.Member(self.connections[at % 300], "crowd", f"member-{at}", SubscribedTopicNames=topics) for at in range(MEMBERS)]
         raw_group.beat(members)
         raw_group.settle(members, PARTITIONS)
-        grown = self.broker.memory()[0] - before
-        require(grown < 150 << 20, f"the broker has grown by {grown >> 20} MiB")
         metrics = {(name, *labels.values()): value for name, labels, value in self.broker.metrics("skip=kafka")}
         equal((metrics["strandline_group_members", "crowd"], metrics["strandline_groups_by_protocol", "classic"]), (MEMBERS, 0), "metrics")
 
@@ -142,16 +164,22 @@ def main():
     suite = Suite("bad-input-groups")
     with suite.story(), Strandline({"group.consumer.session.timeout.ms": "600000", "group.consumer.max.session.timeout.ms": "600000"}) as broker:
         story = Story(broker)
-        for name, body in (("invalid, huge and exponential regular expressions", story.expressions), ("oversized subscriptions", story.oversized),
+        for name, body in (("librdkafka lets the broker match a regular expression and assign ranges", story.real_client),
+                           ("invalid, huge and exponential regular expressions", story.expressions), ("oversized subscriptions", story.oversized),
                            ("DumpLogSegments decodes the records", story.records), (f"{MEMBERS} members join at once", story.crowd),
                            ("the group survives kill -9", story.crash),
                            (f"{MEMBERS} classic members join at once", story.classic_crowd),
                            (f"{MEMBERS} members join at once with different expressions", story.many_expressions),
                            ("an expression that needs too much CPU time is refused", story.slow_expression),
                            ("the error for group.version=0 names the remedy", story.disabled)):
-            with suite.check(name):
+            with suite.check(name), contextlib.nullcontext() if body == story.crash else story.bounded_memory():
                 body()
         brokers.check_log(suite, broker)
+    with suite.check("group.coordinator.rebalance.protocols turns consumer groups off"), Strandline({PROTOCOLS: "classic"}) as broker:
+        story = Story(broker)
+        response = story.join("late", SubscribedTopicNames=["events"])
+        require(response["ErrorCode"] == 35 and PROTOCOLS in response["ErrorMessage"], response)
+        equal(story.describe("late")["ErrorCode"], 35, "the error of ConsumerGroupDescribe")
     suite.finish()
 
 

@@ -14,6 +14,7 @@ from pathlib import Path
 sys.path[:0] = [str(Path(__file__).resolve().parent.parent / each) for each in ("lib", "bench")]
 
 import raw_group  # noqa: E402
+from checks import require  # noqa: E402
 from harness.accounting import cpu_seconds  # noqa: E402
 from strandline import Strandline  # noqa: E402
 
@@ -59,13 +60,16 @@ def main():
         schedule.run_for(chosen.seconds)
         share = (cpu_seconds(broker.process.pid) - cpu) / (time.monotonic() - started)
         print(f"the whole broker used {100 * share:.2f} % of a core, with a heartbeat interval of {schedule.interval_s} s (goal: 5 %)")
+        require(share <= 0.05, "the goal is missed")
         for number in range(chosen.leaves):
             schedule.run_for(schedule.interval_s * (1 + number / chosen.leaves))
             started = time.monotonic()
             schedule.members.pop(chosen.members - 1 - number).leave()
             while not (schedule.step() and raw_group.owned(members) == chosen.members):
-                pass
-            print(f"a member left: all partitions had owners after {time.monotonic() - started:.2f} s (goal: {schedule.interval_s + 1} s)")
+                require(time.monotonic() - started < 60, "a partition has no owner")
+            took_s, goal_s = time.monotonic() - started, schedule.interval_s + 1
+            print(f"a member left: all partitions had owners after {took_s:.2f} s (goal: {goal_s} s)")
+            require(took_s <= goal_s, "the goal is missed")
 
 
 if __name__ == "__main__":

@@ -56,6 +56,7 @@ GOALS = (
     Goal("transactions-100x1k", "overhead", "≤", 0.05),
     Goal("transactions-100x1k", "overhead", "≤", 0.03),
     Goal("compaction", "clean_mb_per_cpu_s", "≥", 150),
+    Goal("groups", "cpu_us_per_commit", "≤", 25),
     Goal("restarts", "after_stop_s", "≤", 1),
     Goal("restarts", "after_kill_s", "≤", 3),
     *_hot("replicated", 0.40, 1.5),

@@ -5,6 +5,7 @@ import json
 import re
 import sys
 import tempfile
+import time
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "lib"))
@@ -16,6 +17,8 @@ from checks import Suite, equal, require, wait_until  # noqa: E402
 from kafka_tools import tool  # noqa: E402
 from raw_group import Member, settle  # noqa: E402
 from remote import Remote  # noqa: E402
+
+TOPIC_ID = r"TopicId: (\S+)"
 
 
 class Tools:
@@ -32,8 +35,8 @@ class Tools:
     def groups(self, *arguments, **options):
         return tool("ConsumerGroupCommand", *self.server, *arguments, **options)
 
-    def get_offsets(self, time, topic="tools"):
-        lines = tool("GetOffsetShell", *self.server, "--topic", topic, "--time", time).split()
+    def get_offsets(self, when, topic="tools"):
+        lines = tool("GetOffsetShell", *self.server, "--topic", topic, "--time", when).split()
         return [int(each.rsplit(":", 1)[1]) for each in sorted(lines) if each.startswith(f"{topic}:") and each.rsplit(":", 1)[1]]
 
     def consume(self, *arguments):
@@ -51,6 +54,7 @@ class Tools:
                 ("kafka-consumer-groups: list, describe", self.describe_groups),
                 ("kafka-consumer-groups: a consumer group", self.consumer_group),
                 ("kafka-consumer-groups: reset by offset and time, export, import", self.export_offsets),
+                ("kafka-consumer-groups and kafka-get-offsets: a time in the middle of a partition", self.offsets_by_time),
                 ("kafka-consumer-groups: reset-offsets, delete-offsets, delete", self.reset_groups),
                 ("kafka-configs: topic", self.topic_configs),
                 ("kafka-configs: broker", self.broker_configs),
@@ -72,6 +76,9 @@ class Tools:
         equal(len(re.findall(r"Partition: \d+\s+Leader: \d+\s+Replicas: \d+\s+Isr: \d+", output)), 3, "partitions with a leader")
         equal(self.topics("--describe", "--unavailable-partitions").strip(), "", "unavailable partitions")
         equal(self.topics("--describe", "--under-replicated-partitions").strip(), "", "under-replicated partitions")
+        equal(self.topics("--describe", "--topic", "tools", "--under-min-isr-partitions").strip(), "", "partitions below the minimum")
+        equal(self.topics("--describe", "--topic", "tools", "--at-min-isr-partitions").count("Partition:"), 3, "partitions at the minimum")
+        require("Topic: tools" in (found := self.topics("--describe", f"--topic-id={re.search(TOPIC_ID, output)[1]}", "--topics-with-overrides")), found)
 
     def alter(self):
         self.topics("--create", "--topic", "altered")
@@ -158,12 +165,23 @@ class Tools:
         equal(reset(*topic, "--to-current", "--dry-run"), [1, 2, 3], "imported offsets")
         require("success" in (output := self.groups("--delete", "--group", "modern")), output)
 
+    def offsets_by_time(self):
+        def reset(*arguments):
+            output = self.groups("--reset-offsets", "--group", "timed", "--topic", "timed", "--export", *arguments)
+            return int(re.search(r"^timed,0,(\d+)$", output, re.MULTILINE)[1])
+
+        now, hour = int(time.time()), 3600
+        load.create(self.broker, "timed", 1)
+        load.send(self.broker, "timed", [{"partition": 0, "key": None, "value": "x", "headers": [], "timestamp": (now - age * hour) * 1000} for age in (8, 6, 4, 2)])
+        equal(self.get_offsets((now - 7 * hour) * 1000, "timed"), [1], "the offset of seven hours ago")
+        equal(reset("--by-duration", "PT3H", "--dry-run"), 3, "the offset of three hours ago")
+        equal(reset("--to-datetime", time.strftime("%Y-%m-%dT%H:%M:%S.000Z", time.gmtime(now - 5 * hour)), "--execute"), 2, "the offset of five hours ago")
+        require(re.search(r"^timed\s+timed\s+0\s+2\s+4\s+2", output := self.groups("--describe", "--all-groups"), re.MULTILINE), output)
+
     def reset_groups(self):
         self.groups("--reset-offsets", "--group", "shell", "--topic", "tools", "--to-earliest", "--execute")
         rows = re.findall(r"^shell\s+tools\s+\d\s+(\d+)\s+\d+\s+(\d+)", self.groups("--describe", "--group", "shell"), re.MULTILINE)
         equal((sum(int(row[0]) for row in rows), sum(int(row[1]) for row in rows)), (0, 300), "offsets and lag after the reset")
-        self.groups("--reset-offsets", "--group", "shell", "--topic", "tools:0", "--shift-by", 5, "--execute")
-        self.groups("--reset-offsets", "--group", "shell", "--topic", "tools:1", "--to-datetime", "2020-01-01T00:00:00.000", "--execute")
         require("Successful" in self.groups("--delete-offsets", "--group", "shell", "--topic", "tools:2"), "delete-offsets")
         output = self.groups("--delete", "--group", "shell")
         require("success" in output, output)
@@ -171,7 +189,9 @@ class Tools:
 
     def topic_configs(self):
         entity = ("--entity-type", "topics", "--entity-name", "tools")
-        self.configs("--alter", *entity, "--add-config", "max.message.bytes=123456,segment.bytes=2097152")
+        path = Path(self.folder) / "topic.properties"
+        path.write_text("max.message.bytes=123456\nsegment.bytes=2097152\n")
+        self.configs("--alter", *entity, "--add-config-file", path)
         output = wait_until(lambda: (lambda text: text if "max.message.bytes=123456" in text else None)(self.configs("--describe", *entity)), "the new values", 20)
         require("segment.bytes=2097152" in output and "DYNAMIC_TOPIC_CONFIG" in output, output)
         self.configs("--alter", *entity, "--delete-config", "segment.bytes")
@@ -209,6 +229,9 @@ class Tools:
         has_level(0)
         features("upgrade", "--feature", "group.version=1")
         has_level(1)
+        if self.broker.kind in ("strandline", "cluster"):
+            output = tool("FeatureCommand", *self.server, "upgrade", "--release-version", "4.0", may_fail=True)
+            require("metadata.version" in output and "was upgraded" not in output, output)
 
     def delete_records(self):
         ends = self.get_offsets(-1)
