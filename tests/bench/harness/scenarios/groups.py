@@ -45,6 +45,20 @@ def commit(each, topic, failures):
         failures.append(error)
 
 
+def leave(members):
+    """Closes the members once they own nothing. librdkafka can hang in `close` if it handles a rebalance there (its issue 4884)."""
+    def own_nothing():
+        for each in members:
+            each.poll(0.005)
+        return not any(each.assignment() for each in members)
+
+    for each in members:
+        each.unsubscribe()
+    wait_until(own_nothing, "the members to give up their partitions", 60)
+    for each in members:
+        each.close()
+
+
 def groups(bench, broker):
     topic = bench.fresh_topic("groups")
     clients.create_hot(broker, topic, PARTITIONS)
@@ -65,8 +79,7 @@ def groups(bench, broker):
         if last != COMMITS - 1:
             raise Failed(f"the last commit was {COMMITS - 1}, the group has {last}")
     finally:
-        for each in members:
-            each.close()
+        leave(members)
     clients.delete(broker, topic)
     commits = MEMBERS * COMMITS
     return {"gather_s": took, "commits_per_s": commits / seconds, "cpu_us_per_commit": span.cpu_s / commits * 1e6, "peak_mib": span.peak_bytes / 2**20}
