@@ -3,7 +3,7 @@
 use bytes::Bytes;
 
 use super::http_faults::upload;
-use super::server::{Server, error, object, reply, store, with_headers};
+use super::server::{Reply, Server, error, object, reply, store, with_headers};
 use crate::PutNew;
 use crate::options::ServerSideEncryption;
 
@@ -80,9 +80,8 @@ async fn azure_suffix_is_read_as_a_bounded_range() {
     assert_eq!(bucket.get_suffix("k", 2).await.unwrap().bytes, "45");
 }
 
-#[tokio::test]
-async fn azure_listing_is_right_if_the_store_ignores_its_start() {
-    let (server, bucket) = store("az").await;
+/// Returns a page of an Azure listing. `next` is empty on the last page.
+fn azure_page(names: impl IntoIterator<Item = u32>, next: &str) -> Reply {
     let blob = |name| {
         format!(
             "<Blob><Name>p/{name}</Name><Properties><Content-Length>1</Content-Length>\
@@ -90,14 +89,29 @@ async fn azure_listing_is_right_if_the_store_ignores_its_start() {
              <Content-Type>x</Content-Type></Properties></Blob>"
         )
     };
-    let page = |names: [u8; 2], next| {
-        let blobs = names.map(blob).concat();
-        reply(
-            200,
-            &format!("<R><Blobs>{blobs}</Blobs><NextMarker>{next}</NextMarker></R>"),
-        )
-    };
-    server.on("comp=list", [page([1, 2], "more"), page([3, 4], "")]);
+    let blobs: String = names.into_iter().map(blob).collect();
+    let page = format!("<R><Blobs>{blobs}</Blobs><NextMarker>{next}</NextMarker></R>");
+    reply(200, &page)
+}
+
+#[tokio::test]
+async fn azure_lists_every_object_once_with_one_request_per_page() {
+    let (server, bucket) = store("az").await;
+    // Azure returns 5,000 objects, and includes the one that the listing starts from.
+    server.on("startFrom=p%2F14998", [azure_page(14_998..19_998, "more")]);
+    server.on("startFrom=p%2F19997", [azure_page(19_997..20_100, "")]);
+    server.on("comp=list", [azure_page(10_000..15_000, "more")]);
+    let listed = bucket.list("", None).await.unwrap();
+    let names = listed.iter().map(|o| o.key.parse::<u32>().unwrap());
+    assert!(names.eq(10_000..20_100));
+    assert_eq!(server.requests("comp=list").len(), 3);
+}
+
+#[tokio::test]
+async fn azure_listing_is_right_if_the_store_ignores_its_start() {
+    let (server, bucket) = store("az").await;
+    let pages = [azure_page([1, 2], "more"), azure_page([3, 4], "")];
+    server.on("comp=list", pages);
     let listed = bucket.list("", Some("2")).await.unwrap();
     assert_eq!(
         listed.iter().map(|o| &*o.key).collect::<Vec<_>>(),
