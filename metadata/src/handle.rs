@@ -353,6 +353,18 @@ impl Metadata {
             .await
     }
 
+    /// Like [`Metadata::raise_leader_epochs`], but retries until a controller decides. A repeated
+    /// request only raises the epochs further.
+    pub async fn raise_leader_epochs_at_startup(
+        &self,
+        id: BrokerId,
+        epoch: i64,
+        by: u32,
+    ) -> Result<(), RequestError> {
+        let request = RaiseLeaderEpochs { id, epoch, by };
+        self.inner.member.submit_until_decided(request).await
+    }
+
     /// Stores or removes SCRAM credentials. Returns one result per change, in request order.
     pub async fn alter_scram(
         &self,

@@ -307,6 +307,28 @@ async fn stopped_controller_fails_over_quickly_and_catches_up_after_restart() {
     }
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_starting_broker_raises_its_leader_epochs_once_the_quorum_returns() {
+    let mut cluster = Cluster::new();
+    let mut nodes = cluster.start_all().await;
+    let metadata = nodes[&1].metadata.clone();
+    let epoch = cluster.try_register(&metadata, 1).await.unwrap();
+    for id in [2, 3] {
+        nodes.remove(&id).unwrap().stop().await;
+    }
+    let outage = async {
+        // A request without retries fails during the outage.
+        let raised = metadata.raise_leader_epochs(BrokerId(1), epoch, 1).await;
+        assert!(raised.is_err());
+        nodes.insert(2, cluster.start(2).await.unwrap());
+    };
+    let at_startup = metadata.raise_leader_epochs_at_startup(BrokerId(1), epoch, 1);
+    assert_eq!(tokio::join!(at_startup, outage).0, Ok(()));
+    for (_, node) in nodes {
+        node.stop().await;
+    }
+}
+
 //
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn broker_is_fenced_quickly_even_if_its_listener_closes_late() {

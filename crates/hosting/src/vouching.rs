@@ -119,7 +119,7 @@ pub async fn raise_epochs_above_logs(
             "the metadata is older than the logs (a restored backup?): raising the leader epochs"
         );
         metadata
-            .raise_leader_epochs(node_id, broker_epoch, by)
+            .raise_leader_epochs_at_startup(node_id, broker_epoch, by)
             .await?;
     }
     Ok(())
@@ -137,7 +137,7 @@ pub async fn skip_lost_epochs(
 ) -> Result<(), RequestError> {
     let by = 256 + u32::from(strandline_env::random::<u8>());
     metadata
-        .raise_leader_epochs(node_id, broker_epoch, by)
+        .raise_leader_epochs_at_startup(node_id, broker_epoch, by)
         .await
 }
 
