@@ -285,12 +285,16 @@ impl Connection {
         assert_eq!(self.socket.peek(&mut [0]).unwrap(), 1);
     }
 
-    /// Sends bytes until all are written or the broker stops reading.
-    pub(crate) fn send_until_blocked(&mut self, bytes: &[u8]) {
+    /// Sends bytes until all are written or the broker stops reading. Returns the unsent bytes.
+    pub(crate) fn send_until_blocked<'b>(&mut self, mut bytes: &'b [u8]) -> &'b [u8] {
         let a_while = Duration::from_millis(100);
         self.socket.set_write_timeout(Some(a_while)).unwrap();
         // A timeout is expected here.
-        let _ = self.socket.write_all(bytes);
+        while let Ok(sent @ 1..) = self.socket.write(bytes) {
+            bytes = &bytes[sent..];
+        }
+        self.socket.set_write_timeout(Some(TIMEOUT)).unwrap();
+        bytes
     }
 
     /// Returns whether the connection is still open, by trying to send one byte.
@@ -299,6 +303,14 @@ impl Connection {
         let written = self.socket.write(&[0]);
         self.socket.set_nonblocking(false).unwrap();
         written.map_or_else(|e| e.kind() == ErrorKind::WouldBlock, |n| n == 1)
+    }
+
+    /// Returns `true` if the broker has neither responded nor closed the connection.
+    pub(crate) fn is_waiting(&self) -> bool {
+        self.socket.set_nonblocking(true).unwrap();
+        let peeked = self.socket.peek(&mut [0]);
+        self.socket.set_nonblocking(false).unwrap();
+        peeked.is_err_and(|e| e.kind() == ErrorKind::WouldBlock)
     }
 
     /// Reads until the broker closes the connection.

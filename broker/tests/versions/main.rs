@@ -88,6 +88,13 @@ fn topic_id(broker: &Broker, name: &str) -> uuid::Uuid {
 }
 
 fn produce(broker: &Broker, version: i16, name: &str, records: Bytes) -> (i16, i64) {
+    let request = produce_request(broker, version, name, records);
+    let response: m::ProduceResponse = broker.call(version, &request);
+    let partition = &response.responses[0].partition_responses[0];
+    (partition.error_code, partition.base_offset)
+}
+
+fn produce_request(broker: &Broker, version: i16, name: &str, records: Bytes) -> m::ProduceRequest {
     let partition = m::produce_request::PartitionProduceData::default()
         .with_index(0)
         .with_records(Some(records));
@@ -98,13 +105,10 @@ fn produce(broker: &Broker, version: i16, name: &str, records: Bytes) -> (i16, i
     } else {
         topic.name = topic_name(name);
     }
-    let request = m::ProduceRequest::default()
+    m::ProduceRequest::default()
         .with_acks(-1)
         .with_timeout_ms(5000)
-        .with_topic_data(vec![topic]);
-    let response: m::ProduceResponse = broker.call(version, &request);
-    let partition = &response.responses[0].partition_responses[0];
-    (partition.error_code, partition.base_offset)
+        .with_topic_data(vec![topic])
 }
 
 fn fetch(broker: &Broker, version: i16, name: &str, offset: i64) -> m::FetchResponse {

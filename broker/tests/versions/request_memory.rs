@@ -10,7 +10,7 @@ use strandline_wire::Encodable;
 use strandline_wire::messages as m;
 
 use crate::client::{Broker, Connection, frame, topic_name};
-use crate::{create_topic, fetch_request, produce};
+use crate::{create_topic, fetch_request, produce, produce_request};
 
 const MIB: usize = 1 << 20;
 /// A generous allowance for the broker's memory other than requests and responses.
@@ -78,6 +78,76 @@ fn stalled_clients_are_disconnected_when_memory_is_needed() {
             "no stalled client was disconnected"
         );
     }
+}
+
+/// Returns a fetch that waits for a day. `padding_bytes` makes the request larger.
+fn long_poll(broker: &Broker, padding_bytes: usize) -> Bytes {
+    let mut request = fetch_request(broker, 12, "empty", 0);
+    (request.min_bytes, request.max_wait_ms) = (1, 86_400_000);
+    let padding = Bytes::from(vec![0; padding_bytes]);
+    request.unknown_tagged_fields.insert(99, padding);
+    let mut body = BytesMut::new();
+    request.encode(&mut body, 12).unwrap();
+    frame(1, 12, 2, &body)
+}
+
+#[test]
+fn requests_that_follow_a_long_poll_hold_no_memory() {
+    let broker = Broker::start(&[
+        "queued.max.request.bytes=8388608",
+        "socket.request.max.bytes=4194304",
+    ]);
+    create_topic(&broker, 5, "t", 1);
+    create_topic(&broker, 5, "empty", 1);
+    // Each kind could fill the budget: a few large requests, or many that are just small enough to
+    // be read without a share.
+    let mut waiting = Vec::new();
+    for (value_bytes, count) in [(MIB - 1000, 8), (60_000, 100)] {
+        let mut body = BytesMut::new();
+        let request = produce_request(&broker, 9, "t", batch(value_bytes));
+        request.encode(&mut body, 9).unwrap();
+        let mut connection = broker.connect();
+        connection.send_bytes(&long_poll(&broker, 0));
+        let requests = frame(0, 9, 2, &body).repeat(count);
+        let unsent = connection.send_until_blocked(&requests).to_vec();
+        waiting.push((connection, unsent, count));
+    }
+    assert_eq!(produce(&broker, 9, "t", batch(MIB - 1000)).0, 0);
+    // No request is lost: the first record ends the fetches, and the others follow.
+    assert_eq!(produce(&broker, 9, "empty", batch(10)).0, 0);
+    for (mut connection, unsent, count) in waiting {
+        connection.send_bytes(&unsent);
+        let _: m::FetchResponse = connection.receive(12, 1);
+        for _ in 0..count {
+            let response: m::ProduceResponse = connection.receive(9, 1);
+            assert_eq!(response.responses[0].partition_responses[0].error_code, 0);
+        }
+    }
+}
+
+#[test]
+fn a_large_long_poll_is_disconnected_when_its_memory_is_needed() {
+    let broker = Broker::start(&[
+        "queued.max.request.bytes=8388608",
+        "socket.request.max.bytes=4194304",
+    ]);
+    create_topic(&broker, 5, "empty", 1);
+    // Together these exceed the budget, but each fits in its connection's free bytes.
+    let mut small = [(); 20].map(|()| broker.connect());
+    for connection in &mut small {
+        connection.send_bytes(&long_poll(&broker, 60_000));
+    }
+    // The budget has room for one of these. The other one waits for it.
+    let mut large = [broker.connect(), broker.connect()];
+    for connection in &mut large {
+        connection.send_bytes(&long_poll(&broker, 700_000));
+    }
+    let deadline = Instant::now() + Duration::from_secs(30);
+    while large.iter().all(Connection::is_waiting) {
+        assert!(Instant::now() < deadline, "no fetch was disconnected");
+        std::thread::yield_now();
+    }
+    assert!(small.iter().all(Connection::is_waiting));
 }
 
 #[test]

@@ -9,6 +9,7 @@ use std::task::{Poll, ready};
 use std::time::Duration;
 
 use strandline_env::Clock;
+use tokio::io::Interest;
 use tokio::net::TcpStream;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
@@ -17,6 +18,9 @@ use crate::request_memory::{FREE_BYTES, Progress, RequestMemory, Share};
 /// Maximum estimated memory of one connection's in-flight requests, in bytes. A single request may
 /// exceed it.
 const MAX_BYTES: usize = 512 << 20;
+/// How long unread requests wait for earlier responses although the client has closed its side. A
+/// producer with `acks=0` may close as soon as it has sent its last requests.
+const CLOSE_GRACE: Duration = Duration::from_secs(30);
 
 /// The requests of a connection whose responses have not been sent.
 #[derive(Debug)]
@@ -52,7 +56,12 @@ impl InFlight {
     /// Returns `true` if the in-flight requests use more than [`FREE_BYTES`]. The connection must
     /// then reserve a share of the broker's request memory.
     pub(crate) fn needs_share(&self) -> bool {
-        MAX_BYTES - self.room.available_permits() > FREE_BYTES
+        self.would_need_share(0)
+    }
+
+    /// Like [`InFlight::needs_share`], with one more request of this weight.
+    pub(crate) fn would_need_share(&self, weight: usize) -> bool {
+        weight.saturating_add(MAX_BYTES - self.room.available_permits()) > FREE_BYTES
     }
 
     /// Returns the number of requests whose responses have not been sent.
@@ -120,6 +129,35 @@ impl<'c> ClientTimeouts<'c> {
     /// Charges a buffer that the connection holds while it waits for the client.
     pub(crate) fn charge(&self, bytes: usize) -> Share {
         self.memory.for_existing_response(bytes)
+    }
+
+    /// Waits for the response to a request that holds `share`. Returns
+    /// [`io::ErrorKind::OutOfMemory`] if that takes too long while other requests need the memory.
+    pub(crate) async fn unless_stalled<T>(
+        &self,
+        response: impl Future<Output = T>,
+        share: &Share,
+    ) -> io::Result<T> {
+        let progress = self.progress();
+        tokio::select! {
+            response = response => Ok(response),
+            () = self.memory.wait_for_stall(&progress, || share.is_needed()) => Err(io::ErrorKind::OutOfMemory.into()),
+        }
+    }
+
+    /// Waits until the responses to all requests are ready. They may not have been sent yet.
+    /// Returns `false` if that takes long and the client has closed its side.
+    pub(crate) async fn earlier_responses(&self, socket: &TcpStream) -> bool {
+        let closed = async {
+            self.clock.sleep(CLOSE_GRACE).await;
+            // The socket is not registered for priority data, so only a close satisfies this interest.
+            socket.ready(Interest::PRIORITY).await
+        };
+        tokio::select! {
+            biased;
+            _ = self.in_flight.room.acquire_many(MAX_BYTES as u32) => true,
+            _ = closed => false,
+        }
     }
 
     /// Waits until the socket is writable.
@@ -194,6 +232,29 @@ mod tests {
     use tokio::net::TcpListener;
 
     use super::*;
+
+    // W-10
+    #[tokio::test]
+    async fn a_closed_connection_waits_for_earlier_responses_only_for_a_while() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let client = TcpStream::connect(listener.local_addr().unwrap());
+        let (client, socket) = (client.await.unwrap(), listener.accept().await.unwrap().0);
+        let (clock, time) = Clock::manual(0);
+        let (memory, in_flight) = (RequestMemory::new(0, clock.clone()), InFlight::default());
+        let timeouts = ClientTimeouts::new(&clock, None, &memory, &in_flight);
+        let request = in_flight.begin(1).await;
+        let mut wait = Box::pin(timeouts.earlier_responses(&socket));
+        assert!(futures::poll!(&mut wait).is_pending());
+        time.advance(CLOSE_GRACE);
+        assert!(futures::poll!(&mut wait).is_pending());
+        drop(client);
+        assert!(!wait.await);
+
+        let mut wait = Box::pin(timeouts.earlier_responses(&socket));
+        assert!(futures::poll!(&mut wait).is_pending());
+        drop(request);
+        assert!(wait.await);
+    }
 
     // W-10
     #[tokio::test]

@@ -86,6 +86,7 @@ impl<S: Service> Connection<S> {
             input: &mut self.input,
             idle_timer: IdleTimer::default(),
             last_read_bytes: 0,
+            produces_in_a_row: 0,
         };
         let read = read.run(&timeouts);
         let write = write_responses(transport, responses, network, &in_flight, &timeouts);

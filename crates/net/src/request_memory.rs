@@ -8,8 +8,9 @@
 //! queue, so a few requests of 100 MB do not delay normal requests.
 //!
 //! A request that already holds a share uses a timeout when it waits for another, so requests
-//! cannot deadlock. A share is held indefinitely only if the client stalls, meaning that it stops
-//! sending or reading. A stalled connection is closed if other requests are waiting for memory.
+//! cannot deadlock. A client *stalls* if it stops sending or reading, or if it makes a large request
+//! wait, such as a fetch with a long timeout. A stalled connection is closed if other requests are
+//! waiting for memory. A request that is queued after a waiting fetch reserves nothing yet.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
@@ -267,6 +268,11 @@ impl Share {
             budget: Arc::clone(budget),
             bytes,
         }
+    }
+
+    /// Returns `true` if other requests wait for the budget that this share belongs to.
+    pub(crate) fn is_needed(&self) -> bool {
+        self.budget.has_waiters()
     }
 
     /// Adjusts the share to the actual size. Growing never waits, because the memory is already in

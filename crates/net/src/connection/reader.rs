@@ -61,6 +61,8 @@ pub(super) struct RequestReader<'c, S: Service> {
     pub(super) input: &'c mut Input<S>,
     pub(super) idle_timer: IdleTimer,
     pub(super) last_read_bytes: usize,
+    /// The number of produce requests since the last other request.
+    pub(super) produces_in_a_row: usize,
 }
 
 impl<S: Service> RequestReader<'_, S> {
@@ -75,14 +77,10 @@ impl<S: Service> RequestReader<'_, S> {
         let mut yields = YieldCounter::default();
         loop {
             // A muted connection must not hold memory that other clients need.
-            let muted_until = self.service.muted_until(&self.input.session);
-            if let Some(end) = muted_until.filter(|_| share.is_none()) {
-                // The box keeps this rare state out of every connection's task.
-                let wait = muting::wait(&self.transport.socket, end, &self.network.clock);
-                match Box::pin(wait).await {
-                    Ok(()) => continue,
-                    Err(e) => return CloseReason::Io(e),
-                }
+            if share.is_none()
+                && let Err(e) = self.wait_while_muted().await
+            {
+                return CloseReason::Io(e);
             }
             match frame_length(&buffer, limit) {
                 Ok(Some(length)) if buffer.len() >= 4 + length => {
@@ -98,7 +96,7 @@ impl<S: Service> RequestReader<'_, S> {
                         // An idle connection holds no buffer.
                         buffer = BytesMut::new();
                     }
-                    if let Err(end) = self.start(frame, share.take()).await {
+                    if let Err(end) = self.start(frame, share.take(), timeouts).await {
                         return end;
                     }
                     continue;
@@ -109,7 +107,11 @@ impl<S: Service> RequestReader<'_, S> {
                         if self.input.placement.moves_for_large_request() {
                             return self.leave_with(buffer);
                         }
-                        share = share_for(self.network, &buffer, length).await;
+                        // The box keeps this state out of every connection's task.
+                        share = match Box::pin(self.share_for(&buffer, length, timeouts)).await {
+                            Ok(share) => share,
+                            Err(end) => return end,
+                        };
                         progress = timeouts.progress();
                     }
                     // Do not trust the announced length. The buffer grows with the bytes received.
@@ -141,6 +143,19 @@ impl<S: Service> RequestReader<'_, S> {
                 Err(e) => return CloseReason::Io(e),
             }
         }
+    }
+
+    async fn wait_while_muted(&mut self) -> io::Result<()> {
+        while let Some(end) = self.service.muted_until(&self.input.session) {
+            // The box keeps this rare state out of every connection's task.
+            Box::pin(muting::wait(
+                &self.transport.socket,
+                end,
+                &self.network.clock,
+            ))
+            .await?;
+        }
+        Ok(())
     }
 
     /// Keeps the bytes that have arrived for the reader on the other threads.
@@ -188,21 +203,37 @@ impl<S: Service> RequestReader<'_, S> {
     }
 
     /// Starts a request that was received completely.
-    async fn start(&mut self, frame: Bytes, mut share: Option<Share>) -> Result<(), CloseReason> {
+    async fn start(
+        &mut self,
+        frame: Bytes,
+        mut share: Option<Share>,
+        timeouts: &ClientTimeouts<'_>,
+    ) -> Result<(), CloseReason> {
         let length = frame.len();
         self.network.metrics.bytes_in(length + 4);
         let (header, body) = parse_header(frame).map_err(CloseReason::Wire)?;
         let api = header.api.api;
+        let weight = weight(api, length);
+        if share.is_none() && self.in_flight.would_need_share(weight) {
+            Box::pin(self.wait_for_long_polls(timeouts)).await?;
+        }
+        self.produces_in_a_row = match api {
+            Api::Produce => self.produces_in_a_row.saturating_add(1),
+            _ => 0,
+        };
         // Reserve the queue slot first, so that responses keep the order of the requests.
         let Ok(permit) = self.slots.reserve().await else {
             return Err(CloseReason::ClosedByClient);
         };
         // Reserve memory before decoding. If the client does not read its responses, the connection
         // then waits here instead of decoding more requests.
-        let Some(room) = self.in_flight.begin(weight(api, length)).await else {
+        let Some(room) = self.in_flight.begin(weight).await else {
             return Err(CloseReason::ClosedByClient);
         };
-        if share.is_none() && self.in_flight.needs_share() {
+        // A small long poll could keep its share for any time, so it gets none. A connection has
+        // only one of these beyond its free bytes, because the next request waits above.
+        let is_small_long_poll = is_long_poll(api) && length <= FREE_BYTES;
+        if share.is_none() && self.in_flight.needs_share() && !is_small_long_poll {
             share = Some(self.network.memory.for_request(Some(api), length).await);
         }
         let Input { login, session, .. } = &mut *self.input;
@@ -218,7 +249,8 @@ impl<S: Service> RequestReader<'_, S> {
             slot.map_err(CloseReason::Wire)?,
             Weight {
                 _room: room,
-                _share: share,
+                share,
+                is_long_poll: is_long_poll(api),
             },
         ));
         if is_last {
@@ -226,13 +258,40 @@ impl<S: Service> RequestReader<'_, S> {
         }
         Ok(())
     }
+
+    /// Reserves memory for a large request that starts with `bytes`. Returns `None` until the API
+    /// key has arrived.
+    async fn share_for(
+        &mut self,
+        bytes: &[u8],
+        length: usize,
+        timeouts: &ClientTimeouts<'_>,
+    ) -> Result<Option<Share>, CloseReason> {
+        let Some(key) = api_key(bytes) else {
+            return Ok(None);
+        };
+        self.wait_for_long_polls(timeouts).await?;
+        // A client that does not read its responses must not hold memory while its queue is full.
+        drop(self.slots.reserve().await);
+        let api = served(key).map(|row| row.api);
+        Ok(Some(self.network.memory.for_request(api, length).await))
+    }
+
+    /// Waits for all earlier responses, unless only produce requests are in flight. A request must
+    /// not hold memory while a fetch delays it, because the client chooses how long that takes.
+    async fn wait_for_long_polls(
+        &mut self,
+        timeouts: &ClientTimeouts<'_>,
+    ) -> Result<(), CloseReason> {
+        let is_ready = self.in_flight.count() <= self.produces_in_a_row
+            || timeouts.earlier_responses(&self.transport.socket).await;
+        is_ready.then_some(()).ok_or(CloseReason::ClosedByClient)
+    }
 }
 
-/// Reserves memory for a large request that starts with `bytes`. Returns `None` until the API key
-/// has arrived.
-async fn share_for(network: &Network, bytes: &[u8], length: usize) -> Option<Share> {
-    let api = served(api_key(bytes)?).map(|row| row.api);
-    Some(network.memory.for_request(api, length).await)
+/// Returns `true` if a client can make the broker delay the response for any time.
+fn is_long_poll(api: Api) -> bool {
+    matches!(api, Api::Fetch | Api::JoinGroup | Api::SyncGroup)
 }
 
 /// Returns the API key of the request that starts with `bytes`, once the key has arrived.

@@ -22,7 +22,9 @@ const COALESCE_BYTES: usize = 256 << 10;
 #[derive(Debug)]
 pub(super) struct Weight {
     pub(super) _room: OwnedSemaphorePermit,
-    pub(super) _share: Option<Share>,
+    pub(super) share: Option<Share>,
+    /// The client chooses how long the request waits.
+    pub(super) is_long_poll: bool,
 }
 
 pub(super) type QueuedResponse = (Slot, Weight);
@@ -44,7 +46,11 @@ pub(super) async fn write_responses(
                 None => return Ok(()),
             },
         };
-        let mut outcome = slot.outcome().await;
+        let mut outcome = match weight.share.as_ref().filter(|_| weight.is_long_poll) {
+            // The box keeps this rare state out of every connection's task.
+            Some(share) => Box::pin(timeouts.unless_stalled(slot.outcome(), share)).await?,
+            None => slot.outcome().await,
+        };
         let mut completed = 0;
         loop {
             completed += 1;
