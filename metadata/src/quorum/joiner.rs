@@ -115,21 +115,13 @@ impl Joiner<'_> {
             last_entry: last_entry.map_or(-1, |last| i64::try_from(last).unwrap_or(i64::MAX)),
             is_copy: self.options.directory.raft_id().is_copy,
             votes_alone: quorum.node.votes_alone(),
+            is_forming: self.service.is_raft_enabled(),
         };
         match rejoin_step(&log, statuses) {
             RejoinStep::Enter => Ok(Next::Enter),
             RejoinStep::Renew => Ok(Next::Renew),
             RejoinStep::Wait(why) => Ok(Next::Retry(why)),
-            RejoinStep::Join(leaders) => {
-                // The leader uses `last_entry` to detect that this node has lost entries. That
-                // value may be stale once replication has started, so send `u64::MAX` to skip the
-                // check.
-                let last_entry = match self.service.is_raft_enabled() {
-                    true => Some(u64::MAX),
-                    false => last_entry,
-                };
-                self.join(&leaders, own.raft_id, last_entry).await
-            }
+            RejoinStep::Join(leaders) => self.join(&leaders, own.raft_id, last_entry).await,
         }
     }
 
@@ -214,6 +206,12 @@ impl Joiner<'_> {
         raft_id: u64,
         last_entry: Option<u64>,
     ) -> Result<Next, OpenError> {
+        // The leader uses `last_entry` to detect that this node has lost entries. That value may be
+        // stale once replication has started, so send `u64::MAX` to skip the check.
+        let last_entry = match self.service.is_raft_enabled() {
+            true => Some(u64::MAX),
+            false => last_entry,
+        };
         let call = Call::Join {
             raft_id,
             voter: self.own.to_string(),

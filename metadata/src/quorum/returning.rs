@@ -22,8 +22,11 @@ pub(super) struct OwnLog {
     pub(super) last_entry: i64,
     /// Whether the directory was copied or restored.
     pub(super) is_copy: bool,
-    /// Whether the membership in the log lists this node as the only voter.
+    /// Whether the membership in the log lists no other voter.
     pub(super) votes_alone: bool,
+    /// Whether this process has just helped to form the cluster. It may have voted, but may not have
+    /// received the membership yet.
+    pub(super) is_forming: bool,
 }
 
 /// The next step for a rejoining voter.
@@ -66,7 +69,7 @@ pub(super) fn rejoin_step(own: &OwnLog, statuses: &[(VoterAddress, Option<Status
         ));
     }
     if leaders().next().is_some() {
-        if own.is_copy || own.votes_alone {
+        if own.is_copy || own.votes_alone && !own.is_forming {
             return RejoinStep::Renew;
         }
         return RejoinStep::Join(leaders().map(|(voter, _)| voter.address.clone()).collect());
@@ -90,6 +93,7 @@ mod tests {
         last_entry: 100,
         is_copy: false,
         votes_alone: false,
+        is_forming: false,
     };
 
     fn address(node: i32) -> String {
@@ -119,6 +123,19 @@ mod tests {
 
     fn leads(node: i32) -> impl FnOnce(&mut Status) {
         move |status| status.leader = Some(address(node))
+    }
+
+    #[test]
+    fn a_voter_of_a_new_cluster_keeps_its_id_before_it_has_the_membership() {
+        let statuses = [voter_status(1, |status| status.leader = Some(address(1)))];
+        let own = OwnLog {
+            last_entry: -1,
+            votes_alone: true,
+            is_forming: true,
+            ..OWN
+        };
+        let join = RejoinStep::Join(vec![address(1)]);
+        assert_eq!(rejoin_step(&own, &statuses), join);
     }
 
     #[test]
