@@ -126,7 +126,8 @@ def beside(process, processor, measure):
 
 def isolation(server, link, broker, records, scale, rounds):
     ours, theirs = sorted(os.sched_getaffinity(0))[:2]
-    link.bytes_per_s, link.latency_s = 200e6 / scale, 0
+    # The link has some room above the goal of 200 MB/s, because the replay needs a moment to start.
+    link.bytes_per_s, link.latency_s = 220e6 / scale, 0
     # A kernel without preemption makes the producer wait for each system call of the proxy and of the consumer. Keep them short.
     link.piece_bytes = 64 << 10
     os.environ |= {"MALLOC_MMAP_THRESHOLD_": str(32 * MIB), "MALLOC_TRIM_THRESHOLD_": str(2000 * MIB)}
@@ -156,7 +157,7 @@ def isolation(server, link, broker, records, scale, rounds):
             print(f"       p99 {alone:.2f} ms alone, {control:.2f} ms in the control, {replaying:.2f} ms beside {speed:.0f} MB/s", flush=True)
         to_alone, to_control, floor, speed = map(statistics.median, zip(*found))
         report(f"{producer.__name__}: p99 beside a replay of {speed:.0f} MB/s is {to_alone:.2f} of p99 alone (goal 1.5), and {to_control:.2f} of the control; "
-               f"the control is {floor:.2f} of p99 alone", to_alone <= 1.5 and speed * 1e6 >= 0.9 * link.bytes_per_s)
+               f"the control is {floor:.2f} of p99 alone", to_alone <= 1.5 and speed >= 200 / scale)
 
 
 def main():
