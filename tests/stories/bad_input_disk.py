@@ -129,12 +129,13 @@ def pipelined(suite):
 
 
 def everything(suite):
-    """The log, metadata, cache and bucket share one disk, which fills up during uploads."""
+    """The log, metadata, cache and bucket share one disk, which fills up during uploads. A cluster has its bucket on another disk."""
     with SmallDisk(64) as disk, brokers.inspected(data_dir=disk.path / "broker") as broker, suite.story():
         load.create(broker, "tiered", retention_ms=-1, local_retention_ms=1000, segment_bytes=1 << 20, remote_storage_enable="true")
-        with suite.check("full data directory, with uploads: produce is rejected", needed=True):
+        with suite.check("full data directory, with uploads: produce is rejected, unless the uploads free space in time", needed=True):
             places, error = fill(broker, "tiered", 0)
-            require(error in (STORAGE_ERROR, 44), f"error {error} after {len(places)} records")
+            # With the bucket on another disk, the broker may delete its tiered segments between two requests.
+            require(error in (STORAGE_ERROR, 44) or broker.followers and error == 0, f"error {error} after {len(places)} records")
         with suite.check("full data directory: the broker resumes when space is available, and nothing acknowledged is lost"):
             require(broker.running, broker.log_tail())
             refused = {max(places) + 1}
@@ -160,8 +161,9 @@ def freed(suite):
             require(error in (STORAGE_ERROR, 44), f"error {error} after {len(places)} records")
             return places
 
+        # A cluster has its bucket on another disk, so a tiered topic would not keep this disk full.
         for topic in ("large", "kept"):
-            load.create(broker, topic, retention_ms=-1, segment_bytes=1 << 20, remote_storage_enable="true")
+            load.create(broker, topic, retention_ms=-1, segment_bytes=1 << 20, remote_storage_enable="false" if broker.followers else "true")
         with suite.check("full data directory: the broker starts without any free space", needed=True):
             kept, _ = fill(broker, "kept", 0, most=20)
             places = fill_up("large", 1000)
