@@ -68,15 +68,16 @@ pub(super) fn rejoin_step(own: &OwnLog, statuses: &[(VoterAddress, Option<Status
              quorum, empty this metadata directory; to keep the recovered metadata, stop the other voters"
         ));
     }
+    let was_alone = own.votes_alone && !own.is_forming;
     if leaders().next().is_some() {
-        if own.is_copy || own.votes_alone && !own.is_forming {
+        if own.is_copy || was_alone {
             return RejoinStep::Renew;
         }
         return RejoinStep::Join(leaders().map(|(voter, _)| voter.address.clone()).collect());
     }
     // The log may date from when this node was the only voter, although the quorum has since grown.
     // A member with newer entries reveals that case.
-    let is_outdated = own.votes_alone && members().any(|(_, s)| s.offset > own.last_entry);
+    let is_outdated = was_alone && members().any(|(_, s)| s.offset > own.last_entry);
     let is_only_copy = own.votes_alone && responses().count() == statuses.len();
     if is_outdated || own.is_copy && !is_only_copy {
         return RejoinStep::Wait(OUTDATED.to_owned());
@@ -136,6 +137,9 @@ mod tests {
         };
         let join = RejoinStep::Join(vec![address(1)]);
         assert_eq!(rejoin_step(&own, &statuses), join);
+        // During an election, the others' newer entries do not make it an outdated copy.
+        let electing = [voter_status(1, |_| ())];
+        assert_eq!(rejoin_step(&own, &electing), RejoinStep::Enter);
     }
 
     #[test]
