@@ -22,6 +22,12 @@ const MAX_BYTES: usize = 512 << 20;
 /// producer with `acks=0` may close as soon as it has sent its last requests.
 const CLOSE_GRACE: Duration = Duration::from_secs(30);
 
+/// Waits until the client has closed its side, even if unread requests precede the close.
+pub(crate) async fn closed_by_client(socket: &TcpStream) {
+    // The socket is not registered for priority data, so only a close or an error ends this wait.
+    let _ = socket.ready(Interest::PRIORITY).await;
+}
+
 /// The requests of a connection whose responses have not been sent.
 #[derive(Debug)]
 pub(crate) struct InFlight {
@@ -138,10 +144,9 @@ impl<'c> ClientTimeouts<'c> {
         response: impl Future<Output = T>,
         share: &Share,
     ) -> io::Result<T> {
-        let progress = self.progress();
         tokio::select! {
             response = response => Ok(response),
-            () = self.memory.wait_for_stall(&progress, || share.is_needed()) => Err(io::ErrorKind::OutOfMemory.into()),
+            () = self.memory.wait_until_blocking(share) => Err(io::ErrorKind::OutOfMemory.into()),
         }
     }
 
@@ -150,13 +155,12 @@ impl<'c> ClientTimeouts<'c> {
     pub(crate) async fn earlier_responses(&self, socket: &TcpStream) -> bool {
         let closed = async {
             self.clock.sleep(CLOSE_GRACE).await;
-            // The socket is not registered for priority data, so only a close satisfies this interest.
-            socket.ready(Interest::PRIORITY).await
+            closed_by_client(socket).await;
         };
         tokio::select! {
             biased;
             _ = self.in_flight.room.acquire_many(MAX_BYTES as u32) => true,
-            _ = closed => false,
+            () = closed => false,
         }
     }
 

@@ -4,8 +4,9 @@ use std::io;
 use std::time::{Duration, Instant};
 
 use strandline_env::Clock;
-use tokio::io::Interest;
 use tokio::net::TcpStream;
+
+use crate::client_timeouts::closed_by_client;
 
 /// How often a muted connection checks whether its quota still exists.
 const RECHECK: Duration = Duration::from_secs(1);
@@ -23,10 +24,8 @@ pub(crate) async fn wait(socket: &TcpStream, end: Instant, clock: &Clock) -> io:
         clock.sleep_until(until).await;
         return Ok(());
     }
-    // The socket is not registered for priority data, so only a close satisfies this interest.
-    let closed = socket.ready(Interest::PRIORITY);
-    match clock.timeout_at(until, closed).await {
-        Ok(_) => Err(io::Error::other("the client closed a muted connection")),
+    match clock.timeout_at(until, closed_by_client(socket)).await {
+        Ok(()) => Err(io::Error::other("the client closed a muted connection")),
         Err(_) => Ok(()),
     }
 }

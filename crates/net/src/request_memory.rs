@@ -24,6 +24,8 @@ use tokio::sync::{Mutex, Notify};
 pub const FREE_BYTES: usize = 64 << 10;
 /// A client is stalled if it transfers less than [`MIN_PROGRESS_BYTES`] in this time.
 const STALL_TIMEOUT: Duration = Duration::from_secs(5);
+/// A waiting request loses its memory only if no other request gets any for this time.
+const BLOCKED_TIME: Duration = Duration::from_secs(1);
 const MIN_PROGRESS_BYTES: usize = 64 << 10;
 /// Threshold for large requests and responses. Clients with default settings stay below it.
 const LARGE_BYTES: usize = 2 << 20;
@@ -67,6 +69,7 @@ impl RequestMemory {
                 limit,
                 used: AtomicU64::new(0),
                 waiting: AtomicUsize::new(0),
+                served: AtomicU64::new(0),
                 queue: Mutex::new(()),
                 freed: Notify::new(),
                 demand: Arc::clone(&demand),
@@ -158,6 +161,21 @@ impl RequestMemory {
             next_check = self.clock.after(STALL_TIMEOUT);
         }
     }
+
+    /// Completes when a request has held `share` for a long time and its budget is blocked. A short
+    /// wait of others is not enough, because a healthy group member may wait long for its rebalance.
+    pub(crate) async fn wait_until_blocking(&self, share: &Share) {
+        let (progress, budget) = (Progress::new(&self.clock), &share.budget);
+        loop {
+            self.wait_for_stall(&progress, || budget.has_waiters())
+                .await;
+            let served = budget.served.load(Ordering::Relaxed);
+            self.clock.sleep(BLOCKED_TIME).await;
+            if budget.has_waiters() && served == budget.served.load(Ordering::Relaxed) {
+                return;
+            }
+        }
+    }
 }
 
 /// Tracks when a client last made progress.
@@ -192,6 +210,8 @@ struct Budget {
     used: AtomicU64,
     /// Number of waiters, including the waiter at the head of the queue.
     waiting: AtomicUsize,
+    /// Counts the waiters that have got their memory.
+    served: AtomicU64,
     queue: Mutex<()>,
     /// Notified when memory is released while there are waiters.
     freed: Notify,
@@ -227,6 +247,7 @@ impl Budget {
             let mut freed = std::pin::pin!(self.freed.notified());
             freed.as_mut().enable();
             if let Some(share) = self.try_take(bytes) {
+                self.served.fetch_add(1, Ordering::Relaxed);
                 return share;
             }
             freed.await;
@@ -270,11 +291,6 @@ impl Share {
         }
     }
 
-    /// Returns `true` if other requests wait for the budget that this share belongs to.
-    pub(crate) fn is_needed(&self) -> bool {
-        self.budget.has_waiters()
-    }
-
     /// Adjusts the share to the actual size. Growing never waits, because the memory is already in
     /// use.
     pub fn resize(&mut self, bytes: usize) {
@@ -308,6 +324,27 @@ mod tests {
     use super::*;
 
     const MIB: usize = 1 << 20;
+
+    #[tokio::test]
+    async fn a_waiting_request_keeps_its_memory_while_the_others_are_served() {
+        let (clock, time) = Clock::manual(0);
+        let memory = RequestMemory::new(4 << 20, clock);
+        let request = || Box::pin(memory.for_request(None, MIB));
+        let (long_poll, mut other) = (request().await, request().await);
+        let mut blocking = Box::pin(memory.wait_until_blocking(&long_poll));
+        let mut waiter = request();
+        assert!(waiter.as_mut().now_or_never().is_none());
+        for _ in 0..10 {
+            assert!(blocking.as_mut().now_or_never().is_none());
+            time.advance(BLOCKED_TIME);
+            drop(other);
+            other = std::mem::replace(&mut waiter, request()).await;
+            assert!(waiter.as_mut().now_or_never().is_none());
+        }
+        assert!(blocking.as_mut().now_or_never().is_none());
+        time.advance(BLOCKED_TIME);
+        assert!(blocking.now_or_never().is_some());
+    }
 
     #[tokio::test]
     async fn reservations_wait_in_fifo_order_until_memory_is_released() {
