@@ -31,7 +31,8 @@ const DEBT_FACTOR: u32 = 5;
 const MAX_DEBT: Duration = Duration::from_millis(400);
 
 thread_local! {
-    /// `None` unless this is a background thread.
+    static IS_LOW: Cell<bool> = const { Cell::new(false) };
+    /// `None` before the thread's first yield.
     static DEBT: Cell<Option<Debt>> = const { Cell::new(None) };
 }
 
@@ -57,8 +58,7 @@ impl Priority {
         match self {
             Self::Low { niceness } => {
                 lower_priority(niceness);
-                let paid_at = system_instant();
-                DEBT.set(Some(Debt { paid_at }));
+                IS_LOW.set(true);
             }
             Self::Batch => batch_policy::apply(),
         }
@@ -159,10 +159,17 @@ impl Drop for Threads {
     }
 }
 
-/// Lets waiting threads run first. Does nothing outside a [`Background`] thread.
+/// Lets waiting threads run first. Does nothing outside a low-priority [`Background`] thread.
 pub fn yield_processor() {
-    let Some(debt) = DEBT.get() else { return };
+    if IS_LOW.get() {
+        yield_on_any_thread();
+    }
+}
+
+/// Like [`yield_processor`], for bulk work that runs on a thread with normal priority.
+pub fn yield_on_any_thread() {
     let before = system_instant();
+    let debt = DEBT.get().unwrap_or(Debt { paid_at: before });
     if debt.allows_yield(before) {
         std::thread::yield_now();
         DEBT.set(Some(debt.after_yield(before, system_instant())));

@@ -21,7 +21,7 @@ mod retry;
 mod shutdown;
 mod tasks;
 
-pub use background::{Background, yield_processor};
+pub use background::{Background, yield_on_any_thread, yield_processor};
 pub use clock::{Clock, ManualClock, TimedOut};
 pub use machine::{disk_free_bytes, host_name, memory_bytes, open_file_limit};
 pub use pools::{Pool, PoolError, PoolOptions};

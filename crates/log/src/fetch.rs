@@ -112,6 +112,41 @@ impl LogRead {
         Ok(batches)
     }
 
+    /// Joins the parts into one buffer, and returns it. Calls `pause` after about every `step_bytes`.
+    /// Fails on a read error.
+    pub fn join(&mut self, step_bytes: usize, pause: impl Fn()) -> Result<Bytes, LogError> {
+        let (mut bytes, mut paused_at) = (Vec::with_capacity(self.size_in_bytes), 0);
+        let mut after_step = |len: usize| {
+            if len - paused_at >= step_bytes {
+                paused_at = len;
+                pause();
+            }
+        };
+        for part in &self.parts {
+            match part {
+                FetchPart::Batch(batch) => {
+                    bytes.extend_from_slice(batch.head());
+                    bytes.extend_from_slice(batch.body());
+                }
+                FetchPart::Bytes(more) => bytes.extend_from_slice(more),
+                FetchPart::File(slice) => {
+                    for done in (0..slice.len).step_by(step_bytes.max(1)) {
+                        let start = bytes.len();
+                        bytes.resize(start + step_bytes.clamp(1, slice.len - done), 0);
+                        let position = slice.position + done as u64;
+                        let read = slice.file.read_exact_at(&mut bytes[start..], position);
+                        read.map_err(|e| LogError::io("read", "segment", e))?;
+                        after_step(bytes.len());
+                    }
+                }
+            }
+            after_step(bytes.len());
+        }
+        let bytes = Bytes::from(bytes);
+        self.parts = vec![FetchPart::Bytes(bytes.clone())];
+        Ok(bytes)
+    }
+
     pub(crate) fn add_tail(&mut self, read: TailRead) {
         self.size_in_bytes += read.size;
         if !read.batches.is_empty() {
@@ -119,5 +154,35 @@ impl LogRead {
         }
         self.parts
             .extend(read.batches.into_iter().map(FetchPart::Batch));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+
+    use super::*;
+
+    #[test]
+    fn join_keeps_all_bytes_in_order_and_pauses_between_steps() {
+        let content: Vec<u8> = (0..=255).collect();
+        let file = Arc::new(tempfile::tempfile().unwrap());
+        file.write_all_at(&content, 0).unwrap();
+        let slice = |position, len| {
+            let file = Arc::clone(&file);
+            FetchPart::File(FileSlice {
+                file,
+                position,
+                len,
+            })
+        };
+        let (mut read, pauses) = (LogRead::empty(0), Cell::new(0));
+        let between = FetchPart::Bytes(content[105..110].to_vec().into());
+        read.parts = vec![slice(10, 95), between, slice(110, 20)];
+        let bytes = read.join(10, || pauses.set(pauses.get() + 1)).unwrap();
+        assert_eq!((&bytes[..], pauses.get()), (&content[10..130], 12));
+
+        read.parts = vec![slice(250, 7)];
+        assert!(read.join(10, || ()).is_err());
     }
 }

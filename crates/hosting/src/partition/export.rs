@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
+use strandline_env::yield_on_any_thread;
 use strandline_log::{Log, LogError};
 use strandline_recovery::{Content, ExportedLog, Packer, RecoveryError, Resume, Update};
 use strandline_tiering::{RemotePartition, TieringError};
@@ -17,6 +18,8 @@ use crate::host::Host;
 use crate::partition::Partition;
 
 const READ_BYTES: usize = 4 << 20;
+/// Other threads can run after this many bytes were read or checked.
+const STEP_BYTES: usize = 256 << 10;
 /// A compacted log is exported again once its pieces exceed twice its size by this much.
 const SLACK_BYTES: u64 = 1 << 20;
 /// After an outage, a partition uploads its backlog once, to its chain, if it exceeds a segment by this much.
@@ -310,20 +313,24 @@ type Batches = (Bytes, Range<Offset>, LeaderEpoch);
 /// Returns the first batches of `range`. Blocks.
 fn read(log: &Log, range: Range<Offset>) -> Result<Batches, ExportError> {
     let from = range.start.max(log.local_log_start_offset());
-    let read = log.read(from, READ_BYTES, range.end, true)?;
+    let mut read = log.read(from, READ_BYTES, range.end, true)?;
+    let bytes = read.join(STEP_BYTES, yield_on_any_thread)?;
     let batches = read.batches()?;
     let (Some(first), Some(last)) = (batches.first(), batches.last()) else {
         return Err(DELETED);
     };
-    let mut bytes = Vec::with_capacity(read.size_in_bytes);
+    let mut checked = 0;
     for batch in &batches {
         batch.verify_crc().map_err(|error| LogError::Corrupt {
             path: log.folder().to_owned(),
             reason: error.to_string(),
         })?;
-        bytes.extend_from_slice(batch.head());
-        bytes.extend_from_slice(batch.body());
+        checked += batch.size_in_bytes();
+        if checked >= STEP_BYTES {
+            checked = 0;
+            yield_on_any_thread();
+        }
     }
     let offsets = from.min(first.header().base_offset)..last.header().next_offset();
-    Ok((bytes.into(), offsets, last.header().partition_leader_epoch))
+    Ok((bytes, offsets, last.header().partition_leader_epoch))
 }
