@@ -6,6 +6,7 @@ import contextlib
 import functools
 import json
 import os
+import re
 import statistics
 import subprocess
 import sys
@@ -124,6 +125,15 @@ def beside(process, processor, measure):
         process.communicate()
 
 
+def copy_segments(server, link):
+    """Lets the link serve the segments. An S3 server fills the clients' processor, and its long system calls delay the latency driver."""
+    for key in server.keys("s3://strandline/replay"):
+        if re.search(r"/0/\d{20}-", key):
+            link.keep_copy(f"/strandline/replay/{key}", server.call("GET", f"/strandline/replay/{key}"))
+    require(link.copies, "no segment was found in the bucket")
+    os.sync()
+
+
 def isolation(server, link, broker, records, scale, rounds):
     ours, theirs = sorted(os.sched_getaffinity(0))[:2]
     # The link has some room above the goal of 200 MB/s, because the replay needs a moment to start.
@@ -135,6 +145,8 @@ def isolation(server, link, broker, records, scale, rounds):
         confine(pid, theirs)
     clients.create_hot(broker, "hot", 6)
     for producer in (librdkafka, single_records):
+        if producer is single_records:
+            copy_segments(server, link)
         measure = functools.partial(producer, broker, 10_000_000 // scale, 8 if scale == 1 else 1)
         found = []
         for _ in range(rounds):

@@ -92,6 +92,8 @@ class Broker:
     assignment, followers = None, ()
     http = None
     start_timeout = 20
+    # Linux may share the processors equally among sessions. Priorities then count only within a session.
+    has_own_session = True
     # A suite holds this lock to keep run.py --restless from stopping nodes.
     changing = contextlib.nullcontext()
 
@@ -104,7 +106,8 @@ class Broker:
         with open(self.log_path, "ab") as log:
             self.run_starts_at = log.tell()
             self.process = subprocess.Popen(
-                self.command(), stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True,
+                self.command(), stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=self.has_own_session,
+                process_group=None if self.has_own_session else 0,
                 preexec_fn=die_with_parent, env={**inherited(), **self.environment(), **self.env}, cwd=self.dir)
 
     def start(self):

@@ -84,6 +84,7 @@ def main():
     strandline.DEFAULTS.clear()
     s3 = STORES[chosen.store](directory=tempfile.mkdtemp(prefix="strandline-s3-", dir=chosen.store_in))
     s3.launcher = ("chrt", "--idle", "0")
+    strandline.Strandline.has_own_session = False
     with s3, Cluster(chosen.brokers, s3.settings(), env=s3.environment()) as cluster:
         load.create(cluster, TOPIC, chosen.partitions, segment_bytes=chosen.segment_mib * MIB)
         steady = SteadyLoad(cluster.bootstrap, TOPIC, chosen.partitions, chosen.mb_per_s * 1e6, linger_ms=0)
