@@ -13,7 +13,7 @@ use tokio::io::Interest;
 use tokio::net::TcpStream;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use crate::request_memory::{FREE_BYTES, Progress, RequestMemory, Share};
+use crate::request_memory::{FREE_BYTES, LongPoll, Progress, RequestMemory, Share};
 
 /// Maximum estimated memory of one connection's in-flight requests, in bytes. A single request may
 /// exceed it.
@@ -143,10 +143,11 @@ impl<'c> ClientTimeouts<'c> {
         &self,
         response: impl Future<Output = T>,
         share: &Share,
+        kind: LongPoll,
     ) -> io::Result<T> {
         tokio::select! {
             response = response => Ok(response),
-            () = self.memory.wait_until_blocking(share) => Err(io::ErrorKind::OutOfMemory.into()),
+            () = self.memory.wait_until_blocking(share, kind) => Err(io::ErrorKind::OutOfMemory.into()),
         }
     }
 

@@ -10,7 +10,8 @@
 //! A request that already holds a share uses a timeout when it waits for another, so requests
 //! cannot deadlock. A client *stalls* if it stops sending or reading, or if it makes a large request
 //! wait, such as a fetch with a long timeout. A stalled connection is closed if other requests are
-//! waiting for memory. A request that is queued after a waiting fetch reserves nothing yet.
+//! waiting for memory. A member that waits for its rebalance is closed only if it blocks them.
+//! A request that is queued after a waiting fetch reserves nothing yet.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
@@ -24,11 +25,30 @@ use tokio::sync::{Mutex, Notify};
 pub const FREE_BYTES: usize = 64 << 10;
 /// A client is stalled if it transfers less than [`MIN_PROGRESS_BYTES`] in this time.
 const STALL_TIMEOUT: Duration = Duration::from_secs(5);
-/// A waiting request loses its memory only if no other request gets any for this time.
+/// A budget is blocked if it has waiters, and no request gets memory from it for this time.
 const BLOCKED_TIME: Duration = Duration::from_secs(1);
 const MIN_PROGRESS_BYTES: usize = 64 << 10;
 /// Threshold for large requests and responses. Clients with default settings stay below it.
 const LARGE_BYTES: usize = 2 << 20;
+
+/// A request whose response a client can delay for any time.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum LongPoll {
+    /// Usual fetches wait only briefly, so any waiter may end one that has waited long.
+    Fetch,
+    /// A healthy member may wait long for a rebalance, so only a blocked budget ends its request.
+    Rebalance,
+}
+
+impl LongPoll {
+    pub(crate) fn of(api: Api) -> Option<Self> {
+        match api {
+            Api::Fetch => Some(Self::Fetch),
+            Api::JoinGroup | Api::SyncGroup => Some(Self::Rebalance),
+            _ => None,
+        }
+    }
+}
 
 /// The memory budget of all connections.
 #[derive(Debug)]
@@ -162,13 +182,15 @@ impl RequestMemory {
         }
     }
 
-    /// Completes when a request has held `share` for a long time and its budget is blocked. A short
-    /// wait of others is not enough, because a healthy group member may wait long for its rebalance.
-    pub(crate) async fn wait_until_blocking(&self, share: &Share) {
+    /// Completes when a long poll has held `share` for a long time, and other requests need it.
+    pub(crate) async fn wait_until_blocking(&self, share: &Share, kind: LongPoll) {
         let (progress, budget) = (Progress::new(&self.clock), &share.budget);
         loop {
             self.wait_for_stall(&progress, || budget.has_waiters())
                 .await;
+            if kind == LongPoll::Fetch {
+                return;
+            }
             let served = budget.served.load(Ordering::Relaxed);
             self.clock.sleep(BLOCKED_TIME).await;
             if budget.has_waiters() && served == budget.served.load(Ordering::Relaxed) {
@@ -210,7 +232,7 @@ struct Budget {
     used: AtomicU64,
     /// Number of waiters, including the waiter at the head of the queue.
     waiting: AtomicUsize,
-    /// Counts the waiters that have got their memory.
+    /// Counts the successful reservations.
     served: AtomicU64,
     queue: Mutex<()>,
     /// Notified when memory is released while there are waiters.
@@ -228,7 +250,9 @@ impl Budget {
         let taken = self
             .used
             .fetch_update(Ordering::SeqCst, Ordering::SeqCst, fits);
-        taken.is_ok().then(|| Share::new(self, bytes))
+        taken.ok()?;
+        self.served.fetch_add(1, Ordering::Relaxed);
+        Some(Share::new(self, bytes))
     }
 
     fn has_waiters(&self) -> bool {
@@ -247,7 +271,6 @@ impl Budget {
             let mut freed = std::pin::pin!(self.freed.notified());
             freed.as_mut().enable();
             if let Some(share) = self.try_take(bytes) {
-                self.served.fetch_add(1, Ordering::Relaxed);
                 return share;
             }
             freed.await;
@@ -326,12 +349,14 @@ mod tests {
     const MIB: usize = 1 << 20;
 
     #[tokio::test]
-    async fn a_waiting_request_keeps_its_memory_while_the_others_are_served() {
+    async fn only_a_rebalance_keeps_its_memory_while_the_others_are_served() {
         let (clock, time) = Clock::manual(0);
         let memory = RequestMemory::new(4 << 20, clock);
         let request = || Box::pin(memory.for_request(None, MIB));
         let (long_poll, mut other) = (request().await, request().await);
-        let mut blocking = Box::pin(memory.wait_until_blocking(&long_poll));
+        let [mut fetch, mut blocking] = [LongPoll::Fetch, LongPoll::Rebalance]
+            .map(|kind| Box::pin(memory.wait_until_blocking(&long_poll, kind)));
+        assert!(fetch.as_mut().now_or_never().is_none());
         let mut waiter = request();
         assert!(waiter.as_mut().now_or_never().is_none());
         for _ in 0..10 {
@@ -341,6 +366,7 @@ mod tests {
             other = std::mem::replace(&mut waiter, request()).await;
             assert!(waiter.as_mut().now_or_never().is_none());
         }
+        assert!(fetch.now_or_never().is_some());
         assert!(blocking.as_mut().now_or_never().is_none());
         time.advance(BLOCKED_TIME);
         assert!(blocking.now_or_never().is_some());

@@ -15,7 +15,7 @@ use crate::login::LoggedIn;
 use crate::muting;
 use crate::network::Network;
 use crate::placement::Placement;
-use crate::request_memory::{FREE_BYTES, Progress, Share};
+use crate::request_memory::{FREE_BYTES, LongPoll, Progress, Share};
 use crate::response::Outcome;
 use crate::sasl_requests::{Login, Reply};
 use crate::service::{ClientConnection, Service, Slot};
@@ -232,7 +232,8 @@ impl<S: Service> RequestReader<'_, S> {
         };
         // A small long poll could keep its share for any time, so it gets none. A connection has
         // only one of these beyond its free bytes, because the next request waits above.
-        let is_small_long_poll = is_long_poll(api) && length <= FREE_BYTES;
+        let long_poll = LongPoll::of(api);
+        let is_small_long_poll = long_poll.is_some() && length <= FREE_BYTES;
         if share.is_none() && self.in_flight.needs_share() && !is_small_long_poll {
             share = Some(self.network.memory.for_request(Some(api), length).await);
         }
@@ -250,7 +251,7 @@ impl<S: Service> RequestReader<'_, S> {
             Weight {
                 _room: room,
                 share,
-                is_long_poll: is_long_poll(api),
+                long_poll,
             },
         ));
         if is_last {
@@ -287,11 +288,6 @@ impl<S: Service> RequestReader<'_, S> {
             || timeouts.earlier_responses(&self.transport.socket).await;
         is_ready.then_some(()).ok_or(CloseReason::ClosedByClient)
     }
-}
-
-/// Returns `true` if a client can make the broker delay the response for any time.
-fn is_long_poll(api: Api) -> bool {
-    matches!(api, Api::Fetch | Api::JoinGroup | Api::SyncGroup)
 }
 
 /// Returns the API key of the request that starts with `bytes`, once the key has arrived.

@@ -9,7 +9,7 @@ use tokio::sync::{OwnedSemaphorePermit, mpsc};
 use super::close_reason::CloseReason;
 use crate::client_timeouts::{ClientTimeouts, InFlight};
 use crate::network::Network;
-use crate::request_memory::Share;
+use crate::request_memory::{LongPoll, Share};
 use crate::response::Outcome;
 use crate::service::Slot;
 use crate::transport::Transport;
@@ -23,8 +23,7 @@ const COALESCE_BYTES: usize = 256 << 10;
 pub(super) struct Weight {
     pub(super) _room: OwnedSemaphorePermit,
     pub(super) share: Option<Share>,
-    /// The client chooses how long the request waits.
-    pub(super) is_long_poll: bool,
+    pub(super) long_poll: Option<LongPoll>,
 }
 
 pub(super) type QueuedResponse = (Slot, Weight);
@@ -46,9 +45,11 @@ pub(super) async fn write_responses(
                 None => return Ok(()),
             },
         };
-        let mut outcome = match weight.share.as_ref().filter(|_| weight.is_long_poll) {
+        let mut outcome = match weight.share.as_ref().zip(weight.long_poll) {
             // The box keeps this rare state out of every connection's task.
-            Some(share) => Box::pin(timeouts.unless_stalled(slot.outcome(), share)).await?,
+            Some((share, kind)) => {
+                Box::pin(timeouts.unless_stalled(slot.outcome(), share, kind)).await?
+            }
             None => slot.outcome().await,
         };
         let mut completed = 0;
