@@ -206,14 +206,16 @@ def list_offset(address, topic, partition, timestamp, isolation=0, version=9, wa
     return list_offset(",".join(others), topic, partition, timestamp, isolation, version, want_timestamp)
 
 
-def list_offset_at(address, topic, partition, timestamp, isolation, version, want_timestamp):
-    """Sends ListOffsets to one broker."""
+def list_offset_body(topic, partition, timestamp, isolation=0, version=9):
     body = (struct.pack(">ib", -1, isolation) + uvarint(2) + compact(topic) + uvarint(2)
             + struct.pack(">iiq", partition, -1, timestamp) + b"\0\0\0")
-    if version >= 10:
-        body = body[:-1] + struct.pack(">i", 10000) + b"\0"
+    return body[:-1] + struct.pack(">i", 10000) + b"\0" if version >= 10 else body
+
+
+def list_offset_at(address, topic, partition, timestamp, isolation, version, want_timestamp):
+    """Sends ListOffsets to one broker."""
     with Connection(address) as connection:
-        reader = connection.ask(2, version, body)
+        reader = connection.ask(2, version, list_offset_body(topic, partition, timestamp, isolation, version))
         reader.int32()
         reader.uvarint()
         reader.compact()

@@ -1,12 +1,14 @@
 """Brokers with small disks work without the store, apply each topic's outage policy, and catch up afterwards. Needs root.
 
-    store_outage.py [--only refuse|drop|stuck|slow|turned_off|order|stop]
+    store_outage.py [--only refuse|drop|stuck|slow|turned_off|order|lookups|stop]
 """
 
 import argparse
 import contextlib
+import select
 import shutil
 import sys
+import time
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
@@ -264,6 +266,27 @@ def order(suite, proxy, bucket):
         brokers.check_log(suite, broker, EXPECTED_WITHOUT_THE_STORE)
 
 
+def lookups(suite, proxy, bucket):
+    with Strandline(proxy.settings(bucket.url), proxy.environment()) as broker, contextlib.ExitStack() as stack:
+        with suite.check("K20: lookups by time that wait for the store do not block other requests"):
+            topic = FlightTopic(broker, "searched").send(0.25)
+            # The manifest cannot answer a time in the middle of a segment.
+            middle_ms = int(time.time() * 1000) + 1
+            wait_until(lambda: time.time() * 1000 > middle_ms, "the next millisecond")
+            cold_end = topic.send(0.25).make_cold().ends[0]
+            proxy.hook = lambda request: HANG if request.operation == "download" else None
+            # There are more of them than any thread pool has threads.
+            waiting = [stack.enter_context(wire.Connection(broker.bootstrap)) for _ in range(64)]
+            for connection in waiting:
+                connection.send(2, 9, wire.list_offset_body(topic.name, 0, middle_ms))
+            wait_until(lambda: proxy.seen(fault=HANG), "a hanging download", LIMIT_S)
+            equal(topic.offer(broker), 0, "error of a produce")
+            equal(topic.offset(wire.LATEST), cold_end + 1, "end offset")
+            equal(len(select.select([each.socket for each in waiting], [], [], 0)[0]), 0, "lookups that have ended")
+            proxy.heal()
+        brokers.check_log(suite, broker, EXPECTED_WITHOUT_THE_STORE)
+
+
 def stop(suite, proxy, bucket):
     with Strandline(proxy.settings(bucket.url), proxy.environment()) as broker:
         with suite.check("R13: SIGTERM stops the broker during a hanging upload and read"):
@@ -282,7 +305,7 @@ def stop(suite, proxy, bucket):
 
 
 def main():
-    parts = {each.__name__: each for each in (refuse, drop, stuck, slow, turned_off, order, stop)}
+    parts = {each.__name__: each for each in (refuse, drop, stuck, slow, turned_off, order, lookups, stop)}
     options = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     options.add_argument("--only", choices=parts, action="append")
     chosen, suite = options.parse_args(), Suite("store-outage")

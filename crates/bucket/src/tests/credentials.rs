@@ -61,6 +61,20 @@ async fn s3_uses_the_identity_of_the_pod() {
     assert_reads_as(&server, &bucket, "Credential=ROLE/").await;
 }
 
+#[tokio::test]
+async fn s3_uses_the_keys_of_the_chosen_profile() {
+    let profile =
+        |name, id| format!("[{name}]\naws_access_key_id = {id}\naws_secret_access_key = s\n");
+    let file = file_with(&(profile("default", "USUAL") + &profile("broker", "CHOSEN")));
+    let variables = [
+        ("AWS_SHARED_CREDENTIALS_FILE", file.path().to_str().unwrap()),
+        ("AWS_PROFILE", "broker"),
+    ];
+    let server = Server::start().await;
+    let bucket = open(&server, "s3://b", &variables);
+    assert_reads_as(&server, &bucket, "Credential=CHOSEN/").await;
+}
+
 #[test]
 fn s3_refuses_a_profile_that_would_act_as_another_identity() {
     let config = file_with("[default]\nrole_arn = arn:aws:iam::1:role/r\n");
