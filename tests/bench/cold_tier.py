@@ -170,6 +170,7 @@ def isolation(server, link, broker, records, scale, rounds):
         to_alone, to_control, floor, speed = map(statistics.median, zip(*found))
         report(f"{producer.__name__}: p99 beside a replay of {speed:.0f} MB/s is {to_alone:.2f} of p99 alone (goal 1.5), and {to_control:.2f} of the control; "
                f"the control is {floor:.2f} of p99 alone", to_alone <= 1.5 and speed >= 200 / scale)
+    require(link.gets_from_copies, "the link served no segment from its copies")
 
 
 def main():

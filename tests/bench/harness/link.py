@@ -20,7 +20,7 @@ PARTIAL_CONTENT = ("HTTP/1.1 206 Partial Content\r\nContent-Range: bytes {}-{}/{
 class Link:
     def __init__(self, port):
         self.port, self.bytes_per_s, self.latency_s = port, float("inf"), 0
-        self.piece_bytes, self.copies = PIECE_BYTES, {}
+        self.piece_bytes, self.copies, self.gets_from_copies = PIECE_BYTES, {}, 0
         self.lock, self.free_at = threading.Lock(), 0
         self.listener = socket.create_server(("127.0.0.1", 0), backlog=256)
         self.endpoint = f"http://127.0.0.1:{self.listener.getsockname()[1]}"
@@ -28,8 +28,9 @@ class Link:
 
     def keep_copy(self, path, data):
         """Answers ranged GETs of this object from a file. That takes far less processor time than an S3 server does."""
-        self.copies[path.encode()] = file = tempfile.TemporaryFile(buffering=0)
+        self.copies[path.encode()] = file = tempfile.TemporaryFile()
         file.write(data)
+        file.flush()
 
     def accept(self):
         while True:
@@ -61,6 +62,7 @@ class Link:
             time.sleep(due - now)
 
     def send_copy(self, client, file, first, last):
+        self.gets_from_copies += 1
         total = os.fstat(file.fileno()).st_size
         end = min(last + 1, total)
         client.sendall(PARTIAL_CONTENT.format(first, end - 1, total, end - first).encode())
