@@ -297,7 +297,8 @@ class Story:
                 with Connection(self.address) as connection:  # Metadata v4 with auto-creation
                     reader = connection.ask(3, 4, struct.pack(">i", 1) + string(name) + b"\1")
                     require(reader.data, "a response")
-        after = sorted(each.name for each in self.broker.log_dir().iterdir())
+        # Checkpoint files appear at any time.
+        after = sorted(each.name for each in self.broker.log_dir().iterdir() if each.is_dir())
         equal([name for name in after if name not in before and not name.startswith("__")], [], "new folders")
         equal(wire.create_topic(self.address, "a" * 249)[0], 0, "error for a name of 249 characters")
 

@@ -1,5 +1,6 @@
 """Tests everyday behaviour: retention, empty partitions, logging, object store request counts and listening ports."""
 
+import contextlib
 import os
 import re
 import struct
@@ -50,13 +51,18 @@ class Story:
             with self.suite.story(), self.suite.check(body.__doc__):
                 body()
 
+    def start_retention(self, topic, name, value):
+        """Call this after the last record. One pass then deletes all that is due, so the log start moves only once."""
+        equal(wire.set_topic_config(self.broker.bootstrap, topic, name, value), 0, f"setting {name}")
+
     def retention_by_time(self):
         """KR2: retention.ms deletes old segments of a topic that is not tiered, and the log start moves"""
-        load.create(self.broker, "by-time", segment_bytes=MIB, retention_ms=3_600_000, remote_storage_enable="false")
+        load.create(self.broker, "by-time", segment_bytes=MIB, retention_ms=-1, remote_storage_enable="false")
         load.send(self.broker, "by-time", now_rows(4000, age_ms=7_200_000))
         load.send(self.broker, "by-time", now_rows(100))
         end = wire.list_offset(self.broker.bootstrap, "by-time", 0, wire.LATEST)
         equal(end, 4100, "end")
+        self.start_retention("by-time", "retention.ms", 3_600_000)
         wait_until(lambda: self.start_of("by-time") > 2000, "the log start to move", 30)
         found = load.read_all(self.broker, "by-time")
         equal([row["offset"] for row in found], list(range(self.start_of("by-time"), end)), "offsets left")
@@ -64,8 +70,9 @@ class Story:
 
     def retention_by_size(self):
         """KR2: retention.bytes keeps the newest bytes of a topic that is not tiered"""
-        load.create(self.broker, "by-size", segment_bytes=MIB, retention_bytes=2 * MIB, retention_ms=-1, remote_storage_enable="false")
+        load.create(self.broker, "by-size", segment_bytes=MIB, retention_ms=-1, remote_storage_enable="false")
         load.send(self.broker, "by-size", ledger.rows(0, 8000))
+        self.start_retention("by-size", "retention.bytes", 2 * MIB)
         wait_until(lambda: sum(path.stat().st_size for path in self.segments("by-size")) <= 3 * MIB, "3 MiB or less on disk", 30)
         start = self.start_of("by-size")
         require(start > 0, "the log start did not move")
@@ -277,7 +284,11 @@ class Story:
 
     def listening_ports(self):
         """the process listens only on the configured addresses"""
-        inodes = {os.readlink(fd)[8:-1] for fd in Path(f"/proc/{self.broker.process.pid}/fd").iterdir() if os.readlink(fd).startswith("socket:")}
+        inodes = set()
+        for fd in Path(f"/proc/{self.broker.process.pid}/fd").iterdir():
+            # The broker may close a file at any time.
+            with contextlib.suppress(FileNotFoundError):
+                inodes.update(re.findall(r"^socket:\[(\d+)]", os.readlink(fd)))
         listening = set()
         for table in ("tcp", "tcp6"):
             for line in Path(f"/proc/net/{table}").read_text().splitlines()[1:]:

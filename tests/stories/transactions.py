@@ -212,6 +212,8 @@ def other_clients(suite, broker):
             values = [str(each) for each in range(300)]
             send(Producer({"bootstrap.servers": broker.bootstrap, "log_level": 0}), source, values)
             Client(name, broker.bootstrap).run("move", source, target, group, len(values))
+            # The client's last commit returns before its markers are written.
+            read(broker, target, len(values))
             equal(read(broker, target, None), values, "the target, read_committed")
             require(len(read(broker, target, None, "read_uncommitted")) > len(values), "nothing was aborted")
             reader = Consumer({"bootstrap.servers": broker.bootstrap, "group.id": group, "log_level": 0})
