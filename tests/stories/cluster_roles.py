@@ -190,7 +190,8 @@ def one_voter_three_brokers(suite):
             resource = ConfigResource(ConfigResource.Type.BROKER, "1")
             wait_until(lambda: admin.describe_configs([resource])[resource].result(30)["min.insync.replicas"].value == "2", "the default", 20)
             load.create(cluster, "default")
-            equal(sorted(admin.list_topics("default", 10).topics["default"].partitions[0].replicas), list(nodes), "replicas")
+            placed = wait_until(lambda: admin.list_topics("default", 10).topics["default"].partitions[0].replicas, "the topic", 20)
+            equal(sorted(placed), list(nodes), "replicas")
             move_records(cluster.bootstrap, "default")
         with suite.check("all brokers learn of listeners that are added while they run"):
             for number, node in nodes.items():
@@ -243,7 +244,7 @@ def main():
         admin = AdminClient({"bootstrap.servers": bootstrap})
         with suite.check("clients see only brokers, and only brokers host partitions"):
             create(admin, "first")
-            found = admin.list_topics(timeout=20)
+            found = wait_until(lambda: "first" in (listed := admin.list_topics(timeout=20)).topics and listed, "the topic", 20)
             equal(set(found.brokers), set(BROKERS), "brokers")
             equal({partition.leader for partition in found.topics["first"].partitions.values()}, set(BROKERS), "leaders")
             require(found.controller_id in BROKERS, "the advertised controller id is not a broker")

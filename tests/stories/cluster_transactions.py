@@ -163,6 +163,8 @@ def other_clients(suite, cluster):
             send(Producer({"bootstrap.servers": cluster.bootstrap, "log_level": 0}), source, values)
             # The adapters take one address.
             Client(name, cluster.brokers[1].bootstrap).run("move", source, target, group, len(values))
+            # The client's last commit returns before its markers are written.
+            read(cluster, target, len(values), timeout=30)
             equal(read(cluster, target, None), values, "the target, read_committed")
 
 

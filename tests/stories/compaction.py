@@ -126,9 +126,8 @@ def traffic(broker, table):
         while not ended.is_set():
             try:
                 before = dict(table.rows)
-                seen = {}
-                for _, key, value in table.read():
-                    seen[key] = value
+                # Read to the current end, because the cleaner may remove values in favour of those after an earlier end.
+                _, seen = committed_table(broker, table.topic)
                 lost = [key for key in before if key not in seen]
                 if lost:
                     wrong.append(f"keys without any value: {lost[:3]}")
@@ -224,11 +223,11 @@ def by_transactions(broker):
     return expected
 
 
-def committed_table(broker):
+def committed_table(broker, topic="by-transactions"):
     """Reads with read_committed and returns (record count, last value by key)."""
     consumer = Consumer({"bootstrap.servers": broker.bootstrap, "group.id": "reader", "isolation.level": "read_committed", "log_level": 0,
                          "enable.partition.eof": True, "enable.auto.commit": False})
-    consumer.assign([TopicPartition("by-transactions", 0, 0)])
+    consumer.assign([TopicPartition(topic, 0, 0)])
     count, rows = 0, {}
     while True:
         message = consumer.poll(30)
@@ -292,7 +291,7 @@ def main():
         with suite.check("compaction removes overwritten values", needed=True):
             before = table.version * KEYS
             cleaned(table, before // 3)
-            require(size(broker, "table") < 6_000_000, f"{size(broker, 'table')} bytes are left")
+            wait_until(lambda: size(broker, "table") < 6_000_000, "the table to be smaller than 6 MB", 60)
         if broker.kind == "strandline":
             with suite.check("the metrics report cleaner runs"):
                 require(broker.metric("strandline_log_cleaner_runs_total") > 0, "no round was counted")

@@ -175,7 +175,7 @@ def main():
                 with suite.story():
                     read_only = BucketCommands(s3.settings(), s3.environment("reader", "reader-secret"))
                     story(suite, broker, read_only if is_strandline else None)
-                brokers.check_log(suite, broker)
+                brokers.check_log(suite, broker, allow=["starting without the object store"])
     suite.finish()
 
 

@@ -69,7 +69,7 @@ def short_isr(cluster):
         equal(wire.set_topic_config(cluster.brokers[1].bootstrap, "slow", THROTTLED, ""), 0, "error code")
         equal(waiting.result(), YES, "the response once node 3 is in sync")
     await_ready(cluster)
-    equal(in_sync(cluster, "slow"), [1, 2, 3], "the ISR")
+    wait_until(lambda: in_sync(cluster, "slow") == [1, 2, 3], "node 1 to report the full ISR", 5)
 
 
 def delayed_stop(cluster):

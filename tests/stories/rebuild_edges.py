@@ -465,7 +465,10 @@ def copy(check, stack):
         equal(original.terminate(), 0, "exit code")
         require({kind for kind, _ in site.commands.findings()} <= {"cluster", "orphan"}, site.commands.verify().stdout)
     with check("the copy sweeps and deletes its topics without touching the original's objects"):
-        owned = lambda: {path: data for path, data in site.contents().items() if old_id in path.parts}  # noqa: E731
+        def owned():
+            # The copy's files and directories may vanish during the listing.
+            return wait_until(lambda: {path: data for path, data in site.contents().items() if old_id in path.parts}, "the original's objects")
+
         before, sweeps = owned(), node.metric("strandline_sweeps_total")
         wait_until(lambda: node.metric("strandline_sweeps_total") > sweeps + 4, "the sweeps", LIMIT_S)
         for topic in ("tiered", "table"):

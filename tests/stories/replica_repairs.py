@@ -148,6 +148,7 @@ def deleted_while_down(cluster):
 def lagging_replica_elected(cluster):
     configs = {"strandline.tier.max.delay.ms": "300", "min.insync.replicas": "1"}
     equal(wire.create_topic(cluster.bootstrap, "unclean", 1, configs, replicas=2)[0], 0, "create unclean")
+    cluster.leader("unclean")
     leader, other = partition(cluster, "unclean").replicas
     cluster.kill(other)
     # Only the leader has these records, and it freezes while uploading them.

@@ -27,6 +27,7 @@ SETTINGS = {"leader.imbalance.check.interval.seconds": "1", "log.cleaner.backoff
 def create(cluster, topic, **configs):
     configs = {name.replace("_", "."): value for name, value in configs.items()}
     equal(wire.create_topic(cluster.bootstrap, topic, 1, configs, replicas=3)[0], 0, f"create {topic}")
+    cluster.leader(topic)
     in_sync(cluster, topic)
 
 

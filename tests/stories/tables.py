@@ -197,6 +197,7 @@ def leader_changes(suite):
                     leader = cluster.leader("moving")
                     cluster.kill(leader)
                     cluster.start(leader)
+            wait_until(lambda: len({wire.list_offset(cluster.bootstrap, "moving", 0, wire.LATEST, each) for each in (0, 1)}) == 1, "the last marker", LIMIT_S)
             send(cluster, "moving", ["last"])
             expected = [(row["offset"], row["value"]) for row in load.read_all(cluster, "moving", isolation_level="read_committed")]
             wait_until(lambda: table.select('"offset", decode("value")') == expected, "the committed rows", LIMIT_S, 0.1)

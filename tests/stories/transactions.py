@@ -234,7 +234,7 @@ def restarts(suite, broker):
             else:
                 broker.kill()
                 broker.start()
-            equal(offsets(broker, "restarts", "read_committed"), before, "the last stable offset")
+            equal(wait_until(lambda: offsets(broker, "restarts", "read_committed"), "a leader", 60), before, "the last stable offset")
             send(going, "restarts", [f"{how} 2"])
             going.commit_transaction(TIMEOUT)
             expected = [f"{each} {i}" for each in ("clean restart", "kill -9")[:1 if how == "clean restart" else 2] for i in (1, 2)]
@@ -245,6 +245,8 @@ def restarts(suite, broker):
         going.abort_transaction(TIMEOUT)
         broker.kill()
         broker.start()
+        # The log has five records and three markers. A new leader serves fetches before its high watermark is current.
+        wait_until(lambda: offsets(broker, "restarts", "read_committed")[1] >= 8, "the abort marker", 60)
         equal(read(broker, "restarts", None), expected, "read_committed")
 
 

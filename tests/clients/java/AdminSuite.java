@@ -68,6 +68,13 @@ public final class AdminSuite {
             ends.put(new TopicPartition(topic, partition), OffsetSpec.latest());
         }
         Checks.eventually(topic + " to be ready", 10, () -> Checks.get(admin.listOffsets(ends).all()).size() == partitions);
+        // The next request may go to any broker, and each one learns of the topic at its own time.
+        Checks.eventually(topic + " on its replicas", 30, () -> {
+            var first = Checks.get(admin.describeTopics(List.of(topic)).allTopicNames()).get(topic).partitions().get(0);
+            var ids = first.replicas().stream().map(node -> node.id()).toList();
+            return Checks.get(admin.describeLogDirs(ids).allDescriptions()).values().stream()
+                .allMatch(dirs -> dirs.values().stream().anyMatch(dir -> dir.replicaInfos().containsKey(new TopicPartition(topic, 0))));
+        });
     }
 
     private static void fill(String topic, int partition, int count) throws Exception {

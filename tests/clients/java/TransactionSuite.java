@@ -91,7 +91,9 @@ public final class TransactionSuite {
         for (int p = 0; p < PARTITIONS; p++) {
             all.add(new TopicPartition(topic, p));
         }
-        try (var reader = consumer("reader", isolation)) {
+        try (var reader = consumer("reader", isolation); var eager = consumer("reader", "read_uncommitted")) {
+            // A commit returns before its markers are written.
+            Checks.eventually("the markers of " + topic, 30, () -> reader.endOffsets(all).equals(eager.endOffsets(all)));
             reader.assign(all);
             reader.seekToBeginning(all);
             Map<TopicPartition, Long> ends = reader.endOffsets(all);
