@@ -5,7 +5,6 @@
 use std::collections::VecDeque;
 use std::io::{self, IoSlice};
 
-use strandline_env::yield_on_any_thread;
 use tokio::io::Interest;
 use tokio::net::TcpStream;
 
@@ -116,8 +115,6 @@ impl PartQueue {
                         progress.record(n);
                     }
                     if is_plain && n == MAX_PLAIN_BYTES {
-                        // The log writer may be waiting for this processor.
-                        yield_on_any_thread();
                         tokio::task::yield_now().await;
                     } else {
                         yields.record(n).await;
