@@ -16,6 +16,7 @@ import shutil
 import subprocess
 import sys
 import traceback
+import uuid
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -49,8 +50,10 @@ def play(seed, history, store, keep):
     print(json.dumps({**world.counts, "records": records, "raised producer epochs": workload.writer.epoch, "recovery_s": recovery_s}), flush=True)
 
 
-def attempt(*job):
+def attempt(seed, history, s3, keep):
     """Runs `play` in a process with its own mount namespace. Returns (statistics or None on failure, output)."""
+    # Each history has its own prefix. Otherwise its sweeps would list the objects of all earlier histories, and overload the store.
+    job = seed, history, s3.settings(f"s3://strandline/{uuid.uuid4()}"), keep
     command = ["timeout", "--signal=INT", "--kill-after=20", str(LIMIT_S), "unshare", "--mount", sys.executable, __file__, "--play", json.dumps(job)]
     done = subprocess.run(command, capture_output=True, text=True)
     return None if done.returncode else json.loads(done.stdout.splitlines()[-1]), done.stdout + done.stderr
@@ -68,8 +71,11 @@ def main(chosen):
     suite, totals, recoveries = Suite("fault-histories"), collections.Counter(), []
     seeds = range(chosen.seed, chosen.seed + chosen.count)
     histories = {seed: chosen.history or draw(seed) for seed in seeds}
-    with suite.story(), SeaweedFS() as s3, ThreadPoolExecutor(chosen.lanes) as lanes:
-        for seed, (figures, said) in zip(seeds, lanes.map(lambda seed: attempt(seed, histories[seed], s3.settings(), chosen.keep), seeds)):
+    s3 = SeaweedFS()
+    # One store serves all lanes, so it needs more than one broker's share of the processors.
+    s3.launcher = ("nice", "-n", "-10")
+    with suite.story(), s3, ThreadPoolExecutor(chosen.lanes) as lanes:
+        for seed, (figures, said) in zip(seeds, lanes.map(lambda seed: attempt(seed, histories[seed], s3, chosen.keep), seeds)):
             with suite.check(f"seed {seed}: {', '.join(each[2] for each in histories[seed])}"):
                 require(figures, f"{said}\n--seed {seed} --count 1 --history '{json.dumps(histories[seed])}'")
                 recoveries.append(figures.pop("recovery_s"))
@@ -77,7 +83,7 @@ def main(chosen):
             if not figures and chosen.keep:
                 (Path(chosen.keep) / f"seed-{seed}-clients.log").write_text(said)
             if not figures and not chosen.no_shrink:
-                found = shortest(histories[seed], lambda history: not attempt(seed, history, s3.settings(), None)[0])
+                found = shortest(histories[seed], lambda history: not attempt(seed, history, s3, None)[0])
                 print(f"     the shortest history of seed {seed} that fails: --history '{json.dumps(found)}'", flush=True)
     if recoveries:
         print(f"     {len(recoveries)} histories, {dict(totals)}; all replicas in sync after "

@@ -1,7 +1,9 @@
 """The clients that run during a fault history, and the checks on their results."""
 
+import os
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import kill_loop
 import load
@@ -19,6 +21,12 @@ STEP_S = 0.15
 # Log lines that no fault may cause.
 ANOMALIES = ("panicked", "another cluster uses", "metadata is older", "set aside", "invalid ISR",
              "listed in the manifest is missing", "is damaged", "is corrupt")
+
+
+def at_low_priority(make):
+    """Calls `make` in a thread with a low priority. The threads that it starts inherit that priority."""
+    with ThreadPoolExecutor(1, initializer=os.nice, initargs=(10,)) as thread:
+        return thread.submit(make).result()
 
 
 class Writer(kill_loop.Writer):
@@ -97,8 +105,10 @@ class Workload:
         for topic in ("input", *(("java-input", "java-output") if with_java else ())):
             load.create(cluster, topic, remote_storage_enable="false")
         self.java = JavaPipeline(cluster) if with_java else None
-        self.writer, self.tail, self.unflushed = Writer(cluster, request_timeout_ms=1000), Tail(cluster, "rack-2"), Unflushed(cluster)
-        self.source, self.mover = Source(cluster, "input", 2 * STEP_S), Mover(cluster)
+        # librdkafka's idempotent producers spin while they wait for a slow broker. They must not take the CPU from other histories.
+        self.writer = at_low_priority(lambda: Writer(cluster, request_timeout_ms=1000))
+        self.source = at_low_priority(lambda: Source(cluster, "input", 2 * STEP_S))
+        self.tail, self.unflushed, self.mover = Tail(cluster, "rack-2"), Unflushed(cluster), Mover(cluster)
         self.committed = Committed(cluster, "mover", "input", STEP_S)
         for each in (self.writer, self.tail, self.unflushed, self.source, self.mover, self.committed):
             each.start()
