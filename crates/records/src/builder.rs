@@ -20,7 +20,6 @@ const MAX_BATCH_BYTES: usize = i32::MAX as usize;
 pub struct BatchBuilder {
     header: BatchHeader,
     compression: Compression,
-    level: Option<i32>,
     records: Vec<u8>,
 }
 
@@ -49,16 +48,8 @@ impl BatchBuilder {
         Self {
             header,
             compression,
-            level: None,
             records: Vec::new(),
         }
-    }
-
-    /// Sets the codec's level, see [`crate::compression::compress`].
-    #[must_use]
-    pub fn with_level(mut self, level: i32) -> Self {
-        self.level = Some(level);
-        self
     }
 
     /// Sets the partition leader epoch.
@@ -175,7 +166,7 @@ impl BatchBuilder {
         }
         let body = match self.compression {
             Compression::None => self.records,
-            codec => compress(codec, self.level, &self.records)?,
+            codec => compress(codec, None, &self.records)?,
         };
         Ok(Batch::build(&self.header, Bytes::from(body)))
     }
@@ -206,7 +197,6 @@ mod tests {
     #[test]
     fn built_batch_has_consecutive_offsets_and_the_max_timestamp() {
         let mut builder = BatchBuilder::new(Compression::Zstd, TimestampType::CreateTime, 40)
-            .with_level(1)
             .with_leader_epoch(6)
             .with_producer(7, 2, 90)
             .transactional();

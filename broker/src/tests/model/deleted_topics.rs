@@ -14,6 +14,7 @@ use strandline_wire::StrBytes;
 use strandline_wire::messages as m;
 
 use crate::tests::model::client::Deadline;
+use crate::tests::model::late_commits::create;
 use crate::tests::model::leadership::appended_at;
 use crate::tests::model::world::World;
 
@@ -26,20 +27,8 @@ fn wire_name() -> m::TopicName {
 
 async fn world() -> World {
     let world = World::coordinating(GROUP).await;
-    create(&world).await;
+    create(&world, wire_name()).await;
     world
-}
-
-async fn create(world: &World) {
-    let topic = m::create_topics_request::CreatableTopic::default()
-        .with_name(wire_name())
-        .with_num_partitions(1)
-        .with_replication_factor(1);
-    let request = m::CreateTopicsRequest::default()
-        .with_topics(vec![topic])
-        .with_timeout_ms(60_000);
-    let response: m::CreateTopicsResponse = world.call(5, &request).await;
-    assert_eq!(response.topics[0].error_code, 0);
 }
 
 async fn delete(world: &World) {
@@ -102,7 +91,7 @@ async fn commit_after_deletion_is_rejected() {
     assert!(commit(&world, &old, 3).await);
     delete(&world).await;
     assert!(!commit(&world, &old, 4).await);
-    create(&world).await;
+    create(&world, wire_name()).await;
     let deadline = Deadline::begin();
     while committed(&world) != -1 {
         assert!(
@@ -126,7 +115,7 @@ async fn commit_to_recreated_topic_is_rejected_until_the_deletion_is_applied() {
     let world = world().await;
     let old = image(&world);
     delete(&world).await;
-    create(&world).await;
+    create(&world, wire_name()).await;
     let groups = &world.broker().groups;
     groups.on_applied(old);
     let new = image(&world);

@@ -23,13 +23,13 @@ fn wire_name() -> m::TopicName {
 /// Starts a broker with a topic and a group coordinator.
 pub(super) async fn world() -> World {
     let world = World::coordinating(GROUP).await;
-    create(&world).await;
+    create(&world, wire_name()).await;
     world
 }
 
-async fn create(world: &World) {
+pub(super) async fn create(world: &World, name: m::TopicName) {
     let topic = m::create_topics_request::CreatableTopic::default()
-        .with_name(wire_name())
+        .with_name(name)
         .with_num_partitions(1)
         .with_replication_factor(1);
     let request = m::CreateTopicsRequest::default()
