@@ -8,6 +8,7 @@ use futures::StreamExt;
 use object_store::{Error, GetResult, GetResultPayload};
 
 use crate::buffers::{BufferPool, ReadBuffer};
+use crate::file_reads;
 
 /// Reads all of `result`. Fails if the store fails or the body does not have the announced length.
 pub(crate) async fn collect(result: GetResult, pool: &BufferPool) -> Result<Bytes, Error> {
@@ -141,12 +142,10 @@ impl<'a, F: FnMut(Bytes)> Pieces<'a, F> {
 }
 
 fn read_exact(file: &File, at: u64, into: &mut [u8]) -> Result<(), Error> {
-    use std::os::unix::fs::FileExt;
-    file.read_exact_at(into, at)
-        .map_err(|source| Error::Generic {
-            store: "LocalFileSystem",
-            source: Box::new(source),
-        })
+    file_reads::read_exact(file, at, into).map_err(|source| Error::Generic {
+        store: "LocalFileSystem",
+        source: Box::new(source),
+    })
 }
 
 /// Creates the error for a body of the wrong length. The request must be retried, so this is not an

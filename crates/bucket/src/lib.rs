@@ -15,6 +15,7 @@ mod copy;
 mod direct;
 mod environment;
 mod error;
+mod file_reads;
 mod in_flight;
 mod metrics;
 mod multipart;
