@@ -4,7 +4,7 @@
 //! disks are replaced, and requests fail during startup. Each seed produces a deterministic run.
 //!
 //! Only tests use this crate. Its own test checks the replication invariants. The log crate replays
-//! each replica's [`DiskEvent`]s on a real log.
+//! each replica's [`DiskEvent`]s on a real log. The other simulators use only [`for_each_seed`].
 #![allow(
     clippy::indexing_slicing,
     clippy::unwrap_used,
@@ -18,7 +18,9 @@ mod checker;
 mod controller;
 mod events;
 mod random;
+mod seeds;
 mod world;
 
 pub use events::{DiskEvent, Entry, StartFault};
+pub use seeds::{for_each_seed, from_environment};
 pub use world::World;

@@ -11,10 +11,7 @@ mod world;
 
 use actor::{Operation, Script};
 use schedule::{Exhaustive, Random};
-
-fn from_environment(name: &str, default: u64) -> u64 {
-    std::env::var(name).map_or(default, |value| value.parse().unwrap())
-}
+use strandline_simulation::{for_each_seed, from_environment};
 
 /// Runs every pair of operations of a deposed leader and its successor.
 #[test]
@@ -48,10 +45,8 @@ fn short_histories_keep_the_invariants_under_all_schedules() {
 
 #[test]
 fn random_histories_keep_the_invariants() {
-    let first = from_environment("STRANDLINE_SEED", 0);
-    let count = from_environment("STRANDLINE_SEEDS", 1000);
     let mut manifests = 0;
-    for seed in first..first + count {
+    let count = for_each_seed(1000, |seed| {
         let mut random = Random::new(seed);
         let mut epoch = 1;
         let scripts = [(); 3].map(|()| {
@@ -62,9 +57,9 @@ fn random_histories_keep_the_invariants() {
             script.now_ms = [0, 1000, 1 << 40][random.below(3)];
             script
         });
-        let name = format!("STRANDLINE_SEED={seed} STRANDLINE_SEEDS=1");
+        let name = format!("seed {seed}");
         manifests += world::run(&scripts, random.below(5), &mut random, &name);
-    }
+    });
     assert!(
         manifests >= 4 * (count - 1),
         "only {manifests} commits succeeded"

@@ -3,7 +3,7 @@
 //!
 //! It checks that no partition has two owners, that the coordinator removes only members that missed
 //! a timeout, and that the group converges. `simulation/commits.rs` checks the offset commits.
-//! `STRANDLINE_GROUP_SEEDS` sets the number of histories.
+//! `STRANDLINE_SEEDS` sets the number of histories.
 
 mod commits;
 mod member;
@@ -268,22 +268,8 @@ impl World {
     }
 }
 
-/// Names the seed if the history fails.
-struct Seed(u64);
-
-impl Drop for Seed {
-    fn drop(&mut self) {
-        if std::thread::panicking() {
-            let _ = std::io::Write::write_fmt(
-                &mut std::io::stderr(),
-                format_args!("seed {}\n", self.0),
-            );
-        }
-    }
-}
-
 fn run(seed: u64) -> World {
-    let (_seed, mut world) = (Seed(seed), World::new(seed));
+    let mut world = World::new(seed);
     (0..FAULTS_MS / STEP_MS).for_each(|_| world.step(true));
     world.members.iter_mut().flatten().for_each(Member::recover);
     (0..CONVERGENCE_MS / STEP_MS).for_each(|_| world.step(false));
@@ -298,8 +284,8 @@ fn run(seed: u64) -> World {
 
 #[test]
 fn random_histories_keep_the_promises() {
-    let seeds = std::env::var("STRANDLINE_GROUP_SEEDS").map_or(80, |it| it.parse().unwrap());
-    let seen: BTreeSet<_> = (0..seeds).flat_map(|seed| run(seed).seen).collect();
+    let mut seen = BTreeSet::new();
+    strandline_simulation::for_each_seed(80, |seed| seen.extend(run(seed).seen));
     for event in [
         "downgrade",
         "UnknownMemberId",

@@ -32,14 +32,12 @@ const ROUNDS: usize = 40;
 
 #[test]
 fn t14_t15_random_histories_have_each_committed_record_exactly_once() {
-    let seeds = std::env::var("STRANDLINE_SEEDS").map_or(12, |seeds| seeds.parse().unwrap());
     let mut merges = 0;
-    for seed in 0..seeds {
-        println!("seed {seed}");
+    strandline_simulation::for_each_seed(12, |seed| {
         let mut runtime = tokio::runtime::Builder::new_current_thread();
         let runtime = runtime.enable_time().start_paused(true).build().unwrap();
         merges += runtime.block_on(history(seed));
-    }
+    });
     assert!(merges > 0);
 }
 

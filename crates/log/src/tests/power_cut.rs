@@ -337,9 +337,7 @@ impl Workload {
 // L-20…L-27, L-32, L-45, R-9, F-30, F-31, P-60
 #[test]
 fn durable_records_survive_a_power_loss() {
-    let from: u64 = std::env::var("PROPTEST_RNG_SEED").map_or(0, |seed| seed.parse().unwrap());
-    for seed in (0..8).map(|n| from.wrapping_add(n)) {
-        eprintln!("PROPTEST_RNG_SEED={seed}"); // shown when it fails
+    strandline_simulation::for_each_seed(8, |seed| {
         let mut workload = Workload::new(seed);
         for _ in 0..120 {
             workload.step();
@@ -371,5 +369,5 @@ fn durable_records_survive_a_power_loss() {
             let mut rng = |end| rng.below(end);
             check(root.path(), &ops, &done, at.min(ops.len()), &mut rng);
         }
-    }
+    });
 }

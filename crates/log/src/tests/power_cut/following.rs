@@ -69,7 +69,7 @@ fn last_mark(ops: &[Op], name: &str) -> usize {
 
 #[test]
 fn power_loss_never_mixes_truncated_and_new_records() {
-    for seed in 0..8 {
+    strandline_simulation::for_each_seed(8, |seed| {
         let root = TempDir::new().unwrap();
         journal::begin(root.path());
         let dir = open(root.path());
@@ -122,5 +122,5 @@ fn power_loss_never_mixes_truncated_and_new_records() {
                 "seed {seed}, cut before {at}: {flushed} were flushed, {found:?}"
             );
         }
-    }
+    });
 }

@@ -176,11 +176,9 @@ fn replay(events: &[DiskEvent], rng: &mut Rng) {
 
 #[test]
 fn simulated_replicas_recover_their_logs() {
-    let seeds = std::env::var("STRANDLINE_SEEDS").map_or(4, |count| count.parse().unwrap());
-    for seed in 0..seeds {
-        eprintln!("seed {seed}");
+    strandline_simulation::for_each_seed(4, |seed| {
         for events in World::run(seed, |_| true).disk_events() {
             replay(events, &mut Rng(seed));
         }
-    }
+    });
 }
