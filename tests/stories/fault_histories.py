@@ -47,7 +47,8 @@ def play(seed, history, store, keep):
             for number, node in world.cluster.brokers.items() if keep else ():
                 shutil.copy(node.log_path, Path(keep) / f"seed-{seed}-node-{number}.log")
             raise
-    print(json.dumps({**world.counts, "records": records, "raised producer epochs": workload.writer.epoch, "recovery_s": recovery_s}), flush=True)
+    clients = {"raised producer epochs": workload.writer.epoch, "deadlocks of librdkafka": workload.tail.deadlocks}
+    print(json.dumps({**world.counts, **clients, "records": records, "recovery_s": recovery_s}), flush=True)
 
 
 def attempt(seed, history, s3, keep):

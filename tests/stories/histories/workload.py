@@ -1,5 +1,6 @@
 """The clients that run during a fault history, and the checks on their results."""
 
+import json
 import os
 import threading
 import time
@@ -9,9 +10,9 @@ import kill_loop
 import load
 import logfile
 import wire
-from checks import equal, require, wait_until
+from checks import Failed, equal, require, wait_until
 from confluent_kafka import Consumer, KafkaError, TopicPartition
-from failover import Committed, JavaPipeline, Mover, Source
+from failover import DEBUG, Committed, JavaPipeline, Mover, Source
 
 TOPIC, PARTITIONS = kill_loop.TOPIC, kill_loop.PARTITIONS
 UNFLUSHED = "unflushed"
@@ -39,14 +40,32 @@ class Writer(kill_loop.Writer):
 
 
 class Tail(threading.Thread):
-    """Reads the writer's records as they arrive. Prefers replicas in `rack`."""
+    """Reads the writer's records as they arrive. Prefers replicas in `rack`. Starts after the records in `seen`."""
 
-    def __init__(self, cluster, rack):
+    STATISTICS_S = 5
+
+    def __init__(self, cluster, rack, seen=()):
         super().__init__(daemon=True)
+        self.cluster, self.rack, self.deadlocks = cluster, rack, 0
         self.consumer = Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": "tail", "enable.auto.commit": False, "client.rack": rack,
-                                  "auto.offset.reset": "error", "check.crcs": True, "socket.timeout.ms": 3000, **load.RECONNECTS_QUICKLY})
-        self.consumer.assign([TopicPartition(TOPIC, partition, 0) for partition in range(PARTITIONS)])
-        self.seen, self.resets = [], []
+                                  "auto.offset.reset": "error", "check.crcs": True, "socket.timeout.ms": 3000, **load.RECONNECTS_QUICKLY,
+                                  "statistics.interval.ms": 1000 * self.STATISTICS_S, "stats_cb": self.note_statistics, **DEBUG})
+        starts = {partition: offset + 1 for partition, offset, _ in seen}
+        self.consumer.assign([TopicPartition(TOPIC, partition, starts.get(partition, 0)) for partition in range(PARTITIONS)])
+        self.seen, self.resets, self.statistics, self.reported_at = list(seen), [], None, time.monotonic()
+
+    def note_statistics(self, text):
+        self.statistics, self.reported_at = text, time.monotonic()
+
+    def is_deadlocked(self):
+        """Returns whether librdkafka's main thread has stopped reporting. That thread never waits for a broker. See docs/compatibility.md."""
+        return self.is_alive() and time.monotonic() > self.reported_at + 5 * self.STATISTICS_S
+
+    def states(self):
+        """Returns what the client is doing for each partition."""
+        partitions = json.loads(self.statistics)["topics"][TOPIC]["partitions"]
+        fields = ("fetch_state", "leader", "broker", "leader_epoch", "next_offset", "hi_offset")
+        return [{name: partitions[str(number)][name] for name in fields} for number in range(PARTITIONS)]
 
     def run(self):
         while True:
@@ -56,8 +75,16 @@ class Tail(threading.Thread):
                 elif record.error().code() in (KafkaError._AUTO_OFFSET_RESET, KafkaError._LOG_TRUNCATION):
                     self.resets.append(record.error().str())
 
-    def verify(self, writer):
-        wait_until(lambda: self.resets or len(self.seen) >= writer.sent, "the reader at the tail to see every record", 60)
+    def verify(self, writer, may_restart=True):
+        try:
+            wait_until(lambda: self.resets or len(self.seen) >= writer.sent, "the reader at the tail to see every record", 60)
+        except Failed as error:
+            if may_restart and self.is_deadlocked():
+                self.deadlocks += 1
+                successor = Tail(self.cluster, self.rack, list(self.seen))
+                successor.start()
+                return successor.verify(writer, may_restart=False)
+            raise Failed(f"{error}; it saw {len(self.seen)} of {writer.sent}: {self.states()}") from None
         equal(self.resets, [], "offset resets of the tailing consumer")
         expected = sorted((*place, number) for number, place in writer.acknowledged.items())
         equal(sorted(self.seen, key=lambda row: row[0]), expected, "records read by the tailing consumer")
