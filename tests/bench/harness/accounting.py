@@ -50,20 +50,21 @@ def machine_busy_seconds():
 
 
 class Span:
-    """A broker's resource use during a measurement."""
+    """The total resource use of a broker and the `others` of its cluster during a measurement."""
 
-    def __init__(self, pid, helpers=()):
-        self.pid, self.helpers = pid, tuple(helpers)
+    def __init__(self, pid, helpers=(), others=()):
+        self.pids, self.helpers = (pid, *others), tuple(helpers)
         self.cpu_s = self.system_s = self.seconds = self.helpers_cpu_s = self.machine_s = 0.0
         self.peak_bytes = self.written_bytes = self.read_bytes = 0
 
     def _now(self):
-        return {"cpu_s": cpu_seconds(self.pid), "system_s": system_seconds(self.pid), "seconds": time.monotonic(),
+        return {"cpu_s": sum(map(cpu_seconds, self.pids)), "system_s": sum(map(system_seconds, self.pids)), "seconds": time.monotonic(),
                 "helpers_cpu_s": sum(map(cpu_seconds, self.helpers)), "machine_s": machine_busy_seconds(),
-                "written_bytes": written_bytes(self.pid), "read_bytes": read_bytes(self.pid)}
+                "written_bytes": sum(map(written_bytes, self.pids)), "read_bytes": sum(map(read_bytes, self.pids))}
 
     def begin(self):
-        reset_peak(self.pid)
+        for pid in self.pids:
+            reset_peak(pid)
         self.before = self._now()
         return self
 
@@ -71,7 +72,7 @@ class Span:
         after = self._now()
         for name, value in after.items():
             setattr(self, name, value - self.before[name])
-        self.peak_bytes = memory_bytes(self.pid, "VmHWM")
+        self.peak_bytes = sum(memory_bytes(pid, "VmHWM") for pid in self.pids)
         return self
 
     def foreign_share(self, client_cpu_s=0.0):
@@ -81,9 +82,9 @@ class Span:
 
 
 @contextlib.contextmanager
-def measured(pid, helpers=()):
+def measured(pid, helpers=(), others=()):
     """Measures a `with` block. The yielded Span holds the results after the block ends."""
-    span = Span(pid, helpers).begin()
+    span = Span(pid, helpers, others).begin()
     yield span
     span.end()
 

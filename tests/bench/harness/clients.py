@@ -119,9 +119,10 @@ def end_offsets(broker, topic, partitions):
     return [wire.list_offset(broker.bootstrap, topic, partition, wire.LATEST) for partition in range(partitions)]
 
 
-def create(broker, topic, partitions, **configs):
+def create(broker, topic, partitions, replicas=-1, **configs):
     """Creates a topic and waits until its partitions are ready. Underscores in config names stand for dots."""
-    code, message = wire.create_topic(broker.bootstrap, topic, partitions, {name.replace("_", "."): str(value) for name, value in configs.items()})
+    configs = {name.replace("_", "."): str(value) for name, value in configs.items()}
+    code, message = wire.create_topic(broker.bootstrap, topic, partitions, configs, replicas=replicas)
     if code:
         raise Failed(f"create {topic}: error {code} {message}")
     wait_partitions_ready(broker, topic, partitions)
@@ -147,9 +148,9 @@ def alter(broker, topic, **configs):
         raise Failed(f"alter {topic}: error {code} {message}")
 
 
-def create_hot(broker, topic, partitions):
+def create_hot(broker, topic, partitions, replicas=-1):
     """Creates a topic without tiering, so that Strandline and Kafka do the same work."""
-    create(broker, topic, partitions, remote_storage_enable="false", file_delete_delay_ms=100)
+    create(broker, topic, partitions, replicas, remote_storage_enable="false", file_delete_delay_ms=100)
 
 
 def delete(broker, topic, timeout=20):

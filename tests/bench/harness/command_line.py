@@ -3,6 +3,7 @@
 import argparse
 import datetime
 import json
+import subprocess
 import sys
 from dataclasses import asdict, replace
 from pathlib import Path
@@ -82,6 +83,8 @@ def main(words=None):
     accounting.limit_run(args.limit or (180 if args.smoke else 14400))
     kinds = ("strandline", "kafka") if args.against else ("strandline",)
     rounds = args.rounds or (3 if args.against and not args.smoke else 1)
+    if args.against:
+        subprocess.run([ROOT / "tests/install.sh", "--tiered"], check=True)
     subjects.StrandlineSubject.overrides = dict(each.split("=", 1) for each in args.set)
     with runner.working_folder(args.dir) as folder:
         bench = runner.Bench(folder, sizes, rounds, kinds, args.keep_pages, args.perf, prime_mib_of(args), args.late)

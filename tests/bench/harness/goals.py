@@ -61,6 +61,10 @@ GOALS = (
     Goal("restarts", "after_kill_s", "≤", 3),
     *_hot("replicated", 0.40, 1.5),
     Goal("replicated", "p99_ms", "≤", 1 / 3, "kafka"),
+    # Replicas and the bucket must not cost a consumer its advantage, so these repeat the goal of catch-up-x1.
+    Goal("replicated", "catch_up_cpu_s_per_gb", "≤", 0.60, "kafka"),
+    *_hot("cold-replay-file", 0.60, 1.0),
+    *_hot("replicated-cold-replay", 0.60, 1.0),
     Goal("cold-replay-file", "of_loop", "≥", 0.7),
     Goal("cold-replay-s3", "of_loop", "≥", 0.7),
     Goal("start-up", "first_ack_s", "≤", 0.3),

@@ -6,6 +6,8 @@ METRICS = {
     "cpu_s_per_gb": ("broker CPU s/GB", "{:.3f}"),
     "cpu_s_per_mrec": ("broker CPU s/million records", "{:.3f}"),
     "with_produce_cpu_s_per_gb": ("broker CPU s/GB produced, all", "{:.3f}"),
+    "catch_up_mb_per_s": ("one consumer catches up: MB/s", "{:.0f}"),
+    "catch_up_cpu_s_per_gb": ("… broker CPU s/GB", "{:.3f}"),
     "of_loop": ("÷ plain loop of GETs", "{:.2f}"),
     "loop_mb_per_s": ("plain loop MB/s", "{:.0f}"),
     "replay_cpu_s_per_gb": ("replay: CPU s/GB of broker, client and store", "{:.3f}"),

@@ -32,13 +32,13 @@ class Bench:
         return f"{name}-{self.topics}"
 
     @contextlib.contextmanager
-    def measured(self, broker, name=None, helpers=()):
-        """Measures a broker's resource use. Also profiles it if --perf is set and `name` is given."""
+    def measured(self, broker, name=None, helpers=(), others=()):
+        """Measures the resource use of a broker and the `others` of its cluster. Also profiles the broker if --perf is set and `name` is given."""
         if self.prime_mib:
             prime(self.prime_mib)
         wanted = self.profiles and name and broker.kind == "strandline"
         with profile.Sampling(self.profiles, name, broker.process.pid) if wanted else contextlib.nullcontext():
-            with accounting.measured(broker.process.pid, helpers) as span:
+            with accounting.measured(broker.process.pid, helpers, [each.process.pid for each in others]) as span:
                 yield span
 
     def warm(self, broker):

@@ -43,10 +43,16 @@ class KafkaSubject(Kafka):
         super().__init__({**KAFKA_SETTINGS, **(settings or {})}, env, data_dir)
 
 
+class TieredKafkaSubject(KafkaSubject):
+    """Kafka with the plug-in from its tests that tiers to a directory. See tests/kafka/pom.xml for its version."""
+
+    tiered = True
+
+
 class ThreeBrokers(Cluster):
     """A cluster of three Strandline or three Kafka brokers. Each broker is a quorum voter and has a replica of every topic."""
 
-    def __init__(self, kind, folder):
+    def __init__(self, kind, folder, shared=None):
         shutil.rmtree(folder, ignore_errors=True)
         self.bucket, self.brokers = folder, {}
         ports = free_ports(9)
@@ -58,7 +64,7 @@ class ThreeBrokers(Cluster):
                              "strandline.store.url": f"file://{folder}/bucket"}
             else:
                 settings |= KAFKA_IN_A_CLUSTER
-            broker = SUBJECTS[kind](settings, {"KAFKA_CLUSTER_ID": "c3RyYW5kbGluZS1iZW5jaA"}, folder / str(node))
+            broker = SUBJECTS[kind]({**settings, **(shared or {})}, {"KAFKA_CLUSTER_ID": "c3RyYW5kbGluZS1iZW5jaA"}, folder / str(node))
             broker.port, broker.second_port = port, second if kind == "strandline" else controller
             self.brokers[node] = broker
 
@@ -68,7 +74,7 @@ class ThreeBrokers(Cluster):
             broker.log_path.unlink(missing_ok=True)
 
 
-SUBJECTS = {"strandline": StrandlineSubject, "kafka": KafkaSubject}
+SUBJECTS = {"strandline": StrandlineSubject, "kafka": KafkaSubject, "kafka-tiered": TieredKafkaSubject}
 
 
 def make(kind, folder, settings=None, env=None):
@@ -89,8 +95,10 @@ def discard(broker):
 
 def versions():
     """Returns the versions of the brokers and tools."""
-    jar = next((TOOLS / "kafka/lib").glob("kafka_2.13-*.jar"), None)
+    def kafka(folder):
+        return next((jar.stem.removeprefix("kafka_2.13-") for jar in (TOOLS / "kafka" / folder).glob("kafka_2.13-*.jar")), None)
+
     return {"strandline": os.popen(f"{binary()} --version").read().strip(),
-            "kafka": jar.stem.removeprefix("kafka_2.13-") if jar else None,
+            "kafka": kafka("lib"), "kafka in cold replays": kafka("lib-tiered"),
             "java": os.popen("java -version 2>&1").readline().strip(),
             "librdkafka": os.popen(f"{TOOLS}/bin/bench-load version 2>&1").read().strip()}
