@@ -8,6 +8,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 
 import brokers  # noqa: E402
 import load  # noqa: E402
+import messages  # noqa: E402
 import wire  # noqa: E402
 from checks import Suite, equal, require, wait_until  # noqa: E402
 from cluster import EXPECTED_AFTER_FAULTS, RACK_AWARE, Cluster  # noqa: E402
@@ -19,6 +20,7 @@ from replicas import produce  # noqa: E402
 # The long replica fetch wait exposes a follower that learns the high watermark only when its fetch times out.
 SETTINGS = {**RACK_AWARE, "replica.fetch.wait.max.ms": "8000", "strandline.cache.memory.bytes": "0"}
 COLD = {"segment_bytes": "1048576", "local_retention_bytes": "1"}
+FENCED_LEADER_EPOCH = 74
 
 
 def servers(cluster, topic, read):
@@ -85,6 +87,26 @@ def cold(cluster):
         equal(read_in(cluster, "rack-3", "cold", list(range(end))), [3], "nodes that served the rack")
 
 
+def follower_becomes_leader(cluster):
+    """F-24, with the exception in broker/src/api/leader_hints.rs."""
+    load.create(cluster, "promoted")
+    old = cluster.leader("promoted")
+    equal(wire.reassign(cluster.brokers[old].bootstrap, "promoted", 0, [node for node in cluster.brokers if node != old]), 0, "error")
+    wait_until(lambda: cluster.leader("promoted") != old, "a new leader")
+    new = cluster.leader("promoted")
+
+    def hint(node, rack):
+        with wire.Connection(cluster.brokers[node].bootstrap) as connection:
+            [topic] = messages.call(connection, "Metadata", 12, {"Topics": [{"Name": "promoted"}]})["Topics"]
+            wanted = {"TopicId": topic["TopicId"], "Partitions": [{"CurrentLeaderEpoch": 0, "PartitionMaxBytes": 1000}]}
+            [partition] = messages.call(connection, "Fetch", 16, {"RackId": rack, "Topics": [wanted]})["Responses"][0]["Partitions"]
+            return partition["ErrorCode"], partition.get("CurrentLeader", {}).get("LeaderId", -1)
+
+    wait_until(lambda: hint(new, "") == (FENCED_LEADER_EPOCH, new), "the new leader to name itself to a consumer without a rack")
+    wait_until(lambda: hint(old, f"rack-{new}") == (wire.NOT_LEADER_OR_FOLLOWER, new), "the old leader to name the new one")
+    equal(hint(new, f"rack-{new}"), (FENCED_LEADER_EPOCH, -1), "the new leader's response to a consumer in its rack")
+
+
 def replica_is_lost(cluster):
     cluster.kill(3)
     wait_until(lambda: 3 not in wire.partitions(cluster.bootstrap)["hot", 0].isr, "node 3 to leave the ISR")
@@ -101,6 +123,7 @@ def main():
                             ("a follower serves a record as soon as it is committed", serves_without_delay),
                             ("a follower sends readers to the leader instead of resetting their offsets", never_out_of_range),
                             ("a follower serves committed records from the bucket, also after later uploads", cold),
+                            ("a follower that becomes the leader gives its readers no leader hint", follower_becomes_leader),
                             ("the leader serves a rack whose replica is lost", replica_is_lost)):
             with suite.check(what):
                 check(cluster)

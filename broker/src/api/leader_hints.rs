@@ -13,11 +13,24 @@ use crate::api::context::RequestContext;
 #[derive(Debug, Default)]
 pub(super) struct LeaderHints {
     named: BTreeSet<BrokerId>,
+    omits_this_broker: bool,
 }
 
 impl LeaderHints {
-    /// Returns the leader of a partition that failed with `code`, if the client can reach it. As in
-    /// Kafka, the leader may be this broker.
+    /// Creates the hints of a fetch. Unlike in Kafka, they do not name this broker if the consumer
+    /// may have chosen it as a follower.
+    ///
+    /// After a follower's error, librdkafka starts moving the partition to the old leader. If it
+    /// learns during that move that the follower now leads, it stays with the old leader, even if
+    /// that broker has no replica. Without the hint, it has a Metadata request's time to finish.
+    pub(super) fn for_fetch(may_read_from_followers: bool) -> Self {
+        Self {
+            named: BTreeSet::new(),
+            omits_this_broker: may_read_from_followers,
+        }
+    }
+
+    /// Returns the leader of a partition that failed with `code`, if the client can reach it.
     pub(super) fn leader(
         &mut self,
         context: &RequestContext,
@@ -38,6 +51,9 @@ impl LeaderHints {
         };
         let partition = topic?.partition(index)?;
         let leader = partition.leader?;
+        if self.omits_this_broker && leader == context.broker.node_id {
+            return None;
+        }
         let broker = image.cluster().broker(leader);
         context.endpoint(broker.filter(|broker| broker.is_alive())?)?;
         self.named.insert(leader);

@@ -32,7 +32,7 @@ pub(super) fn build(
     // The records, in the order of the partitions in `head`.
     let mut by_topic: Vec<Vec<Vec<Part>>> = Vec::new();
     let mut positions = HashMap::new();
-    let mut hints = LeaderHints::default();
+    let mut hints = LeaderHints::for_fetch(limits.has_rack && limits.selects_replicas);
     let mut memory: Vec<Share> = pass.memory.into_iter().collect();
     for ((requested, read), is_included) in fetch.partitions.iter().zip(pass.reads).zip(included) {
         if !is_included {
