@@ -23,16 +23,21 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 
 from checks import Suite, require  # noqa: E402
+from cluster import Node  # noqa: E402
 from histories.faults import Fault, draw  # noqa: E402
 from histories.workload import Workload  # noqa: E402
 from histories.world import World  # noqa: E402
 from seaweed import SeaweedFS  # noqa: E402
 
 LIMIT_S = 400
+DEFAULT_LANES = 3
 
 
-def play(seed, history, store, keep):
+def play(seed, history, store, keep, lanes):
     """Runs one history in this process, and prints its statistics as the last line."""
+    # Linux may share the processors equally among sessions. The brokers of many lanes would starve the store and the clients. With few
+    # lanes, as in CI, the brokers need their own shares beside other suites.
+    Node.has_own_session = lanes <= DEFAULT_LANES
     history = [Fault(*each) for each in history]
     # As with Kafka, only flushed records survive when all replicas lose their power.
     all_lose_power = any(each.kind == "power_cut_of_all" for each in history)
@@ -51,10 +56,10 @@ def play(seed, history, store, keep):
     print(json.dumps({**world.counts, **clients, "records": records, "recovery_s": recovery_s}), flush=True)
 
 
-def attempt(seed, history, s3, keep):
+def attempt(seed, history, s3, keep, lanes):
     """Runs `play` in a process with its own mount namespace. Returns (statistics or None on failure, output)."""
     # Each history has its own prefix. Otherwise its sweeps would list the objects of all earlier histories, and overload the store.
-    job = seed, history, s3.settings(f"s3://strandline/{uuid.uuid4()}"), keep
+    job = seed, history, s3.settings(f"s3://strandline/{uuid.uuid4()}"), keep, lanes
     command = ["timeout", "--signal=INT", "--kill-after=20", str(LIMIT_S), "unshare", "--mount", sys.executable, __file__, "--play", json.dumps(job)]
     done = subprocess.run(command, capture_output=True, text=True)
     return None if done.returncode else json.loads(done.stdout.splitlines()[-1]), done.stdout + done.stderr
@@ -76,7 +81,7 @@ def main(chosen):
     # One store serves all lanes, so it needs more than one broker's share of the processors.
     s3.launcher = ("nice", "-n", "-10")
     with suite.story(), s3, ThreadPoolExecutor(chosen.lanes) as lanes:
-        for seed, (figures, said) in zip(seeds, lanes.map(lambda seed: attempt(seed, histories[seed], s3, chosen.keep), seeds)):
+        for seed, (figures, said) in zip(seeds, lanes.map(lambda seed: attempt(seed, histories[seed], s3, chosen.keep, chosen.lanes), seeds)):
             with suite.check(f"seed {seed}: {', '.join(each[2] for each in histories[seed])}"):
                 require(figures, f"{said}\n--seed {seed} --count 1 --history '{json.dumps(histories[seed])}'")
                 recoveries.append(figures.pop("recovery_s"))
@@ -84,7 +89,7 @@ def main(chosen):
             if not figures and chosen.keep:
                 (Path(chosen.keep) / f"seed-{seed}-clients.log").write_text(said)
             if not figures and not chosen.no_shrink:
-                found = shortest(histories[seed], lambda history: not attempt(seed, history, s3, None)[0])
+                found = shortest(histories[seed], lambda history: not attempt(seed, history, s3, None, chosen.lanes)[0])
                 print(f"     the shortest history of seed {seed} that fails: --history '{json.dumps(found)}'", flush=True)
     if recoveries:
         print(f"     {len(recoveries)} histories, {dict(totals)}; all replicas in sync after "
@@ -96,7 +101,7 @@ if __name__ == "__main__":
     options = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     options.add_argument("--seed", type=int, default=0, help="the first seed")
     options.add_argument("--count", type=int, default=3)
-    options.add_argument("--lanes", type=int, default=3, help="number of histories to run in parallel")
+    options.add_argument("--lanes", type=int, default=DEFAULT_LANES, help="number of histories to run in parallel")
     options.add_argument("--history", type=json.loads, help="run these faults instead of generating them from the seeds")
     options.add_argument("--keep", metavar="FOLDER", help="save the broker logs of failed histories here")
     options.add_argument("--no-shrink", action="store_true")

@@ -68,7 +68,7 @@ class World:
         self.all_lost_power_at = 0
         for number, node in self.cluster.brokers.items():
             node.settings["broker.rack"] = f"rack-{number}"
-            node.env, node.has_own_session = SeaweedFS.environment(), False
+            node.env = SeaweedFS.environment()
             self.machines[number] = Machine(node, memory.path / str(number))
             stack.callback(run, "umount", "--lazy", self.machines[number].disk.path)
         self.cluster.start()
