@@ -8,7 +8,7 @@ case "$CARGO_PKG_NAME" in
   strandline-tiering | strandline-lake) level=0 ;;
   *) level=1 ;;
 esac
-exec clippy-driver "$@" -Copt-level=$level --cfg fuzzing -Cpasses=sancov-module \
+exec clippy-driver "$@" -Copt-level=$level -Ccodegen-units=1 --cfg fuzzing -Cpasses=sancov-module \
   -Cllvm-args=-sanitizer-coverage-level=4 -Cllvm-args=-sanitizer-coverage-inline-8bit-counters \
   -Cllvm-args=-sanitizer-coverage-pc-table -Cllvm-args=-sanitizer-coverage-trace-compares \
   -Cllvm-args=-sanitizer-coverage-stack-depth -Cllvm-args=-simplifycfg-branch-fold-threshold=0

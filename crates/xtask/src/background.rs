@@ -1,4 +1,4 @@
-//! Runs a command in the background at the lowest CPU priority.
+//! Runs a command in the background.
 
 use std::fs::File;
 use std::path::PathBuf;
@@ -16,17 +16,17 @@ pub(crate) struct Background {
 
 impl Background {
     /// Starts a command in the workspace root.
-    pub(crate) fn start(name: &'static str, command: &[&str]) -> Result<Self, Failure> {
+    pub(crate) fn start(name: &'static str, command: &mut Command) -> Result<Self, Failure> {
         let fault = |e: std::io::Error| Failure(format!("{name} cannot be started: {e}"));
         let directory = target_dir();
         std::fs::create_dir_all(&directory).map_err(fault)?;
         let output = directory.join(format!("{}.log", name.replace(' ', "-")));
         let file = File::create(&output).map_err(fault)?;
-        let mut nice = Command::new("nice");
-        nice.args(["-n", "19"]).args(command).current_dir(root());
-        nice.stdout(file.try_clone().map_err(fault)?).stderr(file);
+        command
+            .stdout(file.try_clone().map_err(fault)?)
+            .stderr(file);
         say(&format!("== {name}: started in the background\n"));
-        let child = nice.spawn().map_err(fault)?;
+        let child = command.current_dir(root()).spawn().map_err(fault)?;
         Ok(Self {
             name,
             child,

@@ -15,7 +15,7 @@ mod run;
 mod tests;
 mod tidy;
 
-use std::process::ExitCode;
+use std::process::{Command, ExitCode};
 
 use background::Background;
 use run::Failure;
@@ -67,12 +67,15 @@ fn main() -> ExitCode {
 }
 
 /// Runs the CI steps for `.ci/run`, starting with the fast checks. Downloads and the release build
-/// run in the background at low priority.
+/// run in the background, because they often cannot use a second core.
 fn ci() -> Result<(), Failure> {
     checks::quick()?;
-    let tools = Background::start("download of tools", &["bash", "tests/install.sh"])?;
-    let release = [&["cargo"][..], &run::RELEASE].concat();
-    let release = Background::start("background release build", &release)?;
+    let tools = Background::start(
+        "download of tools",
+        Command::new("bash").arg("tests/install.sh"),
+    )?;
+    let mut release = run::cargo_command(&run::RELEASE);
+    let release = Background::start("background release build", &mut release)?;
     // The test and fuzzer builds also run clippy.
     tests::run_crate_tests(tests::Lints::Yes)?;
     run::step("fuzzers", || fuzz::run(60))?;
