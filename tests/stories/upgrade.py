@@ -1,8 +1,8 @@
-"""Rolls three brokers from the last release to this version, back, and forward again, and then raises the feature level.
+"""Rolls three brokers from the previous release to this version, back, and forward again, and then raises the feature level.
 
     upgrade.py [--old BINARY]
 
-Without --old, it builds the newest release in docs/releases.md, which takes several minutes.
+Without --old, it builds OLD_RELEASE from its commit in docs/releases.md, which takes several minutes.
 Idempotent producers, groups and transactions run throughout, with librdkafka and Java. After each restart, a consumer replays the tiered records.
 """
 
@@ -27,6 +27,7 @@ from kafka_tools import tool  # noqa: E402
 from seaweed import SeaweedFS  # noqa: E402
 from strandline import binary  # noqa: E402
 
+OLD_RELEASE = "0.2.0"
 FEATURE, LEVEL = "strandline.metadata.version", 1
 SETTINGS = {"offsets.topic.num.partitions": "3", "transaction.state.log.num.partitions": "3", "strandline.cluster.secret": "quiet",
             "replica.selector.class": "org.apache.kafka.common.replica.RackAwareReplicaSelector"}
@@ -40,7 +41,7 @@ MERGED = 24
 
 
 def build_release():
-    commit = re.search(r"Commit `(\w+)`", (ROOT / "docs/releases.md").read_text())[1]
+    commit = re.search(rf"## {OLD_RELEASE}\s+Commit `(\w+)`", (ROOT / "docs/releases.md").read_text())[1]
     source = ROOT / "target/releases" / commit
     if not source.exists():
         source.mkdir(parents=True)
