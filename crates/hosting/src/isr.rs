@@ -155,7 +155,7 @@ async fn work(host: &Host) {
         host.clock.sleep(BATCH_DELAY).await;
         let mut partitions = Vec::new();
         let (mut proposals, mut lagging) = (Vec::new(), BTreeSet::new());
-        for partition in host.replicas.led() {
+        for partition in host.replicas.led_and_replicated() {
             check_stuck_follower(host, &partition);
             if let Some(proposal) = partition.propose_isr() {
                 lagging.extend(partition.leaving(&proposal));

@@ -1,5 +1,6 @@
 //! Keeps this broker's partitions in line with the metadata. Rules: A-23, G-61, R-9, X-58.
 
+mod lists;
 mod reports;
 mod restoring;
 mod stopping;
@@ -40,6 +41,8 @@ struct HostedTopic {
     followed: HashMap<i32, Arc<Partition>>,
     /// Follower partitions whose logs cannot be opened or created.
     unopened: HashSet<i32>,
+    /// Whether any partition has more than one replica.
+    is_replicated: bool,
 }
 
 #[derive(Debug, Default, Clone)]
@@ -186,42 +189,6 @@ impl ReplicaManager {
 
     pub(crate) fn neighbours(&self) -> &Arc<Neighbours> {
         &self.neighbours
-    }
-
-    /// Returns the partitions that this broker leads and serves.
-    pub fn led(&self) -> Vec<Arc<Partition>> {
-        self.led_matching(|_| true)
-    }
-
-    /// Returns all partitions that have an open log on this broker.
-    pub fn led_and_followed(&self) -> Vec<Arc<Partition>> {
-        [self.led(), self.followed()].concat()
-    }
-
-    /// Returns the partitions that this broker follows.
-    pub fn followed(&self) -> Vec<Arc<Partition>> {
-        let topics = self.index.load();
-        let topics = topics.by_name.values();
-        topics
-            .flat_map(|topic| topic.followed.values().cloned())
-            .collect()
-    }
-
-    /// Returns the leader partitions of topics whose settings match `wanted`. Checks only one
-    /// partition per topic, to avoid touching the memory of thousands of idle partitions.
-    pub(crate) fn led_matching(
-        &self,
-        wanted: impl Fn(&TopicConfig) -> bool,
-    ) -> Vec<Arc<Partition>> {
-        let topics = self.index.load();
-        let mut found = Vec::new();
-        for topic in topics.by_name.values() {
-            let served = topic.partitions.values().filter_map(|p| p.as_ref().ok());
-            if served.clone().next().is_some_and(|p| wanted(&p.config())) {
-                found.extend(served.cloned());
-            }
-        }
-        found
     }
 
     /// Applies a metadata image to the partitions. Blocks on the disk. Calls are serialized.
@@ -390,6 +357,7 @@ impl ReplicaManager {
             partitions,
             followed,
             unopened,
+            is_replicated: topic.partitions().iter().any(|p| p.replicas.len() > 1),
         })
     }
 

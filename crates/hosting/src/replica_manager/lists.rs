@@ -1,0 +1,55 @@
+//! Lists the partitions that this broker leads or follows.
+
+use std::sync::Arc;
+
+use strandline_config::TopicConfig;
+
+use super::ReplicaManager;
+use crate::partition::Partition;
+
+impl ReplicaManager {
+    /// Returns the partitions that this broker leads and serves.
+    pub fn led(&self) -> Vec<Arc<Partition>> {
+        self.led_matching(|_| true)
+    }
+
+    /// Like [`ReplicaManager::led`], but skips the topics that have no followers.
+    pub(crate) fn led_and_replicated(&self) -> Vec<Arc<Partition>> {
+        let topics = self.index.load();
+        let topics = topics.by_name.values().filter(|topic| topic.is_replicated);
+        topics
+            .flat_map(|topic| topic.partitions.values().flatten().cloned())
+            .collect()
+    }
+
+    /// Returns all partitions that have an open log on this broker.
+    pub fn led_and_followed(&self) -> Vec<Arc<Partition>> {
+        [self.led(), self.followed()].concat()
+    }
+
+    /// Returns the partitions that this broker follows.
+    pub fn followed(&self) -> Vec<Arc<Partition>> {
+        let topics = self.index.load();
+        let topics = topics.by_name.values();
+        topics
+            .flat_map(|topic| topic.followed.values().cloned())
+            .collect()
+    }
+
+    /// Returns the leader partitions of topics whose settings match `wanted`. Checks only one
+    /// partition per topic, to avoid touching the memory of thousands of idle partitions.
+    pub(crate) fn led_matching(
+        &self,
+        wanted: impl Fn(&TopicConfig) -> bool,
+    ) -> Vec<Arc<Partition>> {
+        let topics = self.index.load();
+        let mut found = Vec::new();
+        for topic in topics.by_name.values() {
+            let served = topic.partitions.values().filter_map(|p| p.as_ref().ok());
+            if served.clone().next().is_some_and(|p| wanted(&p.config())) {
+                found.extend(served.cloned());
+            }
+        }
+        found
+    }
+}
