@@ -13,7 +13,11 @@ use crate::support::{Log, Spec, bucket, faulty, id, lead, small, stores, tier};
 
 #[tokio::test]
 async fn released_buckets_are_healthy_and_their_gap_is_reported() {
-    for (version, gaps) in [("0.1.0", vec![]), ("0.2.0", vec![(200, 209)])] {
+    for (version, gaps) in [
+        ("0.1.0", vec![]),
+        ("0.2.0", vec![(200, 209)]),
+        ("0.3.0", vec![(200, 209)]),
+    ] {
         let root = env!("CARGO_MANIFEST_DIR");
         let report = verify(&bucket(&format!("file://{root}/tests/buckets/{version}"))).await;
         assert_eq!((report.findings.problems, report.segments), (0, 9));
