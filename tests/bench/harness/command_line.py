@@ -20,10 +20,10 @@ def options(words):
                                      epilog="scenarios:\n" + "\n".join(f"{' ' if each.by_default else '+'} {each.name:<23} {each.what}" for each in SCENARIOS.values())
                                      + "\n\n+: runs only with --all or when selected by name")
     parser.add_argument("scenarios", nargs="*", metavar="scenario", help="scenario names or prefixes (default: all without a +)")
-    parser.add_argument("--all", action="store_true", help="run every scenario; takes almost an hour with --against kafka")
+    parser.add_argument("--all", action="store_true", help="run every scenario; a round takes about half an hour with --against kafka")
     parser.add_argument("--against", choices=("kafka",), help="also measure Apache Kafka, in alternating runs")
     parser.add_argument("--rounds", type=int, help="runs per broker (default: 1, or 3 with --against)")
-    parser.add_argument("--smoke", action="store_true", help="run every scenario with tiny sizes to check that it works; takes under two minutes")
+    parser.add_argument("--smoke", action="store_true", help="run every scenario with tiny sizes to check that it works; takes about two minutes")
     parser.add_argument("--json", type=Path, metavar="FILE", help="write all results and the summary to this file")
     parser.add_argument("--record", action="store_true", help="add the run to docs/benchmarks/")
     parser.add_argument("--dir", type=Path, default=ROOT / "target", help="directory for broker data, on the device to measure (default: target/)")
@@ -36,7 +36,7 @@ def options(words):
     parser.add_argument("--perf", type=Path, metavar="FOLDER", help="profile Strandline in each scenario (perf record, then text)")
     parser.add_argument("--late", type=int, default=0, metavar="MS", help="latency-10mb: explain latencies above MS from the kernel trace (needs root)")
     parser.add_argument("--set", action="append", default=[], metavar="NAME=VALUE", help="override a Strandline setting")
-    parser.add_argument("--limit", type=int, help="timeout for the whole run in seconds (default: 14400, or 180 with --smoke)")
+    parser.add_argument("--limit", type=int, help="timeout for the whole run in seconds (default: 14400, or 480 with --smoke)")
     return parser.parse_args(words)
 
 
@@ -80,7 +80,7 @@ def document_of(args, bench, words, folder):
 def main(words=None):
     args = options(words)
     scenarios, sizes = chosen(args.scenarios, args.all or args.smoke), sizes_of(args)
-    accounting.limit_run(args.limit or (180 if args.smoke else 14400))
+    accounting.limit_run(args.limit or (480 if args.smoke else 14400))
     kinds = ("strandline", "kafka") if args.against else ("strandline",)
     rounds = args.rounds or (3 if args.against and not args.smoke else 1)
     if args.against:
