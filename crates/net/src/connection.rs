@@ -10,7 +10,7 @@ mod reader;
 mod responses;
 
 use std::future::Future;
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
@@ -88,8 +88,11 @@ impl<S: Service> Connection<S> {
             last_read_bytes: 0,
             produces_in_a_row: 0,
         };
-        let read = read.run(&timeouts);
-        let write = write_responses(transport, responses, network, &in_flight, &timeouts);
+        // Pin both halves here. If `run_both` owned them, its state would have room for two copies.
+        let read = pin!(read.run(&timeouts));
+        let write = pin!(write_responses(
+            transport, responses, network, &in_flight, &timeouts
+        ));
         let reset = async {
             let _ = Box::pin(transport.socket.ready(Interest::ERROR)).await;
         };
@@ -133,9 +136,9 @@ async fn run_both(
     idle: Option<Duration>,
     clock: &Clock,
 ) -> CloseReason {
-    let mut read = std::pin::pin!(read);
-    let mut write = std::pin::pin!(write);
-    let mut reset = std::pin::pin!(reset);
+    let mut read = pin!(read);
+    let mut write = pin!(write);
+    let mut reset = pin!(reset);
     let mut read_end = None;
     let mut drained: Option<Pin<Box<dyn Future<Output = ()> + Send>>> = None;
     poll_fn(|cx| {
