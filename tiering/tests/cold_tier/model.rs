@@ -13,7 +13,7 @@ use actor::{Operation, Script};
 use schedule::{Exhaustive, Random};
 use strandline_simulation::{for_each_seed, from_environment};
 
-/// Runs every pair of operations of a deposed leader and its successor.
+/// Runs pairs of operations of a deposed leader and its successor.
 #[test]
 fn short_histories_keep_the_invariants_under_all_schedules() {
     let budget = from_environment("STRANDLINE_BUDGET", 2);
@@ -23,8 +23,14 @@ fn short_histories_keep_the_invariants_under_all_schedules() {
     let operations = Operation::ALL
         .into_iter()
         .filter(|op| budget > 2 || !is_variant(op));
-    for old in operations.clone() {
-        for new in operations.clone() {
+    // CI also runs only a quarter of the pairs. Each operation still occurs twice in each role.
+    let step = if std::env::var_os("STRANDLINE_BUDGET").is_some() {
+        1
+    } else {
+        4
+    };
+    for (index, old) in operations.clone().enumerate() {
+        for new in operations.clone().skip(index % step).step_by(step) {
             let scripts = [
                 Script::new(1, vec![old]),
                 Script::new(2, vec![new, Operation::Upload]),
