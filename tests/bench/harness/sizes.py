@@ -21,7 +21,7 @@ class Sizes:
     latency_s: int = 15            # measured time; the warm-up before it lasts a third as long
     latency_rate: int = 10_000_000
     mixed_rate: int = 200_000_000  # background bytes per second, about half of Kafka's limit on two cores
-    partitions_scale: int = 1      # divides the numbers of idle partitions and connections
+    partitions_scale: int = 1      # divides large numbers of partitions and connections
 
 
 FULL = Sizes()

@@ -40,13 +40,14 @@ def tail_bytes(broker):
 def produce(name, what, partitions=6, size=1024, bytes_of=lambda sizes: sizes.hot, by_default=True, **load):
     def run(bench, broker):
         topic = bench.fresh_topic(name)
-        clients.create_hot(broker, topic, partitions)
-        if partitions > 6:
+        count = min(partitions, max(6, partitions // bench.sizes.partitions_scale))
+        clients.create_hot(broker, topic, count)
+        if count > 6:
             # Keep one-time costs, mainly file creation, out of the measurement.
-            clients.produce(broker, topic, partitions * BATCH, size=size, partitions=partitions, **load)
+            clients.produce(broker, topic, count * BATCH, size=size, partitions=count, **load)
         before = log_bytes(broker, topic)
         with bench.measured(broker, name) as span:
-            found = clients.produce(broker, topic, bytes_of(bench.sizes), size=size, partitions=partitions, **load)
+            found = clients.produce(broker, topic, bytes_of(bench.sizes), size=size, partitions=count, **load)
         metrics = hot_metrics(span, found)
         metrics["peak_without_tail_mib"] = (span.peak_bytes - tail_bytes(broker)) / 2**20
         metrics["written_per_byte"] = span.written_bytes / (log_bytes(broker, topic) - before)
