@@ -2,11 +2,13 @@
 """Runs the test suites and prints a summary. Each suite gets a fresh broker and a time limit.
 
     run.py [--only NAME]... [--quick] [--list] [--lanes N] [--broker strandline|cluster|kafka|kafka-tiered] [--replicas N] [--restless]
+           [--also-cluster]
 
-Three suites run in parallel, because suites mostly wait. --lanes 1 runs them one at a time with live output.
+Four suites run in parallel, because suites mostly wait. --lanes 1 runs them one at a time with live output.
 STRANDLINE_BIN names the broker (target/release/strandline). --only takes a part of a name and may be repeated.
 With --broker cluster, --replicas N sets the replication factor (default: 3). --restless restarts a node at the beginning of each suite and about every 15 s.
 --quick omits suites that take more than about a minute. Suites that do not support the chosen broker are reported as skipped.
+--also-cluster runs the quick suites a second time, with three brokers.
 The last line is "N passed, N failed".
 """
 
@@ -19,6 +21,7 @@ import sys
 import threading
 import time
 from pathlib import Path
+from typing import NamedTuple
 
 TESTS = Path(__file__).resolve().parent
 PYTHON = Path(os.environ.get("STRANDLINE_TOOLS", TESTS.parent / ".tools")) / "venv/bin/python"
@@ -58,7 +61,7 @@ SUITES = [
     Suite("cluster-transactions", "stories/cluster_transactions.py", limit=400, **ours("it starts a Strandline cluster"),
           cluster="it starts a cluster of its own"),
     Suite("streams", "stories/streams.py", limit=600, quick=False, **NOTHING_COLD),
-    Suite("kafka-tools", "clients/kafka_tools/suite.py", limit=300, quick=False),
+    Suite("kafka-tools", "clients/kafka_tools/suite.py", limit=600, quick=False),
     Suite("dump-log", "stories/dump_log.py", quick=False, **READS_ALL_LOGS),
     Suite("compaction", "stories/compaction.py", limit=400, quick=False, **NOTHING_COLD, **READS_ALL_LOGS),
     Suite("connect", "stories/connect.py", limit=500, quick=False, **NOTHING_COLD),
@@ -68,10 +71,10 @@ SUITES = [
     Suite("flights-s3", "stories/flights.py", "--store", "s3", limit=400, quick=False, **ours("Kafka has no built-in S3 tier")),
     Suite("cluster-faults", "stories/cluster_faults.py", limit=300, **ours("it tests Strandline's quorum"),
           cluster="it starts a cluster of its own"),
-    Suite("cluster-roles", "stories/cluster_roles.py", **ours("it starts a Strandline cluster"), cluster="it starts a cluster of its own"),
+    Suite("cluster-roles", "stories/cluster_roles.py", limit=300, **ours("it starts a Strandline cluster"), cluster="it starts a cluster of its own"),
     Suite("failover", "stories/failover.py", limit=400, **OWN_CLUSTER),
     Suite("replicas", "stories/replicas.py", **OWN_CLUSTER),
-    Suite("replica-repairs", "stories/replica_repairs.py", **OWN_CLUSTER),
+    Suite("replica-repairs", "stories/replica_repairs.py", limit=300, **OWN_CLUSTER),
     Suite("reassignment", "stories/reassignment.py", **OWN_CLUSTER),
     Suite("balance", "stories/balance.py", limit=500, **OWN_CLUSTER),
     Suite("operations", "stories/operations.py", limit=500, **OWN_CLUSTER),
@@ -99,7 +102,7 @@ SUITES = [
     Suite("rebalance", "stories/rebalance.py", quick=False),
     Suite("consumer-groups", "stories/consumer_groups.py", limit=600, quick=False, **OWN_CLUSTER),
     Suite("compare-admin", "stories/compare_admin.py", **ours("it starts both brokers"), cluster="it starts brokers of its own"),
-    Suite("everyday", "stories/everyday.py"),
+    Suite("everyday", "stories/everyday.py", limit=300),
     Suite("tls", "stories/tls.py", **ours("it checks Strandline's metrics and log"), cluster="it starts brokers of its own"),
     Suite("sasl", "stories/sasl.py", **ours("it checks Strandline's metrics and log"), cluster="it starts brokers of its own"),
     Suite("acls", "stories/acls.py", **ours("it checks Strandline's metrics and logs"), cluster="it starts brokers of its own"),
@@ -111,19 +114,27 @@ SUITES = [
     Suite("bad-input-groups", "stories/bad_input_groups.py", **ours("it checks Strandline's limits"), cluster="it starts a broker of its own"),
     Suite("bad-input-batches", "stories/bad_input_batches.py"),
     Suite("bad-input-disk", "stories/bad_input_disk.py", limit=500, **ours("Kafka exits when a disk is full")),
-    Suite("bad-input-start", "stories/bad_input_start.py", **ours("it uses Strandline-specific settings and buckets")),
-    Suite("tier-edges", "stories/tier_edges.py", quick=False, **ours("it watches and breaks Strandline's bucket")),
-    Suite("corruption", "stories/corruption.py", quick=False, **ours("it damages Strandline's own files")),
+    Suite("bad-input-start", "stories/bad_input_start.py", limit=400, **ours("it uses Strandline-specific settings and buckets")),
+    Suite("tier-edges", "stories/tier_edges.py", limit=300, quick=False, **ours("it watches and breaks Strandline's bucket")),
+    Suite("corruption", "stories/corruption.py", limit=400, quick=False, **ours("it damages Strandline's own files")),
 ]
 
 
-def run(suite, broker, lane, say):
-    """Runs one suite in its own process session and returns (passed, failed)."""
+class Job(NamedTuple):
+    """One run of a suite with one kind of broker."""
+
+    name: str
+    suite: Suite
+    broker: str
+
+
+def run(job, lane, say):
+    """Runs one job in its own process session and returns (passed, failed)."""
+    name, suite, broker = job
     started = time.monotonic()
     process = subprocess.Popen([str(PYTHON), str(TESTS / suite.command[0]), *suite.command[1:]], stdin=subprocess.DEVNULL,
                                stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace", start_new_session=True,
-                               env={**os.environ, "STRANDLINE_TEST_BROKER": broker, "STRANDLINE_TEST_LANE": str(lane),
-                                    "PYTHONUNBUFFERED": "1", "PYTHONDONTWRITEBYTECODE": "1"})
+                               env={**os.environ, "STRANDLINE_TEST_BROKER": broker, "STRANDLINE_TEST_LANE": str(lane), "PYTHONUNBUFFERED": "1"})
     late = []
 
     def stop():
@@ -145,34 +156,34 @@ def run(suite, broker, lane, say):
     timer.cancel()
     took = time.monotonic() - started
     if late:
-        say(f"FAIL {suite.name}: timed out after {suite.limit} s")
+        say(f"FAIL {name}: timed out after {suite.limit} s")
         failed += 1
     elif code != 0 and failed == 0 or passed + failed == 0:
-        say(f"FAIL {suite.name}: exit code {code} with {passed} checks")
+        say(f"FAIL {name}: exit code {code} with {passed} checks")
         failed += 1
-    say(f"--- {suite.name}: {passed} passed, {failed} failed in {took:.0f} s")
+    say(f"--- {name}: {passed} passed, {failed} failed in {took:.0f} s")
     return passed, failed
 
 
-def run_all(suites, broker, lanes):
-    """Runs up to `lanes` suites in parallel, longest first. Returns [(name, passed, failed)] in the original order."""
-    waiting = sorted(suites, key=lambda each: -each.limit) if lanes > 1 else list(suites)
+def run_all(jobs, lanes):
+    """Runs up to `lanes` jobs in parallel, longest first. Returns [(name, passed, failed)] in the original order."""
+    waiting = sorted(jobs, key=lambda each: -each.suite.limit) if lanes > 1 else list(jobs)
     results, printing = {}, threading.Lock()
 
     def work(lane):
         while True:
             try:
-                suite = waiting.pop(0)
+                job = waiting.pop(0)
             except IndexError:
                 return
             with printing:
-                print(f"--- {suite.name}", flush=True)
+                print(f"--- {job.name}", flush=True)
             if lanes == 1:
-                results[suite.name] = run(suite, broker, lane, lambda line: print(line, flush=True))
+                results[job.name] = run(job, lane, lambda line: print(line, flush=True))
                 continue
-            # Buffer the output, so that parallel suites do not interleave.
+            # Buffer the output, so that parallel jobs do not interleave.
             lines = []
-            results[suite.name] = run(suite, broker, lane, lines.append)
+            results[job.name] = run(job, lane, lines.append)
             with printing:
                 print("\n".join(lines), flush=True)
 
@@ -181,7 +192,7 @@ def run_all(suites, broker, lanes):
         each.start()
     for each in threads:
         each.join()
-    return [(each.name, *results[each.name]) for each in suites]
+    return [(each.name, *results[each.name]) for each in jobs]
 
 
 def main():
@@ -189,10 +200,11 @@ def main():
     options.add_argument("--only", action="append", default=[])
     options.add_argument("--quick", action="store_true")
     options.add_argument("--list", action="store_true")
-    options.add_argument("--lanes", type=int, default=3, choices=range(1, 6))
+    options.add_argument("--lanes", type=int, default=4, choices=range(1, 6))
     options.add_argument("--broker", default="strandline", choices=("strandline", "cluster", "kafka", "kafka-tiered"))
     options.add_argument("--replicas", choices=("1", "2", "3"))
     options.add_argument("--restless", action="store_true")
+    options.add_argument("--also-cluster", action="store_true")
     chosen = options.parse_args()
     os.environ.update({"STRANDLINE_TEST_REPLICAS": chosen.replicas or "", "STRANDLINE_TEST_RESTLESS": "1" if chosen.restless else ""})
     asked = [each for each in SUITES if (each.quick or not chosen.quick or chosen.only)
@@ -200,17 +212,19 @@ def main():
     for each in asked:
         if chosen.replicas in ("1", "2") and "few-replicas" in each.cannot:
             each.cannot["cluster"] = each.cannot["few-replicas"]
-    suites = [each for each in asked if chosen.broker not in each.cannot]
+    jobs = [Job(each.name, each, chosen.broker) for each in asked if chosen.broker not in each.cannot]
+    if chosen.also_cluster:
+        jobs += [Job(f"{each.name} (cluster)", each, "cluster") for each in asked if each.quick and "cluster" not in each.cannot]
     skipped = [each for each in asked if chosen.broker in each.cannot]
     if chosen.list:
-        print("\n".join(f"{each.name:<20} {each.limit:>4} s{'' if each.quick else '  not with --quick'}" for each in suites))
+        print("\n".join(f"{name:<28} {suite.limit:>4} s{'' if suite.quick else '  not with --quick'}" for name, suite, _ in jobs))
         for each in skipped:
-            print(f"{each.name:<20} skipped: {each.cannot[chosen.broker]}")
+            print(f"{each.name:<28} skipped: {each.cannot[chosen.broker]}")
         return
     if not PYTHON.exists():
         sys.exit(f"no {PYTHON}: run tests/install.sh first")
     started = time.monotonic()
-    results = run_all(suites, chosen.broker, min(chosen.lanes, len(suites)) or 1)
+    results = run_all(jobs, min(chosen.lanes, len(jobs)) or 1)
     for each in skipped:
         print(f"SKIPPED {each.name}, not with --broker {chosen.broker}: {each.cannot[chosen.broker]}")
     for name, _, failed in results:

@@ -40,25 +40,15 @@ pub(crate) fn run_crate_tests(lints: Lints) -> Result<(), Failure> {
 /// Runs the suites with real clients against a release build.
 pub(crate) fn run_system_tests(arguments: &[String]) -> Result<(), Failure> {
     release_and_tools()?;
-    step("whole-system tests", || suites(arguments))?;
-    if !arguments.is_empty() {
-        return Ok(());
+    let mut suites = Command::new("python3");
+    suites
+        .arg(root().join("tests/run.py"))
+        .args(arguments)
+        .env("STRANDLINE_BIN", target_dir().join("release/strandline"));
+    if arguments.is_empty() {
+        suites.arg("--also-cluster");
     }
-    // Run only the quick suites against a cluster. All suites would take too long.
-    let in_a_cluster = ["--broker", "cluster", "--quick"].map(str::to_owned);
-    step("whole-system tests with three brokers", || {
-        suites(&in_a_cluster)
-    })
-}
-
-fn suites(arguments: &[String]) -> Result<(), Failure> {
-    let binary = target_dir().join("release/strandline");
-    program(
-        Command::new("python3")
-            .arg(root().join("tests/run.py"))
-            .args(arguments)
-            .env("STRANDLINE_BIN", binary),
-    )
+    step("whole-system tests", || program(&mut suites))
 }
 
 /// Returns the seed for property tests. It is fixed by default, so runs are reproducible and a
