@@ -25,9 +25,13 @@ step() {
 }
 
 install_python() {
+  # Debian's Python needs a fifth less CPU time than one that was compiled with the default options.
+  local python=/usr/bin/python3.11
+  "$python" -c 'import ensurepip' 2>/dev/null || python=python3
   rm -rf "$tools/venv"
-  python3 -m venv "$tools/venv"
-  "$tools/venv/bin/pip" install -q -r "$tests/requirements.txt"
+  "$python" -m venv "$tools/venv"
+  # The tests import few of the installed modules, and Python compiles those on first use.
+  "$tools/venv/bin/pip" install -q --no-compile -r "$tests/requirements.txt"
 }
 
 install_kafka() {

@@ -14,9 +14,8 @@ from checks import Failed  # noqa: E402
 
 PYTHON = str(TOOLS / "venv/bin/python")
 KAFKA_LIB = os.environ.get("STRANDLINE_KAFKA_LIB", str(TOOLS / "kafka/lib"))
-JAVA = ["java", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1",
-        "-Xlog:disable", f"-XX:SharedArchiveFile={KAFKA_LIB}.jsa",
-        f"-Dlog4j2.configurationFile={HERE.parent / 'kafka/log4j2.properties'}", "-cp", f"{KAFKA_LIB}/*:{TOOLS / 'java'}"]
+JAVA = ["java", "-Xmx256m", f"@{HERE.parent / 'kafka/client.options'}", f"-XX:SharedArchiveFile={KAFKA_LIB}.jsa",
+        "-cp", f"{KAFKA_LIB}/*:{TOOLS / 'java'}"]
 
 COMMANDS = {
     "kcat": [PYTHON, str(HERE / "kcat/kcat_client.py")],

@@ -10,11 +10,11 @@ tools=${STRANDLINE_TOOLS:-$here/../../.tools}
 lib=${STRANDLINE_KAFKA_LIB:-$tools/kafka/lib}
 if [ "${1:-}" = server ] && [ "${4:-}" = tiered ]; then lib=$tools/kafka/lib-tiered; fi
 # The class archive is optional and only speeds up startup.
-small=(-XX:+UseSerialGC -XX:TieredStopAtLevel=1 -Xlog:disable "-XX:SharedArchiveFile=$lib.jsa")
-server=("${small[@]}")
+archive=-XX:SharedArchiveFile=$lib.jsa
+server=(-XX:+UseSerialGC -XX:TieredStopAtLevel=1 -Xlog:disable "$archive")
 if [ -n "${KAFKA_JVM:-}" ]; then read -ra server <<<"$KAFKA_JVM"; fi
 paths=("-Dlog4j2.configurationFile=$here/log4j2.properties" -cp "$lib/*")
-common=("${small[@]}" "${paths[@]}")
+common=("@$here/client.options" "$archive" -cp "$lib/*")
 
 # Classes move between packages from one Kafka to the next, so a tool is looked up by its simple name.
 class_of() {

@@ -15,6 +15,8 @@ mount -t tmpfs tmpfs "$1"
 cd "$1"
 mkdir upper work root
 mount -t overlay overlay -o lowerdir=/,upperdir=upper,workdir=work root
+# Otherwise dpkg would index all man pages of the machine.
+rm -f root/var/lib/man-db/auto-update
 mount --rbind /dev root/dev
 mount --rbind /proc root/proc
 mount -t tmpfs tmpfs root/run
