@@ -23,14 +23,12 @@ fn short_histories_keep_the_invariants_under_all_schedules() {
     let operations = Operation::ALL
         .into_iter()
         .filter(|op| budget > 2 || !is_variant(op));
-    // CI also runs only a quarter of the pairs. Each operation still occurs twice in each role.
-    let step = if std::env::var_os("STRANDLINE_BUDGET").is_some() {
-        1
-    } else {
-        4
-    };
+    let runs_all_pairs = std::env::var_os("STRANDLINE_BUDGET").is_some();
     for (index, old) in operations.clone().enumerate() {
-        for new in operations.clone().skip(index % step).step_by(step) {
+        // In CI, a stale upload meets every operation, and the others meet every fourth.
+        let meets_all = runs_all_pairs || matches!(old, Operation::Upload);
+        let step = if meets_all { 1 } else { 4 };
+        for new in operations.clone().skip((index + 3) % step).step_by(step) {
             let scripts = [
                 Script::new(1, vec![old]),
                 Script::new(2, vec![new, Operation::Upload]),
