@@ -2,15 +2,15 @@
 
 use std::process::Command;
 
-use crate::run::{Failure, program, release_and_tools, root, target_dir};
+use crate::run::{Failure, Profile, program, root};
 
-/// Builds the release binaries and runs the harness in `tests/bench`.
-pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
-    release_and_tools()?;
+/// Builds the binaries and runs the harness in `tests/bench`.
+pub(crate) fn run(profile: Profile, arguments: &[String]) -> Result<(), Failure> {
+    profile.build_with_tools()?;
     program(
         Command::new("bash")
             .arg(root().join("tests/bench/run.sh"))
             .args(arguments)
-            .env("STRANDLINE_BIN", target_dir().join("release/strandline")),
+            .env("STRANDLINE_BIN", profile.binary("strandline")),
     )
 }

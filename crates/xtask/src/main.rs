@@ -18,7 +18,7 @@ mod tidy;
 use std::process::{Command, ExitCode};
 
 use background::Background;
-use run::Failure;
+use run::{Failure, Profile};
 
 const USAGE: &str = "\
 usage: cargo xtask <command>
@@ -50,8 +50,8 @@ fn main() -> ExitCode {
         "tidy" => tidy::run(),
         "files" => tidy::write_index(),
         "fuzz" => fuzz::run(rest.first().and_then(|s| s.parse().ok()).unwrap_or(60)),
-        "bench" => bench::run(rest),
-        "budgets" => budgets::run(rest),
+        "bench" => bench::run(Profile::Release, rest),
+        "budgets" => budgets::run(Profile::Release, rest),
         _ => {
             run::say(USAGE);
             return ExitCode::from(2);
@@ -66,7 +66,7 @@ fn main() -> ExitCode {
     }
 }
 
-/// Runs the CI steps for `.ci/run`, starting with the fast checks. Downloads and the release build
+/// Runs the CI steps for `.ci/run`, starting with the fast checks. Downloads and the optimised build
 /// run in the background, because they often cannot use a second core.
 fn ci() -> Result<(), Failure> {
     checks::quick()?;
@@ -74,15 +74,16 @@ fn ci() -> Result<(), Failure> {
         "download of tools",
         Command::new("bash").arg("tests/install.sh"),
     )?;
-    let mut release = run::cargo_command(&run::RELEASE);
-    let release = Background::start("background release build", &mut release)?;
+    let build = Background::start("background build", &mut Profile::Ci.build_command())?;
     // The test and fuzzer builds also run clippy.
     tests::run_crate_tests(tests::Lints::Yes)?;
     run::step("fuzzers", || fuzz::run(60))?;
     tools.finish()?;
     run::step("audit of the dependencies", audit::offline)?;
-    release.finish()?;
-    tests::run_system_tests(&[])?;
-    run::step("instruction budgets", || budgets::run(&[]))?;
-    run::step("benchmark smoke", || bench::run(&["--smoke".to_owned()]))
+    build.finish()?;
+    run::step("instruction budgets", || budgets::run(Profile::Ci, &[]))?;
+    tests::run_system_tests(Profile::Ci, &[])?;
+    run::step("benchmark smoke", || {
+        bench::run(Profile::Ci, &["--smoke".to_owned()])
+    })
 }

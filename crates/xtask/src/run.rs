@@ -66,28 +66,39 @@ pub(crate) fn target_dir() -> PathBuf {
     std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| root().join("target"), PathBuf::from)
 }
 
-/// Cargo arguments for a release build of the broker and the benchmarks. Building only one of them
-/// would select different features and rebuild their shared dependencies.
-pub(crate) const RELEASE: [&str; 7] = [
-    "build",
-    "--release",
-    "--locked",
-    "--package",
-    "strandline-broker",
-    "--package",
-    "strandline-bench",
-];
-
-/// Builds the release binaries.
-pub(crate) fn release() -> Result<(), Failure> {
-    cargo(&RELEASE)
+/// An optimised build of the broker and the benchmarks. The workspace's `Cargo.toml` defines each.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Profile {
+    Release,
+    Ci,
 }
 
-/// Builds the release binaries and installs the tools for system tests and benchmarks.
-pub(crate) fn release_and_tools() -> Result<(), Failure> {
-    step("release build", release)?;
-    step("install client dependencies", || {
-        program(Command::new("bash").arg(root().join("tests/install.sh")))
-    })?;
-    Ok(())
+impl Profile {
+    fn name(self) -> &'static str {
+        match self {
+            Self::Release => "release",
+            Self::Ci => "ci",
+        }
+    }
+
+    /// Returns the command that builds the binaries. Building only one of the packages would select
+    /// different features and rebuild their shared dependencies.
+    pub(crate) fn build_command(self) -> Command {
+        let mut build = cargo_command(&["build", "--locked", "--profile", self.name()]);
+        build.args(["-p", "strandline-broker", "-p", "strandline-bench"]);
+        build
+    }
+
+    /// Builds the binaries and installs the tools for system tests and benchmarks.
+    pub(crate) fn build_with_tools(self) -> Result<(), Failure> {
+        step("optimised build", || program(&mut self.build_command()))?;
+        step("install client dependencies", || {
+            program(Command::new("bash").arg(root().join("tests/install.sh")))
+        })
+    }
+
+    /// Returns the path of a binary.
+    pub(crate) fn binary(self, name: &str) -> PathBuf {
+        target_dir().join(self.name()).join(name)
+    }
 }

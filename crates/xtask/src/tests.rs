@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use crate::checks;
-use crate::run::{Failure, cargo_command, program, release_and_tools, root, step, target_dir};
+use crate::run::{Failure, Profile, cargo_command, program, root, step};
 
 /// Whether the tests of the crates are also linted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -15,7 +15,7 @@ pub(crate) enum Lints {
 /// Runs everything. `arguments` go to the runner of the whole-system tests.
 pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
     run_crate_tests(Lints::No)?;
-    run_system_tests(arguments)
+    run_system_tests(Profile::Release, arguments)
 }
 
 /// Runs the tests of the crates.
@@ -37,14 +37,14 @@ pub(crate) fn run_crate_tests(lints: Lints) -> Result<(), Failure> {
     })
 }
 
-/// Runs the suites with real clients against a release build.
-pub(crate) fn run_system_tests(arguments: &[String]) -> Result<(), Failure> {
-    release_and_tools()?;
+/// Runs the suites with real clients against an optimised build.
+pub(crate) fn run_system_tests(profile: Profile, arguments: &[String]) -> Result<(), Failure> {
+    profile.build_with_tools()?;
     let mut suites = Command::new("python3");
     suites
         .arg(root().join("tests/run.py"))
         .args(arguments)
-        .env("STRANDLINE_BIN", target_dir().join("release/strandline"));
+        .env("STRANDLINE_BIN", profile.binary("strandline"));
     if arguments.is_empty() {
         suites.arg("--also-cluster");
     }
