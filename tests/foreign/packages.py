@@ -110,10 +110,10 @@ class PythonPackage:
 class Librdkafka:
     """The C and C++ tests of librdkafka. The crate rdkafka-sys contains its whole source tree."""
 
-    # These files deny operations to all clients.
-    ALONE = ("0115", "0119")
-    # Two runs of one of these files would see each other's topics or ACLs.
-    ONE_AT_A_TIME = ("0033", "0045", "0081")
+    # These files measure latency, change a broker's cleanup policy, or deny operations to all clients.
+    ALONE = ("0055", "0081", "0115", "0119")
+    # Two runs of one of these files would see each other's topics or groups.
+    ONE_AT_A_TIME = ("0033", "0042", "0045")
     # A benchmark, a test that needs a build with TLS, tests of the client's own mock broker, and share groups.
     LEFT_OUT = r"0038_|0064_|_mock|_share_"
 
@@ -172,8 +172,8 @@ class Librdkafka:
             print(f"     {' '.join(sorted(set(found.values())))} {run}", flush=True)
             return found
 
-        # Most tests only wait. The two longest files start first.
-        runs = sorted((run for run in runs if re.search(only, run)), key=lambda run: run[:4] not in ("0081", "0113"))
+        # Most tests only wait. The longest file starts first.
+        runs = sorted((run for run in runs if re.search(only, run)), key=lambda run: run[:4] != "0113")
         with ThreadPoolExecutor(12) as lanes:
             found = list(lanes.map(run_one, (run for run in runs if not run.startswith(self.ALONE))))
         found += [run_one(run) for run in runs if run.startswith(self.ALONE)]
