@@ -26,6 +26,7 @@ SIMULATORS = {
     "replication": Simulator("crates/simulation/tests/seeds.rs", "no_committed_record_is_lost", 2000),
     "replica-logs": Simulator("crates/log/src/lib.rs", "simulated_replicas_recover_their_logs", 8),
     "power-cuts": Simulator("crates/log/src/lib.rs", "durable_records_survive_a_power_loss", 8),
+    "truncations": Simulator("crates/log/src/lib.rs", "power_loss_never_mixes_truncated_and_new_records", 8),
     "bucket": Simulator("tiering/tests/cold_tier/main.rs", "random_histories_keep_the_invariants", 1000),
     "tables": Simulator("crates/lake/tests/histories/main.rs", "t14_t15_random_histories", 12),
     "groups": Simulator("crates/group-coordinator/tests/rules/main.rs", "random_histories_keep_the_promises", 200),

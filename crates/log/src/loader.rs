@@ -357,11 +357,17 @@ fn load_epochs(
     };
     let mut epochs = stored.unwrap_or_default();
     changed |= epochs.truncate_from_end(loaded.log_end);
+    let mut checked_to = from;
     replay::walk_from(folder, &loaded.extents(), from, |_, batch| {
-        changed |= epochs.assign(
-            batch.header.partition_leader_epoch,
-            batch.header.base_offset,
-        );
+        let header = &batch.header;
+        let epoch = header.partition_leader_epoch;
+        // A power loss can bring back the epochs of truncated records, so the batches decide.
+        let differs = |offset| epochs.epoch_for_offset(offset).is_some_and(|e| e != epoch);
+        if differs(header.base_offset) || differs(header.last_offset()) {
+            changed |= epochs.truncate_from_end(checked_to);
+        }
+        changed |= epochs.assign(epoch, header.base_offset);
+        checked_to = header.next_offset();
         Ok(())
     })?;
     // If a tiered log has no checkpointed start offset, older records may be in the bucket. Keep

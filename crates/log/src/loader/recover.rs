@@ -250,7 +250,11 @@ impl Recovery<'_> {
             tidy::remove_segments(self.folder, self.later)?;
         }
         // Always set the length, because this also releases preallocated blocks.
-        sys::set_len(&file, segment.size).map_err(|e| LogError::io("trim", path, e))?;
+        sys::set_len(&file, segment.size).map_err(|e| LogError::io("trim", path.clone(), e))?;
+        if stop.is_some() {
+            // Otherwise, a power loss could leave the removed batches behind new ones.
+            sys::sync_data(&file).map_err(|e| LogError::io("flush", path, e))?;
+        }
         segment.written_size = segment.size;
         if self.next_base.is_some() || stop.is_some() {
             segment.index_max_timestamp();

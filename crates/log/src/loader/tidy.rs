@@ -77,6 +77,10 @@ pub(super) fn newest_snapshot(
         let is_needed = newest.is_none() || bases.binary_search(&offset).is_ok();
         if offset > log_end || !is_needed {
             sys::remove_if_exists(&SegmentFile::ProducerSnapshot.path(folder, offset))?;
+            if offset > log_end {
+                // New records will reach this offset, and the snapshot would then look valid.
+                sys::sync_folder(folder)?;
+            }
             continue;
         }
         if newest.is_some() {

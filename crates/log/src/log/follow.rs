@@ -4,6 +4,10 @@
 //! segments, newest first, and finally truncates one file. A crash therefore leaves a prefix of the
 //! old log, which the next startup checks from the recovery point. An error during these steps
 //! takes the log directory offline.
+//!
+//! New records then reuse the offsets, and may reach the disk before other changes do. The loader
+//! therefore removes outdated producer snapshots durably. Indexes and leader epochs need no flush,
+//! because recovery checks them against the batches above the recovery point.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;

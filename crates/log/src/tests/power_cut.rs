@@ -9,6 +9,7 @@ mod history;
 mod moving;
 mod promises;
 mod recovery;
+mod reused_offsets;
 mod simulated;
 
 use std::collections::BTreeMap;

@@ -9,7 +9,6 @@ struct Follower {
     log: Arc<Log>,
     root: std::path::PathBuf,
     rng: Rng,
-    epoch: i32,
     flushed: i64,
     /// All versions of the log's contents. Each truncation starts a new version.
     versions: Vec<Records>,
@@ -39,8 +38,11 @@ impl Follower {
     }
 
     fn append(&mut self) {
-        let (epoch, end) = (self.epoch, self.records().len());
-        let value = format!("{epoch}-{}", "x".repeat(self.rng.below(200)));
+        // A new leader's records can have a lower epoch than the truncated ones.
+        let step = self.rng.below(5).saturating_sub(2) as i32;
+        let epoch = self.records().last().map_or(0, |(epoch, _)| *epoch) + step;
+        let (version, end) = (self.versions.len(), self.records().len());
+        let value = format!("{version}-{}", "x".repeat(self.rng.below(200)));
         let mut batch = batch(&[("k".to_owned(), value.clone())]);
         batch.set_offset_and_epoch(end as i64, epoch);
         self.log.append_as_follower(batch, 0).unwrap();
@@ -55,7 +57,6 @@ impl Follower {
         records.truncate(to);
         self.versions.push(records);
         journal::mark(&self.root, "version", self.versions.len() as i64 - 1);
-        self.epoch += 1;
     }
 }
 
@@ -78,7 +79,6 @@ fn power_loss_never_mixes_truncated_and_new_records() {
             log: log.unwrap(),
             root: root.path().to_path_buf(),
             rng: Rng(seed),
-            epoch: 0,
             flushed: 0,
             versions: vec![Records::new()],
         };

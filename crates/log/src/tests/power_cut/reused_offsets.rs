@@ -1,0 +1,109 @@
+//! Tests power loss after new records have taken the offsets of truncated ones (L-20, L-23, L-24).
+
+use std::fs;
+use std::path::PathBuf;
+
+use super::*;
+use crate::segment::SegmentFile;
+use crate::{LeaderEpochs, producer_snapshot, sys};
+
+const OLD_PRODUCER: i64 = 7;
+const NEW_PRODUCER: i64 = 8;
+
+fn segment(root: &Path) -> PathBuf {
+    SegmentFile::Log.path(&root.join("plain-0"), 0)
+}
+
+fn append(log: &Log, offset: Offset, epoch: i32, producer: i64, count: usize) {
+    let builder = builder().with_producer(producer, 0, offset as i32);
+    let mut batch = built(builder, &vec![("k".to_owned(), "v".to_owned()); count]);
+    batch.set_offset_and_epoch(offset, epoch);
+    log.append_as_follower(batch, 0).unwrap();
+    while log.written_end_offset() < log.log_end_offset() {
+        std::thread::yield_now();
+    }
+}
+
+/// Creates a log with one record for each of `epochs`, and starts the journal.
+fn filled(root: &Path, epochs: &[i32]) -> (Arc<LogDir>, Arc<Log>) {
+    journal::begin(root);
+    let dir = open(root);
+    let log = dir.create_log(partition("plain"), TopicId::random(), config("plain"));
+    let log = log.unwrap();
+    for (offset, epoch) in (0..).zip(epochs) {
+        append(&log, offset, *epoch, OLD_PRODUCER, 1);
+    }
+    (dir, log)
+}
+
+/// Returns a copy of `root` that has all written records, but no other unflushed change.
+fn lose_power(root: &Path) -> TempDir {
+    let (ops, target) = (journal::end(root), TempDir::new().unwrap());
+    let disk = Disk::after_cut(&ops, ops.len(), &mut |_| 0);
+    disk.write_to(root, target.path()).unwrap();
+    let file = sys::open(&segment(target.path()), false).unwrap();
+    sys::write_all_at(&file, &fs::read(segment(root)).unwrap(), 0).unwrap();
+    target
+}
+
+#[test]
+fn truncated_epochs_do_not_describe_new_records() {
+    // The truncated epoch 5 starts at offset 2. That is the start or the middle of the new batch.
+    for (end, epoch) in [(2, 1), (2, 3), (2, 6), (1, 1), (1, 3), (1, 5), (1, 6)] {
+        let root = TempDir::new().unwrap();
+        let (dir, log) = filled(root.path(), &[1, 1, 5]);
+        log.flush_appended().unwrap();
+        dir.checkpoint().unwrap();
+        log.truncate_to(end).unwrap();
+        append(&log, end, epoch, NEW_PRODUCER, 3);
+        let target = lose_power(root.path());
+        let found = load(&open(target.path()))[0].leader_epochs();
+        assert_eq!(found, LeaderEpochs::new([(1, 0), (epoch, end)]));
+    }
+}
+
+// O-21: only the checkpoint knows where an epoch began if its first records are gone.
+#[test]
+fn recovery_keeps_an_epoch_that_starts_in_an_offset_gap() {
+    let root = TempDir::new().unwrap();
+    let (_dir, log) = filled(root.path(), &[1]);
+    log.begin_leadership(2).unwrap();
+    append(&log, 5, 2, OLD_PRODUCER, 1);
+    sys::sync_file_system(root.path()).unwrap();
+    let target = lose_power(root.path());
+    let found = load(&open(target.path()))[0].leader_epochs();
+    assert_eq!(found, LeaderEpochs::new([(1, 0), (2, 1)]));
+}
+
+#[test]
+fn a_snapshot_of_truncated_records_does_not_return() {
+    let root = TempDir::new().unwrap();
+    // A clean stop writes a producer snapshot at the log end.
+    filled(root.path(), &[1, 1]).0.close().unwrap();
+    let dir = open(root.path());
+    let log = load(&dir).remove(0);
+    log.truncate_to(1).unwrap();
+    append(&log, 1, 2, NEW_PRODUCER, 1);
+    let target = lose_power(root.path());
+    let dir = open(target.path());
+    // An upload stores this snapshot in the bucket.
+    let range = load(&dir)[0].range_from(0, 2).unwrap().unwrap();
+    let producers = producer_snapshot::decode(&range.producer_snapshot().unwrap()).unwrap();
+    assert!(producers.entries().contains_key(&NEW_PRODUCER));
+}
+
+#[test]
+fn records_that_recovery_removed_do_not_return() {
+    let root = TempDir::new().unwrap();
+    drop(filled(root.path(), &[1, 1, 1]));
+    let file = sys::open(&segment(root.path()), false).unwrap();
+    let middle = file.metadata().unwrap().len() / 2;
+    sys::write_all_at(&file, &[0xee; 4], middle).unwrap();
+    sys::sync_file_system(root.path()).unwrap();
+    let dir = open(root.path());
+    let log = load(&dir).remove(0);
+    // The new batch has the size of the damaged one, so it ends where the third one began.
+    append(&log, 1, 2, NEW_PRODUCER, 1);
+    let target = lose_power(root.path());
+    assert_eq!(load(&open(target.path()))[0].log_end_offset(), 2);
+}
