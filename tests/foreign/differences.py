@@ -34,9 +34,8 @@ EXPLAINED = {
         Explained(r"test_delete_records", EITHER, EITHER, "the test expects one poll to return the responses of all three brokers"),
     ],
     "librdkafka": [
-        Explained(r"0045-consumer/.*", "failed", "passed|skipped",
-                  "resubscribe_with_regex expects a second assignment for the topics that match a regular expression. Strandline includes them "
-                  "in the first. The failure ends the file's other tests"),
+        Explained(r"0045-consumer/do_test_resubscribe_with_regex", "failed", "passed",
+                  "the test expects a second assignment for the topics that match a regular expression. Strandline includes them in the first"),
         Explained(r"0055-classic/producer_latency", "passed", EITHER, "on two cores, Kafka needs more than the allowed 50 ms to commit a transaction"),
         Explained(r"0081-classic/do_test_(Incremental)?AlterConfigs", "failed", "passed", "the tests change a Kerberos setting, which Strandline rejects"),
     ],

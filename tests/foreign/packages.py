@@ -114,6 +114,7 @@ class Librdkafka:
     ALONE = ("0055", "0081", "0115", "0119")
     # Two runs of one of these files would see each other's topics or groups.
     ONE_AT_A_TIME = ("0033", "0042", "0045")
+    SUBSCRIPTION_TESTS = ("regex", "non_exist_and_partchange", "topic_remove", "subscribe_many_updates", "resubscribe_with_regex")
     # A benchmark, a test that needs a build with TLS, tests of the client's own mock broker, and share groups.
     LEFT_OUT = r"0038_|0064_|_mock|_share_"
 
@@ -154,7 +155,8 @@ class Librdkafka:
             summary = dict(re.findall(r" (\d{4}_\w+) +\| +(PASSED|SKIPPED|FAILED) \|", output))
             if subtest and "PASSED" in summary.values() and f"[ {subtest}:" not in output:
                 return {f"{run}/{subtest}": SKIPPED}
-            return {f"{run}/{subtest or name[5:]}": summary.get(name, "FAILED").lower() for name in names if name.startswith(number)}
+            results = {f"{run}/{name[5:]}": summary.get(name, "FAILED").lower() for name in names if name.startswith(number)}
+            return {f"{run}/{subtest}": min(results.values(), key=(FAILED, PASSED, SKIPPED).index)} if subtest else results
 
         def run_one(run):
             with locks.get(run[:4], contextlib.nullcontext()):
@@ -162,7 +164,9 @@ class Librdkafka:
                     # A failed run leaves topics that the next run would subscribe to.
                     delete = ("--bootstrap-server", env["BROKERS"], "--delete", "--if-exists", "--topic", ".*_topic_regex.*")
                     output_of(f"{env['KAFKA_PATH']}/bin/kafka-topics.sh", *delete)
-                if run.startswith("0081"):
+                    # One failure would end the file's other tests.
+                    parts = [run_process(run, f"do_test_{each}") for each in self.SUBSCRIPTION_TESTS]
+                elif run.startswith("0081"):
                     # The file has all tests of the admin APIs, and would end at the first failure.
                     subtests = dict.fromkeys(re.findall(r"^ +(do_test_[A-Z]\w+)\(", (tests / "0081-admin.c").read_text(), re.M))
                     parts = [run_process(run, each) for each in subtests if "classic" in run or "Group" in each]
