@@ -23,6 +23,19 @@ TOOLS = Path(os.environ.get("STRANDLINE_TOOLS", ROOT / ".tools"))
 RECENT_PORTS = collections.deque(maxlen=2_000)
 
 
+def cpu_seconds(pid):
+    """Returns the user and system CPU seconds of a process, including threads that have exited.
+
+    Uses the process's CPU clock, which has nanosecond resolution. /proc/<pid>/stat reports the same time in 10 ms ticks.
+    """
+    return time.clock_gettime(~pid << 3 | 2)
+
+
+def log_bytes(broker, topic):
+    """Returns the total size of a topic's .log files."""
+    return sum(path.stat().st_size for files in broker.log_files(topic).values() for path in files)
+
+
 def free_ports(count):
     """Returns unused ports below the kernel's ephemeral range.
 

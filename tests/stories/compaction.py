@@ -15,6 +15,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 import brokers  # noqa: E402
 import load  # noqa: E402
 import wire  # noqa: E402
+from broker import log_bytes  # noqa: E402
 from checks import Suite, equal, require, wait_until  # noqa: E402
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition  # noqa: E402
 from kafka_tools import dump, dump_log_dir, tool  # noqa: E402
@@ -80,10 +81,6 @@ class Table:
         wrong = {key for key in seen.keys() | expected.keys() if seen.get(key) != expected.get(key)}
         require(not wrong, f"{len(wrong)} keys are wrong, for example {sorted(wrong)[:3]}")
         return found
-
-
-def size(broker, topic):
-    return sum(path.stat().st_size for files in broker.log_files(topic).values() for path in files)
 
 
 def keys():
@@ -190,7 +187,7 @@ def committed_offsets(broker):
     for last in range(1, 1601):
         consumer.commit(offsets=[TopicPartition("read-by-groups", 0, last, pad)], asynchronous=False)
     consumer.close()
-    wait_until(lambda: size(broker, "__consumer_offsets") < 2_500_000, "__consumer_offsets to be cleaned", 60, interval=0.3)
+    wait_until(lambda: log_bytes(broker, "__consumer_offsets") < 2_500_000, "__consumer_offsets to be cleaned", 60, interval=0.3)
 
     def found():
         reader = Consumer({"bootstrap.servers": broker.bootstrap, "group.id": "committer", "log_level": 0})
@@ -259,7 +256,7 @@ def transactions(broker):
         error, pid, epoch = initialise()
         equal((error, epoch), (0, last + 1), "InitProducerId")
         last = epoch
-    wait_until(lambda: size(broker, "__transaction_state") < 2_500_000, "__transaction_state to be cleaned", 60, interval=0.3)
+    wait_until(lambda: log_bytes(broker, "__transaction_state") < 2_500_000, "__transaction_state to be cleaned", 60, interval=0.3)
     broker.kill()
     broker.start()
     wait_until(lambda: initialise()[0] == 0, "the coordinator", 60)
@@ -291,7 +288,7 @@ def main():
         with suite.check("compaction removes overwritten values", needed=True):
             before = table.version * KEYS
             cleaned(table, before // 3)
-            wait_until(lambda: size(broker, "table") < 6_000_000, "the table to be smaller than 6 MB", 60)
+            wait_until(lambda: log_bytes(broker, "table") < 6_000_000, "the table to be smaller than 6 MB", 60)
         if broker.kind == "strandline":
             with suite.check("the metrics report cleaner runs"):
                 require(broker.metric("strandline_log_cleaner_runs_total") > 0, "no round was counted")

@@ -15,6 +15,7 @@ import ledger  # noqa: E402
 import load  # noqa: E402
 import logfile  # noqa: E402
 import wire  # noqa: E402
+from broker import cpu_seconds  # noqa: E402
 from checks import Suite, equal, require, wait_until  # noqa: E402
 from confluent_kafka import Consumer, KafkaError, TopicPartition  # noqa: E402
 from confluent_kafka.admin import AdminClient  # noqa: E402
@@ -270,15 +271,12 @@ class Story:
 
     def idle(self):
         """an idle broker uses almost no CPU"""
-        def ticks():
-            fields = Path(f"/proc/{self.broker.process.pid}/stat").read_text().rpartition(")")[2].split()
-            return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
         self.broker.restart()
         wait_until(lambda: self.broker.get("/readyz")[0] == 200, "ready", 10)
         time.sleep(1)
-        before = ticks()
+        before = cpu_seconds(self.broker.process.pid)
         time.sleep(3)
-        used = (ticks() - before) / 3
+        used = (cpu_seconds(self.broker.process.pid) - before) / 3
         print(f"     idle: {used:.3f} of a core, {self.broker.memory()[0] / MIB:.0f} MiB resident", flush=True)
         require(used < 0.1, f"{used:.2f} of a core when idle")
 

@@ -11,11 +11,11 @@ import sys
 import time
 from pathlib import Path
 
-sys.path[:0] = [str(Path(__file__).resolve().parent.parent / each) for each in ("lib", "bench")]
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 
 import raw_group  # noqa: E402
+from broker import cpu_seconds  # noqa: E402
 from checks import require  # noqa: E402
-from harness.accounting import cpu_seconds  # noqa: E402
 from strandline import Strandline  # noqa: E402
 
 

@@ -6,7 +6,6 @@ With --partitions N, it only measures the scrapes of a cluster that has N partit
 import argparse
 import json
 import math
-import os
 import re
 import shutil
 import runpy
@@ -21,7 +20,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 import brokers  # noqa: E402
 import load  # noqa: E402
 import wire  # noqa: E402
-from broker import ROOT  # noqa: E402
+from broker import ROOT, cpu_seconds  # noqa: E402
 from certificates import Authority, replace  # noqa: E402
 from checks import Suite, equal, require, wait_until  # noqa: E402
 from cluster import EXPECTED_AFTER_FAULTS, Cluster  # noqa: E402
@@ -251,8 +250,9 @@ def resources(cluster):
         return samples([node], name)[0]
 
     def is_true():
-        disk, cpu = shutil.disk_usage(node.log_dir()), cpu_seconds(node)
-        require(cpu - 0.02 <= value("process_cpu_seconds_total") <= cpu_seconds(node) + 0.02, "CPU time")
+        disk, cpu = shutil.disk_usage(node.log_dir()), cpu_seconds(node.process.pid)
+        # The metric rounds user and system time down to 10 ms each.
+        require(cpu - 0.04 <= value("process_cpu_seconds_total") <= cpu_seconds(node.process.pid) + 0.02, "CPU time")
         require(0.8 < value("process_resident_memory_bytes") / node.memory()[0] < 1.25, "resident memory")
         require(0.8 < value("strandline_disk_free_bytes") / disk.free < 1.25, "free disk space")
         return value("strandline_disk_free_bytes") < value("strandline_disk_size_bytes") <= disk.total
@@ -269,11 +269,6 @@ def log_is_broken(cluster):
     expect(cluster, "kafka_server_replicamanager_offlinereplicacount", [0, 1])
 
 
-def cpu_seconds(node):
-    fields = Path(f"/proc/{node.process.pid}/stat").read_text().rpartition(")")[2].split()
-    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
-
-
 def measure(partitions):
     with Cluster(3, SETTINGS) as cluster:
         producer = load.producer(cluster.bootstrap, linger_ms=100)
@@ -283,10 +278,10 @@ def measure(partitions):
             commit(cluster, "all", topic, [0] * 1000)
         for number, node in cluster.brokers.items():
             for query in ("", "", "", "", "skip=kafka", "skip=kafka&skip=groups"):
-                started, cpu = time.monotonic(), cpu_seconds(node)
+                started, cpu = time.monotonic(), cpu_seconds(node.process.pid)
                 text = node.get(f"/metrics?{query}")[1]
                 took, unknown = time.monotonic() - started, re.findall(r"\nstrandline_group_unknown_lags (\d+)", text)
-                print(f"node {number} /metrics?{query}: {1000 * took:.0f} ms, {1000 * (cpu_seconds(node) - cpu):.0f} ms of CPU, "
+                print(f"node {number} /metrics?{query}: {1000 * took:.0f} ms, {1000 * (cpu_seconds(node.process.pid) - cpu):.0f} ms of CPU, "
                       f"{len(text.splitlines())} lines, {len(text) / 1e6:.1f} MB, unknown lags {unknown}")
 
 

@@ -1,7 +1,6 @@
 """Tests replicated partitions: compaction, DeleteRecords, leader changes, and restoring from the bucket after all disks are lost."""
 
 import shutil
-import signal
 import struct
 import sys
 import time
@@ -12,6 +11,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 import brokers  # noqa: E402
 import load  # noqa: E402
 import wire  # noqa: E402
+from broker import log_bytes  # noqa: E402
 from checks import Suite, equal, require, wait_until  # noqa: E402
 from cluster import EXPECTED_AFTER_FAULTS, Cluster  # noqa: E402
 from confluent_kafka import OFFSET_INVALID, Consumer, TopicPartition  # noqa: E402
@@ -54,7 +54,7 @@ def compacted(cluster):
     produce(cluster, "compacted", 100, lambda batch: [(str(key), f"{batch}".ljust(6000)) for key in range(10)])
 
     def sizes():
-        return [sum(path.stat().st_size for paths in node.log_files("compacted").values() for path in paths) for node in cluster.brokers.values()]
+        return [log_bytes(node, "compacted") for node in cluster.brokers.values()]
 
     wait_until(lambda: max(sizes()) < 2_500_000, "every replica to be compacted", 60)
 

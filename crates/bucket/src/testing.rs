@@ -19,6 +19,24 @@ use object_store::{
     ObjectMeta, ObjectStore, ObjectStoreExt, PutMode, PutMultipartOptions, PutOptions, PutPayload,
     PutResult, Result,
 };
+use prometheus_client::registry::Registry;
+
+use crate::{Bucket, BucketOptions, RetryPolicies};
+
+/// Returns bucket options with very short delays between retries.
+pub fn options() -> BucketOptions {
+    BucketOptions {
+        retry: RetryPolicies::eager(),
+        ..BucketOptions::default()
+    }
+}
+
+/// Returns an empty store and a bucket that uses it.
+pub fn faulty() -> (Arc<FaultyStore>, Arc<Bucket>) {
+    let store = FaultyStore::in_memory();
+    let bucket = Bucket::over_store(Arc::clone(&store), options(), &mut Registry::default());
+    (store, bucket)
+}
 
 /// A fault to inject into one request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

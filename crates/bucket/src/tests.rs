@@ -16,24 +16,11 @@ use futures::stream;
 use prometheus_client::encoding::text::encode;
 use prometheus_client::registry::Registry;
 
-use crate::testing::{Fault, FaultyStore, On};
+use crate::testing::{Fault, FaultyStore, On, faulty, options};
 use crate::{
     Bucket, BucketErrorKind, BucketOptions, Op, Outcome, PART_BYTES, PutNew, RetryPolicies,
     StoreKind,
 };
-
-fn options() -> BucketOptions {
-    BucketOptions {
-        retry: RetryPolicies::eager(),
-        ..BucketOptions::default()
-    }
-}
-
-fn faulty() -> (Arc<FaultyStore>, Arc<Bucket>) {
-    let store = FaultyStore::in_memory();
-    let bucket = Bucket::over_store(Arc::clone(&store), options(), &mut Registry::default());
-    (store, bucket)
-}
 
 fn stores() -> Vec<(Arc<Bucket>, Option<tempfile::TempDir>)> {
     let dir = tempfile::tempdir().unwrap();

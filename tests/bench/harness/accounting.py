@@ -7,15 +7,9 @@ import threading
 import time
 from pathlib import Path
 
+from broker import cpu_seconds
+
 TICK = os.sysconf("SC_CLK_TCK")
-
-
-def cpu_seconds(pid):
-    """Returns the user and system CPU seconds of a process, including threads that have exited.
-
-    Uses the process's CPU clock, which has nanosecond resolution. /proc/<pid>/stat reports the same time in 10 ms ticks.
-    """
-    return time.clock_gettime(~pid << 3 | 2)
 
 
 def system_seconds(pid):

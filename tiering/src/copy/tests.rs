@@ -4,8 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use prometheus_client::registry::Registry;
-use strandline_bucket::testing::{Fault, FaultyStore, On};
-use strandline_bucket::{BucketOptions, RetryPolicies};
+use strandline_bucket::testing::{Fault, On, faulty, options};
 
 use super::*;
 
@@ -13,21 +12,8 @@ const SEGMENT: &str = "0007/c/topic/0/00000000000000000000-0000000000-a";
 const MANIFEST: &str = "0007/c/topic/0/manifest/00000000000000000002";
 const LAST_RUN: &str = "0009/c/broker-1/last-run";
 
-fn options() -> BucketOptions {
-    BucketOptions {
-        retry: RetryPolicies::eager(),
-        ..BucketOptions::default()
-    }
-}
-
-fn bucket() -> (Arc<FaultyStore>, Arc<Bucket>) {
-    let store = FaultyStore::in_memory();
-    let bucket = Bucket::over_store(Arc::clone(&store), options(), &mut Registry::default());
-    (store, bucket)
-}
-
 async fn source() -> Arc<Bucket> {
-    let (_, from) = bucket();
+    let (_, from) = faulty();
     for (key, text) in [
         (SEGMENT, "records"),
         (MANIFEST, "the truth"),
@@ -95,7 +81,7 @@ async fn copy_has_all_objects_of_the_cold_tier() {
 async fn interrupted_copy_is_rejected_by_brokers_and_can_be_resumed() {
     for failing in [SEGMENT, MANIFEST, LAST_RUN] {
         let from = source().await;
-        let (store, to) = bucket();
+        let (store, to) = faulty();
         store.plan(On::Put, failing, [Some(Fault::Denied)]);
         assert!(matches!(
             copy(&from, &to).await.0,
@@ -116,7 +102,7 @@ async fn interrupted_copy_is_rejected_by_brokers_and_can_be_resumed() {
 #[tokio::test]
 async fn resumed_copy_picks_up_changes_in_the_source() {
     let from = source().await;
-    let (store, to) = bucket();
+    let (store, to) = faulty();
     store.plan(On::Put, LAST_RUN, [Some(Fault::Denied)]);
     assert!(copy(&from, &to).await.0.is_err());
     let next = MANIFEST.replace('2', "3");
@@ -130,7 +116,7 @@ async fn resumed_copy_picks_up_changes_in_the_source() {
 #[tokio::test]
 async fn damaged_copy_is_noticed_and_repaired_by_the_next_call() {
     let from = source().await;
-    let (store, to) = bucket();
+    let (store, to) = faulty();
     store.plan(On::Get, SEGMENT, [Some(Fault::Damage)]);
     let (result, _) = copy(&from, &to).await;
     assert!(matches!(result, Err(CopyError::Damaged { key }) if key == SEGMENT));
@@ -142,7 +128,7 @@ async fn damaged_copy_is_noticed_and_repaired_by_the_next_call() {
 #[tokio::test]
 async fn target_with_other_data_is_not_changed() {
     let from = source().await;
-    let (_, to) = bucket();
+    let (_, to) = faulty();
     // The target holds another broker's data. The first round runs without a bucket id, and the
     // second round with one.
     to.put(MANIFEST, Bytes::from("another truth"))
@@ -161,7 +147,7 @@ async fn target_with_other_data_is_not_changed() {
 #[tokio::test]
 async fn finished_copy_that_a_broker_has_used_is_not_changed() {
     let from = source().await;
-    let (_, to) = bucket();
+    let (_, to) = faulty();
     copy(&from, &to).await.0.unwrap();
     to.put(LAST_RUN, Bytes::from("4")).await.unwrap();
     let (result, _) = copy(&from, &to).await;
@@ -171,6 +157,6 @@ async fn finished_copy_that_a_broker_has_used_is_not_changed() {
 
 #[tokio::test]
 async fn empty_source_is_an_error() {
-    let ((_, from), (_, to)) = (bucket(), bucket());
+    let ((_, from), (_, to)) = (faulty(), faulty());
     assert!(matches!(copy(&from, &to).await.0, Err(CopyError::Empty)));
 }

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
 use prometheus_client::registry::Registry;
-use strandline_bucket::testing::FaultyStore;
-use strandline_bucket::{Bucket, BucketOptions, RetryPolicies};
+use strandline_bucket::Bucket;
+pub(crate) use strandline_bucket::testing::{faulty, options};
 use strandline_records::{Batch, BatchBuilder, Compression};
 pub(crate) use strandline_tiering::testing::MemorySegment;
 use strandline_tiering::{
@@ -148,19 +148,6 @@ pub(crate) fn id(partition: i32) -> RemotePartitionId {
         topic: "flights".into(),
         partition,
     }
-}
-
-pub(crate) fn options() -> BucketOptions {
-    BucketOptions {
-        retry: RetryPolicies::eager(),
-        ..BucketOptions::default()
-    }
-}
-
-pub(crate) fn faulty() -> (Arc<FaultyStore>, Arc<Bucket>) {
-    let store = FaultyStore::in_memory();
-    let bucket = Bucket::over_store(Arc::clone(&store), options(), &mut Registry::default());
-    (store, bucket)
 }
 
 pub(crate) fn bucket(url: &str) -> Arc<Bucket> {

@@ -2,6 +2,8 @@
 
 import struct
 
+from broker import log_bytes
+
 from .. import clients
 from .base import Scenario, hot_metrics
 
@@ -10,10 +12,6 @@ BATCH = 64 << 10
 # Keeps the batch size the same for any number of partitions.
 BATCHES = ("batch.num.messages=64",)
 PACE = 200_000_000
-
-
-def log_bytes(broker, topic):
-    return sum(path.stat().st_size for files in broker.log_files(topic).values() for path in files)
 
 
 def mean_batch_bytes(broker, topic, most=20_000):
