@@ -252,7 +252,7 @@ impl Recovery<'_> {
         // Always set the length, because this also releases preallocated blocks.
         sys::set_len(&file, segment.size).map_err(|e| LogError::io("trim", path.clone(), e))?;
         if stop.is_some() {
-            // Otherwise, a power loss could leave the removed batches behind new ones.
+            // Otherwise, a power loss could leave the removed batches after new ones.
             sys::sync_data(&file).map_err(|e| LogError::io("flush", path, e))?;
         }
         segment.written_size = segment.size;
