@@ -73,6 +73,8 @@ pub(crate) struct DirShared {
     is_changed: AtomicBool,
     /// The checkpoints must be written before the next log is created.
     is_checkpoint_stale: AtomicBool,
+    /// Held during that write, so that other new logs also wait for it.
+    refreshing: Mutex<()>,
     fault: OnceLock<StorageFault>,
     is_stopped: AtomicBool,
     on_offline: Mutex<Vec<OnOffline>>,
@@ -102,6 +104,7 @@ impl DirShared {
             checkpoints: Mutex::default(),
             is_changed: AtomicBool::new(true),
             is_checkpoint_stale: AtomicBool::new(false),
+            refreshing: Mutex::default(),
             fault: OnceLock::new(),
             is_stopped: AtomicBool::new(false),
             on_offline: Mutex::default(),

@@ -137,7 +137,7 @@ pub(crate) fn load(request: LoadRequest<'_>) -> Result<LogParts, LogError> {
         epochs,
         offsets,
         recovery_point: request.recovery_point.min(log_end),
-        cleaned_to: request.cleaned_to,
+        cleaned_to: request.cleaned_to.filter(|to| *to <= log_end), // L-49
         is_changed: loaded.was_recovered || request.recovery_point != log_end || !request.is_clean,
         is_log_start_known,
         hidden_start,

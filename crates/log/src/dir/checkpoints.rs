@@ -90,6 +90,7 @@ impl DirShared {
     /// Otherwise, after a crash, the new log could inherit the offsets of a deleted log with the
     /// same name.
     pub(crate) fn write_stale_checkpoints(&self) -> Result<(), LogError> {
+        let _one_at_a_time = self.refreshing.lock();
         if self.is_checkpoint_stale.swap(false, Ordering::AcqRel) {
             self.write_checkpoints()?;
             // Make the deletion durable even if no checkpoint changed. Otherwise a power loss could

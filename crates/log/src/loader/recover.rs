@@ -132,6 +132,9 @@ pub(super) fn check_segment(
         Ok(end) if aborted.last().is_some_and(|last| last.last_offset >= end) => Ok(
             Checked::Damaged("the transaction index goes beyond the log".into()),
         ),
+        Ok(end) if segment.offset_of_max_timestamp >= end => Ok(Checked::Damaged(
+            "the time index goes beyond the log".into(),
+        )),
         Ok(end) if next_base.is_none_or(|next| end <= next) => Ok(Checked::Good(segment, end)),
         Ok(_) => Ok(Checked::Damaged(
             "the offsets overlap the next segment".into(),

@@ -5,9 +5,12 @@
 //! old log, which the next startup checks from the recovery point. An error during these steps
 //! takes the log directory offline.
 //!
-//! New records then reuse the offsets, and may reach the disk before other changes do. The loader
-//! therefore removes outdated producer snapshots durably. Indexes and leader epochs need no flush,
-//! because recovery checks them against the batches above the recovery point.
+//! New records then reuse the offsets, and may reach the disk before other changes do. So the
+//! truncation first makes lowered checkpoints and the removal of producer snapshots durable. Indexes
+//! and leader epochs need no flush, because recovery checks them against the batches.
+//!
+//! One double failure remains: a kill between a change and its flush, and then a power loss after
+//! the restart, before the kernel has written that change. Old batches or snapshots can then return.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
@@ -121,7 +124,8 @@ impl Log {
         let cut = self.find_truncation_point(offset);
         let is_damaged = matches!(cut, Err(LogError::Corrupt { .. }));
         let parts = cut.and_then(|cut| self.truncate_files(offset, &cut));
-        if let Err(error) = &parts
+        let truncated = parts.and_then(|parts| self.install_durably(parts));
+        if let Err(error) = &truncated
             && !is_damaged
         {
             // Do not hold the lock here: `fail` locks every log, including this one.
@@ -129,7 +133,6 @@ impl Log {
         }
         let mut state = self.state.lock();
         state.status = Status::Open;
-        let truncated = parts.map(|parts| self.install(&mut state, parts));
         self.wake_waiters(&state);
         let flush_ms = state.config.flush_ms;
         drop(state);
@@ -219,6 +222,20 @@ impl Log {
             position,
             later: later.iter().map(|extent| extent.base).collect(),
         })
+    }
+
+    /// Installs the reloaded state, and writes the checkpoints if one of their offsets fell.
+    fn install_durably(&self, parts: LogParts) -> Result<Offset, LogError> {
+        let mut state = self.state.lock();
+        let has_fallen = parts.offsets.high_watermark < self.high_watermark()
+            || parts.recovery_point < self.recovery_point()
+            || parts.cleaned_to < state.cleaning.cleaned_to;
+        let end = self.install(&mut state, parts);
+        drop(state);
+        if has_fallen {
+            self.dir.write_checkpoints()?;
+        }
+        Ok(end)
     }
 
     /// Replaces the in-memory state with the reloaded state. Returns the log end offset.

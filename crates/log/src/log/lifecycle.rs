@@ -127,8 +127,13 @@ impl Log {
             return self.flush_to(next);
         }
         // The segment's records were flushed while it was active. Its indexes still need a flush.
+        let _no_truncation = self.use_folder()?;
         let segment = {
             let mut state = self.state.lock();
+            if base >= state.writer_base {
+                // A truncation has made the segment active again. Trimming it could cut a write.
+                return Ok(());
+            }
             state.segments.at_mut(base).map(|s| s.id())
         };
         match segment.map(|segment| self.flush_segment(segment, Some(next))) {
@@ -319,6 +324,8 @@ impl Log {
         }
         sys::rename(&self.folder, &target)
             .map_err(|e| LogError::io("rename", self.folder.to_path_buf(), e))?;
+        // Another thread may have flushed the directory before the rename.
+        self.dir.mark_checkpoints_stale();
         self.evict_files(|_| true);
         Ok((target, delay_ms))
     }

@@ -1,4 +1,4 @@
-//! Tests power loss after new records have taken the offsets of truncated ones (L-20, L-23, L-24).
+//! Tests that new records inherit no state from removed records at their offsets (L-20, L-23, L-24).
 
 use std::fs;
 use std::path::PathBuf;
@@ -106,4 +106,84 @@ fn records_that_recovery_removed_do_not_return() {
     append(&log, 1, 2, NEW_PRODUCER, 1);
     let target = lose_power(root.path());
     assert_eq!(load(&open(target.path()))[0].log_end_offset(), 2);
+}
+
+#[test]
+fn old_checkpoints_do_not_cover_new_records() {
+    type Checkpoint = (fn(&Log), fn(&Log) -> Offset);
+    let checkpoints: [Checkpoint; 3] = [
+        (|log| _ = log.set_high_watermark(5), Log::high_watermark),
+        (|log| log.flush_to(2).unwrap(), Log::recovery_point),
+        (
+            |log| log.set_cleaned_to(5).unwrap(),
+            |log| log.lock_state().cleaning.cleaned_to.unwrap_or(0),
+        ),
+    ];
+    let found = checkpoints.map(|(raise, get)| {
+        let root = TempDir::new().unwrap();
+        let (dir, log) = filled(root.path(), &[1]);
+        append(&log, 1, 1, OLD_PRODUCER, 4);
+        raise(&log);
+        dir.checkpoint().unwrap();
+        sys::sync_file_system(root.path()).unwrap();
+        assert_eq!(log.truncate_to(3).unwrap(), 1);
+        append(&log, 1, 2, NEW_PRODUCER, 9);
+        let target = lose_power(root.path());
+        get(&load(&open(target.path()))[0])
+    });
+    assert!(found.iter().all(|offset| *offset <= 1), "{found:?}");
+}
+
+// O-5: a lookup by time would skip the new records below the entry's offset.
+#[test]
+fn recovery_removes_a_time_index_entry_of_a_lost_record() {
+    let root = TempDir::new().unwrap();
+    let (dir, log) = filled(root.path(), &[1]);
+    log.flush_appended().unwrap();
+    dir.checkpoint().unwrap();
+    let target = lose_power(root.path());
+    let entry = [&2000_i64.to_be_bytes()[..], &1_u32.to_be_bytes()].concat();
+    fs::write(segment(target.path()).with_extension("timeindex"), entry).unwrap();
+    fs::write(segment(target.path()).with_extension("index"), []).unwrap();
+    let log = load(&open(target.path())).remove(0);
+    assert_eq!(log.lock_state().segments.active().max_timestamp, 1000);
+}
+
+#[test]
+fn a_late_flush_does_not_trim_a_segment_that_is_active_again() {
+    let root = TempDir::new().unwrap();
+    let (_dir, log) = filled(root.path(), &[1, 1]);
+    log.roll(0).unwrap();
+    log.truncate_to(1).unwrap();
+    append(&log, 1, 2, NEW_PRODUCER, 1);
+    log.flush_appended().unwrap();
+    log.lock_state().segments.at_mut(0).unwrap().preallocated_to = 1 << 20;
+    // The writer has written these bytes, but has not yet updated the segment's size.
+    let file = sys::open(&segment(root.path()), false).unwrap();
+    let size = file.metadata().unwrap().len();
+    sys::write_all_at(&file, &[1; 8], size).unwrap();
+    log.flush_rolled(0, 2).unwrap();
+    journal::end(root.path());
+    assert_eq!(file.metadata().unwrap().len(), size + 8);
+}
+
+//
+#[test]
+fn every_new_log_waits_until_the_checkpoints_forget_deleted_logs() {
+    let root = TempDir::new().unwrap();
+    let dir = open(root.path());
+    let create = |name| dir.create_log(partition(name), TopicId::random(), config(name));
+    let logs = NAMES.map(|name| create(name).unwrap());
+    dir.checkpoint().unwrap();
+    logs.iter().for_each(|log| log.delete().unwrap());
+    let (created, results) = std::sync::mpsc::channel();
+    std::thread::scope(|scope| {
+        let _slow_disk = logs[0].dir().hold_checkpoints();
+        for name in NAMES {
+            let created = &created;
+            scope.spawn(move || created.send(create(name).unwrap()).unwrap());
+        }
+        let early = results.recv_timeout(std::time::Duration::from_millis(200));
+        assert!(early.is_err(), "a log did not wait");
+    });
 }
