@@ -243,5 +243,10 @@ pub(super) fn history() -> impl Strategy<Value = (Setup, Vec<Step>)> {
         local_retention_bytes: local,
     });
     let step = prop_oneof![10 => writing(), 5 => upkeep(), 2 => reading()];
-    (setup, vec(step, 20..100))
+    // Random steps rarely let a tombstone expire, so half of the histories end with these.
+    let (clean, ms) = (Step::Clean { roll: true }, DELETE_RETENTION_MS as u64);
+    let expiry = vec![clean.clone(), Step::Advance { ms }, clean];
+    let ending = prop_oneof![Just(Vec::new()), Just(expiry)];
+    let steps = (vec(step, 20..100), ending).prop_map(|(steps, ending)| [steps, ending].concat());
+    (setup, steps)
 }
