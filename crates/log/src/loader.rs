@@ -36,6 +36,8 @@ pub(crate) struct LoadRequest<'r> {
     pub(crate) config: LogConfig,
     /// The directory was closed cleanly.
     pub(crate) is_clean: bool,
+    /// Any part of the unflushed writes may be missing.
+    pub(crate) power_was_lost: bool,
     /// Truncate the log at a corrupt batch. If false, a corrupt header is an error and checksums
     /// are left to readers.
     pub(crate) may_truncate: bool,
@@ -255,12 +257,18 @@ impl Loading<'_> {
             stop_summary,
             &request.config,
         )?;
+        let mut may_truncate = request.may_truncate && is_unflushed;
         let reason = match checked {
             // The segment has data that was not flushed when the broker stopped.
             Checked::Good(_, end)
                 if !request.is_clean && is_unflushed && end != request.recovery_point =>
             {
                 "the broker was not stopped cleanly".into()
+            }
+            // Only flushed records are left, but the indexes may have torn entries of lost ones.
+            Checked::Good(..) if !request.is_clean && is_unflushed && request.power_was_lost => {
+                may_truncate = false;
+                "the machine lost power".into()
             }
             Checked::Good(segment, end) => {
                 self.segments.push_back(segment);
@@ -285,7 +293,7 @@ impl Loading<'_> {
             later: self.bases.get(at + 1..).unwrap_or(&[]),
             config: &request.config,
             recovery_point: request.recovery_point,
-            may_truncate: request.may_truncate && is_unflushed,
+            may_truncate,
         };
         let recovered = recovery.run()?;
         self.was_recovered = true;

@@ -175,6 +175,7 @@ impl Log {
             config,
             // The process did not crash, so no written data is missing.
             is_clean: true,
+            power_was_lost: false,
             // The replica stays in the ISR, so the loader must not remove any further records.
             may_truncate: false,
             stop_summary: &StopSummary::default(),

@@ -217,6 +217,7 @@ impl LogDir {
             folder: folder.into(),
             config,
             is_clean: self.was_clean,
+            power_was_lost: self.power_was_lost,
             may_truncate: true,
             stop_summary: &checkpoints.stop_summary,
             recovery_point,

@@ -89,6 +89,7 @@ impl LogDir {
                 folder: Arc::clone(&folder),
                 config,
                 is_clean: true,
+                power_was_lost: false,
                 may_truncate: true,
                 stop_summary: &StopSummary::default(),
                 recovery_point: start.next_offset,

@@ -149,6 +149,20 @@ fn recovery_removes_a_time_index_entry_of_a_lost_record() {
     assert_eq!(log.lock_state().segments.active().max_timestamp, 1000);
 }
 
+// F-31: zeros replace the entry's offsets, so it seems to belong to the flushed records.
+#[test]
+fn recovery_removes_a_torn_transaction_index_entry() {
+    let root = TempDir::new().unwrap();
+    filled(root.path(), &[1]).0.close().unwrap();
+    let _running = open(root.path());
+    let target = lose_power(root.path());
+    fs::write(target.path().join("boot-id"), "another").unwrap();
+    let entry = [&[0; 2][..], &NEW_PRODUCER.to_be_bytes(), &[0; 24]].concat();
+    fs::write(segment(target.path()).with_extension("txnindex"), entry).unwrap();
+    let dir = open(target.path());
+    assert_eq!(load(&dir)[0].aborted_transactions(0, 1).unwrap(), []);
+}
+
 #[test]
 fn a_late_flush_does_not_trim_a_segment_that_is_active_again() {
     let root = TempDir::new().unwrap();
