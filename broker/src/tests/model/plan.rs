@@ -228,6 +228,25 @@ fn reading() -> impl Strategy<Value = Step> {
     ]
 }
 
+/// Returns steps that let tombstones and local segments expire. Random steps rarely do.
+fn expiry() -> Vec<Step> {
+    let burst = |to| Step::Burst {
+        to,
+        ages_ms: vec![0; 3],
+    };
+    vec![
+        burst(COMPACTED),
+        burst(PLAIN),
+        Step::TimeOut,
+        Step::Clean { roll: true },
+        Step::Advance {
+            ms: DELETE_RETENTION_MS as u64,
+        },
+        Step::Clean { roll: true },
+        Step::ApplyRetention,
+    ]
+}
+
 /// Generates the settings and steps of a history.
 pub(super) fn history() -> impl Strategy<Value = (Setup, Vec<Step>)> {
     let limits = (
@@ -243,10 +262,7 @@ pub(super) fn history() -> impl Strategy<Value = (Setup, Vec<Step>)> {
         local_retention_bytes: local,
     });
     let step = prop_oneof![10 => writing(), 5 => upkeep(), 2 => reading()];
-    // Random steps rarely let a tombstone expire, so half of the histories end with these.
-    let (clean, ms) = (Step::Clean { roll: true }, DELETE_RETENTION_MS as u64);
-    let expiry = vec![clean.clone(), Step::Advance { ms }, clean];
-    let ending = prop_oneof![Just(Vec::new()), Just(expiry)];
+    let ending = prop_oneof![Just(Vec::new()), Just(expiry())];
     let steps = (vec(step, 20..100), ending).prop_map(|(steps, ending)| [steps, ending].concat());
     (setup, steps)
 }
