@@ -2,8 +2,7 @@
 
 use crate::tests::model::expected::Marker;
 use crate::tests::model::history::History;
-use crate::tests::model::plan::{TRANSACTION_TIMEOUT_MS, TRANSACTIONAL, Writer};
-use crate::tests::model::producing::plain_spec;
+use crate::tests::model::plan::{TRANSACTION_TIMEOUT_MS, TRANSACTIONAL, Writer, plain_spec};
 
 /// The EndTxn versions for transaction versions 1 and 2.
 const END: [i16; 2] = [3, 5];

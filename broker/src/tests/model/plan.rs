@@ -141,6 +141,16 @@ pub(super) enum Step {
     },
 }
 
+/// Returns a record for steps in which the content does not matter.
+pub(super) fn plain_spec() -> RecordSpec {
+    RecordSpec {
+        key: 0,
+        is_tombstone: false,
+        padding: 5,
+        age_ms: 0,
+    }
+}
+
 fn spec() -> impl Strategy<Value = RecordSpec> {
     (0..5_u8, 0..4_u8, 0..200_usize, 0..4_i64).prop_map(|(key, kind, padding, age)| RecordSpec {
         key,
@@ -241,6 +251,13 @@ fn expiry() -> Vec<Step> {
         Step::Clean { roll: true },
         Step::Advance {
             ms: DELETE_RETENTION_MS as u64,
+        },
+        // The cleaner skips a log without new records (L-40).
+        Step::Produce {
+            writer: Writer::Plain,
+            to: COMPACTED,
+            records: vec![plain_spec()],
+            codec: 0,
         },
         Step::Clean { roll: true },
         Step::ApplyRetention,

@@ -7,7 +7,7 @@ use strandline_types::{Offset, TimestampType};
 use crate::tests::model::client::Code;
 use crate::tests::model::expected::{ModelBatch, ModelRecord, Transaction};
 use crate::tests::model::history::{History, Sent};
-use crate::tests::model::plan::{APPEND_TIME, RecordSpec, Writer};
+use crate::tests::model::plan::{APPEND_TIME, RecordSpec, Writer, plain_spec};
 
 /// The Produce versions for transaction versions 1 and 2.
 const PRODUCE: [i16; 2] = [11, 12];
@@ -254,15 +254,5 @@ impl History {
             .unwrap();
         let bytes = builder.build().unwrap().to_bytes();
         assert_eq!(self.send(Writer::Plain, to, bytes).await.0, 48, "P-57");
-    }
-}
-
-/// Returns a record for steps in which the content does not matter.
-pub(super) fn plain_spec() -> RecordSpec {
-    RecordSpec {
-        key: 0,
-        is_tombstone: false,
-        padding: 5,
-        age_ms: 0,
     }
 }
