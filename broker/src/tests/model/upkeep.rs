@@ -235,7 +235,7 @@ impl History {
         let outcome = |number: usize| self.transactions[number].outcome;
         let model = &mut self.model[COMPACTED];
         let newest = newest(model, end, &outcome);
-        let in_use: HashSet<usize> = model
+        let mut in_use: HashSet<usize> = model
             .batches
             .values()
             .filter(|b| !b.is_control && b.records.iter().any(|r| left.contains(&r.offset)))
@@ -246,7 +246,8 @@ impl History {
             let is_late = seen.is_some_and(|age| age >= DELETE_RETENTION_MS);
             let is_aborted = batch.transaction.is_some_and(|n| outcome(n) == Some(false));
             let (is_control, is_cleanable) = (batch.is_control, batch.last < end);
-            let is_needed = batch.transaction.is_some_and(|n| in_use.contains(&n));
+            // A restart can repeat a marker. The records need only the first one.
+            let is_needed = is_control && batch.transaction.is_some_and(|n| in_use.remove(&n));
             batch.records.retain(|record| {
                 let is_here = left.contains(&record.offset);
                 let is_replaced = newest.get(&record.key).is_some_and(|n| *n > record.offset);
