@@ -27,6 +27,13 @@ def degraded_error(broker):
     return wire.NOT_LEADER_OR_FOLLOWER if broker.followers else STORAGE_ERROR
 
 
+def start_degraded(broker):
+    broker.start_degraded()
+    if not broker.followers:
+        # A full disk prevents a clean stop. The broker then leads nothing until it has compared its logs with the bucket.
+        wait_until(lambda: broker.get("/readyz")[0] == 200, "the broker to be ready")
+
+
 def value(n):
     return n.to_bytes(4, "big") + random.Random(n).randbytes(200_000)
 
@@ -172,7 +179,7 @@ def freed(suite):
             with ballast.open("wb", buffering=0) as file, contextlib.suppress(OSError):
                 while True:
                     file.write(bytes(4096))
-            broker.start_degraded()
+            start_degraded(broker)
             # Startup deletes local segments that were already tiered, which frees some space.
             more, error = fill(broker, "kept", 3000)
             equal(error, degraded_error(broker), f"error after {len(more)} records")
@@ -272,7 +279,7 @@ def one_of_two(suite):
             disk.resize(60)
             small.rename(hidden)
             small.write_text("no directory")
-            broker.start_degraded()
+            start_degraded(broker)
             broker.await_leadership(only=[("spread", kept)])
             equal(broker.metric("strandline_offline_log_directories"), 1, "offline directories")
             with Connection(broker.bootstrap, timeout=60) as connection:
