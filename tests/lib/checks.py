@@ -73,6 +73,10 @@ def require(condition, message):
 
 def equal(actual, expected, what):
     if actual != expected:
+        if isinstance(actual, list) and isinstance(expected, list) and _short(actual) == _short(expected):
+            at = next((at for at, pair in enumerate(zip(actual, expected)) if pair[0] != pair[1]), min(len(actual), len(expected)))
+            what = f"{what} ({len(actual)} items, expected {len(expected)}), from index {at}"
+            actual, expected = actual[at:], expected[at:]
         raise Failed(f"{what}: expected {_short(expected)}, got {_short(actual)}")
 
 
