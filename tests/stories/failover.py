@@ -167,7 +167,7 @@ class Mover(threading.Thread):
         equal(read_committed(self.cluster, "input"), list(range(count)), "the input of the transactions")
         self.join(120)
         require(not self.is_alive(), f"the mover has not moved all {count} records: {self.state}, errors {dict(self.trouble)}")
-        equal(read_committed(self.cluster, "output"), list(range(count)), "the output of the transactions")
+        equal(read_committed(self.cluster, "output"), list(range(count)), f"the output of the transactions, after {dict(self.trouble)}")
 
     def work(self):
         try:
@@ -208,7 +208,11 @@ class Mover(threading.Thread):
                 producer.begin_transaction()
                 for record in records:
                     producer.produce("output", record.value(), partition=0)
-                producer.send_offsets_to_transaction(consumer.position(consumer.assignment()), consumer.consumer_group_metadata(), 20)
+                places = consumer.position(consumer.assignment())
+                offsets, ends = [record.offset() for record in records], [place.offset for place in places]
+                if len(ends) != 1 or offsets != list(range(offsets[0], ends[0])):
+                    self.trouble[f"the client returned offsets {offsets} with position {ends}"] += 1
+                producer.send_offsets_to_transaction(places, consumer.consumer_group_metadata(), 20)
                 producer.commit_transaction(20)
         finally:
             consumer.close()
