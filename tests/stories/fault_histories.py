@@ -15,6 +15,7 @@ import os
 import shutil
 import subprocess
 import sys
+import tempfile
 import traceback
 import uuid
 from concurrent.futures import ThreadPoolExecutor
@@ -25,7 +26,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 from checks import Suite, require  # noqa: E402
 from cluster import Node  # noqa: E402
 from histories.faults import Fault, draw  # noqa: E402
-from histories.workload import Workload  # noqa: E402
+from histories.workload import Workload, copy_of  # noqa: E402
 from histories.world import World  # noqa: E402
 from seaweed import SeaweedFS  # noqa: E402
 
@@ -51,6 +52,9 @@ def play(seed, history, store, keep, lanes):
         except BaseException:
             for number, node in world.cluster.brokers.items() if keep else ():
                 shutil.copy(node.log_path, Path(keep) / f"seed-{seed}-node-{number}.log")
+                # The node may be down, or have no replica.
+                with contextlib.suppress(Exception):
+                    (Path(keep) / f"seed-{seed}-node-{number}-output.batches").write_bytes(copy_of(node, "output", 0))
             raise
     clients = {"raised producer epochs": workload.writer.epoch, "deadlocks of librdkafka": workload.tail.deadlocks}
     print(json.dumps({**world.counts, **clients, "records": records, "recovery_s": recovery_s}), flush=True)
@@ -103,7 +107,8 @@ if __name__ == "__main__":
     options.add_argument("--count", type=int, default=3)
     options.add_argument("--lanes", type=int, default=DEFAULT_LANES, help="number of histories to run in parallel")
     options.add_argument("--history", type=json.loads, help="run these faults instead of generating them from the seeds")
-    options.add_argument("--keep", metavar="FOLDER", help="save the broker logs of failed histories here")
+    options.add_argument("--keep", metavar="FOLDER", default=tempfile.gettempdir(),
+                         help="save the logs and the transactions' output of failed histories here (default: %(default)s)")
     options.add_argument("--no-shrink", action="store_true")
     options.add_argument("--play", type=json.loads, help=argparse.SUPPRESS)
     arguments = options.parse_args()
