@@ -56,6 +56,38 @@ fn is_unverified(result: Result<(), AppendError>) -> bool {
     matches!(result, Err(AppendError::NotVerified { .. }))
 }
 
+// F-31: a fetch may have read its records just before the replica moved to another broker.
+#[test]
+fn deleting_the_log_never_shortens_a_list_of_aborted_transactions() {
+    const READERS: usize = 16;
+    for _ in 0..10 {
+        let fixture = Fixture::new(small(), 0);
+        let log = fixture.log();
+        for pid in 0..20 {
+            fixture.put(data(pid, 0, 0));
+            fixture.put(marker(pid, 0, false, 0));
+            log.roll(0).unwrap();
+        }
+        fixture.sealed();
+        let end = log.log_end_offset();
+        assert_eq!(log.aborted_transactions(0, end).unwrap().len(), 20);
+        let started = std::sync::Barrier::new(READERS + 1);
+        std::thread::scope(|scope| {
+            // With more readers than cores, the deletion overtakes one of them.
+            for _ in 0..READERS {
+                scope.spawn(|| {
+                    started.wait();
+                    while let Ok(aborted) = log.aborted_transactions(0, end) {
+                        assert_eq!(aborted.len(), 20);
+                    }
+                });
+            }
+            started.wait();
+            log.delete().unwrap();
+        });
+    }
+}
+
 // P-70
 #[test]
 fn a_transaction_begins_only_with_a_guard() {

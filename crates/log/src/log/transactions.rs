@@ -71,22 +71,22 @@ impl Log {
     ) -> Result<Vec<AbortedTransaction>, LogError> {
         let mut found = Vec::new();
         while !self.collect_aborted(from, to, &mut found)? {
-            found.clear(); // the cleaner moved entries between files
+            found.clear(); // entries may have moved between files
         }
         found.sort_by_key(|a| (a.first_offset, a.last_offset));
         found.dedup(); // an entry may be both in the file and in `unwritten_aborts`
         Ok(found)
     }
 
-    /// Collects aborted transactions. Returns false if the cleaner replaced segments in the
-    /// meantime, because the result may then be incomplete.
+    /// Collects aborted transactions. Returns false if the cleaner, a truncation or a move changed
+    /// the files in the meantime, because the result may then be incomplete.
     fn collect_aborted(
         &self,
         from: Offset,
         to: Offset,
         found: &mut Vec<AbortedTransaction>,
     ) -> Result<bool, LogError> {
-        let (segments, unwritten, swaps) = {
+        let (segments, unwritten, files) = {
             let state = self.state.lock();
             self.check_open(&state)?;
             let with_aborts = state.segments.from(from).filter(|s| s.has_aborts);
@@ -94,7 +94,7 @@ impl Log {
             (
                 segments,
                 state.unwritten_aborts.clone(),
-                state.cleaning.swaps,
+                (state.cleaning.swaps, self.file_generation()),
             )
         };
         let mut is_complete = false;
@@ -112,7 +112,10 @@ impl Log {
         if !is_complete {
             transaction_index::collect(&unwritten, from, to, found);
         }
-        Ok(self.state.lock().cleaning.swaps == swaps)
+        let state = self.state.lock();
+        // The files of a deleted log are missing too.
+        self.check_open(&state)?;
+        Ok((state.cleaning.swaps, self.file_generation()) == files)
     }
 
     fn path_of(&self, segment: SegmentId) -> PathBuf {
