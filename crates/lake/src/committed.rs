@@ -64,7 +64,6 @@ impl Committed {
             return Err(corrupt(format!("no batch follows {}", offsets.start)));
         }
         let mut batches = split(&read.parts).map_err(|error| corrupt(error.to_string()))?;
-        batches.retain(|batch| batch.header().base_offset < offsets.end);
         let bytes: usize = batches.iter().map(Batch::size_in_bytes).sum();
         let is_transactional = |batch: &Batch| batch.header().attributes.is_transactional();
         if batches.iter().any(is_transactional) {

@@ -30,7 +30,7 @@ impl RemotePartition {
             .await
     }
 
-    /// Like [`RemotePartition::read`], but does not continue into a segment that starts after `offsets`.
+    /// Like [`RemotePartition::read`], but returns no batch that starts after `offsets`.
     pub async fn read_range(
         &self,
         offsets: Range<Offset>,
@@ -57,7 +57,7 @@ impl RemotePartition {
         let offset = offsets.start;
         let end_offset = self.check_range(view, offset)?;
         let fetcher = &self.shared.fetcher;
-        let mut collector = Collector::new(offset, max_bytes, min_one);
+        let mut collector = Collector::new(offsets.clone(), max_bytes, min_one);
         let mut stream = self.read_ahead.begin(offset);
         let mut last = None;
         let mut next = view.segment_for_offset(offset).await?;

@@ -1,5 +1,7 @@
 //! Collects the batches of a cold read up to its size limit. Rules: F-4, F-64.
 
+use std::ops::Range;
+
 use bytes::Bytes;
 use strandline_records::BatchHeader;
 use strandline_types::Offset;
@@ -16,11 +18,11 @@ pub struct RemoteRead {
     pub end_offset: Offset,
 }
 
-/// Collects batches until `max_bytes` is reached.
+/// Collects batches until `max_bytes` or the end of `offsets` is reached.
 #[derive(Debug)]
 pub(crate) struct Collector {
     pub(crate) read: RemoteRead,
-    from: Offset,
+    offsets: Range<Offset>,
     max_bytes: usize,
     min_one: bool,
     pub(crate) full: bool,
@@ -45,14 +47,14 @@ pub(super) enum Choice {
 }
 
 impl Collector {
-    pub(crate) fn new(from: Offset, max_bytes: usize, min_one: bool) -> Self {
+    pub(crate) fn new(offsets: Range<Offset>, max_bytes: usize, min_one: bool) -> Self {
         let read = RemoteRead {
-            end_offset: from,
+            end_offset: offsets.start,
             ..RemoteRead::default()
         };
         Self {
             read,
-            from,
+            offsets,
             max_bytes,
             min_one,
             full: false,
@@ -60,8 +62,14 @@ impl Collector {
     }
 
     pub(super) fn choose(&mut self, header: &BatchHeader) -> Choice {
-        if header.last_offset() < self.from {
+        if header.last_offset() < self.offsets.start {
             return Choice::Skip;
+        }
+        if header.base_offset >= self.offsets.end {
+            // The range may end in a gap between batches.
+            self.read.end_offset = self.read.end_offset.max(self.offsets.end);
+            self.full = true;
+            return Choice::Stop;
         }
         let size = header.size_in_bytes();
         let fits = self.read.size_in_bytes.saturating_add(size) <= self.max_bytes;

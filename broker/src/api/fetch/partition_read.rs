@@ -111,6 +111,8 @@ fn part(part: FetchPart) -> Part {
 pub(super) struct RemoteShare {
     pub(super) max_bytes: usize,
     pub(super) min_one: bool,
+    /// The reader may see only the records below this offset (F-30).
+    pub(super) upper: Offset,
 }
 
 /// The work that remains for a partition after the local read.

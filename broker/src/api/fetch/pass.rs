@@ -436,9 +436,14 @@ fn read_partition(
     let (offset, may_hold) = (wanted.fetch.fetch_offset, limits.may_hold_batches);
     if plan == ReadPlan::Remote {
         budget.spend(max_bytes.max(usize::from(min_one)));
+        let share = RemoteShare {
+            max_bytes,
+            min_one,
+            upper: visible.upper,
+        };
         return Ok(DiskRead {
             read: PartitionRead::empty(visible),
-            rest: Remaining::Bucket(offset, RemoteShare { max_bytes, min_one }),
+            rest: Remaining::Bucket(offset, share),
         });
     }
     let read = partition.read_local(offset, max_bytes, visible.upper, min_one, may_hold)?;

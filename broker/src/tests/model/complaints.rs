@@ -209,7 +209,10 @@ async fn k16_k17_r11_fetch_reads_as_many_cold_partitions_as_its_budget_allows() 
         tier_all(&world, topic).await;
         // Fill the cache, so that no fetch times out on a busy machine.
         let partition = world.partition(topic);
-        partition.read_remote(0, 1 << 20, true).await.unwrap();
+        partition
+            .read_remote(0, 1 << 20, i64::MAX, true)
+            .await
+            .unwrap();
     }
     let size = plain_record().len() as i32;
     let metrics = world.broker().replicas.tier().unwrap().metrics();
@@ -233,7 +236,7 @@ async fn k17_first_cold_batch_counts_fully_although_it_exceeds_its_limit() {
     tier_all(&world, TIERED).await;
     world
         .partition(TIERED)
-        .read_remote(0, 1, true)
+        .read_remote(0, 1, i64::MAX, true)
         .await
         .unwrap();
     write(&world, APPEND_TIME, 1).await;

@@ -127,7 +127,7 @@ async fn lost_manifests_cause_storage_errors_until_they_are_restored() {
         world
             .set_config(2, TOPICS[TIERED], "retention.bytes", -1)
             .await;
-        let read = partition.read_remote(first_lost, 1, true).await;
+        let read = partition.read_remote(first_lost, 1, i64::MAX, true).await;
         assert!(matches!(read, Err(PartitionError::Storage)), "{read:?}");
         lost.iter()
             .for_each(|(file, bytes)| fs::write(file, bytes).unwrap());

@@ -1,21 +1,23 @@
 //! Targeted tests of uploads, retention and reads of a tiered partition.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures::poll;
 use prometheus_client::registry::Registry;
 use strandline_bucket::testing::{Fault, FaultyStore, On};
 use strandline_bucket::{Bucket, BucketOptions};
+use strandline_coordinator::{Producer, TransactionEnd};
 use strandline_hosting::{RemoteState, Setbacks};
 use strandline_records::{BatchBuilder, Compression};
 use strandline_tiering::{
     ExpireRequest, Leadership, RemotePartitionId, RemoteTier, RemoteTierOptions, TieringError,
 };
-use strandline_types::{BrokerId, TimestampType, TopicId};
+use strandline_types::{BrokerId, RequiredAcks, TimestampType, TopicId};
 
 use crate::tests::model::client::Deadline;
 use crate::tests::model::plan::{APPEND_TIME, Setup, TIERED, TOPICS};
-use crate::tests::model::situations::{SETUP, tier_all, world_of, write};
+use crate::tests::model::situations::{SETUP, batch, tier_all, world_of, write};
 use crate::tests::model::world::World;
 
 pub(super) async fn tier_once(world: &World) -> bool {
@@ -254,4 +256,39 @@ async fn r18_follower_reads_the_manifest_again_when_an_object_is_new_or_gone() {
         matches!(gone, Err(TieringError::OutOfRange { .. })),
         "{gone:?}"
     );
+}
+
+// F-30: the bucket can have the records of a transaction whose marker the leader does not have.
+#[tokio::test]
+async fn cold_read_committed_fetch_ends_at_the_last_stable_offset() {
+    let mut world = world_of(SETUP).await;
+    write(&world, TIERED, 1).await;
+    let (id, epoch) = world.init(1).await;
+    let produced = world.produce_once(12, Some(1), TIERED, batch((id, epoch), 0));
+    assert_eq!(produced.await.0, 0);
+    let partition = world.partition(TIERED);
+    partition.log.roll(world.now_ms()).unwrap();
+    world.wait_until_sealed(TIERED);
+    let abort = TransactionEnd {
+        producer: Producer { id, epoch },
+        committed: false,
+        coordinator_epoch: 0,
+        raises_epoch: false,
+    };
+    let marker = partition.append_marker(abort, world.now_ms()).unwrap();
+    let committed = partition.acknowledged(&marker, RequiredAcks::All, Duration::from_secs(60));
+    committed.await.unwrap();
+    assert!(tier_once(&world).await);
+    drop(partition);
+
+    let folder = format!("log/{}-0", TOPICS[TIERED]);
+    world
+        .restart_with(|data| std::fs::remove_dir_all(data.join(folder)).unwrap())
+        .await;
+    world.restore().await;
+    for (is_read_committed, batches) in [(false, 2), (true, 1)] {
+        let fetched = world.fetch(TIERED, is_read_committed, 0, 1 << 20).await;
+        assert_eq!((fetched.code, fetched.last_stable), (0, 1));
+        assert_eq!(fetched.batches.len(), batches);
+    }
 }

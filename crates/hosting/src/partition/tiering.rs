@@ -17,15 +17,16 @@ use strandline_types::Offset;
 use crate::partition::{Partition, PartitionError};
 
 impl Partition {
-    /// Reads whole batches from the bucket (F-64).
+    /// Reads whole batches below `upper` from the bucket (F-64).
     pub async fn read_remote(
         &self,
         offset: Offset,
         max_bytes: usize,
+        upper: Offset,
         min_one: bool,
     ) -> Result<RemoteRead, PartitionError> {
         // Later segments may come from another cluster that uses the same prefix by mistake.
-        let end = self.log.local_log_start_offset();
+        let end = self.log.local_log_start_offset().min(upper);
         let read = self
             .remote
             .read(|remote| async move { remote.read_range(offset..end, max_bytes, min_one).await });

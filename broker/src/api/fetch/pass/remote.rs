@@ -123,14 +123,14 @@ async fn read_bucket(
     let Ok(partition) = &wanted.partition else {
         return (at, Err(PartitionError::Unknown));
     };
-    let RemoteShare { max_bytes, min_one } = share;
+    let (offset, max_bytes) = (wanted.fetch.fetch_offset, share.max_bytes);
     // Reserve memory before the read. This bounds the memory used by clients that stop reading
     // their responses.
     let memory = &context.broker.network.memory;
     let Some(memory) = memory.for_response(max_bytes, wait.until).await else {
         return (at, Ok(None));
     };
-    let read = partition.read_remote(wanted.fetch.fetch_offset, max_bytes, min_one);
+    let read = partition.read_remote(offset, max_bytes, share.upper, share.min_one);
     let result = wait
         .with_timeout(context, partition, read)
         .await
