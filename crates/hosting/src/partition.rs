@@ -180,7 +180,7 @@ impl Partition {
     /// Steps down as leader. Appends and uploads stop, and waiting requests fail with
     /// NOT_LEADER_OR_FOLLOWER.
     ///
-    /// The order matters: once the log rejects appends, no new request can start waiting.
+    /// The order matters: once the leadership has ended, no new request can start waiting.
     pub(crate) fn end_leadership(&self) {
         self.log.end_leadership(self.leader_epoch());
         *self.leader.lock() = None;

@@ -1,6 +1,7 @@
 //! Tests of a broker that loses and regains leadership without a restart.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures::poll;
@@ -89,6 +90,33 @@ async fn a_partition_is_served_again_when_its_leader_comes_back() {
     // The old append still fails, because another leader may have overwritten its records.
     let late = partition.acknowledged(&never, RequiredAcks::All, Duration::from_secs(3600));
     assert_eq!(late.await, Err(CommitError::NotLeader));
+}
+
+// P-81: a follower reaches the offsets of its truncated appends with the next leader's records.
+#[tokio::test]
+async fn former_leader_never_reports_a_commit_while_its_log_advances() {
+    let world = world_of(SETUP).await;
+    write(&world, TIERED, 3).await;
+    let partition = world.partition(TIERED);
+    let appended = appended_at(&partition, 2);
+    let image = world.broker().metadata.image();
+    elect(&world, &image, TOPICS[TIERED], None).await;
+
+    let (results, received) = std::sync::mpsc::channel();
+    let is_done = AtomicBool::new(false);
+    std::thread::scope(|scope| {
+        scope.spawn(|| {
+            while !is_done.load(Ordering::Relaxed) {
+                partition.commit_written();
+            }
+        });
+        for results in std::iter::repeat_n(results, 100_000) {
+            partition.on_committed(&appended, move |result| results.send(result).unwrap());
+        }
+        is_done.store(true, Ordering::Relaxed);
+    });
+    let failed = received.try_iter().filter(Result::is_err);
+    assert_eq!(failed.count(), 100_000);
 }
 
 // S-1, S-5

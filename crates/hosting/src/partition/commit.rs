@@ -6,10 +6,11 @@ use std::time::Duration;
 
 use strandline_log::{Appended, LogError};
 use strandline_types::{LeaderEpoch, Offset, RequiredAcks};
+use tokio::sync::oneshot;
 
 use crate::partition::Partition;
 use crate::partition::error::CommitError;
-use crate::partition::waiters::Goal;
+use crate::partition::waiters::{Goal, Wait};
 
 /// Time between checks that enough replicas are in sync.
 const ISR_CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -65,10 +66,9 @@ impl Partition {
         if self.end_of(goal) >= end_offset && self.has_led_since(appended.leader_epoch) {
             return Ok(());
         }
-        let done = self
-            .waiters
-            .wait_for(goal, end_offset, appended.leader_epoch);
-        self.recheck(appended.leader_epoch);
+        let (sender, done) = oneshot::channel();
+        let wait = Wait::Channel(sender);
+        self.add_waiter(goal, end_offset, appended.leader_epoch, wait);
         let began = self.clock.instant();
         let result = self.clock.timeout(timeout, done).await;
         let load = &self.neighbours.client_load;
@@ -88,8 +88,8 @@ impl Partition {
         callback: impl FnOnce(Result<(), CommitError>) + Send + 'static,
     ) {
         let (end_offset, epoch) = (appended.last_offset + 1, appended.leader_epoch);
-        self.waiters.add_callback(end_offset, epoch, callback);
-        self.recheck(appended.leader_epoch);
+        let wait = Wait::Callback(Box::new(callback));
+        self.add_waiter(Goal::Committed, end_offset, epoch, wait);
     }
 
     /// Waits until all records below `end` are committed. Returns early if too few replicas are in
@@ -97,8 +97,8 @@ impl Partition {
     pub async fn wait_until_committed(&self, end: Offset) {
         while self.log.high_watermark() < end && self.has_enough_in_sync() {
             let epoch = self.leader_epoch();
-            let done = self.waiters.wait_for(Goal::Committed, end, epoch);
-            self.recheck(epoch);
+            let (sender, done) = oneshot::channel();
+            self.add_waiter(Goal::Committed, end, epoch, Wait::Channel(sender));
             if matches!(
                 self.clock.timeout(ISR_CHECK_INTERVAL, done).await,
                 Ok(Ok(Err(_)) | Err(_))
@@ -115,13 +115,14 @@ impl Partition {
         }
     }
 
-    /// Rechecks the state after a waiter was registered, because the append may have completed or
-    /// failed just before.
-    fn recheck(&self, epoch: LeaderEpoch) {
-        if !self.has_led_since(epoch) {
+    /// Adds a waiter for an append of leader epoch `epoch`.
+    fn add_waiter(&self, goal: Goal, end: Offset, epoch: LeaderEpoch, wait: Wait) {
+        let is_leader = || self.has_led_since(epoch);
+        if let Err(wait) = self.waiters.add_as_leader(goal, end, wait, is_leader) {
             let error = self.terminal_error().unwrap_or(CommitError::NotLeader);
-            return self.waiters.fail_appends_of(epoch, error);
+            return wait.end(Err(error));
         }
+        // The append may have completed or failed just before.
         self.notify_waiters();
         if let Some(error) = self.terminal_error() {
             self.waiters.fail(error);

@@ -200,7 +200,7 @@ impl Partition {
         if self.log.written_end_offset() >= end {
             return;
         }
-        let written = self.waiters.wait_for(Goal::Written, end, -1);
+        let written = self.waiters.wait_for(Goal::Written, end);
         self.notify_waiters();
         // Errors can be ignored, because the next fetch position shows how much was written.
         let _ = written.await;

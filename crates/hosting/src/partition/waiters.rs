@@ -6,7 +6,7 @@ use std::fmt;
 use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
-use strandline_types::{LeaderEpoch, Offset};
+use strandline_types::Offset;
 use tokio::sync::oneshot;
 
 use crate::partition::error::CommitError;
@@ -15,14 +15,14 @@ use crate::partition::watch::Watch;
 type Outcome = Result<(), CommitError>;
 
 /// How a waiter is notified.
-enum Wait {
+pub(super) enum Wait {
     Channel(oneshot::Sender<Outcome>),
     /// Runs on the thread that advances the offset, and must not block.
     Callback(Box<dyn FnOnce(Outcome) + Send>),
 }
 
 impl Wait {
-    fn end(self, outcome: Outcome) {
+    pub(super) fn end(self, outcome: Outcome) {
         match self {
             // The receiver may be gone.
             Self::Channel(sender) => drop(sender.send(outcome)),
@@ -49,8 +49,6 @@ pub(super) enum Goal {
 #[derive(Debug)]
 struct Waiting {
     end_offset: Offset,
-    /// The leader epoch of the append.
-    epoch: LeaderEpoch,
     wait: Wait,
 }
 
@@ -80,6 +78,16 @@ struct Lists {
     fetches: Vec<(Weak<Watch>, u64)>,
 }
 
+impl Lists {
+    fn insert(&mut self, goal: Goal, end_offset: Offset, wait: Wait) {
+        let waiting = Waiting { end_offset, wait };
+        match goal {
+            Goal::Written => self.writes.insert(waiting),
+            Goal::Committed => self.commits.insert(waiting),
+        }
+    }
+}
+
 /// The waiting requests of a partition. Has no overhead while it is empty.
 #[derive(Debug, Default)]
 pub(super) struct Waiters {
@@ -88,48 +96,30 @@ pub(super) struct Waiters {
 
 impl Waiters {
     /// Returns a receiver that completes when an append reaches `goal`. `end_offset` is exclusive.
-    pub(super) fn wait_for(
-        &self,
-        goal: Goal,
-        end_offset: Offset,
-        epoch: LeaderEpoch,
-    ) -> oneshot::Receiver<Outcome> {
+    pub(super) fn wait_for(&self, goal: Goal, end_offset: Offset) -> oneshot::Receiver<Outcome> {
         let (sender, receiver) = oneshot::channel();
-        self.insert(
-            goal,
-            Waiting {
-                end_offset,
-                epoch,
-                wait: Wait::Channel(sender),
-            },
-        );
+        let wait = Wait::Channel(sender);
+        self.lists.lock().insert(goal, end_offset, wait);
         receiver
     }
 
-    /// Registers a callback for when an append is committed or has failed permanently. `end_offset` is
-    /// exclusive.
-    pub(super) fn add_callback(
+    /// Adds a waiter for a leader's append, or returns it if `is_leader` returns `false`.
+    ///
+    /// `is_leader` runs under the lock, and a broker calls [`Waiters::fail`] after it steps down.
+    /// So the records that it then fetches as a follower cannot complete the waiter.
+    pub(super) fn add_as_leader(
         &self,
+        goal: Goal,
         end_offset: Offset,
-        epoch: LeaderEpoch,
-        callback: impl FnOnce(Outcome) + Send + 'static,
-    ) {
-        self.insert(
-            Goal::Committed,
-            Waiting {
-                end_offset,
-                epoch,
-                wait: Wait::Callback(Box::new(callback)),
-            },
-        );
-    }
-
-    fn insert(&self, goal: Goal, waiting: Waiting) {
+        wait: Wait,
+        is_leader: impl FnOnce() -> bool,
+    ) -> Result<(), Wait> {
         let mut lists = self.lists.lock();
-        match goal {
-            Goal::Written => lists.writes.insert(waiting),
-            Goal::Committed => lists.commits.insert(waiting),
+        if !is_leader() {
+            return Err(wait);
         }
+        lists.insert(goal, end_offset, wait);
+        Ok(())
     }
 
     /// Wakes `watch` once with `token`, at the next change.
@@ -166,18 +156,13 @@ impl Waiters {
         wake(&fetches);
     }
 
-    /// Fails the waiting requests. Keeps the callbacks from [`Waiters::add_callback`], which need the
-    /// final outcome of their appends.
+    /// Fails the waiting requests. Keeps the callbacks, which need the final outcome of their
+    /// appends.
     pub(super) fn fail_requests(&self, error: CommitError) {
         end(
             self.take(|w| matches!(w.wait, Wait::Channel(_))),
             Err(error),
         );
-    }
-
-    /// Fails the waiters for appends of this leader epoch.
-    pub(super) fn fail_appends_of(&self, epoch: LeaderEpoch, error: CommitError) {
-        end(self.take(|w| w.epoch == epoch), Err(error));
     }
 
     /// Fails all waiters and wakes all fetches.
@@ -220,8 +205,8 @@ mod tests {
     #[tokio::test]
     async fn commits_complete_in_order_of_offsets_and_only_when_reached() {
         let waiters = Waiters::default();
-        let mut late = waiters.wait_for(Goal::Committed, 20, 0);
-        let mut early = waiters.wait_for(Goal::Committed, 10, 0);
+        let mut late = waiters.wait_for(Goal::Committed, 20);
+        let mut early = waiters.wait_for(Goal::Committed, 10);
         waiters.advance(20, 9);
         assert!(early.try_recv().is_err());
         waiters.advance(20, 10);
@@ -234,30 +219,22 @@ mod tests {
     #[tokio::test]
     async fn write_waiters_complete_before_the_commit() {
         let waiters = Waiters::default();
-        let written = waiters.wait_for(Goal::Written, 10, 0);
-        let mut committed = waiters.wait_for(Goal::Committed, 10, 0);
+        let written = waiters.wait_for(Goal::Written, 10);
+        let mut committed = waiters.wait_for(Goal::Committed, 10);
         waiters.advance(10, 9);
         assert_eq!(written.await, Ok(Ok(())));
         assert!(committed.try_recv().is_err());
     }
 
     #[tokio::test]
-    async fn failing_an_epoch_keeps_the_waiters_of_the_next_epoch() {
-        let waiters = Waiters::default();
-        let old = waiters.wait_for(Goal::Committed, 10, 3);
-        let new = waiters.wait_for(Goal::Committed, 10, 4);
-        waiters.fail_appends_of(3, CommitError::NotLeader);
-        waiters.advance(10, 10);
-        assert_eq!(old.await, Ok(Err(CommitError::NotLeader)));
-        assert_eq!(new.await, Ok(Ok(())));
-    }
-
-    #[tokio::test]
     async fn full_disk_fails_requests_but_keeps_callbacks() {
         let waiters = Waiters::default();
-        let request = waiters.wait_for(Goal::Committed, 10, 0);
+        let request = waiters.wait_for(Goal::Committed, 10);
         let (sender, coordinator) = oneshot::channel();
-        waiters.add_callback(10, 0, move |committed| sender.send(committed).unwrap());
+        let wait = Wait::Callback(Box::new(move |committed| sender.send(committed).unwrap()));
+        waiters
+            .add_as_leader(Goal::Committed, 10, wait, || true)
+            .unwrap();
         waiters.fail_requests(CommitError::Storage);
         assert_eq!(request.await, Ok(Err(CommitError::Storage)));
         waiters.advance(20, 10);
