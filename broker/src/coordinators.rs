@@ -9,6 +9,6 @@ mod transactions;
 pub(crate) use groups::GroupCoordinators;
 pub(crate) use runtime::RuntimeContext;
 pub(crate) use transactions::{
-    MarkerError, MarkerWriter, RAISES_EPOCH_TAG, RemoteAdmission, RemoteMarkers, RetryPolicy,
-    TransactionCoordinators,
+    LEADER_EPOCH_TAG, MarkerError, MarkerWriter, RAISES_EPOCH_TAG, RemoteAdmission, RemoteMarkers,
+    RetryPolicy, TransactionCoordinators,
 };

@@ -1,10 +1,12 @@
 """Tests transactions whose partitions, groups and coordinators are on different brokers.
 
-Covers commits, aborts, fencing, offsets, and brokers that are killed or frozen before the markers are written.
+Covers commits, aborts, fencing, offsets, delayed markers, and brokers that are killed or frozen before the markers are written.
 """
 
+import contextlib
 import os
 import signal
+import subprocess
 import sys
 import threading
 import time
@@ -13,11 +15,13 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "clients"))
 
+import wire  # noqa: E402
 from checks import Failed, Suite, equal, require, wait_until  # noqa: E402
 from clients import Client  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from confluent_kafka import Consumer, ElectionType, KafkaException, Producer, TopicPartition  # noqa: E402
 from confluent_kafka.admin import AdminClient  # noqa: E402
+from hosts import Hosts  # noqa: E402
 from transactions import TIMEOUT, code, make, producer, read, send  # noqa: E402
 
 PARTITIONS = 6
@@ -25,6 +29,11 @@ SETTINGS = {
     "transaction.abort.timed.out.transaction.cleanup.interval.ms": "200",
     "transaction.state.log.num.partitions": "6",
     "offsets.topic.num.partitions": "6",
+}
+# These coordinators send markers while another node is cut off, instead of waiting for its replica.
+UNREPLICATED_COORDINATORS = {
+    **SETTINGS, "transaction.state.log.replication.factor": "1", "transaction.state.log.min.isr": "1",
+    "broker.session.timeout.ms": "3000", "broker.heartbeat.interval.ms": "500", "strandline.cluster.secret": "quiet",
 }
 # Warnings that are expected when nodes are killed.
 ALLOWED = (
@@ -67,7 +76,8 @@ def coordinated_by(cluster, topic, node, prefix):
         key, value = f"{prefix}-{number}", 0
         for character in key:
             value = (31 * value + ord(character)) & 0xFFFFFFFF
-        if led[(value & 0x7FFFFFFF) % len(led)] == node:
+        # Kafka takes the absolute value of the signed hash.
+        if led[min(value, (1 << 32) - value) % len(led)] == node:
             return key
     raise Failed(f"node {node} coordinates nothing: {led}")
 
@@ -292,6 +302,50 @@ def lost_coordinator(suite, cluster):
                 expect(cluster, "lost", expected)
 
 
+def delayed_marker(cluster, hosts):
+    """Node 1 sends a commit marker to node 2, which is cut off. Node 1 then closes the connection and writes the marker elsewhere.
+    Its kernel keeps retransmitting the first request, which arrives when node 2 leads again."""
+    first, second = cluster.brokers[1], cluster.brokers[2]
+
+    def closing_ports():
+        listed = subprocess.check_output([*hosts.inside(1), "ss", "-Htn", "state", "fin-wait-1", "dst", second.bootstrap], text=True)
+        return [line.split()[2].split(":")[1] for line in listed.splitlines()]
+
+    def leader():
+        return wire.partitions(first.bootstrap)["delayed", 0].leader
+
+    def leads_again():
+        wire.elect_preferred_leaders(first.bootstrap)
+        return leader() == 2
+
+    def begin(value):
+        mine.begin_transaction()
+        send(mine, "delayed", [value])
+
+    equal(wire.create_topic(first.bootstrap, "delayed", assignment=[2, 3, 1])[0], 0, "CreateTopics")
+    producer(cluster, "first")
+    mine = producer(cluster, coordinated_by(cluster, "__transaction_state", 1, "delayed"), **{"transaction.timeout.ms": 300_000})
+    # The first marker opens the connection.
+    begin("a")
+    mine.commit_transaction(TIMEOUT)
+    begin("b")
+    hosts.cut(2)
+    mine.commit_transaction(TIMEOUT)
+    wait_until(lambda: leader() in (1, 3), "another leader", 60)
+    equal(read(first, "delayed", 2, timeout=30), ["a", "b"], "the records on the new leader")
+    for port in wait_until(closing_ports, "node 1 to close its connection"):
+        hosts.run(2, "iptables", "-w", "-A", "INPUT", "-p", "tcp", "-s", first.address, "--sport", port, "-j", "DROP")
+    hosts.join(2)
+    wait_until(leads_again, "node 2 to lead again", 60)
+    begin("aborted")
+    hosts.run(2, "iptables", "-w", "-F", "INPUT")
+    wait_until(lambda: not closing_ports(), "the delayed request to arrive", 120)
+    mine.abort_transaction(TIMEOUT)
+    begin("c")
+    mine.commit_transaction(TIMEOUT)
+    equal(read(cluster, "delayed", 3, timeout=30), ["a", "b", "c"], "the committed records")
+
+
 def main():
     suite = Suite("cluster-transactions")
     cluster = Cluster(3, SETTINGS)
@@ -302,6 +356,9 @@ def main():
         with suite.check("the logs hold no unexpected WARN, ERROR or panic"):
             lines = cluster.complaints(ALLOWED)
             require(not lines, "\n".join(lines[:30]))
+    with suite.check("a delayed commit marker does not commit the next transaction after its leader returns"):  # T-41
+        with contextlib.closing(Hosts(3)) as hosts, Cluster(3, UNREPLICATED_COORDINATORS, hosts=hosts) as cluster:
+            delayed_marker(cluster, hosts)
     suite.finish()
 
 

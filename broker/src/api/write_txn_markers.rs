@@ -17,7 +17,7 @@ use strandline_wire::messages::write_txn_markers_response::{
 };
 
 use crate::api::context::{RequestContext, UnknownSender};
-use crate::coordinators::{MarkerError, RAISES_EPOCH_TAG};
+use crate::coordinators::{LEADER_EPOCH_TAG, MarkerError, RAISES_EPOCH_TAG};
 use crate::error_codes;
 use crate::peers::Sender;
 
@@ -72,6 +72,10 @@ async fn write(
         // Version 1 cannot express an epoch bump, so Strandline brokers use a custom tagged field.
         raises_epoch: marker.unknown_tagged_fields.contains_key(&RAISES_EPOCH_TAG),
     };
+    // Tools and older brokers send no leader epoch.
+    let field = marker.unknown_tagged_fields.get(&LEADER_EPOCH_TAG);
+    let bytes = field.and_then(|field| field.first_chunk().copied());
+    let leader_epoch = bytes.map_or(-1, i32::from_be_bytes);
     // A partition gets one marker, even if it is listed more than once.
     let mut requested = HashSet::new();
     for topic in &marker.topics {
@@ -89,7 +93,7 @@ async fn write(
                 (Ok(sender), Ok(partition)) => {
                     let markers = &context.broker.markers;
                     markers
-                        .write_requested(sender.as_ref(), &partition, end)
+                        .write_requested(sender.as_ref(), &partition, leader_epoch, end)
                         .await
                 }
             };

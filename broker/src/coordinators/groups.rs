@@ -88,7 +88,7 @@ impl GroupCoordinators {
                 Arc::clone(partition),
                 GroupShard::new(self.config.clone(), Box::new(random_uuid)),
                 self.context.clone(),
-                Box::new(|never| match never {}),
+                Box::new(|_, never| match never {}),
                 load::load,
                 start,
             )

@@ -53,7 +53,7 @@ struct State<M: Machine> {
     has_timeout_task: bool,
 }
 
-type OnOrder<M> = Box<dyn Fn(<M as Machine>::Order) + Send + Sync>;
+type OnOrder<M> = Box<dyn Fn(&Arc<Runtime<M>>, <M as Machine>::Order) + Send + Sync>;
 
 /// A running coordinator for one partition.
 pub(super) struct Runtime<M: Machine> {
@@ -401,7 +401,7 @@ impl<M: Machine> Runtime<M> {
             }
         }
         for order in remaining.orders {
-            (self.on_order)(order);
+            (self.on_order)(self, order);
         }
     }
 

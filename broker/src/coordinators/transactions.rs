@@ -25,7 +25,7 @@ use strandline_types::TRANSACTION_STATE_TOPIC;
 pub(crate) use marker_error::MarkerError;
 pub(crate) use markers::MarkerWriter;
 pub(crate) use remote_admission::RemoteAdmission;
-pub(crate) use remote_markers::{RAISES_EPOCH_TAG, RemoteMarkers};
+pub(crate) use remote_markers::{LEADER_EPOCH_TAG, RAISES_EPOCH_TAG, RemoteMarkers};
 pub(crate) use retry::RetryPolicy;
 
 use crate::coordinators::runtime::{Runtime, RuntimeContext};
@@ -44,7 +44,7 @@ pub(crate) struct TransactionCoordinators {
     metadata: Metadata,
     producer_ids: Arc<ProducerIds>,
     markers: Arc<MarkerWriter>,
-    shards: Arc<Shards<TransactionShard>>,
+    shards: Shards<TransactionShard>,
     waiters: Arc<Waiters>,
     remote: RemoteAdmission,
 }
@@ -64,7 +64,7 @@ impl TransactionCoordinators {
             metadata,
             producer_ids,
             markers,
-            shards: Arc::default(),
+            shards: Shards::default(),
             waiters: Arc::default(),
             remote,
         }
@@ -79,21 +79,16 @@ impl TransactionCoordinators {
     /// became its leader. Prepared commits and aborts then resume (T-32).
     pub(crate) fn on_elected(&self, partition: &Arc<Partition>, partition_count: i32) {
         let index = partition.id.partition;
-        let (writer, all) = (Arc::clone(&self.markers), Arc::clone(&self.shards));
+        let writer = Arc::clone(&self.markers);
         let shutdown = self.context.shutdown.clone();
         let waiters = Arc::clone(&self.waiters);
-        let on_order = move |order: Order| match order {
+        let on_order = move |shard: &Arc<Shard>, order: Order| match order {
             Order::WakeWaiters(id) => waiters.wake(&id),
-            Order::WriteMarkers(markers) => {
-                // Look up the shard each time, because it may have been removed or replaced.
-                let shard = all.at(index);
-                if let Some(shard) = shard {
-                    markers::send(&writer, &shard, markers, &shutdown);
-                }
-            }
+            Order::WriteMarkers(markers) => markers::send(&writer, shard, markers, &shutdown),
         };
-        let start = |shard: &Arc<Shard>, loader: Loader| {
-            let epoch = shard.partition.leader_epoch();
+        // Read the epoch now. After the load, it may already belong to this shard's successor.
+        let epoch = partition.leader_epoch();
+        let start = move |shard: &Arc<Shard>, loader: Loader| {
             shard.call(|machine, now| machine.start(loader, epoch, now));
         };
         let config = TransactionConfig {

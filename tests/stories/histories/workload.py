@@ -21,7 +21,7 @@ QUICKLY_COLD = {"segment_ms": 4000, "strandline_tier_max_delay_ms": 4000, "local
 STEP_S = 0.15
 # Log lines that no fault may cause.
 ANOMALIES = ("panicked", "another cluster uses", "metadata is older", "set aside", "invalid ISR",
-             "listed in the manifest is missing", "is damaged", "is corrupt")
+             "listed in the manifest is missing", "is damaged", "is corrupt", "the state of the producers is lost")
 
 
 def at_low_priority(make):

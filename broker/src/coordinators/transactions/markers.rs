@@ -22,7 +22,9 @@ use strandline_env::{Clock, Shutdown};
 use strandline_hosting::{PartitionError, ReplicaManager};
 use strandline_metadata::Metadata;
 use strandline_transaction_coordinator::{Markers, TransactionShard};
-use strandline_types::{BrokerId, CONSUMER_OFFSETS_TOPIC, RequiredAcks, TopicPartition};
+use strandline_types::{
+    BrokerId, CONSUMER_OFFSETS_TOPIC, LeaderEpoch, RequiredAcks, TopicPartition,
+};
 
 use crate::coordinators::groups::GroupCoordinators;
 use crate::coordinators::runtime::{Runtime, append_error, commit_error};
@@ -56,15 +58,17 @@ pub(crate) struct MarkerWriter {
 
 impl MarkerWriter {
     /// Writes a marker requested by another broker or an operator, if this broker leads the
-    /// partition. Rejects it if a later request from the same broker has already run, because that
-    /// request may have written the same marker.
+    /// partition. Rejects it if a later request from the same broker has already run, or if the
+    /// leader epoch differs. In both cases, a retry may have written the same marker. A
+    /// `leader_epoch` of -1 matches any epoch.
     pub(crate) async fn write_requested(
         &self,
         sender: Option<&Sender>,
         partition: &TopicPartition,
+        leader_epoch: LeaderEpoch,
         end: TransactionEnd,
     ) -> Result<(), MarkerError> {
-        let mut written = pin!(self.write(partition, end, REQUESTED_COMMIT_TIMEOUT));
+        let mut written = pin!(self.write(partition, leader_epoch, end, REQUESTED_COMMIT_TIMEOUT));
         let Some(sender) = sender else {
             return written.await;
         };
@@ -89,11 +93,15 @@ impl MarkerWriter {
         let image = self.metadata.image();
         let topic = image.topics().by_name(&partition.topic);
         let found = topic.and_then(|topic| topic.partition(partition.partition));
-        match found.ok_or(MarkerError::Unknown)?.leader {
+        let found = found.ok_or(MarkerError::Unknown)?;
+        match found.leader {
             Some(leader) if leader == self.node_id => {
-                self.write(partition, end, COMMIT_TIMEOUT).await
+                self.write(partition, -1, end, COMMIT_TIMEOUT).await
             }
-            Some(leader) => self.remote.write(leader, (partition.clone(), end)).await,
+            Some(leader) => {
+                let marker = (partition.clone(), found.leader_epoch, end);
+                self.remote.write(leader, marker).await
+            }
             None => Err(MarkerError::NotLeader),
         }
     }
@@ -103,11 +111,15 @@ impl MarkerWriter {
     async fn write(
         &self,
         partition: &TopicPartition,
+        leader_epoch: LeaderEpoch,
         end: TransactionEnd,
         timeout: Duration,
     ) -> Result<(), MarkerError> {
         let found = self.replicas.by_name(&partition.topic, partition.partition);
         let replica = found.map_err(|error| self.lookup_error(partition, error))?;
+        if replica.check_epoch(leader_epoch).is_err() {
+            return Err(MarkerError::NotLeader);
+        }
         if partition.topic.as_str() == CONSUMER_OFFSETS_TOPIC {
             // The group coordinator must see the marker in log order (T-43).
             let ended = self.groups.end_transaction(partition.partition, end);

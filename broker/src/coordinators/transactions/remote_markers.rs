@@ -9,6 +9,8 @@
 //!   is written, even after a restart (see `markers.rs`).
 //! - **Repeated requests**: a duplicate marker finds no open transaction. A request that was
 //!   overtaken by a later one is rejected (`peers/sender.rs`).
+//! - **Delays**: another leader may have written the retry, so a marker is valid only in the leader
+//!   epoch that the sender saw. The kernel retransmits a request even after its connection is closed.
 //! - **Stale peers**: a broker that does not lead the partition, or does not know it yet, rejects
 //!   the marker. Only the newest local metadata decides whether a partition was deleted.
 
@@ -16,7 +18,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use strandline_coordinator::{AppendError, TransactionEnd};
-use strandline_types::{BrokerId, TopicPartition};
+use strandline_types::{BrokerId, LeaderEpoch, TopicPartition};
 use strandline_wire::messages::write_txn_markers_request::{
     WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest,
 };
@@ -28,6 +30,8 @@ use crate::peers::{Bundles, Peers, SENDER_TAG};
 
 /// Tag of the empty field which signals that ending the transaction bumped the producer epoch.
 pub(crate) const RAISES_EPOCH_TAG: i32 = 21_333;
+/// Tag of the field with the partition's leader epoch in the sender's metadata.
+pub(crate) const LEADER_EPOCH_TAG: i32 = 21_336;
 /// The newest version that the codec supports.
 const VERSION: i16 = 1;
 /// Maximum number of markers in one request.
@@ -36,7 +40,7 @@ const MAX_PER_REQUEST: usize = 256;
 /// disk.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-type Marker = (TopicPartition, TransactionEnd);
+type Marker = (TopicPartition, LeaderEpoch, TransactionEnd);
 type Written = Result<(), MarkerError>;
 
 /// Sends markers to other brokers.
@@ -78,7 +82,8 @@ impl RemoteMarkers {
 
 /// Builds a request with one marker entry per partition, so that the results have the same order.
 fn request(markers: &[Marker]) -> WriteTxnMarkersRequest {
-    let markers = markers.iter().map(|(partition, end)| {
+    let markers = markers.iter().map(|(partition, leader_epoch, end)| {
+        let leader_epoch = Bytes::copy_from_slice(&leader_epoch.to_be_bytes());
         let name = StrBytes::from_string(partition.topic.to_string());
         let topic = WritableTxnMarkerTopic::default()
             .with_name(TopicName(name))
@@ -88,6 +93,7 @@ fn request(markers: &[Marker]) -> WriteTxnMarkersRequest {
             .with_producer_epoch(end.producer.epoch)
             .with_transaction_result(end.committed)
             .with_coordinator_epoch(end.coordinator_epoch)
+            .with_unknown_tagged_field(LEADER_EPOCH_TAG, leader_epoch)
             .with_topics(vec![topic]);
         if end.raises_epoch {
             marker.with_unknown_tagged_field(RAISES_EPOCH_TAG, Bytes::new())
@@ -155,7 +161,7 @@ mod tests {
             raises_epoch,
         };
         let partition = TopicPartition::new(Name::new("t").unwrap(), partition);
-        (partition, end)
+        (partition, 5, end)
     }
 
     // T-42
