@@ -36,6 +36,9 @@ EXPLAINED = {
     "librdkafka": [
         Explained(r"0045-consumer/do_test_resubscribe_with_regex", "failed", "passed",
                   "the test expects a second assignment for the topics that match a regular expression. Strandline includes them in the first"),
+        Explained(r"0045-consumer/do_test_subscribe_many_updates", EITHER, EITHER,
+                  "if the client unsubscribes during a revocation, it leaves the group and never rejoins. Strandline's revocation can arrive "
+                  "between two calls of the test. With Kafka, the client hangs too if it unsubscribes and subscribes in its revocation callback"),
         Explained(r"0055-classic/producer_latency", "passed", EITHER, "on two cores, Kafka needs more than the allowed 50 ms to commit a transaction"),
         Explained(r"0081-classic/do_test_(Incremental)?AlterConfigs", "failed", "passed", "the tests change a Kerberos setting, which Strandline rejects"),
     ],
