@@ -6,7 +6,7 @@
 use std::sync::{Arc, LazyLock};
 
 use libfuzzer_sys::fuzz_target;
-use strandline_config::{BrokerConfig, Machine, Sources};
+use strandline_config::testing::broker_config;
 use strandline_security::{Moment, SaslContext, SaslMetrics, SaslSession, ScramUsers};
 use strandline_telemetry::MetricsRegistry;
 use strandline_types::{ScramCredential, ScramMechanism};
@@ -33,17 +33,7 @@ impl ScramUsers for AnyUser {
 }
 
 static CONTEXT: LazyLock<Arc<SaslContext>> = LazyLock::new(|| {
-    let sources = Sources {
-        file: Some(("file".into(), SETTINGS.into())),
-        ..Sources::default()
-    };
-    let machine = Machine {
-        memory_bytes: 1 << 30,
-        disk_free_bytes: &|_| 1 << 30,
-        host_name: "localhost".into(),
-        current_dir: "/".into(),
-    };
-    let config = BrokerConfig::load(&sources, &machine).unwrap().config;
+    let config = broker_config(SETTINGS.lines()).unwrap();
     let metrics = SaslMetrics::register(&MetricsRegistry::new());
     let context = SaslContext::for_clients(&config, "A", Arc::new(AnyUser), metrics).unwrap();
     let keys = br#"{"keys":[{"kty":"RSA","n":"AQAB","e":"AQAB"},{"kty":"EC","crv":"P-256","x":"AA","y":"AA"}]}"#;

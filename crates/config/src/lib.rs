@@ -40,6 +40,8 @@ mod ssl;
 mod storage_class;
 mod strandline;
 mod table;
+#[cfg(any(test, feature = "testing"))]
+pub mod testing;
 mod throttled;
 mod topic;
 mod value;

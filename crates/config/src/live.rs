@@ -163,23 +163,15 @@ impl LiveConfig {
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeMap;
-    use std::path::PathBuf;
 
     use super::*;
-    use crate::{Machine, Sources};
+    use crate::testing::broker_config;
 
     // D-42, D-43: every metadata update passes in the stored settings again. Identical settings
     // must not count as a change, even if one of them is invalid.
     #[test]
     fn dynamic_settings_are_applied_only_when_they_change() {
-        let machine = Machine {
-            memory_bytes: 1 << 30,
-            disk_free_bytes: &|_| 1 << 30,
-            host_name: "localhost".to_owned(),
-            current_dir: PathBuf::from("/"),
-        };
-        let loaded = BrokerConfig::load(&Sources::default(), &machine).unwrap();
-        let live = LiveConfig::new(loaded.config);
+        let live = LiveConfig::new(broker_config([""; 0]).unwrap());
         let stored = |partitions: &str| DynamicConfigs {
             has_three_brokers: false,
             cluster: BTreeMap::new(),

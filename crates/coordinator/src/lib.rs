@@ -15,6 +15,8 @@
 mod effect;
 mod machine;
 mod partition;
+#[cfg(feature = "testing")]
+pub mod testing;
 mod timers;
 mod tombstones;
 mod wire;

@@ -12,7 +12,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{BufMut, Bytes, BytesMut};
-use strandline_config::{BrokerConfig, Machine, Sources};
+use strandline_config::BrokerConfig;
+use strandline_config::testing::broker_config;
 use strandline_env::{Clock, ManualClock, Shutdown, Tasks};
 use strandline_hosting::{Partition, restore};
 use strandline_net::{ClientConnection, Outcome, Part, Service};
@@ -360,17 +361,7 @@ fn config(data_dir: &Path, bucket: &Path, has_tier: bool) -> BrokerConfig {
         "strandline.tier.sweep.interval.ms=0".to_owned(),
         "strandline.cache.disk.bytes=0".to_owned(),
     ];
-    let machine = Machine {
-        memory_bytes: 1 << 30,
-        disk_free_bytes: &|_| 1 << 30,
-        host_name: "localhost".to_owned(),
-        current_dir: PathBuf::from("/"),
-    };
-    let sources = Sources {
-        flags,
-        ..Sources::default()
-    };
-    BrokerConfig::load(&sources, &machine).unwrap().config
+    broker_config(flags).unwrap()
 }
 
 fn bytes_of(outcome: Outcome) -> Bytes {

@@ -78,7 +78,7 @@ impl Harness {
         let names_version = self.cluster.version;
         let regex = self
             .shard
-            .regex_to_match(&request, names_version, self.now_ms);
+            .regex_to_match(&request, names_version, self.now.wall_ms);
         request.matched = regex.map(|regex| {
             let pattern = TopicPattern::new(&regex).unwrap();
             let names = self.cluster.topics.keys();

@@ -279,7 +279,7 @@ fn fetch_returns_all_committed_fields() {
     } = CommittedOffset::decode(harness.log[0].value.as_ref().unwrap()).unwrap();
     assert_eq!(
         (commit_timestamp_ms, expire_timestamp_ms),
-        (harness.now_ms, None)
+        (harness.now.wall_ms, None)
     );
 }
 
@@ -341,7 +341,7 @@ fn explicit_retention_is_stored_as_expiry_time() {
     };
     assert_eq!(harness.commit(request), None);
     let value = CommittedOffset::decode(harness.log[0].value.as_ref().unwrap()).unwrap();
-    assert_eq!(value.expire_timestamp_ms, Some(harness.now_ms + 500));
+    assert_eq!(value.expire_timestamp_ms, Some(harness.now.wall_ms + 500));
 }
 
 // G-50: the empty group id is valid for offset commits and is stored in the key.

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt::Write as _;
 
 use bytes::Bytes;
+use strandline_coordinator::testing::{self, Period};
 use strandline_coordinator::{
     Append, AppendBatch, AppendError, CoordinatorRecord, Now, RequestId, TransactionEnd,
 };
@@ -30,9 +31,8 @@ const MAX_APPEND_BYTES: usize = 800_000;
 
 pub(crate) struct Harness {
     pub(crate) shard: GroupShard,
-    /// Wall-clock time. A test may change it to simulate a clock adjustment.
-    pub(crate) now_ms: i64,
-    pub(crate) monotonic_ms: i64,
+    /// A test may change the wall-clock time to simulate a clock adjustment.
+    pub(crate) now: Now,
     /// The committed records, in order.
     pub(crate) log: Vec<CoordinatorRecord>,
     /// The committed batches, in order.
@@ -65,8 +65,7 @@ impl Harness {
     pub(crate) fn with(config: GroupConfig) -> Self {
         let mut harness = Self {
             shard: new_shard(&config, 0),
-            now_ms: 1_000_000,
-            monotonic_ms: 77,
+            now: testing::START,
             log: Vec::new(),
             batches: Vec::new(),
             appends: VecDeque::new(),
@@ -79,7 +78,7 @@ impl Harness {
             deadline_ms: None,
             transcript: String::new(),
         };
-        let effects = harness.shard.start(Loader::new(), harness.now());
+        let effects = harness.shard.start(Loader::new(), harness.now);
         harness.carry_out(effects);
         harness
     }
@@ -88,7 +87,7 @@ impl Harness {
         self.last_id += 1;
         let id = RequestId(self.last_id);
         self.unanswered.insert(id);
-        let effects = self.shard.handle(id, request, self.now());
+        let effects = self.shard.handle(id, request, self.now);
         self.carry_out(effects);
         id
     }
@@ -160,7 +159,7 @@ impl Harness {
     pub(crate) fn time_out_appends(&mut self) {
         let tokens: Vec<_> = self.appends.iter().map(|append| append.token).collect();
         for token in tokens {
-            let effects = self.shard.on_append_timeout(token, self.now());
+            let effects = self.shard.on_append_timeout(token, self.now);
             self.carry_out(effects);
         }
     }
@@ -170,43 +169,22 @@ impl Harness {
         token: strandline_coordinator::AppendToken,
         result: Result<(), AppendError>,
     ) {
-        let effects = self.shard.on_append_result(token, result, self.now());
+        let effects = self.shard.on_append_result(token, result, self.now);
         self.carry_out(effects);
-    }
-
-    pub(crate) fn now(&self) -> Now {
-        Now {
-            wall_ms: self.now_ms,
-            monotonic_ms: self.monotonic_ms,
-        }
-    }
-
-    fn advance(&mut self, ms: i64) {
-        self.now_ms += ms;
-        self.monotonic_ms += ms;
     }
 
     /// Advances the time and calls `on_tick` at each deadline.
     pub(crate) fn run_for(&mut self, ms: i64) {
-        let end_ms = self.monotonic_ms + ms;
-        let mut wakes = 0;
-        while let Some(deadline_ms) = self.deadline_ms.filter(|deadline| *deadline <= end_ms) {
-            assert!(
-                deadline_ms > self.monotonic_ms,
-                "a deadline in the past was not handled"
-            );
-            self.advance(deadline_ms - self.monotonic_ms);
-            let effects = self.shard.on_tick(self.now());
+        let mut period = Period::new(self.now, ms);
+        while period.advance(&mut self.now, self.deadline_ms) {
+            let effects = self.shard.on_tick(self.now);
             self.carry_out(effects);
-            wakes += 1;
-            assert!(wakes < 5_000, "the shard is in a busy loop");
         }
-        self.advance(end_ms - self.monotonic_ms);
     }
 
     pub(crate) fn topics_deleted(&mut self, names: &[&str]) {
         let names: Vec<String> = names.iter().map(|name| (*name).to_owned()).collect();
-        let effects = self.shard.on_topics_deleted(&names, self.now());
+        let effects = self.shard.on_topics_deleted(&names, self.now);
         self.carry_out(effects);
     }
 
@@ -220,14 +198,14 @@ impl Harness {
             "unload must fail all pending requests"
         );
         self.shard = self.next_shard();
-        let effects = self.shard.start(self.loader(), self.now());
+        let effects = self.shard.start(self.loader(), self.now);
         self.carry_out(effects);
     }
 
     /// Returns a second shard that has loaded the log.
     pub(crate) fn loaded(&self) -> GroupShard {
         let mut shard = self.next_shard();
-        shard.start(self.loader(), self.now());
+        shard.start(self.loader(), self.now);
         shard
     }
 

@@ -292,7 +292,7 @@ fn a_restarted_shard_has_fresh_deadlines() {
     harness.fail_over();
     assert_eq!(
         harness.shard.next_deadline_ms(),
-        Some(harness.monotonic_ms + 600_000)
+        Some(harness.now.monotonic_ms + 600_000)
     );
     harness.run_for(DELAY_MS);
 }

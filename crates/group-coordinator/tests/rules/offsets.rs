@@ -430,7 +430,7 @@ fn topic_deletion_during_loading_removes_offsets() {
     let effects = harness.shard.begin_loading();
     harness.carry_out(effects);
     harness.topics_deleted(&["t"]);
-    let effects = harness.shard.start(loader, harness.now());
+    let effects = harness.shard.start(loader, harness.now);
     harness.carry_out(effects);
     for shard in [&harness.shard, &harness.loaded()] {
         assert_eq!(crate::harness::fetch_from(shard, "t", 0).offset, -1);

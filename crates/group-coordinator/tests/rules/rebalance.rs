@@ -24,13 +24,13 @@ fn the_first_rebalance_waits_for_the_delay() {
 fn clock_jumps_do_not_move_deadlines() {
     let mut harness = Harness::new();
     let parked = [harness.park(join("")), harness.park(join(""))];
-    harness.now_ms -= 3_600_000;
+    harness.now.wall_ms -= 3_600_000;
     harness.run_for(2 * DELAY_MS - 1);
     assert!(!harness.has_reply(parked[0]));
     harness.run_for(1);
     let replies = parked.map(|id| harness.join_reply(id)).to_vec();
     let (ids, generation) = harness.sync_all(replies);
-    harness.now_ms += 24 * 3_600_000;
+    harness.now.wall_ms += 24 * 3_600_000;
     harness.run_for(SESSION_MS - 1);
     assert_eq!(harness.heartbeat(generation, &ids[0]), Ok(()));
     assert_eq!(harness.describe().members.len(), 2);
@@ -44,7 +44,7 @@ fn clock_jumps_do_not_move_deadlines() {
     assert_eq!(harness.commit(commit(generation, &ids[0], 5)), None);
     let stored = harness.log.last().unwrap().value.as_ref().unwrap();
     let stored = CommittedOffset::decode(stored).unwrap();
-    assert_eq!(stored.commit_timestamp_ms, harness.now_ms);
+    assert_eq!(stored.commit_timestamp_ms, harness.now.wall_ms);
 }
 
 // G-5: members that join during the delay extend it, at most once per delay period.

@@ -84,7 +84,7 @@ impl World {
     fn fault(&mut self) {
         let (slot, topics) = (self.below(5) as usize, self.some_topics());
         let delay_ms = self.below(15_000) as i64;
-        let (choice, now_ms) = (self.below(120), self.h.monotonic_ms);
+        let (choice, now_ms) = (self.below(120), self.h.now.monotonic_ms);
         match (choice, &mut self.members[slot]) {
             (0..30, None) => {
                 let is_static = self.below(3) == 0;
@@ -149,7 +149,7 @@ impl World {
             self.h.write(append.batch);
         }
         self.h.fail_over();
-        (self.term, self.reset_ms) = (self.term + 1, self.h.monotonic_ms);
+        (self.term, self.reset_ms) = (self.term + 1, self.h.now.monotonic_ms);
         self.collect_commits();
     }
 
@@ -187,7 +187,7 @@ impl World {
         let group = self.h.shard.describe_any_group(GROUP);
         let known = group.map(|group| group.members).unwrap_or_default();
         let is_classic = self.h.shard.describe_group(GROUP).is_ok();
-        let now_ms = self.h.monotonic_ms;
+        let now_ms = self.h.now.monotonic_ms;
         for member in self.members.iter_mut().flatten() {
             let is_slow = member.may_have_missed_step(now_ms);
             if !member.is_removed && !known.iter().any(|it| it.member_id == member.id) {

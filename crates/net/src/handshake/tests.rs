@@ -1,11 +1,11 @@
 //! Tests of TLS listeners, from the handshake to the service and back.
 
 use std::io::Write as _;
-use std::path::PathBuf;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use strandline_config::{BrokerConfig, LiveConfig, Machine, Sources};
+use strandline_config::LiveConfig;
+use strandline_config::testing::broker_config;
 use strandline_env::{Clock, Pool, PoolOptions, Shutdown, Tasks};
 use strandline_security::{NodeUsers, SaslMetrics, TlsContexts};
 use strandline_telemetry::MetricsRegistry;
@@ -61,17 +61,7 @@ async fn connect(service: Echo) -> (impl AsyncRead + AsyncWrite + Unpin, Arc<Net
         format!("ssl.keystore.location={stores}/broker.pem"),
         format!("ssl.truststore.location={stores}/ca.pem"),
     ];
-    let machine = Machine {
-        memory_bytes: 1 << 30,
-        disk_free_bytes: &|_| 1 << 30,
-        host_name: "localhost".to_owned(),
-        current_dir: PathBuf::from("/"),
-    };
-    let sources = Sources {
-        flags,
-        ..Sources::default()
-    };
-    let config = LiveConfig::new(BrokerConfig::load(&sources, &machine).unwrap().config);
+    let config = LiveConfig::new(broker_config(flags).unwrap());
     let (registry, clock) = (MetricsRegistry::new(), Clock::system());
     let tls = Arc::new(TlsContexts::new(&registry, clock.clone()));
     let io = Pool::start(&PoolOptions {

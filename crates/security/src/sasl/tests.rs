@@ -7,7 +7,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
-use strandline_config::{BrokerConfig, Machine, Sources};
+use strandline_config::BrokerConfig;
+use strandline_config::testing::broker_config;
 use strandline_telemetry::MetricsRegistry;
 use strandline_types::ScramCredential;
 use strandline_types::ScramMechanism::{self, Sha256};
@@ -32,17 +33,7 @@ sasl.oauthbearer.sub.claim.name=client
 strandline.sasl.oauthbearer.required.scopes=write";
 
 fn config() -> BrokerConfig {
-    let sources = Sources {
-        file: Some(("f".into(), SETTINGS.into())),
-        ..Sources::default()
-    };
-    let machine = Machine {
-        memory_bytes: 1 << 30,
-        disk_free_bytes: &|_| 1 << 30,
-        host_name: "h".into(),
-        current_dir: "/".into(),
-    };
-    BrokerConfig::load(&sources, &machine).unwrap().config
+    broker_config(SETTINGS.lines()).unwrap()
 }
 
 fn session(mechanism: &str, scram_password: &str) -> SaslSession {

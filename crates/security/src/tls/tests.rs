@@ -1,11 +1,11 @@
 //! Tests of stores, handshakes and renewals, with the files in `testdata`.
 
-use std::path::PathBuf;
 use std::sync::Arc;
 
 use proptest::prelude::*;
 use rustls::{ClientConnection, Connection, ServerConnection};
-use strandline_config::{BrokerConfig, Machine, Sources};
+use strandline_config::BrokerConfig;
+use strandline_config::testing::broker_config;
 use strandline_env::Clock;
 use strandline_telemetry::MetricsRegistry;
 
@@ -28,17 +28,7 @@ fn config(key_store: &str, settings: &[&str]) -> BrokerConfig {
         format!("ssl.truststore.location={}", path("ca.pem")),
     ];
     flags.extend(settings.iter().map(|setting| format!("ssl.{setting}")));
-    let machine = Machine {
-        memory_bytes: 1 << 30,
-        disk_free_bytes: &|_| 1 << 30,
-        host_name: "localhost".to_owned(),
-        current_dir: PathBuf::from("/"),
-    };
-    let sources = Sources {
-        flags,
-        ..Sources::default()
-    };
-    BrokerConfig::load(&sources, &machine).unwrap().config
+    broker_config(flags).unwrap()
 }
 
 fn open(key_store: &str, settings: &[&str]) -> Result<Arc<TlsContext>, TlsError> {

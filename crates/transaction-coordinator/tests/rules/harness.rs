@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt::Write as _;
 
+use strandline_coordinator::testing::{self, Period};
 use strandline_coordinator::{Append, AppendError, CoordinatorRecord, Now, Producer, RequestId};
 use strandline_transaction_coordinator::{
     AddPartitionsRequest, Effects, EndTxnRequest, InitProducerIdRequest, Loader, Markers, Order,
@@ -19,9 +20,8 @@ pub(crate) const V2: TransactionVersion = TransactionVersion::V2;
 
 pub(crate) struct Harness {
     pub(crate) shard: TransactionShard,
-    /// Wall-clock time. A test may change it to simulate a clock adjustment.
-    pub(crate) now_ms: i64,
-    pub(crate) monotonic_ms: i64,
+    /// A test may change the wall-clock time to simulate a clock adjustment.
+    pub(crate) now: Now,
     /// The committed records, in order.
     pub(crate) log: Vec<CoordinatorRecord>,
     pub(crate) appends: VecDeque<Append>,
@@ -54,8 +54,7 @@ impl Harness {
     pub(crate) fn with(config: TransactionConfig) -> Self {
         let mut harness = Self {
             shard: TransactionShard::new(config.clone()),
-            now_ms: 1_000_000,
-            monotonic_ms: 77,
+            now: testing::START,
             log: Vec::new(),
             appends: VecDeque::new(),
             commits_immediately: true,
@@ -72,7 +71,7 @@ impl Harness {
         };
         let effects = harness
             .shard
-            .start(Loader::new(), harness.coordinator_epoch, harness.now());
+            .start(Loader::new(), harness.coordinator_epoch, harness.now);
         harness.carry_out(effects);
         harness
     }
@@ -85,7 +84,7 @@ impl Harness {
             self.next_producer_id += 1;
             self.next_producer_id
         });
-        let effects = self.shard.handle(id, request, fresh, self.now());
+        let effects = self.shard.handle(id, request, fresh, self.now);
         self.carry_out(effects);
         id
     }
@@ -132,9 +131,7 @@ impl Harness {
             return false;
         };
         self.log.extend_from_slice(append.batch.records());
-        let effects = self
-            .shard
-            .on_append_result(append.token, Ok(()), self.now());
+        let effects = self.shard.on_append_result(append.token, Ok(()), self.now);
         self.carry_out(effects);
         true
     }
@@ -144,7 +141,7 @@ impl Harness {
         for append in std::mem::take(&mut self.appends) {
             let effects = self
                 .shard
-                .on_append_result(append.token, Err(error), self.now());
+                .on_append_result(append.token, Err(error), self.now);
             self.carry_out(effects);
         }
     }
@@ -162,39 +159,18 @@ impl Harness {
             &markers.transactional_id,
             markers.end.producer,
             partition,
-            self.now(),
+            self.now,
         );
         self.carry_out(effects);
     }
 
-    pub(crate) fn now(&self) -> Now {
-        Now {
-            wall_ms: self.now_ms,
-            monotonic_ms: self.monotonic_ms,
-        }
-    }
-
-    fn advance(&mut self, ms: i64) {
-        self.now_ms += ms;
-        self.monotonic_ms += ms;
-    }
-
     /// Advances the time and calls `on_tick` at each deadline.
     pub(crate) fn run_for(&mut self, ms: i64) {
-        let end_ms = self.monotonic_ms + ms;
-        let mut wakes = 0;
-        while let Some(deadline_ms) = self.deadline_ms.filter(|deadline| *deadline <= end_ms) {
-            assert!(
-                deadline_ms > self.monotonic_ms,
-                "a deadline was not handled"
-            );
-            self.advance(deadline_ms - self.monotonic_ms);
-            let effects = self.shard.on_tick(self.now());
+        let mut period = Period::new(self.now, ms);
+        while period.advance(&mut self.now, self.deadline_ms) {
+            let effects = self.shard.on_tick(self.now);
             self.carry_out(effects);
-            wakes += 1;
-            assert!(wakes < 100_000, "the shard is in a busy loop");
         }
-        self.advance(end_ms - self.monotonic_ms);
     }
 
     /// Replaces the shard with a new one that has loaded the committed log.
@@ -213,7 +189,7 @@ impl Harness {
             loader.feed(&record.key, record.value.as_deref()).unwrap();
         }
         self.shard = TransactionShard::new(self.config.clone());
-        let effects = self.shard.start(loader, self.coordinator_epoch, self.now());
+        let effects = self.shard.start(loader, self.coordinator_epoch, self.now);
         self.carry_out(effects);
     }
 

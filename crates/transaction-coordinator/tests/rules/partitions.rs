@@ -11,7 +11,7 @@ fn the_first_partition_begins_the_transaction() {
     let mut harness = Harness::new();
     let producer = harness.init().unwrap();
     harness.add(producer, &[0]).unwrap();
-    let begun_ms = harness.now_ms;
+    let begun_ms = harness.now.wall_ms;
     assert_eq!(harness.state(), TransactionState::Ongoing);
     harness.run_for(100);
     harness.add(producer, &[0, 1]).unwrap();

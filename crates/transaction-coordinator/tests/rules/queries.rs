@@ -21,7 +21,7 @@ fn a_transaction_is_described() {
     assert_eq!(transaction.producer, producer);
     assert_eq!(transaction.state, TransactionState::Ongoing);
     assert_eq!(transaction.timeout_ms, 60_000);
-    assert_eq!(transaction.start_ms, harness.now_ms);
+    assert_eq!(transaction.start_ms, harness.now.wall_ms);
     assert!(transaction.partitions.contains(&topic_partition(4)));
 }
 
@@ -32,7 +32,11 @@ fn lists_are_filtered() {
     harness.add(producer, &[0]).unwrap();
     harness.run_for(5_000);
     let count = |harness: &Harness, filter: TransactionFilter| {
-        harness.shard.list(&filter, harness.now_ms).unwrap().len()
+        harness
+            .shard
+            .list(&filter, harness.now.wall_ms)
+            .unwrap()
+            .len()
     };
     let all = TransactionFilter::default;
     assert_eq!(count(&harness, all()), 1);
@@ -62,6 +66,6 @@ fn lists_are_filtered() {
     assert_eq!(harness.shard.state_counts()[&TransactionState::Ongoing], 1);
     assert_eq!(
         harness.shard.oldest_open_start_ms(),
-        Some(harness.now_ms - 5_000)
+        Some(harness.now.wall_ms - 5_000)
     );
 }

@@ -54,7 +54,7 @@ fn timeout_scan_runs_only_while_a_transaction_is_ongoing() {
     harness.add(producer, &[0]).unwrap();
     assert_eq!(
         harness.shard.next_deadline_ms(),
-        Some(harness.monotonic_ms + 10_000)
+        Some(harness.now.monotonic_ms + 10_000)
     );
     harness.end(producer, true).unwrap();
     harness.run_for(10_000);

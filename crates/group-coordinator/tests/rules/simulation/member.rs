@@ -152,7 +152,7 @@ impl Member {
 
     /// Returns the name of the error that the member received, if any.
     pub(super) fn step(&mut self, h: &mut Harness, term: u64) -> Option<String> {
-        if h.monotonic_ms < self.paused_until_ms {
+        if h.now.monotonic_ms < self.paused_until_ms {
             return None;
         }
         if let Some(id) = self.request {
@@ -171,16 +171,18 @@ impl Member {
         }
         // A member revokes first, and only then starts on its new partitions.
         let must_revoke = !self.owned.is_subset(&self.assigned);
-        if self.owned != self.assigned && !(must_revoke && h.monotonic_ms < self.revokes_after_ms) {
+        if self.owned != self.assigned
+            && !(must_revoke && h.now.monotonic_ms < self.revokes_after_ms)
+        {
             self.owned.clone_from(&self.assigned);
             self.must_acknowledge = !self.is_classic();
             self.must_send_all |= must_revoke && self.is_classic();
         }
         let may_join = self.must_send_all && self.owned == self.assigned;
-        let is_due = h.monotonic_ms >= self.sent_ms + i64::from(HEARTBEAT_MS);
+        let is_due = h.now.monotonic_ms >= self.sent_ms + i64::from(HEARTBEAT_MS);
         if is_due || may_join || self.must_acknowledge || self.joined.is_some() {
-            (self.sent_ms, self.sent_in_term) = (h.monotonic_ms, term);
-            self.step_since_ms.get_or_insert(h.monotonic_ms);
+            (self.sent_ms, self.sent_in_term) = (h.now.monotonic_ms, term);
+            self.step_since_ms.get_or_insert(h.now.monotonic_ms);
             self.is_removed &= self.has_partitions();
             self.request = Some(match self.is_classic() {
                 true => self.send_classic(h, may_join),
