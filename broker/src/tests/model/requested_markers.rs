@@ -11,7 +11,7 @@ use strandline_wire::messages::write_txn_markers_request::{
 use strandline_wire::{ErrorCode, StrBytes};
 use uuid::Uuid;
 
-use crate::coordinators::RAISES_EPOCH_TAG;
+use crate::coordinators::{LEADER_EPOCH_TAG, RAISES_EPOCH_TAG};
 use crate::peers::{SENDER_TAG, Sender};
 use crate::tests::model::plan::{PLAIN, TOPICS};
 use crate::tests::model::situations::{SETUP, world_of};
@@ -53,8 +53,12 @@ fn sender(world: &World, number: i64) -> Sender {
     }
 }
 
-/// Requests a commit marker with the producer's epoch.
-async fn request_marker(world: &World, sender: Sender, raises_epoch: bool) -> Option<ErrorCode> {
+/// Requests a commit marker with the producer's epoch and an optional tagged field.
+async fn request_marker(
+    world: &World,
+    sender: Sender,
+    field: Option<(i32, &[u8])>,
+) -> Option<ErrorCode> {
     let name = m::TopicName(StrBytes::from_static_str(TOPICS[PLAIN]));
     let topic = WritableTxnMarkerTopic::default()
         .with_name(name)
@@ -64,8 +68,8 @@ async fn request_marker(world: &World, sender: Sender, raises_epoch: bool) -> Op
         .with_producer_epoch(PRODUCER.epoch)
         .with_transaction_result(true)
         .with_topics(vec![topic]);
-    if raises_epoch {
-        marker = marker.with_unknown_tagged_field(RAISES_EPOCH_TAG, Bytes::new());
+    if let Some((tag, value)) = field {
+        marker = marker.with_unknown_tagged_field(tag, Bytes::copy_from_slice(value));
     }
     let request = m::WriteTxnMarkersRequest::default()
         .with_markers(vec![marker])
@@ -82,16 +86,32 @@ async fn delayed_marker_does_not_end_the_next_transaction() {
     // The first request is still in flight.
     let (delayed, repeated) = (sender(&world, 1), sender(&world, 2));
     assert_eq!(
-        request_marker(&world, repeated, false).await,
+        request_marker(&world, repeated, None).await,
         Some(ErrorCode::None)
     );
     assert!(!is_open(&world));
     write(&world, 1);
-    let late = request_marker(&world, delayed, false).await;
+    let late = request_marker(&world, delayed, None).await;
     assert_eq!(late, Some(ErrorCode::NotLeaderOrFollower));
     assert!(is_open(&world));
-    let next = request_marker(&world, sender(&world, 3), false).await;
+    let next = request_marker(&world, sender(&world, 3), None).await;
     assert_eq!(next, Some(ErrorCode::None));
+    assert!(!is_open(&world));
+}
+
+// T-41: another leader may have written the retry of this marker.
+#[tokio::test]
+async fn marker_from_another_leader_epoch_is_rejected() {
+    let world = world_of(SETUP).await;
+    write(&world, 0);
+    let epoch = world.partition(PLAIN).leader_epoch();
+    let other = (LEADER_EPOCH_TAG, &(epoch + 1).to_be_bytes()[..]);
+    let refused = request_marker(&world, sender(&world, 1), Some(other)).await;
+    assert_eq!(refused, Some(ErrorCode::NotLeaderOrFollower));
+    assert!(is_open(&world));
+    let current = (LEADER_EPOCH_TAG, &epoch.to_be_bytes()[..]);
+    let written = request_marker(&world, sender(&world, 2), Some(current)).await;
+    assert_eq!(written, Some(ErrorCode::None));
     assert!(!is_open(&world));
 }
 
@@ -100,7 +120,7 @@ async fn delayed_marker_does_not_end_the_next_transaction() {
 async fn epoch_bumping_marker_does_not_end_a_transaction_of_the_new_epoch() {
     let world = world_of(SETUP).await;
     write(&world, 0);
-    let late = request_marker(&world, sender(&world, 1), true).await;
+    let late = request_marker(&world, sender(&world, 1), Some((RAISES_EPOCH_TAG, &[]))).await;
     assert_eq!(late, Some(ErrorCode::InvalidProducerEpoch));
     assert!(is_open(&world));
 }
@@ -123,7 +143,7 @@ async fn marker_from_an_unknown_sender_is_rejected() {
         ..sender(&world, 1)
     };
     for unknown in [another_cluster, client, old_run] {
-        let refused = request_marker(&world, unknown, false).await;
+        let refused = request_marker(&world, unknown, None).await;
         assert_eq!(refused, Some(ErrorCode::NotLeaderOrFollower));
     }
     assert!(is_open(&world));
