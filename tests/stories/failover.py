@@ -40,7 +40,7 @@ from confluent_kafka.admin import AdminClient, NewTopic  # noqa: E402
 from hosts import Hosts  # noqa: E402
 from strandline import EXPORTING  # noqa: E402
 
-# With STRANDLINE_TEST_DEBUG=cgrp,topic,fetch the consumer in `Mover` prints librdkafka's debug log.
+# With STRANDLINE_TEST_DEBUG=cgrp,topic,fetch the consumer in `Mover` and the Java clients write debug logs.
 DEBUG = {"debug": contexts, "log_level": 7} if (contexts := os.environ.get("STRANDLINE_TEST_DEBUG")) else {}
 NODES = (1, 2, 3)
 SESSION_S = 3
@@ -83,9 +83,9 @@ class Writer(kill_loop.Writer):
 class Source(threading.Thread):
     """Writes numbers to a topic, one after the other, until it is stopped."""
 
-    def __init__(self, cluster, topic, pause=0.05):
+    def __init__(self, cluster, topic, pause=0.05, **settings):
         super().__init__(daemon=True)
-        self.producer = load.producer(cluster.bootstrap, delivery_timeout_ms=300_000, request_timeout_ms=3000, socket_timeout_ms=4000)
+        self.producer = load.producer(cluster.bootstrap, delivery_timeout_ms=300_000, request_timeout_ms=3000, socket_timeout_ms=4000, **settings)
         self.topic, self.pause, self.count, self.done = topic, pause, 0, threading.Event()
         self.failures = []
 
@@ -142,9 +142,10 @@ class Mover(threading.Thread):
     # one of 50 coordinator failures.
     STUCK_SECONDS = 30
 
-    def __init__(self, cluster):
+    def __init__(self, cluster, **consumer_settings):
         super().__init__(daemon=True)
         self.cluster, self.trouble, self.state = cluster, Counter(), "never idle"
+        self.consumer_settings = {**DEBUG, **consumer_settings}
         # Total number of input records, set when the source stops.
         self.count = None
         self.progress, self.done = time.monotonic(), threading.Event()
@@ -180,7 +181,7 @@ class Mover(threading.Thread):
         common = {"bootstrap.servers": self.cluster.bootstrap, "socket.timeout.ms": 5000, **load.RECONNECTS_QUICKLY}
         producer = Producer({**common, "transactional.id": "mover", "transaction.timeout.ms": 10000})
         consumer = Consumer({**common, "group.id": "mover", "enable.auto.commit": False, "auto.offset.reset": "earliest",
-                             "isolation.level": "read_committed", "session.timeout.ms": 6000, "max.poll.interval.ms": 25000, **DEBUG})
+                             "isolation.level": "read_committed", "session.timeout.ms": 6000, "max.poll.interval.ms": 25000, **self.consumer_settings})
         producer.init_transactions(30)
         consumer.subscribe(["input"])
         try:
@@ -239,13 +240,16 @@ class JavaPipeline:
 
     def __init__(self, cluster):
         self.cluster, self.log = cluster, tempfile.TemporaryFile("w+")
-        self.process = subprocess.Popen([*JAVA, "Pipeline", cluster.bootstrap, "java-input", "java-output"], stdin=subprocess.PIPE,
-                                        stdout=subprocess.PIPE, stderr=self.log, text=True, preexec_fn=die_with_parent)
+        command = [*JAVA, f"-Dlog4j2.simplelogLevel={'DEBUG' if DEBUG else 'INFO'}", "Pipeline", cluster.bootstrap, "java-input", "java-output"]
+        # Its own session gives the JVM a share of the processors. Among a suite's busy threads, it can take over 30 s to start.
+        self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=self.log, text=True,
+                                        start_new_session=True, preexec_fn=die_with_parent)
+        wait_until(lambda: wire.list_offset(cluster.bootstrap, "java-output", 0, wire.LATEST, isolation=1) > 0, "Java's first transaction", 120)
 
     def verify(self):
-        said, _ = self.process.communicate("stop\n", timeout=120)
+        said, _ = self.process.communicate("stop\n", timeout=150)
         self.log.seek(0)
-        equal(self.process.returncode, 0, f"exit code\n{self.log.read()[-2000:]}")
+        require(self.process.returncode == 0, f"the Java pipeline failed:\n{self.log.read()}")
         count, trouble = said.splitlines()
         for topic in ("java-input", "java-output"):
             equal(read_committed(self.cluster, topic), list(range(int(count))), topic)

@@ -1,6 +1,6 @@
 """Injects seeded, overlapping faults into four brokers. They must lose nothing and recover without an operator.
 
-    fault_histories.py [--seed 0] [--count 3] [--lanes 3] [--keep FOLDER] [--no-shrink]
+    fault_histories.py [--seed 0] [--count 3] [--lanes 3] [--java-every 10] [--keep FOLDER] [--no-shrink]
     fault_histories.py --history '[[0.5, 4.0, "freeze", 2, 0]]'
 
 A history is a schedule of faults. On failure, the test prints the seed and the history.
@@ -34,7 +34,7 @@ LIMIT_S = 400
 DEFAULT_LANES = 3
 
 
-def play(seed, history, store, keep, lanes):
+def play(seed, history, store, keep, lanes, java_every):
     """Runs one history in this process, and prints its statistics as the last line."""
     # Linux may share the processors equally among sessions. The brokers of many lanes would starve the store and the clients. With few
     # lanes, as in CI, the brokers need their own shares beside other suites.
@@ -45,7 +45,7 @@ def play(seed, history, store, keep, lanes):
     with contextlib.ExitStack() as stack:
         world = World(stack, store, {"log.flush.interval.messages": "1"} if all_lose_power else {})
         try:
-            workload = Workload(world.cluster, with_java=seed % 10 == 0)
+            workload = Workload(world.cluster, with_java=seed % java_every == 0)
             world.play(history)
             recovery_s = world.await_recovery()
             records = workload.verify(world.all_lost_power_at)
@@ -56,14 +56,15 @@ def play(seed, history, store, keep, lanes):
                 with contextlib.suppress(Exception):
                     (Path(keep) / f"seed-{seed}-node-{number}-output.batches").write_bytes(copy_of(node, "output", 0))
             raise
-    clients = {"raised producer epochs": workload.writer.epoch, "deadlocks of librdkafka": workload.tail.deadlocks}
+    clients = {"raised producer epochs": workload.writer.epoch, "deadlocks of librdkafka": workload.tail.deadlocks,
+               "wrong routes of librdkafka": workload.routes.corrections}
     print(json.dumps({**world.counts, **clients, "records": records, "recovery_s": recovery_s}), flush=True)
 
 
-def attempt(seed, history, s3, keep, lanes):
+def attempt(seed, history, s3, keep, chosen):
     """Runs `play` in a process with its own mount namespace. Returns (statistics or None on failure, output)."""
     # Each history has its own prefix. Otherwise its sweeps would list the objects of all earlier histories, and overload the store.
-    job = seed, history, s3.settings(f"s3://strandline/{uuid.uuid4()}"), keep, lanes
+    job = seed, history, s3.settings(f"s3://strandline/{uuid.uuid4()}"), keep, chosen.lanes, chosen.java_every
     command = ["timeout", "--signal=INT", "--kill-after=20", str(LIMIT_S), "unshare", "--mount", sys.executable, __file__, "--play", json.dumps(job)]
     done = subprocess.run(command, capture_output=True, text=True)
     return None if done.returncode else json.loads(done.stdout.splitlines()[-1]), done.stdout + done.stderr
@@ -82,10 +83,11 @@ def main(chosen):
     seeds = range(chosen.seed, chosen.seed + chosen.count)
     histories = {seed: chosen.history or draw(seed) for seed in seeds}
     s3 = SeaweedFS()
-    # One store serves all lanes, so it needs more than one broker's share of the processors.
-    s3.launcher = ("nice", "-n", "-10")
+    # One store serves all lanes, so it needs a large share of the processors. If each broker has its own session, so does the store.
+    # A higher priority would then take its share from the clients alone.
+    s3.launcher = ("setsid",) if chosen.lanes <= DEFAULT_LANES else ("nice", "-n", "-10")
     with suite.story(), s3, ThreadPoolExecutor(chosen.lanes) as lanes:
-        for seed, (figures, said) in zip(seeds, lanes.map(lambda seed: attempt(seed, histories[seed], s3, chosen.keep, chosen.lanes), seeds)):
+        for seed, (figures, said) in zip(seeds, lanes.map(lambda seed: attempt(seed, histories[seed], s3, chosen.keep, chosen), seeds)):
             with suite.check(f"seed {seed}: {', '.join(each[2] for each in histories[seed])}"):
                 require(figures, f"{said}\n--seed {seed} --count 1 --history '{json.dumps(histories[seed])}'")
                 recoveries.append(figures.pop("recovery_s"))
@@ -93,7 +95,7 @@ def main(chosen):
             if not figures and chosen.keep:
                 (Path(chosen.keep) / f"seed-{seed}-clients.log").write_text(said)
             if not figures and not chosen.no_shrink:
-                found = shortest(histories[seed], lambda history: not attempt(seed, history, s3, None, chosen.lanes)[0])
+                found = shortest(histories[seed], lambda history: not attempt(seed, history, s3, None, chosen)[0])
                 print(f"     the shortest history of seed {seed} that fails: --history '{json.dumps(found)}'", flush=True)
     if recoveries:
         print(f"     {len(recoveries)} histories, {dict(totals)}; all replicas in sync after "
@@ -106,6 +108,7 @@ if __name__ == "__main__":
     options.add_argument("--seed", type=int, default=0, help="the first seed")
     options.add_argument("--count", type=int, default=3)
     options.add_argument("--lanes", type=int, default=DEFAULT_LANES, help="number of histories to run in parallel")
+    options.add_argument("--java-every", type=int, default=10, metavar="N", help="add Java clients to every Nth seed (default: %(default)s)")
     options.add_argument("--history", type=json.loads, help="run these faults instead of generating them from the seeds")
     options.add_argument("--keep", metavar="FOLDER", default=tempfile.gettempdir(),
                          help="save the logs and the transactions' output of failed histories here (default: %(default)s)")

@@ -3,7 +3,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
-import java.util.TreeMap;
+import java.util.concurrent.ConcurrentSkipListMap;
 import java.util.concurrent.atomic.AtomicReference;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.ConsumerRecords;
@@ -19,17 +19,20 @@ import org.apache.kafka.common.serialization.StringSerializer;
 /**
  * Writes numbers to one topic, and moves them to another in transactions, despite broker failures. Usage: Pipeline BOOTSTRAP INPUT OUTPUT.
  * A line on standard input stops the writer. The process then moves the remaining records, prints the record count and exits.
+ * If that takes too long, it prints where it waits and fails.
  */
 public final class Pipeline {
     private static final Duration TICK = Duration.ofMillis(200);
+    private static final Duration FINISH_LIMIT = Duration.ofSeconds(120);
 
     private final Map<String, Object> common = new HashMap<>();
     private final TopicPartition input;
     private final TopicPartition output;
     private final AtomicReference<Exception> lost = new AtomicReference<>();
-    private final Map<String, Integer> trouble = new TreeMap<>();
+    private final Map<String, Integer> trouble = new ConcurrentSkipListMap<>();
     private volatile boolean stopping;
     private volatile long count = -1;
+    private volatile long moved;
 
     private Pipeline(String bootstrap, String input, String output) {
         common.put("bootstrap.servers", bootstrap);
@@ -40,20 +43,31 @@ public final class Pipeline {
 
     public static void main(String[] args) throws Exception {
         Pipeline pipeline = new Pipeline(args[0], args[1], args[2]);
-        Thread writer = new Thread(pipeline::write);
-        Thread mover = new Thread(pipeline::moveAll);
+        Thread writer = new Thread(pipeline::write, "writer");
+        Thread mover = new Thread(pipeline::moveAll, "mover");
         mover.setDaemon(true);
         writer.start();
         mover.start();
         System.in.read();
         pipeline.stopping = true;
-        writer.join();
+        long deadline = System.nanoTime() + FINISH_LIMIT.toNanos();
+        pipeline.await(writer, deadline);
         if (pipeline.lost.get() != null) {
             throw pipeline.lost.get();
         }
-        mover.join();
+        pipeline.await(mover, deadline);
         System.out.println(pipeline.count);
         System.out.println("transaction restarts by cause: " + pipeline.trouble);
+    }
+
+    private void await(Thread thread, long deadline) throws InterruptedException {
+        thread.join(Math.max(1, Duration.ofNanos(deadline - System.nanoTime()).toMillis()));
+        if (thread.isAlive()) {
+            Exception stuck = new Exception("the " + thread.getName() + " is stuck: moved " + moved + " of " + count + ", restarts " + trouble);
+            stuck.setStackTrace(thread.getStackTrace());
+            stuck.printStackTrace();
+            System.exit(1);
+        }
     }
 
     private KafkaProducer<String, String> producer(Map<String, Object> more) {
@@ -116,12 +130,14 @@ public final class Pipeline {
                 }
                 producer.sendOffsetsToTransaction(Map.of(input, new OffsetAndMetadata(consumer.position(input))), consumer.groupMetadata());
                 producer.commitTransaction();
+                moved = consumer.position(input);
             }
         }
     }
 
+    /** Compares with the end of the input, so that lost or duplicated input does not look like a stall. */
     private boolean isDone(KafkaConsumer<String, String> consumer) {
         OffsetAndMetadata committed = consumer.committed(Set.of(input)).get(input);
-        return committed != null && committed.offset() == count;
+        return count >= 0 && committed != null && committed.offset() == consumer.endOffsets(Set.of(input)).get(input);
     }
 }

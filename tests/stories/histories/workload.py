@@ -14,6 +14,8 @@ from checks import Failed, equal, require, wait_until
 from confluent_kafka import Consumer, KafkaError, TopicPartition
 from failover import DEBUG, Committed, JavaPipeline, Mover, Source
 
+from .routes import Routes
+
 TOPIC, PARTITIONS = kill_loop.TOPIC, kill_loop.PARTITIONS
 UNFLUSHED = "unflushed"
 # Topic configs that tier records and delete them locally within seconds.
@@ -32,6 +34,14 @@ def at_low_priority(make):
 
 class Writer(kill_loop.Writer):
     """A writer that is slow enough to run several histories on one machine."""
+
+    def __init__(self, broker, on_statistics=lambda _: None, **settings):
+        super().__init__(broker, **settings)
+        self.on_statistics = on_statistics
+
+    def statistics(self, text):
+        super().statistics(text)
+        self.on_statistics(text)
 
     def run(self):
         while not self.stopping.wait(STEP_S):
@@ -93,9 +103,9 @@ class Tail(threading.Thread):
 class Unflushed(threading.Thread):
     """Writes to a topic that no broker flushes. Idempotence is off, so the producer can continue after a power cut has lost its records."""
 
-    def __init__(self, cluster):
+    def __init__(self, cluster, routes):
         super().__init__(daemon=True)
-        self.producer = load.producer(cluster.bootstrap, enable_idempotence=False, request_timeout_ms=1000, socket_timeout_ms=2000)
+        self.producer = load.producer(cluster.bootstrap, enable_idempotence=False, request_timeout_ms=1000, socket_timeout_ms=2000, **routes.settings)
         self.cluster, self.acknowledged, self.done = cluster, set(), threading.Event()
 
     def run(self):
@@ -125,7 +135,7 @@ def copy_of(node, topic, partition):
 
 class Workload:
     def __init__(self, cluster, with_java):
-        self.cluster = cluster
+        self.cluster, self.routes = cluster, Routes(cluster)
         load.create(cluster, TOPIC, PARTITIONS, **QUICKLY_COLD)
         load.create(cluster, UNFLUSHED, flush_messages=2**62, **QUICKLY_COLD)
         load.create(cluster, "output", **QUICKLY_COLD)
@@ -133,9 +143,9 @@ class Workload:
             load.create(cluster, topic, remote_storage_enable="false")
         self.java = JavaPipeline(cluster) if with_java else None
         # librdkafka's idempotent producers spin while they wait for a slow broker. They must not take the CPU from other histories.
-        self.writer = at_low_priority(lambda: Writer(cluster, request_timeout_ms=1000))
-        self.source = at_low_priority(lambda: Source(cluster, "input", 2 * STEP_S))
-        self.tail, self.unflushed, self.mover = Tail(cluster, "rack-2"), Unflushed(cluster), Mover(cluster)
+        self.writer = at_low_priority(lambda: Writer(cluster, self.routes.note_statistics, request_timeout_ms=1000))
+        self.source = at_low_priority(lambda: Source(cluster, "input", 2 * STEP_S, **self.routes.settings))
+        self.tail, self.unflushed, self.mover = Tail(cluster, "rack-2"), Unflushed(cluster, self.routes), Mover(cluster, **self.routes.settings)
         self.committed = Committed(cluster, "mover", "input", STEP_S)
         for each in (self.writer, self.tail, self.unflushed, self.source, self.mover, self.committed):
             each.start()
