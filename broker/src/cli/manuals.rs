@@ -7,13 +7,26 @@ use std::ffi::OsString;
 use std::fs;
 use std::path::Path;
 
-use clap::CommandFactory;
+use clap::{Command, CommandFactory};
 use clap_complete::Shell;
+use clap_mangen::Man;
 
 use super::Cli;
 
+/// Writes the man pages of a command and its subcommands. Every footer names the program's version.
+fn write_man_pages(command: &Command, folder: &Path) {
+    let source = format!("strandline {}", env!("CARGO_PKG_VERSION"));
+    let page = Man::new(command.clone()).source(source);
+    page.generate_to(folder).unwrap();
+    for subcommand in command.get_subcommands().filter(|it| !it.is_hide_set()) {
+        write_man_pages(subcommand, folder);
+    }
+}
+
 fn generate(folder: &Path) {
-    clap_mangen::generate_to(Cli::command(), folder).unwrap();
+    let mut command = Cli::command().disable_help_subcommand(true);
+    command.build();
+    write_man_pages(&command, folder);
     for shell in [Shell::Bash, Shell::Fish, Shell::Zsh] {
         clap_complete::generate_to(shell, &mut Cli::command(), "strandline", folder).unwrap();
     }
