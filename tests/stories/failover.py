@@ -10,6 +10,7 @@ With --acks 1 the test must fail, because a killed leader loses its unreplicated
 
 import argparse
 import bisect
+import contextlib
 import gc
 import os
 import random
@@ -32,7 +33,7 @@ import kill_loop  # noqa: E402
 import load  # noqa: E402
 import wire  # noqa: E402
 from broker import die_with_parent  # noqa: E402
-from checks import Suite, equal, require, wait_until  # noqa: E402
+from checks import Failed, Suite, equal, require, wait_until  # noqa: E402
 from clients import JAVA  # noqa: E402
 from cluster import EXPECTED_AFTER_FAULTS, Cluster  # noqa: E402
 from confluent_kafka import OFFSET_INVALID, Consumer, KafkaException, Producer, TopicPartition  # noqa: E402
@@ -244,12 +245,23 @@ class JavaPipeline:
         # Its own session gives the JVM a share of the processors. Among a suite's busy threads, it can take over 30 s to start.
         self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=self.log, text=True,
                                         start_new_session=True, preexec_fn=die_with_parent)
-        wait_until(lambda: wire.list_offset(cluster.bootstrap, "java-output", 0, wire.LATEST, isolation=1) > 0, "Java's first transaction", 120)
+        with self.showing_log():
+            wait_until(lambda: self.process.poll() is not None or wire.list_offset(cluster.bootstrap, "java-output", 0, wire.LATEST, isolation=1) > 0,
+                       "the first transaction", 120)
+            equal(self.process.returncode, None, "exit code")
+
+    @contextlib.contextmanager
+    def showing_log(self):
+        try:
+            yield
+        except (Failed, subprocess.TimeoutExpired) as error:
+            self.log.seek(0)
+            raise Failed(f"{self.log.read()}the Java pipeline failed: {error}") from None
 
     def verify(self):
-        said, _ = self.process.communicate("stop\n", timeout=150)
-        self.log.seek(0)
-        require(self.process.returncode == 0, f"the Java pipeline failed:\n{self.log.read()}")
+        with self.showing_log():
+            said, _ = self.process.communicate("stop\n", timeout=150)
+            equal(self.process.returncode, 0, "exit code")
         count, trouble = said.splitlines()
         for topic in ("java-input", "java-output"):
             equal(read_committed(self.cluster, topic), list(range(int(count))), topic)

@@ -56,9 +56,7 @@ def play(seed, history, store, keep, lanes, java_every):
                 with contextlib.suppress(Exception):
                     (Path(keep) / f"seed-{seed}-node-{number}-output.batches").write_bytes(copy_of(node, "output", 0))
             raise
-    clients = {"raised producer epochs": workload.writer.epoch, "deadlocks of librdkafka": workload.tail.deadlocks,
-               "wrong routes of librdkafka": workload.routes.corrections}
-    print(json.dumps({**world.counts, **clients, "records": records, "recovery_s": recovery_s}), flush=True)
+    print(json.dumps({**world.counts, **workload.client_faults(), "records": records, "recovery_s": recovery_s}), flush=True)
 
 
 def attempt(seed, history, s3, keep, chosen):
@@ -83,8 +81,8 @@ def main(chosen):
     seeds = range(chosen.seed, chosen.seed + chosen.count)
     histories = {seed: chosen.history or draw(seed) for seed in seeds}
     s3 = SeaweedFS()
-    # One store serves all lanes, so it needs a large share of the processors. If each broker has its own session, so does the store.
-    # A higher priority would then take its share from the clients alone.
+    # One store serves all lanes, so it needs a large share of the processors. With few lanes, only the clients share this session, and a
+    # high priority would starve them. The store then gets its own session instead.
     s3.launcher = ("setsid",) if chosen.lanes <= DEFAULT_LANES else ("nice", "-n", "-10")
     with suite.story(), s3, ThreadPoolExecutor(chosen.lanes) as lanes:
         for seed, (figures, said) in zip(seeds, lanes.map(lambda seed: attempt(seed, histories[seed], s3, chosen.keep, chosen), seeds)):

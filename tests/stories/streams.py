@@ -40,11 +40,16 @@ class Application:
     def __init__(self, broker, folder, number):
         self.broker, self.state, self.process = broker, Path(folder) / f"state-{number}", None
         self.log = Path(folder) / f"application-{number}.log"
+        self.starts = 0
 
     def start(self):
         command = [*JAVA, "WordCount", self.broker.bootstrap, "words", "input", "output", str(self.state)]
         with open(self.log, "ab") as log:
             self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, preexec_fn=die_with_parent)
+        self.starts += 1
+
+    def await_running(self):
+        wait_until(lambda: self.log.read_bytes().splitlines().count(b"running") == self.starts, "the application to start", 120, interval=0.2)
 
     def kill(self):
         os.kill(self.process.pid, signal.SIGKILL)
@@ -105,9 +110,10 @@ def run(suite, broker, folder, kills, rng):
     for number in range(kills):
         how = ("an application is killed", "the broker is killed", "both are killed", "an application is stopped")[number % 4]
         with suite.check(f"{number + 1}: {how} during processing, and the output is exact"):
+            victim = (first, second)[number // 2 % 2]
+            victim.await_running()
             feed(200)
             time.sleep(rng.random() * 1.5)  # vary the moment of the failure
-            victim = first if number % 2 else second
             if number % 4 == 3:
                 victim.stop()
             elif number % 4 != 1:
@@ -122,8 +128,9 @@ def run(suite, broker, folder, kills, rng):
             wait_until(caught_up, "the counts", 90, interval=0.5)
             check_counts(counts(broker), expected)
     with suite.check("the applications stop"):
-        first.stop()
-        second.stop()
+        for each in (first, second):
+            each.await_running()
+            each.stop()
     with suite.check("no transaction remains open"):
         text = json.dumps([each for each in broker.metrics() if each[0] == "strandline_open_transactions"]) if broker.kind == "strandline" else "[]"
         equal(text, "[]", "open transactions")

@@ -192,7 +192,7 @@ def check(suite, story):
         says(story.add_user(), "Completed updating config")
         says(story.refuses_rollback(2), "is unknown to this version")
     with suite.check("no produce failed, and no record is lost or duplicated"):
-        print(f"     {story.workload.verify(0)} records")
+        print(f"     {story.workload.verify(0)} records, {story.workload.client_faults()}")
         story.verify_bucket()
     with suite.check("the logs have no unexpected lines"):
         # The refused start of node 1 has opened its log directory, which the next start therefore checks.

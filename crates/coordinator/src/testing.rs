@@ -16,11 +16,12 @@ pub struct Period {
 }
 
 impl Period {
-    /// Creates a period that starts at `now`.
-    pub fn new(now: Now, length_ms: i64) -> Self {
+    /// Creates a period that starts at `now`. A shard with `max_stops` deadlines in the period is
+    /// in a busy loop.
+    pub fn new(now: Now, length_ms: i64, max_stops: u32) -> Self {
         Self {
             end_ms: now.monotonic_ms + length_ms,
-            stops_left: 100_000,
+            stops_left: max_stops,
         }
     }
 

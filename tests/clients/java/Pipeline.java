@@ -19,7 +19,7 @@ import org.apache.kafka.common.serialization.StringSerializer;
 /**
  * Writes numbers to one topic, and moves them to another in transactions, despite broker failures. Usage: Pipeline BOOTSTRAP INPUT OUTPUT.
  * A line on standard input stops the writer. The process then moves the remaining records, prints the record count and exits.
- * If that takes too long, it prints where it waits and fails.
+ * If that takes too long, it prints the stuck thread's stack and fails.
  */
 public final class Pipeline {
     private static final Duration TICK = Duration.ofMillis(200);

@@ -50,14 +50,14 @@ class Writer(kill_loop.Writer):
 
 
 class Tail(threading.Thread):
-    """Reads the writer's records as they arrive. Prefers replicas in `rack`. Starts after the records in `seen`."""
+    """Reads the writer's records as they arrive. Prefers the replicas of the node `follower`. Starts after the records in `seen`."""
 
     STATISTICS_S = 5
 
-    def __init__(self, cluster, rack, seen=()):
+    def __init__(self, cluster, routes, follower, seen=()):
         super().__init__(daemon=True)
-        self.cluster, self.rack, self.deadlocks = cluster, rack, 0
-        self.consumer = Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": "tail", "enable.auto.commit": False, "client.rack": rack,
+        self.cluster, self.routes, self.follower, self.deadlocks = cluster, routes, follower, 0
+        self.consumer = Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": "tail", "enable.auto.commit": False, "client.rack": f"rack-{follower}",
                                   "auto.offset.reset": "error", "check.crcs": True, "socket.timeout.ms": 3000, **load.RECONNECTS_QUICKLY,
                                   "statistics.interval.ms": 1000 * self.STATISTICS_S, "stats_cb": self.note_statistics, **DEBUG})
         starts = {partition: offset + 1 for partition, offset, _ in seen}
@@ -66,6 +66,7 @@ class Tail(threading.Thread):
 
     def note_statistics(self, text):
         self.statistics, self.reported_at = text, time.monotonic()
+        self.routes.note_statistics(text, self.follower)
 
     def is_deadlocked(self):
         """Returns whether librdkafka's main thread has stopped reporting. That thread never waits for a broker. See docs/compatibility.md."""
@@ -91,7 +92,7 @@ class Tail(threading.Thread):
         except Failed as error:
             if may_restart and self.is_deadlocked():
                 self.deadlocks += 1
-                successor = Tail(self.cluster, self.rack, list(self.seen))
+                successor = Tail(self.cluster, self.routes, self.follower, list(self.seen))
                 successor.start()
                 return successor.verify(writer, may_restart=False)
             raise Failed(f"{error}; it saw {len(self.seen)} of {writer.sent}: {self.states()}") from None
@@ -145,7 +146,8 @@ class Workload:
         # librdkafka's idempotent producers spin while they wait for a slow broker. They must not take the CPU from other histories.
         self.writer = at_low_priority(lambda: Writer(cluster, self.routes.note_statistics, request_timeout_ms=1000))
         self.source = at_low_priority(lambda: Source(cluster, "input", 2 * STEP_S, **self.routes.settings))
-        self.tail, self.unflushed, self.mover = Tail(cluster, "rack-2"), Unflushed(cluster, self.routes), Mover(cluster, **self.routes.settings)
+        self.tail, self.unflushed = Tail(cluster, self.routes, 2), Unflushed(cluster, self.routes)
+        self.mover = Mover(cluster, **self.routes.settings)
         self.committed = Committed(cluster, "mover", "input", STEP_S)
         for each in (self.writer, self.tail, self.unflushed, self.source, self.mover, self.committed):
             each.start()
@@ -154,6 +156,7 @@ class Workload:
     def verify(self, all_lost_power_at):
         """Verifies all clients and returns the record count. If all brokers lost power, earlier unflushed records may be missing."""
         cluster, mover = self.cluster, self.mover
+        self.routes.start()
         self.unflushed.done.set()
         self.writer.finish()
         count = self.source.finish()
@@ -172,6 +175,11 @@ class Workload:
                  or "lacks committed records" in line and not (all_lost_power_at and UNFLUSHED in line)]
         require(not lines, "\n".join(lines[:10]))
         return self.writer.sent + mover.count + len(self.unflushed.acknowledged)
+
+    def client_faults(self):
+        """Returns the counts of the known faults of librdkafka."""
+        return {"raised producer epochs": self.writer.epoch, "deadlocks of librdkafka": self.tail.deadlocks,
+                "stalls with a former leader": self.routes.corrections}
 
     def verify_copies(self, topic, partition, replicas):
         def offset(which):

@@ -101,15 +101,17 @@ async fn delayed_marker_does_not_end_the_next_transaction() {
 
 // T-41: another leader may have written the retry of this marker.
 #[tokio::test]
-async fn marker_from_another_leader_epoch_is_rejected() {
+async fn marker_from_an_earlier_leader_epoch_is_rejected() {
     let world = world_of(SETUP).await;
     write(&world, 0);
     let epoch = world.partition(PLAIN).leader_epoch();
-    let other = (LEADER_EPOCH_TAG, &(epoch + 1).to_be_bytes()[..]);
-    let refused = request_marker(&world, sender(&world, 1), Some(other)).await;
+    let controller = &world.broker().controller;
+    controller.raise_leader_epochs(2).await.unwrap();
+    let earlier = (LEADER_EPOCH_TAG, &epoch.to_be_bytes()[..]);
+    let refused = request_marker(&world, sender(&world, 1), Some(earlier)).await;
     assert_eq!(refused, Some(ErrorCode::NotLeaderOrFollower));
     assert!(is_open(&world));
-    let current = (LEADER_EPOCH_TAG, &epoch.to_be_bytes()[..]);
+    let current = (LEADER_EPOCH_TAG, &(epoch + 2).to_be_bytes()[..]);
     let written = request_marker(&world, sender(&world, 2), Some(current)).await;
     assert_eq!(written, Some(ErrorCode::None));
     assert!(!is_open(&world));

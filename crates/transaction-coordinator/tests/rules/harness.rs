@@ -166,7 +166,7 @@ impl Harness {
 
     /// Advances the time and calls `on_tick` at each deadline.
     pub(crate) fn run_for(&mut self, ms: i64) {
-        let mut period = Period::new(self.now, ms);
+        let mut period = Period::new(self.now, ms, 100_000);
         while period.advance(&mut self.now, self.deadline_ms) {
             let effects = self.shard.on_tick(self.now);
             self.carry_out(effects);
