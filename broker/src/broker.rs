@@ -7,7 +7,7 @@ use strandline_config::LiveConfig;
 use strandline_env::{Clock, Pool, Tasks};
 use strandline_hosting::{CleanerThreads, Controller, Host, LogDirs, ProducerIds, ReplicaManager};
 use strandline_log::TailBudget;
-use strandline_metadata::{CreateTopics, CreatedTopic, Metadata, NewTopic, RequestError};
+use strandline_metadata::{CreateTopics, CreatedTopic, Image, Metadata, NewTopic, RequestError};
 use strandline_net::{Network, OpenListeners};
 use strandline_telemetry::Throttle;
 use strandline_types::{BrokerId, TopicPartition};
@@ -81,6 +81,12 @@ impl Broker {
             io: self.io.clone(),
             tasks: self.tasks.clone(),
         }
+    }
+
+    /// Returns `true` if another process has registered with the id of this broker.
+    pub(crate) fn is_replaced_in(&self, image: &Image) -> bool {
+        let registered = image.cluster().broker(self.node_id);
+        registered.is_some_and(|other| other.epoch > self.broker_epoch)
     }
 
     /// Logs a rate-limited warning that a remote read timed out. Clients only see an empty

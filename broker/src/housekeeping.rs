@@ -58,6 +58,10 @@ pub(crate) async fn apply_image(
     image: Arc<Image>,
     applied: &watch::Sender<i64>,
 ) {
+    if broker.is_replaced_in(&image) {
+        // The leaderships in this image belong to the other process. This one is about to stop.
+        return;
+    }
     let settings_changed = configs::follow(&broker.config, &image, broker.node_id);
     broker.quotas.follow(&image, broker.config.get());
     let (replicas, offset) = (Arc::clone(&broker.replicas), image.offset());

@@ -223,11 +223,8 @@ pub(crate) async fn failed(broker: &Broker) -> ServerError {
 /// Waits until another process has registered with the id of this broker.
 async fn replaced(broker: &Broker) {
     let mut images = broker.metadata.subscribe();
-    let is_other = |image: &Arc<Image>| {
-        let registered = image.cluster().broker(broker.node_id);
-        registered.is_some_and(|other| other.epoch > broker.broker_epoch)
-    };
-    if images.wait_for(is_other).await.is_err() {
+    let is_replaced = |image: &Arc<Image>| broker.is_replaced_in(image);
+    if images.wait_for(is_replaced).await.is_err() {
         std::future::pending::<()>().await;
     }
 }
@@ -323,13 +320,19 @@ fn announce(broker: &Broker, http: &str, took: Duration) {
 }
 
 /// Closes the logs, the cold tier and the metadata for a clean shutdown.
+///
+/// The background work ends first. Otherwise it would fail on closed logs, or create a log that the
+/// clean shutdown marker covers although nobody has flushed it.
 pub(crate) async fn close(broker: &Arc<Broker>) {
-    for partition in broker.replicas.led() {
-        partition.resign();
-    }
+    broker.tasks.stop().await;
     let of = Arc::clone(broker);
-    let closed = broker.io.run(move || {
+    let closed = tokio::task::spawn_blocking(move || {
         of.cleaner.stop();
+        // A job on the pool outlives the task that submitted it.
+        of.io.stop();
+        for partition in of.replicas.led() {
+            partition.resign();
+        }
         of.log_dirs.close();
     });
     if let Err(e) = closed.await {

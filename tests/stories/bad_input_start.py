@@ -7,6 +7,7 @@ import signal
 import socket
 import sys
 import tempfile
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
@@ -134,8 +135,14 @@ def directories(suite):
             with wire.Connection(broker.bootstrap) as connection:
                 connection.send(1, 12, wire.fetch_body("waited-for", max_wait=60_000, min_bytes=1000))
                 equal(broker.terminate(timeout=15), 0, "exit code")
-
-
+    with suite.check("SIGTERM during the creation of a topic stops the broker cleanly"):
+        with Strandline() as broker, ThreadPoolExecutor() as pool:
+            # The stop may close the connection before the response.
+            pool.submit(wire.create_topic, broker.bootstrap, "large", partitions=2000)
+            wait_until((broker.log_dir() / "large-0").is_dir, "the first log", interval=0.001)
+            equal(broker.terminate(timeout=60), 0, "exit code")
+            equal(broker.complaints(), [], "WARN and ERROR lines")
+            equal(len(list(broker.log_dir().glob("large-*"))), 2000, "logs")
     with suite.check("startup errors use the JSON log format if it is configured"):
         with tempfile.NamedTemporaryFile() as file, unstarted({"strandline.log.format": "json", "strandline.data.dir": f"{file.name}/data"}) as broker:
             last = json.loads(broker.refuses()[1].splitlines()[-1])

@@ -31,6 +31,7 @@ mod producer_ids;
 mod producing;
 mod requested_markers;
 mod restored_backups;
+mod shutdown;
 mod situations;
 mod tiering_faults;
 mod tiering_off;

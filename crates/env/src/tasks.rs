@@ -9,6 +9,7 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
 use crate::panic::message;
+use crate::shutdown::Shutdown;
 
 /// A task panicked.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -62,7 +63,10 @@ impl<T> Task<T> {
 /// A set of tasks without results, such as the connections of a listener. It counts the tasks and
 /// reports the first panic to its owner. Cheap to clone.
 #[derive(Debug, Clone, Default)]
-pub struct Tasks(Arc<watch::Sender<State>>);
+pub struct Tasks {
+    state: Arc<watch::Sender<State>>,
+    stop: Shutdown,
+}
 
 #[derive(Debug, Default)]
 struct State {
@@ -75,7 +79,7 @@ struct Running(Tasks);
 
 impl Drop for Running {
     fn drop(&mut self) {
-        self.0.0.send_modify(|state| state.running -= 1);
+        self.0.state.send_modify(|state| state.running -= 1);
     }
 }
 
@@ -91,11 +95,14 @@ impl Tasks {
     where
         F: Future<Output = ()> + Send + 'static,
     {
-        self.0.send_modify(|state| state.running += 1);
-        let running = Running(self.clone());
-        tokio::spawn(guarded(name, future).map(move |ended| {
+        self.state.send_modify(|state| state.running += 1);
+        let (running, stop) = (Running(self.clone()), self.stop.clone());
+        // Box the future, or each enclosing future would reserve space for a copy of it.
+        let future = Box::pin(future);
+        let until_stopped = async move { stop.run_until(future).await };
+        tokio::spawn(guarded(name, until_stopped).map(move |ended| {
             if let Err(panic) = ended {
-                running.0.0.send_modify(|state| {
+                running.0.state.send_modify(|state| {
                     state.first_panic.get_or_insert(panic);
                 });
             }
@@ -105,26 +112,33 @@ impl Tasks {
 
     /// Reports a panic to the owner of this set. Use this for work that a task ran outside the set.
     pub fn note_panic(&self, panic: TaskPanic) {
-        self.0.send_modify(|state| {
+        self.state.send_modify(|state| {
             state.first_panic.get_or_insert(panic);
         });
     }
 
     /// Returns the number of running tasks.
     pub fn running(&self) -> usize {
-        self.0.borrow().running
+        self.state.borrow().running
     }
 
     /// Waits until no task is running.
     pub async fn wait(&self) {
-        let mut state = self.0.subscribe();
+        let mut state = self.state.subscribe();
         // `wait_for` cannot fail, because `self` keeps the sender alive.
         let _ = state.wait_for(|state| state.running == 0).await;
     }
 
+    /// Ends each task at its next await, and waits until all have ended. A task that is spawned
+    /// later never runs. Do not call this from a task of this set.
+    pub async fn stop(&self) {
+        self.stop.cancel();
+        self.wait().await;
+    }
+
     /// Waits for the first panic. Returns immediately if a task has already panicked.
     pub async fn panicked(&self) -> TaskPanic {
-        let mut state = self.0.subscribe();
+        let mut state = self.state.subscribe();
         loop {
             if let Some(panic) = state.borrow_and_update().first_panic.clone() {
                 return panic;
@@ -188,5 +202,23 @@ mod tests {
         tasks.wait().await;
         assert_eq!(tasks.running(), 0);
         assert_eq!(tasks.panicked().await.task, "breaks");
+    }
+
+    #[tokio::test]
+    async fn stop_drops_running_tasks_and_runs_no_new_ones() {
+        let (tasks, held) = (Tasks::new(), Arc::new(()));
+        let (has_started, started) = tokio::sync::oneshot::channel();
+        let by_task = Arc::clone(&held);
+        tasks.spawn("endless", async move {
+            let _held = by_task;
+            has_started.send(()).unwrap();
+            std::future::pending().await
+        });
+        started.await.unwrap();
+        tasks.stop().await;
+        assert_eq!(Arc::strong_count(&held), 1);
+        let (has_run, ran) = tokio::sync::oneshot::channel();
+        tasks.spawn("late", async move { has_run.send(()).unwrap() });
+        assert!(ran.await.is_err());
     }
 }

@@ -89,10 +89,7 @@ impl TableScheduler {
         self.shared.host.tasks.spawn("a table", async move {
             // A panic is logged, and must not stop the broker. The next scan starts a new worker.
             let task = strandline_env::spawn("work on a table", async move {
-                tokio::select! {
-                    () = shutdown.cancelled() => {}
-                    () = worker.run() => {}
-                }
+                shutdown.run_until(worker.run()).await;
             });
             task.join().await;
             scheduler.ended(topic_id, index);

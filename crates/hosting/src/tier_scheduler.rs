@@ -182,10 +182,8 @@ async fn take_turn(
     let (host, shutdown, tiered) = (host.clone(), shutdown.clone(), Arc::clone(&partition));
     let task = strandline_env::spawn("tier a partition", async move {
         // Cancelling an upload at shutdown is safe, because uploads commit atomically.
-        tokio::select! {
-            () = shutdown.cancelled() => Ok(false),
-            result = work(&host, &tiered, may_upload) => result,
-        }
+        let result = shutdown.run_until(work(&host, &tiered, may_upload)).await;
+        result.unwrap_or(Ok(false))
     });
     // A panic is logged, and the partition is scheduled again.
     let result = task.join().await.and_then(Result::ok);
