@@ -131,10 +131,11 @@ async fn run_until_stopped(
     };
     tracing::info!("stopping");
     let (config, is_healthy) = (broker.config.get(), failure.is_none());
-    // This can wait for minutes, in which the broker may still be the exporter.
+    // This can wait for minutes, in which the broker may fail or still be the exporter.
     tokio::select! {
         () = begin_stop(health, node, &config, is_healthy, &broker.clock) => {}
         why = export, if is_healthy => failure = Some(why),
+        why = failed(broker), if is_healthy => failure = Some(why),
     }
     if !matches!(
         failure,

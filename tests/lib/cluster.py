@@ -19,6 +19,7 @@ EXPECTED_IN_A_CLUSTER = (
     r"no controller of the metadata quorum responded",
     r"no other voter took over",
     r"cannot fetch from a leader",
+    r"cannot restart the follower's log yet.*(the request was not sent|no valid response was received|the leader did not return its start offset)",
     r"partitions have no leader, because only absent brokers",
 )
 

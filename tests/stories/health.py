@@ -11,8 +11,9 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 import brokers  # noqa: E402
 import kill_loop  # noqa: E402
 import wire  # noqa: E402
-from checks import Suite, equal, wait_until  # noqa: E402
-from cluster import EXPECTED_AFTER_FAULTS, Cluster  # noqa: E402
+from broker import free_ports  # noqa: E402
+from checks import Suite, equal, require, wait_until  # noqa: E402
+from cluster import EXPECTED_AFTER_FAULTS, Cluster, Node  # noqa: E402
 from reassignment import create  # noqa: E402
 from replica_repairs import large  # noqa: E402
 from replicas import produce  # noqa: E402
@@ -144,6 +145,21 @@ def dedicated_controllers(cluster):
     await_response(cluster.brokers[1], "/may-stop", YES)
 
 
+def replaced_while_stopping(cluster):
+    """Node 2 has strandline.stop.max.wait.ms."""
+    create(cluster, "needed", [2, 3])
+    equal(cluster.brokers[3].terminate(), 0, "exit code")
+    old = cluster.brokers[2]
+    wait_until(lambda: "waiting for node 3" in old.get("/may-stop")[1], "node 2 to be needed")
+    old.process.send_signal(signal.SIGTERM)
+    wait_until(lambda: old.logged("delaying the stop"), "node 2 to wait")
+    old.freeze()
+    with Node({**old.settings, "listeners": f"PLAINTEXT://127.0.0.1:{free_ports(1)[0]}"}):
+        old.process.send_signal(signal.SIGCONT)
+        equal(old.process.wait(30), 1, "exit code")
+        require(old.logged("another process has registered with node.id=2"), f"the log does not give the reason:\n{old.log_tail()}")
+
+
 def main():
     suite = Suite("health")
     cluster = Cluster(3, SETTINGS)
@@ -166,6 +182,11 @@ def main():
         with suite.check("dedicated controllers become ready without brokers, and protect their majority"):
             dedicated_controllers(cluster)
         brokers.check_log(suite, cluster, EXPECTED_AFTER_FAULTS)
+    cluster = Cluster(3, roles={1: "broker,controller", 2: "broker", 3: "broker"})
+    cluster.brokers[2].settings["strandline.stop.max.wait.ms"] = "300000"
+    with suite.story(), cluster:
+        with suite.check("a broker that is replaced while it waits to stop exits at once"):
+            replaced_while_stopping(cluster)
     suite.finish()
 
 

@@ -1,6 +1,7 @@
 """Tests replicated partitions: compaction, DeleteRecords, leader changes, and restoring from the bucket after all disks are lost."""
 
 import shutil
+import signal
 import struct
 import sys
 import time
@@ -13,13 +14,14 @@ import load  # noqa: E402
 import wire  # noqa: E402
 from broker import log_bytes  # noqa: E402
 from checks import Suite, equal, require, wait_until  # noqa: E402
-from cluster import EXPECTED_AFTER_FAULTS, Cluster  # noqa: E402
+from cluster import EXPECTED_AFTER_FAULTS, EXPECTED_IN_A_CLUSTER, Cluster  # noqa: E402
 from confluent_kafka import OFFSET_INVALID, Consumer, TopicPartition  # noqa: E402
 from confluent_kafka.admin import AdminClient  # noqa: E402
 from kafka_tools import tool  # noqa: E402
 
 NODES = (1, 2, 3)
 OFFSETS = "__consumer_offsets"
+DELETE_GROUPS, NOT_COORDINATOR = 42, 16
 SETTINGS = {"leader.imbalance.check.interval.seconds": "1", "log.cleaner.backoff.ms": "200", "offsets.topic.num.partitions": "1",
             "log.retention.check.interval.ms": "300", "remote.log.manager.task.interval.ms": "300"}
 
@@ -170,6 +172,28 @@ def comes_back_from_the_bucket(cluster):
     require(found == [(n, n) for n in range(3001)], f"{len(found)} records, from {found[:2]} to {found[-2:]}")
 
 
+def coordinator_moves_during_a_deletion(cluster):
+    """Node 4 is the only controller. A frozen follower keeps the tombstones from being committed."""
+    equal(wire.create_topic(cluster.bootstrap, "read")[0], 0, "create read")
+    wait_until(lambda: all(("read", 0) in wire.partitions(cluster.brokers[node].bootstrap) for node in NODES), "all brokers to know the topic")
+    consumer = Consumer({"bootstrap.servers": cluster.brokers[1].bootstrap, "group.id": "leaving", "log_level": 0})
+    consumer.commit(offsets=[TopicPartition("read", 0, 7)], asynchronous=False)
+    consumer.close()
+    in_sync(cluster, OFFSETS)
+    leader = partition(cluster, OFFSETS).leader
+    coordinator, followers = cluster.brokers[leader], [node for node in NODES if node != leader]
+    frozen, size = cluster.brokers[followers[1]], log_bytes(coordinator, OFFSETS)
+    frozen.freeze()
+    with wire.Connection(coordinator.bootstrap, timeout=30) as connection:
+        connection.send(DELETE_GROUPS, 0, struct.pack(">i", 1) + wire.string("leaving"))
+        wait_until(lambda: log_bytes(coordinator, OFFSETS) > size, "the tombstones")
+        equal(wire.reassign(coordinator.bootstrap, OFFSETS, 0, followers), 0, "error code of the reassignment")
+        # The response ends with the group's error code.
+        equal(struct.unpack(">h", connection.receive()[-2:])[0], NOT_COORDINATOR, "error code of the deletion")
+    frozen.process.send_signal(signal.SIGCONT)
+    equal(coordinator.complaints(EXPECTED_IN_A_CLUSTER), [], "WARN and ERROR lines")
+
+
 def main():
     suite = Suite("replicas")
     with suite.story(), Cluster(len(NODES), SETTINGS) as cluster:
@@ -185,6 +209,10 @@ def main():
             with suite.check(what):
                 check(cluster)
         brokers.check_log(suite, cluster, (*EXPECTED_AFTER_FAULTS, "electing the replica with the longest log", "the bucket is ahead of the disk"))
+    patient = {"offsets.commit.timeout.ms": "60000", "broker.session.timeout.ms": "60000", "offsets.topic.replication.factor": "3"}
+    with suite.story(), Cluster(4, SETTINGS | patient, roles={**dict.fromkeys(NODES, "broker"), 4: "controller"}) as cluster:
+        with suite.check("a coordinator that moves while it deletes a group makes the client retry, without a warning"):
+            coordinator_moves_during_a_deletion(cluster)
     suite.finish()
 
 

@@ -121,6 +121,17 @@ pub enum AppendError {
     Unknown,
 }
 
+impl AppendError {
+    /// Returns `true` if the partition has left this broker, through an election, a reassignment or
+    /// a deletion. The shard is about to be unloaded, so the failure needs no warning.
+    pub fn is_partition_gone(self) -> bool {
+        matches!(
+            self,
+            Self::NotLeaderOrFollower | Self::UnknownTopicOrPartition
+        )
+    }
+}
+
 /// The effects of one call into a shard (the coordinator of one partition). The caller must carry
 /// out all of them.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -36,7 +36,7 @@ impl GroupShard {
                 // If leadership has moved, the new coordinator is responsible for storing the
                 // group.
                 if let Err(error) = result
-                    && error != AppendError::NotLeaderOrFollower
+                    && !error.is_partition_gone()
                 {
                     // The group stays empty in memory, but the log still has its old members. After
                     // a failover, those members would be loaded and would time out again.
@@ -159,7 +159,9 @@ impl GroupShard {
         match outcome {
             Ok(()) => self.remove_group(group_id),
             Err(error) => {
-                tracing::warn!(group = %group_id, %error, "could not delete a group");
+                if !result.is_err_and(AppendError::is_partition_gone) {
+                    tracing::warn!(group = %group_id, %error, "could not delete a group");
+                }
                 group.set_dead(false);
             }
         }
@@ -174,7 +176,9 @@ impl GroupShard {
         result: Result<(), AppendError>,
         effects: &mut Effects,
     ) {
-        if let Err(error) = result {
+        if let Err(error) = result
+            && !error.is_partition_gone()
+        {
             tracing::warn!(group = group_id, %error, "could not write tombstones of offsets");
         }
         let Removal::Requested {

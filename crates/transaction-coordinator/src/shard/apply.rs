@@ -120,7 +120,7 @@ impl TransactionShard {
         entry.pending = None;
         if let Err(error) = result {
             // If leadership has moved, the new coordinator is responsible for storing the state.
-            if error != AppendError::NotLeaderOrFollower {
+            if !error.is_partition_gone() {
                 tracing::warn!(transactional_id = %id, %error, "could not store a transaction");
             }
             if let Some((request, reply)) = response {

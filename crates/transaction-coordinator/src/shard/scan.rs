@@ -96,7 +96,9 @@ impl TransactionShard {
     }
 
     pub(super) fn finish_expiry(&mut self, ids: &[Arc<str>], result: Result<(), AppendError>) {
-        if let Err(error) = result {
+        if let Err(error) = result
+            && !error.is_partition_gone()
+        {
             tracing::warn!(%error, "could not remove expired transactional ids; the next scan retries");
         }
         for id in ids {
