@@ -323,7 +323,7 @@ fn announce(broker: &Broker, http: &str, took: Duration) {
 /// Closes the logs, the cold tier and the metadata for a clean shutdown.
 ///
 /// The background work ends first. Otherwise it would fail on closed logs, or create a log that the
-/// clean shutdown marker covers although nobody has flushed it.
+/// clean shutdown marker covers although it is unflushed.
 pub(crate) async fn close(broker: &Arc<Broker>) {
     broker.tasks.stop().await;
     let of = Arc::clone(broker);

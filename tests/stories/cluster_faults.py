@@ -23,6 +23,7 @@ from confluent_kafka.admin import AdminClient  # noqa: E402
 from hosts import Hosts  # noqa: E402
 
 NODES = (1, 2, 3)
+NOT_LEADER_OR_FOLLOWER, OUT_OF_ORDER_SEQUENCE_NUMBER = 6, 45
 SESSION_S = 3
 SETTINGS = {"broker.session.timeout.ms": str(1000 * SESSION_S), "broker.heartbeat.interval.ms": "500", "strandline.cluster.secret": "quiet"}
 
@@ -200,6 +201,27 @@ def faults(suite, story, kills):
         story.agree()
 
 
+def deposed_leader(cluster, hosts):
+    """The leader is cut off from the other nodes, and lacks a batch that its successor has acknowledged."""
+    def code(node, sequence, timeout_ms=10_000):
+        batch = wire.batch(wire.record(0, None, b"value"), base_timestamp=int(time.time() * 1000), producer=(7, 0, sequence))
+        with wire.Connection(cluster.brokers[node].bootstrap, timeout=20) as connection:
+            return wire.produce_answer(connection.ask(0, 9, wire.produce_body("deposed", 0, batch, timeout_ms=timeout_ms)))[0]
+
+    equal(wire.create_topic(cluster.bootstrap, "deposed", assignment=NODES)[0], 0, "error code")
+    wait_until(lambda: any(code(node, 0) == 0 for node in NODES), "the first batch")
+    cluster.await_in_sync()
+    old = cluster.leader("deposed")
+    wait_until(lambda: code(old, 1) == 0 and code(old, 5) == OUT_OF_ORDER_SEQUENCE_NUMBER, "a sequence error from the true leader")
+    others = [node for node in NODES if node != old]
+    rule = ("INPUT", "-s", ",".join(map(hosts.address, others)), "-j", "DROP")
+    hosts.run(old, "iptables", "-w", "-A", *rule)
+    wait_until(lambda: any(code(node, 2) == 0 for node in others), "the successor to acknowledge a batch", 60)
+    equal(code(old, 3, timeout_ms=500), NOT_LEADER_OR_FOLLOWER, "error code of the deposed leader")
+    hosts.run(old, "iptables", "-w", "-D", *rule)
+    wait_until(lambda: any(code(node, 3) == 0 for node in NODES), "the retry to succeed", 60)
+
+
 def main():
     options = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     options.add_argument("--kills", type=int, default=5)
@@ -216,6 +238,8 @@ def main():
             with suite.check("every acknowledged topic is known to all nodes"):
                 story.agree()
                 print(f"     {len(story.creator.acknowledged)} topics were created", flush=True)
+            with suite.check("a deposed leader returns a retriable error instead of a sequence error"):
+                deposed_leader(cluster, hosts)
             brokers.check_log(suite, cluster, EXPECTED_AFTER_FAULTS)
     finally:
         hosts.close()

@@ -209,8 +209,8 @@ def main():
             with suite.check(what):
                 check(cluster)
         brokers.check_log(suite, cluster, (*EXPECTED_AFTER_FAULTS, "electing the replica with the longest log", "the bucket is ahead of the disk"))
-    patient = {"offsets.commit.timeout.ms": "60000", "broker.session.timeout.ms": "60000", "offsets.topic.replication.factor": "3"}
-    with suite.story(), Cluster(4, SETTINGS | patient, roles={**dict.fromkeys(NODES, "broker"), 4: "controller"}) as cluster:
+    long_timeouts = {"offsets.commit.timeout.ms": "60000", "broker.session.timeout.ms": "60000", "offsets.topic.replication.factor": "3"}
+    with suite.story(), Cluster(4, SETTINGS | long_timeouts, roles={**dict.fromkeys(NODES, "broker"), 4: "controller"}) as cluster:
         with suite.check("a coordinator that moves while it deletes a group makes the client retry, without a warning"):
             coordinator_moves_during_a_deletion(cluster)
     suite.finish()

@@ -4,6 +4,7 @@
 //! connection (P-41). The response is sent later, once the batches are acknowledged.
 
 mod job;
+mod leadership;
 mod response;
 pub(super) mod retries;
 mod transaction;
@@ -12,6 +13,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use strandline_hosting::Partition;
+use strandline_log::AppendError;
 use strandline_net::Slot;
 use strandline_records::{
     Attributes, Batch, BatchHeader, Compression, RejectedBatch, validate_produce,
@@ -24,6 +26,7 @@ use uuid::Uuid;
 
 use crate::api::context::{RequestContext, text};
 use crate::api::produce::job::{Job, PartitionResult, ValidatedBatch};
+use crate::api::produce::leadership::LeadershipCheck;
 use crate::api::produce::response::Topics;
 use crate::api::produce::retries::{Attempt, AwaitedRetries, Sequences};
 use crate::error_codes;
@@ -58,11 +61,12 @@ pub(super) async fn start(
     let acks = acks.unwrap_or(RequiredAcks::Leader);
     let now_ms = context.broker.clock.now_ms();
     let mut results = Vec::with_capacity(jobs.len());
+    let mut leadership = LeadershipCheck::new(timeout_ms);
     for job in jobs {
         let (topic, index, sequences) = (job.topic, job.index, job.sequences);
         let partition = (topics.get(topic), index);
         let attempt = sequences.map_or(Attempt::First, |batch| retries.begin(partition, batch));
-        let result = append(&context, acks, job, attempt, now_ms).await;
+        let result = append(&context, acks, job, attempt, &mut leadership, now_ms).await;
         if let Some(batch) = sequences {
             retries.record(partition, batch, result.code);
         }
@@ -223,14 +227,15 @@ async fn append(
     acks: RequiredAcks,
     job: Job,
     attempt: Attempt,
+    leadership: &mut LeadershipCheck,
     now_ms: i64,
 ) -> PartitionResult {
     let (partition, checked) = match job.state {
         Ok(found) => found,
         Err(result) => return result,
     };
+    let topics = &context.broker.metrics.topics;
     let failed = |result| {
-        let topics = &context.broker.metrics.topics;
         topics.produce_failed(&partition.id.topic);
         result
     };
@@ -254,6 +259,7 @@ async fn append(
     }
     let (size, records) = (batch.size_in_bytes(), batch.header().record_count);
     partition.wait_for_room().await;
+    let epoch = partition.leader_epoch();
     let appended = if batch.header().attributes.is_transactional() {
         partition.append_transactional(batch, job.guard, now_ms)
     } else {
@@ -261,11 +267,7 @@ async fn append(
     };
     match appended {
         Ok(appended) => {
-            context
-                .broker
-                .metrics
-                .topics
-                .produced(&partition.id.topic, size, records);
+            topics.produced(&partition.id.topic, size, records);
             let appended = Some((partition, appended));
             PartitionResult {
                 appended,
@@ -275,6 +277,13 @@ async fn append(
         // Every client retries after this code and keeps its sequence numbers.
         Err(e) if attempt == Attempt::First && partition.may_have_overtaken(&e) => {
             failed(PartitionResult::error(ErrorCode::NotEnoughReplicas))
+        }
+        Err(AppendError::OutOfOrderSequence { .. })
+            if !leadership
+                .confirms(&context.broker, &partition, epoch)
+                .await =>
+        {
+            failed(PartitionResult::error(ErrorCode::NotLeaderOrFollower))
         }
         Err(e) => failed(PartitionResult {
             message: Some(e.to_string()),

@@ -199,6 +199,11 @@ impl Partition {
         self.leader_epoch.load(Ordering::Acquire)
     }
 
+    /// Returns `true` if the partition has more than one replica.
+    pub fn is_replicated(&self) -> bool {
+        self.replicas.load().assigned > 1
+    }
+
     /// Returns the current topic settings.
     pub fn config(&self) -> Arc<TopicConfig> {
         self.config.load_full()
@@ -249,7 +254,7 @@ impl Partition {
         let (epoch, bytes) = (self.leader_epoch(), batch.size_in_bytes());
         let appended = self.log.append_checked(batch, epoch, checks, now_ms)?;
         self.neighbours.client_load.record_append(bytes);
-        if self.replicas.load().assigned > 1 {
+        if self.is_replicated() {
             // Followers fetch the batch while the leader is still writing it.
             self.waiters.wake_readers();
         }
@@ -270,7 +275,7 @@ impl Partition {
         let last = self.log.last_offset_of(producer_id);
         // Sequence numbers wrap after 31 bits.
         sequence.wrapping_sub(expected) << 1 > 0
-            && self.replicas.load().assigned > 1
+            && self.is_replicated()
             && last.is_some_and(|last| self.log.epoch_for_offset(last) < Some(self.leader_epoch()))
     }
 
