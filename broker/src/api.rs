@@ -86,14 +86,14 @@ use strandline_wire::{Api, ErrorCode, RequestHeader, WireError, decode_request};
 use crate::api::audit::Audited;
 use crate::api::context::{RequestContext, respond};
 use crate::api::gates::Gate;
-use crate::api::produce::retries::AwaitedRetries;
+use crate::api::produce::ProduceSession;
 use crate::broker::Broker;
 use crate::quotas::{Meter, QuotaSession};
 
 /// The state that the handlers keep for each connection.
 #[derive(Debug, Default)]
 pub(crate) struct Session {
-    retries: AwaitedRetries,
+    produce: ProduceSession,
     quotas: QuotaSession,
     decisions: Arc<Mutex<TopicDecisions>>,
 }
@@ -120,10 +120,10 @@ impl Service for Broker {
             decisions: Arc::clone(&session.decisions),
         };
         let slot = match context.meter.clone() {
-            None => start(context, &mut session.retries, body).await?,
+            None => start(context, &mut session.produce, body).await?,
             // The box keeps a second copy of the handlers' state out of every connection's task.
             Some(meter) => {
-                Box::pin(start_metered(meter, context, &mut session.retries, body)).await?
+                Box::pin(start_metered(meter, context, &mut session.produce, body)).await?
             }
         };
         Ok(match slot {
@@ -162,11 +162,11 @@ impl Service for Broker {
 async fn start_metered(
     meter: Arc<Meter>,
     context: RequestContext,
-    retries: &mut AwaitedRetries,
+    session: &mut ProduceSession,
     body: Bytes,
 ) -> Result<Slot, WireError> {
     let (api, bytes) = (context.header.api.api, body.len());
-    let slot = meter.timed(start(context, retries, body)).await?;
+    let slot = meter.timed(start(context, session, body)).await?;
     if api == Api::Produce {
         meter.produce(bytes, matches!(slot, Slot::Pending(_)));
     }
@@ -198,14 +198,14 @@ macro_rules! pending {
 #[expect(clippy::too_many_lines, reason = "one line per API")]
 async fn start(
     context: RequestContext,
-    retries: &mut AwaitedRetries,
+    session: &mut ProduceSession,
     body: Bytes,
 ) -> Result<Slot, WireError> {
     macro_rules! serve {
         ($($arguments:tt)*) => { pending!(context, body, $($arguments)*) };
     }
     Ok(match context.header.api.api {
-        Api::Produce => produce::start(context, retries, body).await?,
+        Api::Produce => produce::start(context, session, body).await?,
         Api::Fetch => {
             let request = decode_request(&context.header, body)?;
             Slot::pending(async move { fetch::handle(&context, request).await })

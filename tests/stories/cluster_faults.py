@@ -203,23 +203,31 @@ def faults(suite, story, kills):
 
 def deposed_leader(cluster, hosts):
     """The leader is cut off from the other nodes, and lacks a batch that its successor has acknowledged."""
-    def code(node, sequence, timeout_ms=10_000):
-        batch = wire.batch(wire.record(0, None, b"value"), base_timestamp=int(time.time() * 1000), producer=(7, 0, sequence))
-        with wire.Connection(cluster.brokers[node].bootstrap, timeout=20) as connection:
-            return wire.produce_answer(connection.ask(0, 9, wire.produce_body("deposed", 0, batch, timeout_ms=timeout_ms)))[0]
+    def codes(node, *sequences, timeout_ms=10_000):
+        """Sends the batches on one connection. The broker tolerates a gap only once for each connection."""
+        with wire.Connection(cluster.brokers[node].bootstrap, timeout=30) as connection:
+            batches = (wire.batch(wire.record(0, None, b"value"), base_timestamp=int(time.time() * 1000), producer=(7, 0, n)) for n in sequences)
+            return [wire.produce_answer(connection.ask(0, 9, wire.produce_body("deposed", 0, batch, timeout_ms=timeout_ms)))[0] for batch in batches]
+
+    def is_stored(nodes, sequence):
+        return any(codes(node, sequence) == [0] for node in nodes)
 
     equal(wire.create_topic(cluster.bootstrap, "deposed", assignment=NODES)[0], 0, "error code")
-    wait_until(lambda: any(code(node, 0) == 0 for node in NODES), "the first batch")
+    wait_until(lambda: is_stored(NODES, 0), "the first batch")
+    wait_until(lambda: codes(cluster.leader("deposed"), 5, 5)[1] == OUT_OF_ORDER_SEQUENCE_NUMBER, "a sequence error from the true leader", 60)
     cluster.await_in_sync()
     old = cluster.leader("deposed")
-    wait_until(lambda: code(old, 1) == 0 and code(old, 5) == OUT_OF_ORDER_SEQUENCE_NUMBER, "a sequence error from the true leader")
     others = [node for node in NODES if node != old]
     rule = ("INPUT", "-s", ",".join(map(hosts.address, others)), "-j", "DROP")
     hosts.run(old, "iptables", "-w", "-A", *rule)
-    wait_until(lambda: any(code(node, 2) == 0 for node in others), "the successor to acknowledge a batch", 60)
-    equal(code(old, 3, timeout_ms=500), NOT_LEADER_OR_FOLLOWER, "error code of the deposed leader")
-    hosts.run(old, "iptables", "-w", "-D", *rule)
-    wait_until(lambda: any(code(node, 3) == 0 for node in NODES), "the retry to succeed", 60)
+    try:
+        wait_until(lambda: is_stored(others, 1), "the successor to acknowledge a batch", 60)
+        started = time.monotonic()
+        equal(codes(old, *[2] * 20, timeout_ms=2000)[1:], [NOT_LEADER_OR_FOLLOWER] * 19, "error codes of the deposed leader")
+        require(time.monotonic() < started + 30, "each request waited for the controller")
+    finally:
+        hosts.run(old, "iptables", "-w", "-D", *rule)
+    wait_until(lambda: is_stored(NODES, 2), "the retry to succeed", 60)
 
 
 def main():

@@ -154,10 +154,14 @@ def replaced_while_stopping(cluster):
     old.process.send_signal(signal.SIGTERM)
     wait_until(lambda: old.logged("delaying the stop"), "node 2 to wait")
     old.freeze()
-    with Node({**old.settings, "listeners": f"PLAINTEXT://127.0.0.1:{free_ports(1)[0]}"}):
+    successor = Node({**old.settings, "listeners": f"PLAINTEXT://127.0.0.1:{free_ports(1)[0]}"})
+    # It can register only after the session of the frozen process has expired.
+    successor.start_timeout = 60
+    with successor:
         old.process.send_signal(signal.SIGCONT)
-        equal(old.process.wait(30), 1, "exit code")
-        require(old.logged("another process has registered with node.id=2"), f"the log does not give the reason:\n{old.log_tail()}")
+        # The process exits without an error if it sees that it was fenced before it sees its successor.
+        is_clean = old.process.wait(30) == 0
+        require(is_clean or old.logged("another process has registered with node.id=2"), f"the log does not give the reason:\n{old.log_tail()}")
 
 
 def main():

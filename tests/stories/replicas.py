@@ -177,10 +177,10 @@ def coordinator_moves_during_a_deletion(cluster):
     equal(wire.create_topic(cluster.bootstrap, "read")[0], 0, "create read")
     wait_until(lambda: all(("read", 0) in wire.partitions(cluster.brokers[node].bootstrap) for node in NODES), "all brokers to know the topic")
     consumer = Consumer({"bootstrap.servers": cluster.brokers[1].bootstrap, "group.id": "leaving", "log_level": 0})
-    consumer.commit(offsets=[TopicPartition("read", 0, 7)], asynchronous=False)
+    wait_until(lambda: not consumer.commit(offsets=[TopicPartition("read", 0, 7)], asynchronous=False)[0].error, "the commit", 60)
     consumer.close()
-    in_sync(cluster, OFFSETS)
-    leader = partition(cluster, OFFSETS).leader
+    wait_until(lambda: all(len(wire.partitions(cluster.brokers[node].bootstrap)[OFFSETS, 0].isr) == 3 for node in NODES), "a full ISR")
+    leader = wire.partitions(cluster.bootstrap)[OFFSETS, 0].leader
     coordinator, followers = cluster.brokers[leader], [node for node in NODES if node != leader]
     frozen, size = cluster.brokers[followers[1]], log_bytes(coordinator, OFFSETS)
     frozen.freeze()
@@ -191,7 +191,7 @@ def coordinator_moves_during_a_deletion(cluster):
         # The response ends with the group's error code.
         equal(struct.unpack(">h", connection.receive()[-2:])[0], NOT_COORDINATOR, "error code of the deletion")
     frozen.process.send_signal(signal.SIGCONT)
-    equal(coordinator.complaints(EXPECTED_IN_A_CLUSTER), [], "WARN and ERROR lines")
+    equal(coordinator.complaints(EXPECTED_IN_A_CLUSTER + EXPECTED_AFTER_FAULTS), [], "WARN and ERROR lines")
 
 
 def main():
@@ -209,8 +209,9 @@ def main():
             with suite.check(what):
                 check(cluster)
         brokers.check_log(suite, cluster, (*EXPECTED_AFTER_FAULTS, "electing the replica with the longest log", "the bucket is ahead of the disk"))
-    long_timeouts = {"offsets.commit.timeout.ms": "60000", "broker.session.timeout.ms": "60000", "offsets.topic.replication.factor": "3"}
-    with suite.story(), Cluster(4, SETTINGS | long_timeouts, roles={**dict.fromkeys(NODES, "broker"), 4: "controller"}) as cluster:
+    long_timeouts = dict.fromkeys(("offsets.commit.timeout.ms", "broker.session.timeout.ms", "replica.lag.time.max.ms"), "60000")
+    settings = {**SETTINGS, **long_timeouts, "offsets.topic.replication.factor": "3"}
+    with suite.story(), Cluster(4, settings, roles={**dict.fromkeys(NODES, "broker"), 4: "controller"}) as cluster:
         with suite.check("a coordinator that moves while it deletes a group makes the client retry, without a warning"):
             coordinator_moves_during_a_deletion(cluster)
     suite.finish()

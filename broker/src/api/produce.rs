@@ -6,10 +6,11 @@
 mod job;
 mod leadership;
 mod response;
-pub(super) mod retries;
+mod retries;
 mod transaction;
 
 use std::sync::Arc;
+use std::time::Instant;
 
 use bytes::Bytes;
 use strandline_hosting::Partition;
@@ -36,9 +37,17 @@ const INLINE_DECOMPRESS_BYTES: usize = 16 << 10;
 /// Kafka's own administrative client may write to internal topics (P-7).
 const ADMIN_CLIENT_ID: &str = "__admin_client";
 
+/// The state that the produce requests of one connection share.
+#[derive(Debug, Default)]
+pub(crate) struct ProduceSession {
+    retries: AwaitedRetries,
+    /// After a failed [`LeadershipCheck`], the time before which no request repeats it.
+    next_check_at: Option<Instant>,
+}
+
 pub(super) async fn start(
     context: RequestContext,
-    retries: &mut AwaitedRetries,
+    session: &mut ProduceSession,
     body: Bytes,
 ) -> Result<Slot, WireError> {
     let frame_bytes = body.len();
@@ -61,7 +70,8 @@ pub(super) async fn start(
     let acks = acks.unwrap_or(RequiredAcks::Leader);
     let now_ms = context.broker.clock.now_ms();
     let mut results = Vec::with_capacity(jobs.len());
-    let mut leadership = LeadershipCheck::new(timeout_ms);
+    let retries = &mut session.retries;
+    let mut leadership = LeadershipCheck::new(timeout_ms, &mut session.next_check_at);
     for job in jobs {
         let (topic, index, sequences) = (job.topic, job.index, job.sequences);
         let partition = (topics.get(topic), index);
@@ -227,7 +237,7 @@ async fn append(
     acks: RequiredAcks,
     job: Job,
     attempt: Attempt,
-    leadership: &mut LeadershipCheck,
+    leadership: &mut LeadershipCheck<'_>,
     now_ms: i64,
 ) -> PartitionResult {
     let (partition, checked) = match job.state {
