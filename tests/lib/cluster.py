@@ -5,6 +5,7 @@ import shutil
 import tempfile
 from pathlib import Path
 
+import messages
 import wire
 from broker import free_ports
 from checks import Failed, wait_until
@@ -129,6 +130,21 @@ class Cluster:
         live = {node for node, broker in self.brokers.items() if broker.running}
         wait_until(lambda: all(set(each.isr) == live & set(each.replicas) for broker in self.live()
                                for each in wire.partitions(broker.bootstrap).values()), "the replicas to be in sync", 120, 0.1)
+
+    def await_voters(self):
+        """Waits until each controller node has exactly one vote.
+
+        A node with an emptied or restored disk serves clients before it replaces its old voter. Until then, three voters tolerate no further fault.
+        """
+        expected = [node for node, broker in self.brokers.items() if "controller" in broker.settings["process.roles"]]
+
+        def have_joined():
+            with wire.Connection(self.live()[0].bootstrap) as connection:
+                response = messages.call(connection, "DescribeQuorum", 2, {"Topics": [{"TopicName": "__cluster_metadata", "Partitions": [{}]}]})
+            quorum = response["Topics"][0]["Partitions"][0]
+            return sorted(each["ReplicaId"] for each in quorum["CurrentVoters"]) == expected and not quorum["Observers"]
+
+        wait_until(have_joined, "every controller node to be a voter", 60)
 
     def metric(self, name, **labels):
         """Returns the sum over the running nodes."""

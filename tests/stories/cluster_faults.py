@@ -185,7 +185,7 @@ def faults(suite, story, kills):
     with suite.check("a node whose disk was emptied joins again"):
         victim = next(number for number in NODES if number != story.find_controller())
         story.replace_disk(victim)
-        cluster.start(victim)
+        cluster.start(victim).await_voters()
         story.agree()
     with suite.check("a voter restored from an old backup rejoins the quorum"):
         victim = next(number for number in NODES if number != story.find_controller())
@@ -197,7 +197,7 @@ def faults(suite, story, kills):
         nodes[victim].terminate()
         shutil.rmtree(metadata)
         metadata.with_name("backup").rename(metadata)
-        cluster.start(victim)
+        cluster.start(victim).await_voters()
         story.agree()
 
 

@@ -299,6 +299,7 @@ class Story:
         self.writer.await_progress(partition)
         pause = self.writer.pause(partition, moment)
         restore(victim)
+        self.cluster.await_voters()
         self.in_sync()
         print(f"     node {victim}: producers waited {pause * 1000:.0f} ms", flush=True)
         require(pause <= limit, f"nothing was acknowledged for {pause:.2f} s")
