@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs each simulator with new seeds for a given time. Run it by hand; see docs/testing.md."""
+"""Runs each simulator with new seeds for a given CPU time. Run it by hand; see docs/testing.md."""
 
 import argparse
 import json
@@ -42,9 +42,9 @@ def build():
 
 
 def run(name, programs, first, seconds):
-    """Runs batches until the time is over or one fails. Returns whether all passed."""
+    """Runs batches until they have used `seconds` of CPU time, or one fails. Returns whether all passed."""
     simulator, seed, cpu_s, started = SIMULATORS[name], first, 0, time.monotonic()
-    while time.monotonic() < started + seconds:
+    while cpu_s < seconds:
         seeds = {"STRANDLINE_SEED": seed, "PROPTEST_RNG_SEED": seed, "STRANDLINE_SEEDS": simulator.batch, "PROPTEST_CASES": simulator.batch}
         with subprocess.Popen([programs[ROOT / simulator.program], simulator.test], text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                               env=os.environ | {key: str(value) for key, value in seeds.items()}) as process:
@@ -60,7 +60,7 @@ def run(name, programs, first, seconds):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--minutes", type=float, default=10, help="the time for each simulator (default: 10)")
+    parser.add_argument("--minutes", type=float, default=10, help="the CPU time for each simulator (default: 10)")
     parser.add_argument("--seed", type=int, default=int(time.time()), help="the first seed (default: the current time)")
     parser.add_argument("--only", action="append", choices=SIMULATORS)
     parser.add_argument("--lanes", type=int, default=os.cpu_count(), help="simulators that run in parallel (default: one per processor)")
