@@ -140,7 +140,8 @@ def directories(suite):
             # The stop may close the connection before the response.
             pool.submit(wire.create_topic, broker.bootstrap, "large", partitions=2000)
             wait_until((broker.log_dir() / "large-0").is_dir, "the first log", interval=0.001)
-            equal(broker.terminate(timeout=60), 0, "exit code")
+            # The stop syncs the whole file system, including the files of other suites.
+            equal(broker.terminate(timeout=180), 0, "exit code")
             equal(broker.complaints(), [], "WARN and ERROR lines")
             equal(len(list(broker.log_dir().glob("large-*"))), 2000, "logs")
     with suite.check("startup errors use the JSON log format if it is configured"):

@@ -141,7 +141,7 @@ def recovers(suite):
             nodes[node].settings["controller.quorum.voters"] = all_voters
             nodes[node].terminate()
             cluster.start(node)
-        cluster.start(4, 5)
+        cluster.start(4, 5).await_voters()
         wait_until(lambda: len(replication(nodes[4].bootstrap)) == 5, "five voters", 30)
         for lost, topic in (((), "with-five"), ((4, 5), "with-three")):
             for node in lost:

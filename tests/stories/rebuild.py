@@ -295,6 +295,7 @@ def main():
         with suite.check("the rebuilt cluster survives the loss of the rebuilt node, and verify finds no problem"):
             story.application.kill()
             cluster.await_in_sync()
+            cluster.await_voters()
             cluster.kill(1)
             for index in range(PARTITIONS):
                 cluster.leader("input", index)

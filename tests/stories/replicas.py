@@ -21,7 +21,7 @@ from kafka_tools import tool  # noqa: E402
 
 NODES = (1, 2, 3)
 OFFSETS = "__consumer_offsets"
-DELETE_GROUPS, NOT_COORDINATOR = 42, 16
+DELETE_GROUPS, COORDINATOR_NOT_AVAILABLE, NOT_COORDINATOR = 42, 15, 16
 SETTINGS = {"leader.imbalance.check.interval.seconds": "1", "log.cleaner.backoff.ms": "200", "offsets.topic.num.partitions": "1",
             "log.retention.check.interval.ms": "300", "remote.log.manager.task.interval.ms": "300"}
 
@@ -189,7 +189,9 @@ def coordinator_moves_during_a_deletion(cluster):
         wait_until(lambda: log_bytes(coordinator, OFFSETS) > size, "the tombstones")
         equal(wire.reassign(coordinator.bootstrap, OFFSETS, 0, followers), 0, "error code of the reassignment")
         # The response ends with the group's error code.
-        equal(struct.unpack(">h", connection.receive()[-2:])[0], NOT_COORDINATOR, "error code of the deletion")
+        [code] = struct.unpack(">h", connection.receive()[-2:])
+        # The second error means that the log was deleted before the coordinator began to wait for the commit.
+        require(code in (NOT_COORDINATOR, COORDINATOR_NOT_AVAILABLE), f"the deletion returned error {code}")
     frozen.process.send_signal(signal.SIGCONT)
     equal(coordinator.complaints(EXPECTED_IN_A_CLUSTER + EXPECTED_AFTER_FAULTS), [], "WARN and ERROR lines")
 
