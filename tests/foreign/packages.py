@@ -7,6 +7,7 @@ import re
 import shutil
 import subprocess
 import tarfile
+import tempfile
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -39,12 +40,21 @@ class GoPackage:
         self.program = HOME / re.sub(r"[^\w.]+", "-", f"{module}/{folder}").strip("-.")
 
     @property
+    def root(self):
+        return Path(json.loads(output_of("go", "mod", "download", "-json", self.module, cwd=HOME))["Dir"])
+
+    @property
     def source(self):
-        return Path(json.loads(output_of("go", "mod", "download", "-json", self.module, cwd=HOME))["Dir"]) / self.folder
+        return self.root / self.folder
 
     def fetch(self, command=("test", "-c", "-vet=off")):
-        if not self.program.exists():
-            output_of("go", *command, f"-tags={self.tags}", "-o", self.program, cwd=self.source)
+        if self.program.exists():
+            return
+        # Go refuses to build a module whose go.mod it wants to update, and its cache is read-only. So let it update a copy.
+        with tempfile.TemporaryDirectory() as folder:
+            for name in ("go.mod", "go.sum"):
+                shutil.copyfile(self.root / name, Path(folder, name))
+            output_of("go", *command, "-mod=mod", f"-modfile={folder}/go.mod", f"-tags={self.tags}", "-o", self.program, cwd=self.source)
 
     def run(self, only, folder, env):
         """Runs each test in its own process, so that a panic or a timeout does not hide the other results."""
