@@ -46,5 +46,7 @@ EXPLAINED = {
         Explained(r"TestConsumerFetchFollowerFailover|TestConsumerHighWaterMarkOffset", "passed", EITHER,
                   "the topics are recreated just before each test, and a busy Kafka does not serve them yet"),
         Explained(r"TestFuncTxnProduce", "passed", EITHER, "on a busy Kafka, the first record never arrived. The recreated topic is the likely cause"),
+        Explained(r"TestConsumerGroupDeadlock", "passed", EITHER,
+                  "a busy Kafka once delivered only 46 of 50 records of a new topic in time, for an unknown reason. It passed the repeat"),
     ],
 }
