@@ -50,7 +50,7 @@ pub(crate) struct KnownLeader {
 }
 
 /// The result of a pull.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Pulled {
     /// The leader, if the voter knows one.
     pub(crate) leader: Option<KnownLeader>,
@@ -58,29 +58,43 @@ pub(crate) struct Pulled {
     pub(crate) image: Option<Image>,
 }
 
+/// An error for a pull response that the observer cannot apply.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum PullError {
+    /// The response or one of its entries is malformed.
+    #[error(transparent)]
+    Decode(#[from] DecodeError),
+    /// The image is damaged, has a newer format, or belongs to another cluster.
+    #[error(transparent)]
+    Image(#[from] OpenError),
+}
+
 /// Decodes a pull response and applies it to `image`, which must be the image that was passed to
 /// [`pull_request`].
-pub(crate) fn apply_pull_response(response: &[u8], image: &Image) -> Result<Pulled, OpenError> {
-    let bad = |error: DecodeError| OpenError::Raft(error.to_string());
+pub(crate) fn apply_pull_response(response: &[u8], image: &Image) -> Result<Pulled, PullError> {
+    // A voter that is starting sends an empty response until it has opened its log.
+    if response.is_empty() {
+        return Ok(Pulled::default());
+    }
     let mut from = Reader::new(response);
-    let address = from.opt_str().map_err(bad)?.map(str::to_owned);
-    let (generation, term) = (from.uvarint().map_err(bad)?, from.uvarint().map_err(bad)?);
+    let address = from.opt_str()?.map(str::to_owned);
+    let (generation, term) = (from.uvarint()?, from.uvarint()?);
     let leader = address.map(|address| KnownLeader {
         generation,
         term,
         address,
     });
-    let next = match from.u8().map_err(bad)? {
-        ENTRIES => apply_entries(&mut from, image).map_err(bad)?,
+    let next = match from.u8()? {
+        ENTRIES => apply_entries(&mut from, image)?,
         IMAGE => {
-            let bytes = from.bytes().map_err(bad)?;
+            let bytes = from.bytes()?;
             let place = Path::new("the image of a voter");
             let (_, sent) = snapshot::decode(bytes, place, image.cluster_id())?;
             let place = |image: &Image| (image.generation(), image.offset());
             (place(&sent) > place(image)).then_some(sent)
         }
         value => {
-            return Err(bad(DecodeError::Value {
+            return Err(PullError::Decode(DecodeError::Value {
                 what: "a pull response",
                 value: value.into(),
             }));
@@ -235,5 +249,28 @@ impl ImageStore {
         written.map_err(io::Error::other)??;
         self.stored = (image.generation(), image.offset());
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_empty_response_of_a_starting_voter_changes_nothing() {
+        let pulled = apply_pull_response(&[], &Image::empty("cluster")).unwrap();
+        assert!(pulled.leader.is_none() && pulled.image.is_none());
+    }
+
+    #[test]
+    fn a_truncated_response_is_an_error() {
+        // No leader, generation 0, term 1, and no entries.
+        let whole = [0, 0, 1, ENTRIES, 0];
+        let image = Image::empty("cluster");
+        apply_pull_response(&whole, &image).unwrap();
+        for length in 1..whole.len() {
+            let error = apply_pull_response(&whole[..length], &image).unwrap_err();
+            assert_eq!(error.to_string(), "the input ends inside a value");
+        }
     }
 }
