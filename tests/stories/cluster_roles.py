@@ -334,7 +334,7 @@ def main():
         brokers.check_log(suite, cluster, ["the log directory may lack records", "rejected a connection from a node", "rejected a broker",
                                             "a heartbeat to the controller failed",
                                             # The controller and the operator can change the voters concurrently, so one of them must wait.
-                                            "cannot change the voters of the metadata quorum", "undergoing a configuration change"])
+                                            "cannot change the voters of the metadata quorum"])
     suite.finish()
 
 

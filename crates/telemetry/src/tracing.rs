@@ -11,11 +11,13 @@ use crate::loggers;
 
 /// Default log levels for noisy dependencies. The user's filter can override them by name.
 ///
-/// openraft's `raft_inner` module is silenced, because it logs an error when another voter's
-/// message arrives during shutdown. The module also returns its errors to our code, which logs the
-/// relevant errors itself.
-const DEPENDENCY_LEVELS: &str = "openraft=error,openraft::raft::raft_inner=off,object_store=warn,hyper=warn,hyper_util=warn,reqwest=warn,\
-                     rustls=warn,h2=warn,foyer=warn,foyer_storage=warn,foyer_memory=warn";
+/// Three modules of openraft are silenced. `raft_inner` and the heartbeat worker log an error when
+/// another voter's message arrives during shutdown. `management` logs one when a leader change
+/// interrupts a change of the voters. Our code gets the errors that matter, and reports them itself.
+const DEPENDENCY_LEVELS: &str = "openraft=error,openraft::raft::raft_inner=off,\
+    openraft::raft::api::management=off,openraft::core::heartbeat::worker=off,\
+    object_store=warn,hyper=warn,hyper_util=warn,reqwest=warn,rustls=warn,h2=warn,\
+    foyer=warn,foyer_storage=warn,foyer_memory=warn";
 
 /// Format of log lines.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -118,7 +120,9 @@ mod tests {
             tracing::info!(target: "openraft::core", "theirs at info");
             tracing::warn!(target: "openraft::core", "theirs at warn");
             tracing::error!(target: "openraft::core", "theirs at error");
-            tracing::error!(target: "openraft::raft::raft_inner", "returned to the caller");
+            tracing::error!(target: "openraft::raft::raft_inner", "harmless");
+            tracing::error!(target: "openraft::raft::api::management", "harmless");
+            tracing::error!(target: "openraft::core::heartbeat::worker", "harmless");
         });
         let bytes = sink.0.lock().clone();
         String::from_utf8(bytes).unwrap()
@@ -136,7 +140,7 @@ mod tests {
             "{text}"
         );
         assert!(
-            text.contains("theirs at error") && !text.contains("returned to the caller"),
+            text.contains("theirs at error") && !text.contains("harmless"),
             "{text}"
         );
         let text = log_output("debug");
