@@ -19,9 +19,17 @@ EXPECTED_IN_A_CLUSTER = (
     r"not part of the metadata quorum yet",
     r"no controller of the metadata quorum responded",
     r"no other voter took over",
+    r"could not move leadership before shutdown",
     r"cannot fetch from a leader",
     r"cannot restart the follower's log yet.*(the request was not sent|no valid response was received|the leader did not return its start offset)",
     r"partitions have no leader, because only absent brokers",
+)
+
+# Warnings about transactions that involve unavailable brokers.
+STALLED_TRANSACTIONS = (
+    r"transaction markers cannot be written",
+    r"skipping a transaction marker",
+    r"could not store a transaction .*error=not enough replicas in sync",
 )
 
 # Additional warnings allowed in suites that freeze nodes, isolate them or delete their data.
@@ -31,10 +39,7 @@ EXPECTED_AFTER_FAULTS = (
     r"cannot change the voters of the metadata quorum",
     r"the log directories hold partitions that the metadata does not know",
     r"the log directory may lack records",
-    # Transactions that involve unavailable brokers.
-    r"transaction markers cannot be written",
-    r"skipping a transaction marker",
-    r"could not store a transaction .*error=not enough replicas in sync",
+    *STALLED_TRANSACTIONS,
 )
 
 # Roles for a cluster that has a broker to move replicas to.

@@ -20,8 +20,11 @@ EXPECTED_LINES = [
     # A busy machine can be slow to read a chunk. The client retries.
     r"the bucket is slow or unreachable: a fetch returned no records",
 ]
-# A kill can interrupt a write and leave a partial, unacknowledged batch at the end of a log.
-TORN_BY_A_KILL = r"truncated the log after its last valid batch .*(the batch is longer than the file|less than a batch header is left).* deleted_segments=0"
+# A kill can interrupt a write and leave partial, unacknowledged data at the end of a log.
+TORN_BY_A_KILL = (
+    r"truncated the log after its last valid batch .*(the batch is longer than the file|less than a batch header is left).* deleted_segments=0",
+    r"truncated an incomplete write at the end of the metadata log",
+)
 COMPLAINT = re.compile(r"\b(WARN|ERROR)\b|panicked at|\"level\":\"(WARN|ERROR)\"")
 ANSI = re.compile(r"\x1b\[[0-9;]*m")
 
@@ -132,7 +135,7 @@ class Strandline(Broker):
 
     def complaints(self, allow=()):
         """Returns the WARN, ERROR and panic lines that match no allowed pattern."""
-        torn = [TORN_BY_A_KILL] if self.was_killed else []
+        torn = TORN_BY_A_KILL if self.was_killed else ()
         patterns = [re.compile(each) for each in (*EXPECTED_LINES, *torn, *allow)]
         lines = (ANSI.sub("", line) for line in self.log_path.read_text(errors="replace").splitlines())
         return [line for line in lines if COMPLAINT.search(line) and not any(each.search(line) for each in patterns)]

@@ -6,7 +6,7 @@ import threading
 from pathlib import Path
 
 from checks import Failed
-from cluster import Cluster
+from cluster import STALLED_TRANSACTIONS, Cluster
 from strandline import DEFAULTS
 
 NODES = (1, 2, 3)
@@ -14,6 +14,9 @@ NODES = (1, 2, 3)
 # With run.py --restless: the delay before the first node failure, and between failures. CALM_S must exceed the consumers' session timeout.
 # Each coordinator change restarts that timeout, so dead members would otherwise never expire.
 FIRST_CALM_S, CALM_S = 2, 14
+
+# The quorum and the replicas are missing while all nodes go down and come back.
+EXPECTED_AFTER_AN_OUTAGE = ("a heartbeat to the controller failed", *STALLED_TRANSACTIONS)
 
 
 def replicas():
@@ -72,14 +75,14 @@ class StrandlineCluster:
         return all(node.running for node in self.nodes)
 
     def kill(self):
+        self.expected = EXPECTED_AFTER_AN_OUTAGE
         with self.changing:
             for node in self.nodes:
                 node.kill()
 
     def terminate(self, timeout=30):
         """Sends SIGTERM to each node in turn and returns the worst exit code."""
-        # The last node cannot hand over its leaderships, because the quorum is gone by then.
-        self.expected = ("could not move leadership before shutdown", "a heartbeat to the controller failed")
+        self.expected = EXPECTED_AFTER_AN_OUTAGE
         with self.changing:
             return max((node.terminate(timeout) for node in self.nodes), key=abs)
 

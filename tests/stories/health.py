@@ -179,7 +179,7 @@ def main():
                             ("after a cold start, brokers become ready although a partition has no leader", cold_start)):
             with suite.check(what, needed=True):
                 check(cluster)
-        brokers.check_log(suite, cluster, (*EXPECTED_AFTER_FAULTS, "could not move leadership"))
+        brokers.check_log(suite, cluster, EXPECTED_AFTER_FAULTS)
         with suite.check("a broker without a controller stays ready, and refuses to stop"):
             stays_ready(cluster)
     with suite.story(), Cluster(3, roles=dict.fromkeys((1, 2, 3), "controller")) as cluster:

@@ -14,7 +14,7 @@ import load  # noqa: E402
 import wire  # noqa: E402
 from bucket_commands import BucketCommands, says  # noqa: E402
 from checks import Suite, equal, require, wait_until  # noqa: E402
-from cluster import Cluster  # noqa: E402
+from cluster import STALLED_TRANSACTIONS, Cluster  # noqa: E402
 from confluent_kafka import TopicPartition  # noqa: E402
 from confluent_kafka.admin import AdminClient  # noqa: E402
 from mounts import SmallDisk  # noqa: E402
@@ -201,7 +201,7 @@ def leader_changes(suite):
             send(cluster, "moving", ["last"])
             expected = [(row["offset"], row["value"]) for row in load.read_all(cluster, "moving", isolation_level="read_committed")]
             wait_until(lambda: table.select('"offset", decode("value")') == expected, "the committed rows", LIMIT_S, 0.1)
-        brokers.check_log(suite, cluster)
+        brokers.check_log(suite, cluster, STALLED_TRANSACTIONS)
 
 
 def main():
