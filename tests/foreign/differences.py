@@ -47,6 +47,6 @@ EXPLAINED = {
                   "the topics are recreated just before each test, and a busy Kafka does not serve them yet"),
         Explained(r"TestFuncTxnProduce", "passed", EITHER, "on a busy Kafka, the first record never arrived. The recreated topic is the likely cause"),
         Explained(r"TestConsumerGroupDeadlock", "passed", EITHER,
-                  "a busy Kafka once delivered only 46 of 50 records of a new topic in time, for an unknown reason. It passed the repeat"),
+                  "Sarama never reads a partition if a broker learns of the new topic too late. Delayed metadata provokes this with both brokers"),
     ],
 }
