@@ -47,6 +47,6 @@ EXPLAINED = {
                   "the topics are recreated just before each test, and a busy Kafka does not serve them yet"),
         Explained(r"TestFuncTxnProduce", "passed", EITHER, "on a busy Kafka, the first record never arrived. The recreated topic is the likely cause"),
         Explained(r"TestConsumerGroupDeadlock", "passed", EITHER,
-                  "Sarama never reads a partition if a broker learns of the new topic too late. Delayed metadata provokes this with both brokers"),
+                  "a broker probably learned of the new topic too late, and the test does not retry. Delayed metadata provokes this with both brokers"),
     ],
 }

@@ -12,7 +12,7 @@ from checks import Failed, wait_until
 from strandline import Strandline
 
 
-# Warnings that the other nodes log when a node stops or is killed.
+# Warnings that can appear when a node stops or is killed.
 EXPECTED_IN_A_CLUSTER = (
     r"fenced a broker",
     r"the controller's process is gone",
