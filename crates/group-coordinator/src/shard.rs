@@ -148,13 +148,6 @@ impl GroupShard {
         self.finish(effects)
     }
 
-    /// Returns to the loading phase after regaining leadership. See [`Self::new`].
-    pub fn begin_loading(&mut self) -> Effects {
-        let effects = self.unload();
-        self.phase = Phase::Loading;
-        effects
-    }
-
     /// Returns true between [`Self::start`] and [`Self::unload`].
     pub fn is_active(&self) -> bool {
         self.phase == Phase::Active

@@ -22,5 +22,6 @@ mod seeds;
 mod world;
 
 pub use events::{DiskEvent, Entry, StartFault};
+pub use random::Random;
 pub use seeds::{for_each_seed, from_environment};
 pub use world::World;

@@ -158,7 +158,7 @@ impl GroupShard {
         }
     }
 
-    /// Returns the number of producers whose offsets are waiting for a marker. Used for metrics.
+    /// Returns the number of producers whose offsets are waiting for a marker. Only tests use it.
     pub fn open_transaction_count(&self) -> usize {
         self.open_transactions.len()
     }

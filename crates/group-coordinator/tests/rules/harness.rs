@@ -209,7 +209,8 @@ impl Harness {
         shard
     }
 
-    fn next_shard(&self) -> GroupShard {
+    /// Returns a new shard in the loading phase.
+    pub(crate) fn next_shard(&self) -> GroupShard {
         let mut shard = new_shard(&self.config, u128::from(self.last_id + 1) << 32);
         shard.set_cluster(std::sync::Arc::new(self.cluster.clone()));
         shard

@@ -73,7 +73,7 @@ fn loading_shard_rejects_all_requests_except_heartbeats() {
     assert!(shard.is_active());
 }
 
-// G-71: an unloaded shard returns NOT_COORDINATOR and can be loaded again.
+// G-71: an unloaded shard returns NOT_COORDINATOR.
 #[test]
 fn an_unloaded_shard_is_not_the_coordinator() {
     let mut harness = Harness::new();
@@ -84,8 +84,6 @@ fn an_unloaded_shard_is_not_the_coordinator() {
     let refusal = Reply::Heartbeat(Err(GroupError::NotCoordinator));
     assert_eq!(effects.replies, [(RequestId(9), refusal)]);
     assert_eq!(harness.shard.next_deadline_ms(), None);
-    harness.shard.begin_loading();
-    assert_refuses(&mut harness.shard, GroupError::CoordinatorLoadInProgress);
 }
 
 // G-71: all pending requests get a response when leadership moves.

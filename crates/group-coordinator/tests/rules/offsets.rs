@@ -427,8 +427,7 @@ fn topic_deletion_during_loading_removes_offsets() {
         ("u", &[(0, 2)]),
     ])));
     let loader = harness.loader();
-    let effects = harness.shard.begin_loading();
-    harness.carry_out(effects);
+    harness.shard = harness.next_shard();
     harness.topics_deleted(&["t"]);
     let effects = harness.shard.start(loader, harness.now);
     harness.carry_out(effects);

@@ -12,6 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use strandline_coordinator::AppendError;
 use strandline_group_coordinator::{Cluster, GroupConfig, GroupState};
+use strandline_simulation::Random;
 use strandline_types::TopicId;
 
 use crate::harness::{GROUP, Harness, SESSION_MS, config};
@@ -27,7 +28,7 @@ const TOPICS: [&str; 3] = ["a", "b", "c"];
 
 struct World {
     h: Harness,
-    random: u64,
+    random: Random,
     members: Vec<Option<Member>>,
     /// The chance of a member being classic, in quarters.
     classic_share: u64,
@@ -56,7 +57,7 @@ impl World {
         TOPICS.iter().for_each(|name| h.set_topic(name, 3));
         Self {
             h,
-            random: seed,
+            random: Random::new(seed),
             members: (0..5).map(|_| None).collect(),
             classic_share: seed % 4,
             started: 0,
@@ -68,12 +69,8 @@ impl World {
         }
     }
 
-    /// SplitMix64.
     fn below(&mut self, end: u64) -> u64 {
-        self.random = self.random.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mixed = (self.random ^ (self.random >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        (mixed ^ (mixed >> 31)) % end
+        self.random.below(end as usize) as u64
     }
 
     fn some_topics(&mut self) -> BTreeSet<String> {
