@@ -25,10 +25,12 @@ class Kafka(Broker):
         """
         if 3 not in wire.api_versions(self.bootstrap):
             return False
-        topics = AdminClient({"bootstrap.servers": self.bootstrap, "log_level": 0}).list_topics(timeout=5).topics
-        for name, topic in topics.items():
+        metadata = AdminClient({"bootstrap.servers": self.bootstrap, "log_level": 0}).list_topics(timeout=5)
+        # In a cluster, another broker may lead. With tiering, Kafka creates a topic of its own while it starts.
+        addresses = ",".join([self.bootstrap, *(f"{broker.host}:{broker.port}" for broker in metadata.brokers.values())])
+        for name, topic in metadata.topics.items():
             for partition in topic.partitions:
-                wire.list_offset(self.bootstrap, name, partition, wire.LATEST)  # raises until it has a leader
+                wire.list_offset(addresses, name, partition, wire.LATEST)  # raises until it has a leader
         return True
 
     def log_dir(self):
