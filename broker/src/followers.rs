@@ -24,7 +24,7 @@ use strandline_hosting::{
 };
 use strandline_log::EpochEnd;
 use strandline_telemetry::Throttle;
-use strandline_types::BrokerId;
+use strandline_types::{BrokerId, millis_or_zero};
 use strandline_wire::messages::fetch_response::{FetchResponse, PartitionData};
 use strandline_wire::{ErrorCode, TIERED_END_TAG};
 
@@ -138,7 +138,7 @@ impl Follower {
             let request = self.session.request(&settings.settings, me, next);
             let request = request.with_unknown_tagged_field(SENDER_TAG, self.peers.stamp());
             let limit = settings.settings.replica_socket_timeout_ms;
-            let limit = Duration::from_millis(u64::try_from(limit).unwrap_or(0));
+            let limit = millis_or_zero(limit);
             let result = tokio::select! {
                 result = self.peers.call(self.leader, FETCH_VERSION, &request, limit) => result,
                 () = self.led.changed() => {
@@ -165,8 +165,7 @@ impl Follower {
                             .mark_unreachable(self.leader, clock.instant());
                     }
                     let max_backoff = settings.settings.replica_fetch_backoff_ms;
-                    let max_backoff =
-                        Duration::from_millis(u64::try_from(max_backoff).unwrap_or(0));
+                    let max_backoff = millis_or_zero(max_backoff);
                     let max_backoff = max_backoff.max(FIRST_BACKOFF);
                     // Warn only after repeated failures, because another broker soon takes over
                     // from a dead leader.

@@ -1,24 +1,18 @@
 //! Converts broker settings into the configuration of the coordinators.
 
-use std::time::Duration;
-
 use strandline_config::{BrokerConfig, BrokerSettings};
 use strandline_group_coordinator::{Assignor, GroupConfig};
 use strandline_transaction_coordinator::TransactionConfig;
+use strandline_types::{millis_or_zero, size_or_zero};
 
 use crate::coordinators::RetryPolicy;
-
-fn size(n: i32) -> usize {
-    usize::try_from(n).unwrap_or(0)
-}
 
 /// Returns the backoff and time limit for adding partitions while the previous transaction
 /// completes (P-71).
 pub(crate) fn add_partitions_to_txn_retry(settings: &BrokerSettings) -> RetryPolicy {
-    let of = |ms: i32| Duration::from_millis(u64::try_from(ms).unwrap_or(0));
     RetryPolicy {
-        backoff: of(settings.add_partitions_to_txn_retry_backoff_ms),
-        max: of(settings.add_partitions_to_txn_retry_backoff_max_ms),
+        backoff: millis_or_zero(settings.add_partitions_to_txn_retry_backoff_ms),
+        max: millis_or_zero(settings.add_partitions_to_txn_retry_backoff_max_ms),
     }
 }
 
@@ -43,11 +37,11 @@ pub(crate) fn group_config(config: &BrokerConfig) -> GroupConfig {
         min_session_timeout_ms: s.group_min_session_timeout_ms,
         max_session_timeout_ms: s.group_max_session_timeout_ms,
         initial_rebalance_delay_ms: i64::from(s.group_initial_rebalance_delay_ms),
-        max_size: size(s.group_max_size),
-        offset_metadata_max_bytes: size(s.offset_metadata_max_bytes),
+        max_size: size_or_zero(s.group_max_size),
+        offset_metadata_max_bytes: size_or_zero(s.offset_metadata_max_bytes),
         offsets_retention_ms: i64::from(s.offsets_retention_minutes) * 60_000,
         offsets_retention_check_interval_ms: s.offsets_retention_check_interval_ms,
-        consumer_max_size: size(consumer.max_size),
+        consumer_max_size: size_or_zero(consumer.max_size),
         assignors: assignors.filter_map(Assignor::from_name).collect(),
         may_upgrade: matches!(policy, "bidirectional" | "upgrade"),
         may_downgrade: matches!(policy, "bidirectional" | "downgrade"),

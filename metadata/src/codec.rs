@@ -3,6 +3,7 @@
 //!
 //! Decoding never panics and never allocates more than the length of the input.
 
+use strandline_types::varint;
 use uuid::Uuid;
 
 /// An error for input that does not match the format.
@@ -70,12 +71,8 @@ impl Writer {
         self.out.push(u8::from(value));
     }
 
-    pub(crate) fn uvarint(&mut self, mut value: u64) {
-        while value >= 0x80 {
-            self.out.push(value.to_le_bytes()[0] | 0x80);
-            value >>= 7;
-        }
-        self.out.push(value.to_le_bytes()[0]);
+    pub(crate) fn uvarint(&mut self, value: u64) {
+        varint::write(&mut self.out, value);
     }
 
     pub(crate) fn len(&mut self, value: usize) {
@@ -158,19 +155,7 @@ impl<'a> Reader<'a> {
     }
 
     pub(crate) fn uvarint(&mut self) -> Result<u64, DecodeError> {
-        let mut value = 0_u64;
-        for shift in (0..64).step_by(7) {
-            let byte = self.u8()?;
-            let bits = u64::from(byte & 0x7f);
-            if shift == 63 && bits > 1 {
-                return Err(DecodeError::Overflow);
-            }
-            value |= bits << shift;
-            if byte & 0x80 == 0 {
-                return Ok(value);
-            }
-        }
-        Err(DecodeError::Overflow)
+        varint::read_u64(|| self.u8(), DecodeError::Overflow)
     }
 
     pub(crate) fn varint(&mut self) -> Result<i64, DecodeError> {

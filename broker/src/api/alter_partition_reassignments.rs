@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use strandline_metadata::{NewReplicas, Reassign, RequestError};
-use strandline_types::{BrokerId, TopicName};
+use strandline_types::{BrokerId, TopicName, millis_or_zero};
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::alter_partition_reassignments_request::{
     AlterPartitionReassignmentsRequest, ReassignableTopic,
@@ -26,7 +26,7 @@ pub(super) async fn handle(
     let may_change_factor = request.allow_replication_factor_change;
     let response = AlterPartitionReassignmentsResponse::default()
         .with_allow_replication_factor_change(may_change_factor);
-    let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
+    let timeout = millis_or_zero(request.timeout_ms);
     let (response, results) = match messages::read(&request.unknown_tagged_fields) {
         None => (response, reassign(context, &request, timeout).await),
         Some(command) => (

@@ -1,10 +1,8 @@
 //! CreatePartitions (37).
 
-use std::time::Duration;
-
 use strandline_metadata::{NewPartitions, RequestError};
 use strandline_types::AclOperation::Alter;
-use strandline_types::{BrokerId, Resource};
+use strandline_types::{BrokerId, Resource, millis_or_zero};
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::CreatePartitionsRequest;
 use strandline_wire::messages::create_partitions_request::CreatePartitionsTopic;
@@ -25,7 +23,7 @@ pub(super) async fn handle(
     let requested: Vec<_> = request.topics.iter().map(|t| (t, may_alter(t))).collect();
     let allowed = requested.iter().filter(|(_, is_allowed)| *is_allowed);
     let topics: Vec<NewPartitions> = allowed.map(|(t, _)| new_partitions(t)).collect();
-    let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
+    let timeout = millis_or_zero(request.timeout_ms);
     let controller = &context.broker.controller;
     let submit = |topics| controller.create_partitions(topics, request.validate_only, timeout);
     let outcome = within_quota(context, topics, submit).await;

@@ -1,11 +1,10 @@
 //! CreateTopics (19). Rules: D-1 … D-16.
 
 use std::collections::HashMap;
-use std::time::Duration;
 
 use strandline_metadata::{CreateTopics, CreatedTopic, NewTopic, RequestError};
 use strandline_types::AclOperation::{Create, DescribeConfigs};
-use strandline_types::{BrokerId, Resource, TopicId};
+use strandline_types::{BrokerId, Resource, TopicId, millis_or_zero};
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::CreateTopicsRequest;
 use strandline_wire::messages::create_topics_request::CreatableTopic;
@@ -41,7 +40,7 @@ pub(super) async fn handle(
         default_num_partitions: broker.config.num_partitions(),
         default_replication_factor: broker.default_replication_factor(),
     };
-    let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
+    let timeout = millis_or_zero(request.timeout_ms);
     let topics = unique.iter().map(|t| new_topic(t)).collect();
     let submit = |topics| broker.controller.create_topics(command(topics), timeout);
     let results = match within_quota(context, topics, submit).await {

@@ -1,11 +1,11 @@
 //! DeleteRecords (21).
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use strandline_hosting::Partition;
 use strandline_types::AclOperation::Delete;
-use strandline_types::{Offset, Resource, is_internal_topic};
+use strandline_types::{Offset, Resource, is_internal_topic, millis_or_zero};
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::DeleteRecordsRequest;
 use strandline_wire::messages::delete_records_response::{
@@ -35,7 +35,7 @@ pub(super) async fn handle(
         }
         deletions.push(of_topic);
     }
-    let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
+    let timeout = millis_or_zero(request.timeout_ms);
     let deadline = context.broker.clock.after(timeout);
     let mut topics = Vec::with_capacity(request.topics.len());
     for (topic, deletions) in request.topics.iter().zip(deletions) {

@@ -1,11 +1,10 @@
 //! DeleteTopics (20), by name and by id.
 
 use std::collections::HashMap;
-use std::time::Duration;
 
 use strandline_metadata::{DeletedTopic, RequestError, TopicRef};
 use strandline_types::AclOperation::{Delete, Describe};
-use strandline_types::{Resource, TopicId};
+use strandline_types::{Resource, TopicId, millis_or_zero};
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::DeleteTopicsRequest;
 use strandline_wire::messages::delete_topics_response::{
@@ -51,7 +50,7 @@ pub(super) async fn handle(
         .iter()
         .filter_map(|a| a.target.clone().ok())
         .collect();
-    let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
+    let timeout = millis_or_zero(request.timeout_ms);
     let submit = |targets| context.broker.controller.delete_topics(targets, timeout);
     let mut results = match within_quota(context, targets.clone(), submit).await {
         Ok(results) => results.into_iter(),

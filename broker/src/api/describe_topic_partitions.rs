@@ -2,7 +2,7 @@
 
 use strandline_metadata::{Image, TopicImage};
 use strandline_types::AclOperation::Describe;
-use strandline_types::{BrokerId, Resource, TopicName, is_internal_topic};
+use strandline_types::{BrokerId, Resource, TopicName, is_internal_topic, size_or_zero};
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::DescribeTopicPartitionsRequest;
 use strandline_wire::messages::describe_topic_partitions_response::{
@@ -23,9 +23,7 @@ pub(super) async fn handle(
     }
     let image = context.broker.metadata.image();
     let max_partitions = context.broker.config.max_request_partition_size_limit();
-    let mut left = usize::try_from(request.response_partition_limit)
-        .unwrap_or(0)
-        .clamp(1, max_partitions);
+    let mut left = size_or_zero(request.response_partition_limit).clamp(1, max_partitions);
     let mut names: Vec<String> = if request.topics.is_empty() {
         image
             .topics()
@@ -131,7 +129,7 @@ fn describe(
     limit: usize,
 ) -> (DescribeTopicPartitionsResponseTopic, Option<i32>) {
     let ids = |list: &[BrokerId]| list.iter().map(|b| b.0.into()).collect::<Vec<_>>();
-    let first = usize::try_from(first).unwrap_or(0);
+    let first = size_or_zero(first);
     let page = topic.partitions().iter().zip(0..).skip(first).take(limit);
     let partitions = page.map(|(p, index)| {
         let alive = p.leader.filter(|l| image.cluster().is_alive(*l));

@@ -1,8 +1,7 @@
 //! ElectLeaders (43): preferred and unclean leader elections. Rules: R-17.
 
-use std::time::Duration;
-
 use strandline_metadata::{Election, ElectionResult};
+use strandline_types::millis_or_zero;
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::elect_leaders_response::{PartitionResult, ReplicaElectionResult};
 use strandline_wire::messages::{ElectLeadersRequest, ElectLeadersResponse, TopicName};
@@ -36,7 +35,7 @@ pub(super) async fn handle(
         });
         once(named.collect::<Vec<_>>(), Clone::clone).collect()
     });
-    let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
+    let timeout = millis_or_zero(request.timeout_ms);
     let elected = context
         .broker
         .controller

@@ -3,10 +3,9 @@
 //! A tagged field requests the balancer's plan instead.
 
 use std::collections::HashSet;
-use std::time::Duration;
 
 use strandline_metadata::PartitionImage;
-use strandline_types::BrokerId;
+use strandline_types::{BrokerId, millis_or_zero};
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::list_partition_reassignments_response::{
     ListPartitionReassignmentsResponse, OngoingPartitionReassignment, OngoingTopicReassignment,
@@ -26,7 +25,7 @@ pub(super) async fn handle(
     );
     // Tools treat an unlisted reassignment as finished, so the response must not use stale
     // metadata.
-    let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
+    let timeout = millis_or_zero(request.timeout_ms);
     let is_newest = broker
         .clock
         .timeout(timeout, broker.controller.has_newest_metadata());

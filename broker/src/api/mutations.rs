@@ -1,7 +1,7 @@
 //! Applies `controller_mutation_rate` to requests that create or delete partitions. Rules: D-10.
 
 use strandline_metadata::{Image, NewPartitions, NewTopic, RequestError, TopicRef};
-use strandline_types::TopicName;
+use strandline_types::{TopicName, size_or_zero};
 use strandline_wire::Api;
 
 use crate::api::context::RequestContext;
@@ -76,7 +76,7 @@ pub(super) fn charge_auto_creation(
     let is_created = outcome == AutoCreation::InProgress && !name.is_internal();
     if let Some(meter) = context.meter.as_ref().filter(|_| is_created) {
         let partitions = context.broker.config.num_partitions();
-        meter.mutated(usize::try_from(partitions).unwrap_or(0), true);
+        meter.mutated(size_or_zero(partitions), true);
     }
 }
 
@@ -85,8 +85,8 @@ impl Mutation for NewTopic {
         match (self.assignments.len(), self.num_partitions) {
             _ if image.topics().by_name(&self.name).is_some() => 0,
             _ if TopicName::new(&self.name).is_err() => 0,
-            (0, -1) => usize::try_from(default_partitions).unwrap_or(0),
-            (0, given) => usize::try_from(given).unwrap_or(0),
+            (0, -1) => size_or_zero(default_partitions),
+            (0, given) => size_or_zero(given),
             (assigned, _) => assigned,
         }
     }
@@ -94,7 +94,7 @@ impl Mutation for NewTopic {
 
 impl Mutation for NewPartitions {
     fn cost(&self, image: &Image, _: i32) -> usize {
-        let count = usize::try_from(self.count).unwrap_or(0);
+        let count = size_or_zero(self.count);
         let topic = image.topics().by_name(&self.name);
         topic.map_or(0, |topic| count.saturating_sub(topic.partitions().len()))
     }

@@ -16,7 +16,9 @@ use strandline_env::{Clock, Pool, PoolError, Shutdown, Tasks};
 use strandline_hosting::{CommitError, Partition};
 use strandline_log::{AppendError as LogAppendError, Appended, LogError, VerificationGuard};
 use strandline_records::{Batch, BatchBuilder, Compression};
-use strandline_types::{NO_SEQUENCE, Offset, TRANSACTION_STATE_TOPIC, TimestampType};
+use strandline_types::{
+    NO_SEQUENCE, Offset, TRANSACTION_STATE_TOPIC, TimestampType, millis_or_zero, size_or_zero,
+};
 use tokio::runtime::Handle;
 use tokio::sync::{Notify, oneshot, watch};
 
@@ -208,10 +210,8 @@ impl<M: Machine> Runtime<M> {
                 self.deadline_changed.notified().await;
                 continue;
             };
-            let left = deadline - self.clock().monotonic_ms();
-            let left = u64::try_from(left).unwrap_or(0);
-            if left > 0 {
-                let left = Duration::from_millis(left);
+            let left = millis_or_zero(deadline - self.clock().monotonic_ms());
+            if !left.is_zero() {
                 tokio::select! {
                     () = self.clock().sleep(left) => {}
                     () = self.deadline_changed.notified() => {}
@@ -371,7 +371,7 @@ impl<M: Machine> Runtime<M> {
                 .map_err(|_| AppendError::MessageTooLarge)?;
         }
         let batch = batch.build().map_err(|_| AppendError::Unknown)?;
-        let limit = usize::try_from(self.partition.config().max_message_bytes).unwrap_or(0);
+        let limit = size_or_zero(self.partition.config().max_message_bytes);
         if batch.size_in_bytes() > limit {
             return Err(AppendError::MessageTooLarge);
         }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use strandline_env::Clock;
 use strandline_recovery::{BrokerRun, Catalogue};
+use strandline_types::millis_or_zero;
 
 use crate::rebuild::error::RebuildError;
 use crate::rebuild::report::note;
@@ -32,7 +33,7 @@ pub(super) async fn wait_until_lost(
     let wait_ms = last_ms
         .saturating_add(timeout_ms)
         .saturating_sub(catalogue.store_time_ms().await?);
-    let wait = Duration::from_millis(u64::try_from(wait_ms).unwrap_or(0));
+    let wait = millis_or_zero(wait_ms);
     if !wait.is_zero() {
         note(&format!(
             "waiting {} s to be sure that the cluster has stopped",

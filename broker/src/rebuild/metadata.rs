@@ -6,7 +6,7 @@ use strandline_metadata::{
     BucketRecord, ConfigRecord, ConfigResource, ConfigResourceType, GenerationRecord, Image,
     PartitionRecord, ProducerIdsRecord, Reassignment, Record, ReplayError,
 };
-use strandline_types::{BrokerId, BrokerList, LeaderEpoch, TopicId, TopicName};
+use strandline_types::{BrokerId, BrokerList, LeaderEpoch, TopicId, TopicName, size_or_zero};
 
 /// The old cluster has written fewer metadata entries than this after its last sign in the bucket.
 const OFFSET_MARGIN: i64 = 100_000;
@@ -96,7 +96,7 @@ impl Changes<'_> {
         if self.brokers.is_empty() {
             return old.clone();
         }
-        let first = usize::try_from(index).unwrap_or(0) % self.brokers.len();
+        let first = size_or_zero(index) % self.brokers.len();
         let rotated = self
             .brokers
             .iter()
@@ -134,7 +134,7 @@ pub(super) fn brokers_of(image: &Image) -> Vec<BrokerId> {
 
 /// Returns the record of a partition that only the chains know. It gets up to three of `brokers`.
 pub(super) fn new_partition(brokers: &[BrokerId], topic_id: TopicId, partition: i32) -> Record {
-    let first = usize::try_from(partition).unwrap_or(0) % brokers.len().max(1);
+    let first = size_or_zero(partition) % brokers.len().max(1);
     let replicas: BrokerList = brokers
         .iter()
         .cycle()

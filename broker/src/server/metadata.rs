@@ -1,7 +1,6 @@
 //! Opens the metadata of a standalone node or a cluster member.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use strandline_config::{BrokerConfig, LiveConfig};
 use strandline_env::{Clock, Shutdown, Tasks};
@@ -10,7 +9,7 @@ use strandline_metadata::{
     ClusterOptions, ClusterSecret, Metadata, MetadataOptions, PeerEncryption,
     has_unfinished_rebuild,
 };
-use strandline_types::BrokerId;
+use strandline_types::{BrokerId, millis_or_zero};
 use tokio::net::TcpListener;
 
 use crate::configs::{self, Validator};
@@ -65,10 +64,6 @@ pub(super) async fn open_metadata(
     Ok(metadata)
 }
 
-fn millis(ms: i32) -> Duration {
-    Duration::from_millis(u64::try_from(ms).unwrap_or(0))
-}
-
 /// Returns the options for connecting to the other voters.
 fn cluster_options(
     config: &BrokerConfig,
@@ -83,7 +78,7 @@ fn cluster_options(
         listener,
         secret: secret.map(|secret| ClusterSecret::new(secret.expose())),
         encryption,
-        session_timeout: millis(config.settings.broker_session_timeout_ms),
+        session_timeout: millis_or_zero(config.settings.broker_session_timeout_ms),
         tasks: tasks.clone(),
         shutdown: shutdown.clone(),
     }

@@ -14,7 +14,7 @@ use strandline_net::{BoundListener, Network, NetworkMetrics, OpenListeners, Secu
 use strandline_security::TlsContexts;
 use strandline_telemetry::{MetricsRegistry, Throttle};
 use strandline_tiering::RemoteTier;
-use strandline_types::{BrokerId, TopicId};
+use strandline_types::{BrokerId, TopicId, size_or_zero};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use uuid::Uuid;
@@ -258,7 +258,7 @@ fn directory_ids(log_dirs: &LogDirs) -> Vec<uuid::Uuid> {
 
 fn fetch_sessions(config: &BrokerConfig) -> FetchSessions {
     let slots = config.settings.max_incremental_fetch_session_cache_slots;
-    FetchSessions::new(usize::try_from(slots).unwrap_or(0))
+    FetchSessions::new(size_or_zero(slots))
 }
 
 fn network(

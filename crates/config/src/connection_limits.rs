@@ -2,6 +2,8 @@
 
 use std::net::IpAddr;
 
+use strandline_types::size_or_zero;
+
 use crate::broker::BrokerConfig;
 use crate::broker::settings::ip_overrides;
 use crate::listener_overrides::PER_LISTENER;
@@ -18,7 +20,7 @@ pub struct ConnectionLimits {
 impl ConnectionLimits {
     fn new(max_open: i32, per_second: i32) -> Self {
         Self {
-            max_open: usize::try_from(max_open).unwrap_or(0),
+            max_open: size_or_zero(max_open),
             // As in Kafka, no connection waits longer than a second, so 0 cannot lock operators out.
             per_second: (per_second < i32::MAX).then_some(f64::from(per_second.max(1))),
         }
@@ -51,7 +53,7 @@ impl BrokerConfig {
         let own = overrides
             .filter(|(other, _)| *other == address.to_canonical())
             .last();
-        let general = usize::try_from(self.settings.max_connections_per_ip).unwrap_or(0);
+        let general = size_or_zero(self.settings.max_connections_per_ip);
         own.map_or(general, |(_, count)| count)
     }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
+use strandline_types::{millis_or_zero, size_or_zero};
 
 use crate::broker::BrokerConfig;
 use crate::error::ConfigErrors;
@@ -17,14 +18,6 @@ pub struct LiveConfig {
     current: ArcSwap<BrokerConfig>,
     /// The dynamic settings as stored, including invalid values that `current` omits.
     stored: Mutex<DynamicConfigs>,
-}
-
-fn size(n: i32) -> usize {
-    usize::try_from(n).unwrap_or(0)
-}
-
-fn ms(n: i64) -> Duration {
-    Duration::from_millis(u64::try_from(n).unwrap_or(0))
 }
 
 impl LiveConfig {
@@ -62,7 +55,7 @@ impl LiveConfig {
     /// Returns `connections.max.idle.ms`, or `None` if idle connections never time out.
     pub fn connections_max_idle(&self) -> Option<Duration> {
         let idle = self.current.load().settings.connections_max_idle_ms;
-        (idle >= 0).then(|| ms(idle))
+        (idle >= 0).then(|| millis_or_zero(idle))
     }
 
     /// Returns `auto.create.topics.enable`.
@@ -82,14 +75,12 @@ impl LiveConfig {
 
     /// Returns `offsets.commit.timeout.ms`.
     pub fn offsets_commit_timeout(&self) -> Duration {
-        ms(i64::from(
-            self.current.load().settings.offsets_commit_timeout_ms,
-        ))
+        millis_or_zero(self.current.load().settings.offsets_commit_timeout_ms)
     }
 
     /// Returns `max.request.partition.size.limit`.
     pub fn max_request_partition_size_limit(&self) -> usize {
-        size(
+        size_or_zero(
             self.current
                 .load()
                 .settings
@@ -99,7 +90,7 @@ impl LiveConfig {
 
     /// Returns `fetch.max.bytes`.
     pub fn fetch_max_bytes(&self) -> usize {
-        size(self.current.load().settings.fetch_max_bytes)
+        size_or_zero(self.current.load().settings.fetch_max_bytes)
     }
 
     /// Returns `true` if `strandline.produce.check` requires validating every record.
@@ -109,24 +100,23 @@ impl LiveConfig {
 
     /// Returns `remote.fetch.max.wait.ms`.
     pub fn remote_fetch_max_wait(&self) -> Duration {
-        ms(i64::from(
-            self.current.load().settings.remote_fetch_max_wait_ms,
-        ))
+        millis_or_zero(self.current.load().settings.remote_fetch_max_wait_ms)
     }
 
     /// Returns `remote.list.offsets.request.timeout.ms`.
     pub fn remote_list_offsets_timeout(&self) -> Duration {
-        ms(self
-            .current
-            .load()
-            .settings
-            .remote_list_offsets_request_timeout_ms)
+        millis_or_zero(
+            self.current
+                .load()
+                .settings
+                .remote_list_offsets_request_timeout_ms,
+        )
     }
 
     /// Returns the maximum number of concurrent uploads.
     pub fn copiers(&self) -> usize {
         let settings = &self.current.load().settings;
-        size(settings.remote_log_manager_copier_thread_pool_size).max(1)
+        size_or_zero(settings.remote_log_manager_copier_thread_pool_size).max(1)
     }
 
     /// Returns `strandline.tier.sweep.interval.ms`.

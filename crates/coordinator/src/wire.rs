@@ -3,6 +3,7 @@
 //! Rules: W-4.
 
 use bytes::{BufMut, Bytes};
+use strandline_types::varint;
 
 /// Maximum length of a string in the record formats, in bytes.
 pub const MAX_TEXT_BYTES: usize = i16::MAX as usize;
@@ -102,18 +103,8 @@ impl<'a> Reader<'a> {
     }
 
     fn uvarint(&mut self, field: &'static str) -> Result<u32, RecordError> {
-        let mut value = 0_u32;
-        for shift in [0, 7, 14, 21, 28] {
-            let [byte] = self.array::<1>(field)?;
-            if shift == 28 && byte > 0x0f {
-                return Err(RecordError::Length(field));
-            }
-            value |= u32::from(byte & 0x7f) << shift;
-            if byte & 0x80 == 0 {
-                return Ok(value);
-            }
-        }
-        Err(RecordError::Length(field))
+        let next_byte = || self.array(field).map(u8::from_be_bytes);
+        varint::read_u32(next_byte, RecordError::Length(field))
     }
 
     /// Reads the length of a string, byte field or array. Returns `None` for null.
@@ -248,12 +239,8 @@ impl Writer {
         self.out.put_i64(value);
     }
 
-    fn uvarint(&mut self, mut value: u32) {
-        while value >= 0x80 {
-            self.out.put_u8((value & 0x7f) as u8 | 0x80);
-            value >>= 7;
-        }
-        self.out.put_u8(value as u8);
+    fn uvarint(&mut self, value: u32) {
+        varint::write(&mut self.out, value);
     }
 
     /// Writes a string of at most 32767 bytes.

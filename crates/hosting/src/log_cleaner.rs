@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
 
 use parking_lot::Mutex;
 use strandline_config::{BrokerSettings, TopicConfig};
 use strandline_env::{Clock, Pool, PoolOptions};
 use strandline_log::{CleanerOptions, Cleaning, Log, LogCleaner};
+use strandline_types::{millis_or_zero, size_or_zero};
 
 use crate::cleaner_metrics::CleanerMetrics;
 use crate::host::Host;
@@ -21,7 +21,7 @@ fn options(settings: &BrokerSettings, clock: &Clock) -> CleanerOptions {
         dedupe_buffer_bytes: usize::try_from(settings.log_cleaner_dedupe_buffer_size)
             .unwrap_or(usize::MAX),
         load_factor: settings.log_cleaner_io_buffer_load_factor,
-        io_buffer_bytes: usize::try_from(settings.log_cleaner_io_buffer_size).unwrap_or(0),
+        io_buffer_bytes: size_or_zero(settings.log_cleaner_io_buffer_size),
         max_bytes_per_second: settings.log_cleaner_io_max_bytes_per_second,
         clock: clock.clone(),
         ..CleanerOptions::default()
@@ -29,7 +29,7 @@ fn options(settings: &BrokerSettings, clock: &Clock) -> CleanerOptions {
 }
 
 fn threads(settings: &BrokerSettings) -> usize {
-    usize::try_from(settings.log_cleaner_threads).unwrap_or(0)
+    size_or_zero(settings.log_cleaner_threads)
 }
 
 /// The cleaner of this broker's logs, and its threads.
@@ -126,7 +126,7 @@ impl CleanerThreads {
                 Cleaning::Interrupted => {}
                 Cleaning::NothingDue => {
                     let backoff = self.host.config.get().settings.log_cleaner_backoff_ms;
-                    let backoff = Duration::from_millis(u64::try_from(backoff).unwrap_or(0));
+                    let backoff = millis_or_zero(backoff);
                     self.cleaner.wait(backoff);
                 }
             }

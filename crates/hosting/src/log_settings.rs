@@ -3,10 +3,7 @@
 use strandline_config::{CompressionType, TopicConfig};
 use strandline_log::LogConfig;
 use strandline_records::{CheckDepth, Compression, TargetCompression, ValidateOptions};
-
-fn size(n: i32) -> usize {
-    usize::try_from(n).unwrap_or(0)
-}
+use strandline_types::size_or_zero;
 
 /// Returns the log settings for a topic.
 pub fn log_config(topic: &TopicConfig, producer_id_expiration_ms: i64) -> LogConfig {
@@ -41,7 +38,7 @@ pub fn log_config(topic: &TopicConfig, producer_id_expiration_ms: i64) -> LogCon
 pub(crate) fn validate_options(topic: &TopicConfig, full_check: bool) -> ValidateOptions {
     let codec = |compression, level| TargetCompression::Codec { compression, level };
     ValidateOptions {
-        max_message_bytes: size(topic.max_message_bytes),
+        max_message_bytes: size_or_zero(topic.max_message_bytes),
         compacted: topic.cleanup_policy.compact,
         timestamp_type: topic.message_timestamp_type,
         before_max_ms: topic.message_timestamp_before_max_ms,
@@ -57,7 +54,7 @@ pub(crate) fn validate_options(topic: &TopicConfig, full_check: bool) -> Validat
             CompressionType::Lz4 => codec(Compression::Lz4, Some(topic.compression_lz4_level)),
             CompressionType::Zstd => codec(Compression::Zstd, Some(topic.compression_zstd_level)),
         },
-        max_decompressed_bytes: size(topic.max_decompressed_message_bytes),
+        max_decompressed_bytes: size_or_zero(topic.max_decompressed_message_bytes),
         check: if full_check {
             CheckDepth::Full
         } else {

@@ -4,7 +4,7 @@
 #![cfg_attr(not(test), deny(clippy::indexing_slicing))]
 
 use bytes::Bytes;
-use strandline_types::Offset;
+use strandline_types::{Offset, size_or_zero};
 
 use crate::batch::{Batch, BatchHeader};
 use crate::codec::Compression;
@@ -79,7 +79,7 @@ impl Iterator for Records {
 
     fn size_hint(&self) -> (usize, Option<usize>) {
         // The record count is untrusted. A record has at least seven bytes, which bounds the hint.
-        let left = usize::try_from(self.header.record_count - self.next).unwrap_or(0);
+        let left = size_or_zero(self.header.record_count - self.next);
         (0, Some(left.min(self.rest.len() / 7).saturating_add(1)))
     }
 }

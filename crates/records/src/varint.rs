@@ -4,6 +4,8 @@
 
 use std::ops::Range;
 
+use strandline_types::varint;
+
 use crate::error::RecordFault;
 
 /// Longest encoding of a 32-bit value, in bytes.
@@ -45,48 +47,28 @@ fn read_unsigned(bytes: &[u8], longest: usize) -> Result<(u64, usize), RecordFau
 
 #[cold]
 fn read_unsigned_long(bytes: &[u8], longest: usize) -> Result<(u64, usize), RecordFault> {
-    let mut value = 0_u64;
-    for (index, &byte) in bytes.iter().take(longest).enumerate() {
-        let bits = u64::from(byte & 0x7f);
-        let shift = 7 * index as u32;
-        // The tenth byte has room for one bit only.
-        if shift == 63 && bits > 1 {
-            return Err(RecordFault::Varint);
-        }
-        value |= bits << shift;
-        if byte < 0x80 {
-            // A last byte of zero adds nothing: the same value has a shorter form.
-            let overlong = byte == 0 && index > 0;
-            return if overlong {
-                Err(RecordFault::Varint)
-            } else {
-                Ok((value, index + 1))
-            };
-        }
-    }
-    Err(if bytes.len() < longest {
-        RecordFault::Truncated
+    let mut rest = bytes.iter();
+    let next_byte = || rest.next().copied().ok_or(RecordFault::Truncated);
+    let value = if longest == MAX_VARINT_BYTES {
+        varint::read_u32(next_byte, RecordFault::Varint)?.into()
     } else {
-        RecordFault::Varint
-    })
+        varint::read_u64(next_byte, RecordFault::Varint)?
+    };
+    let used = bytes.len() - rest.len();
+    if used > unsigned_len(value) {
+        return Err(RecordFault::Varint);
+    }
+    Ok((value, used))
 }
 
 /// Appends a 32-bit value.
 pub fn put_varint(out: &mut Vec<u8>, value: i32) {
-    put_unsigned(out, u64::from(zigzag32(value)));
+    varint::write(out, zigzag32(value));
 }
 
 /// Appends a 64-bit value.
 pub fn put_varlong(out: &mut Vec<u8>, value: i64) {
-    put_unsigned(out, zigzag64(value));
-}
-
-fn put_unsigned(out: &mut Vec<u8>, mut value: u64) {
-    while value >= 0x80 {
-        out.push(value as u8 | 0x80);
-        value >>= 7;
-    }
-    out.push(value as u8);
+    varint::write(out, zigzag64(value));
 }
 
 /// Returns the number of bytes that [`put_varint`] appends.

@@ -1,6 +1,6 @@
 //! Identifiers, offsets and enums shared by the Strandline crates.
 //!
-//! This crate only validates and displays values. It has no I/O or async code.
+//! This crate only validates, converts and displays values. It has no I/O or async code.
 
 mod acl;
 mod broker_list;
@@ -10,7 +10,9 @@ mod offset;
 mod principal;
 mod scram;
 mod security_protocol;
+mod signed;
 mod topic;
+pub mod varint;
 mod voter;
 
 pub use acl::{
@@ -27,6 +29,7 @@ pub use offset::{
 pub use principal::Principal;
 pub use scram::{ScramCredential, ScramMechanism};
 pub use security_protocol::SecurityProtocol;
+pub use signed::{millis_or_zero, size_or_zero};
 pub use topic::{
     CONSUMER_OFFSETS_TOPIC, InvalidTopicName, SHARE_GROUP_STATE_TOPIC, TRANSACTION_STATE_TOPIC,
     TopicName, TopicPartition, is_internal_topic,

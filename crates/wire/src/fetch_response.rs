@@ -4,6 +4,7 @@
 //! gap, from memory or from a file.
 
 use bytes::{BufMut, Bytes, BytesMut};
+use strandline_types::varint;
 use uuid::Uuid;
 
 use crate::error::WireError;
@@ -120,12 +121,8 @@ struct Writer {
 }
 
 impl Writer {
-    fn varint(&mut self, mut value: u32) {
-        while value >= 0x80 {
-            self.out.put_u8((value as u8 & 0x7f) | 0x80);
-            value >>= 7;
-        }
-        self.out.put_u8(value as u8);
+    fn varint(&mut self, value: u32) {
+        varint::write(&mut self.out, value);
     }
 
     /// Writes the length of an array. `None` means a null array.

@@ -3,6 +3,7 @@
 
 use bytes::{Buf, Bytes};
 use kafka_protocol::protocol::StrBytes;
+use strandline_types::varint;
 
 use crate::api::{ServedApi, served};
 use crate::error::WireError;
@@ -97,21 +98,11 @@ pub(crate) fn skip_tagged_fields(frame: &mut Bytes) -> Result<(), WireError> {
 }
 
 pub(crate) fn take_varint(frame: &mut Bytes) -> Result<u32, WireError> {
-    let mut value = 0_u32;
-    for shift in (0..35).step_by(7) {
-        if frame.is_empty() {
-            return Err(WireError::Header("a variable-length number is truncated"));
-        }
-        let byte = frame.get_u8();
-        if shift == 28 && byte > 0x0f {
-            break;
-        }
-        value |= u32::from(byte & 0x7f) << shift;
-        if byte & 0x80 == 0 {
-            return Ok(value);
-        }
-    }
-    Err(WireError::Header("a variable-length number is too long"))
+    let truncated = |_| WireError::Header("a variable-length number is truncated");
+    varint::read_u32(
+        || frame.try_get_u8().map_err(truncated),
+        WireError::Header("a variable-length number is too long"),
+    )
 }
 
 #[cfg(test)]

@@ -15,6 +15,7 @@ mod filler;
 
 use bytes::Bytes;
 use proptest::prelude::*;
+use strandline_types::varint::varint_bytes;
 use strandline_wire::{BodyFault, WireError, check_body, parse_header, served};
 
 use bounded::assert_bounded;
@@ -23,16 +24,6 @@ use filler::Filler;
 
 #[global_allocator]
 static ALLOCATOR: counted::Counted = counted::Counted;
-
-fn varint(mut value: u32) -> Vec<u8> {
-    let mut out = Vec::new();
-    while value >= 0x80 {
-        out.push(value as u8 | 0x80);
-        value >>= 7;
-    }
-    out.push(value as u8);
-    out
-}
 
 #[test]
 fn valid_requests_stay_within_the_estimate() {
@@ -65,9 +56,9 @@ fn unknown_tags_stay_within_the_estimate() {
     let api = served(12).unwrap();
     for count in (0..300).chain([1000, 5000]) {
         let mut body = vec![2, b'g', 0, 0, 0, 1, 2, b'm', 0];
-        body.extend(varint(count));
+        body.extend(varint_bytes(count));
         for tag in 0..count {
-            body.extend(varint(tag));
+            body.extend(varint_bytes(tag));
             body.push(0);
         }
         assert!(assert_bounded(&header(api, 4), &body.into()), "{count}");
@@ -80,10 +71,10 @@ fn small_elements_stay_within_the_estimate() {
     let (metadata, list_groups) = (served(3).unwrap(), served(16).unwrap());
     let mut largest = 0;
     for count in [0, 1, 100, 14_000, 20_000, 40_000, 1_000_000] {
-        let mut topics = varint(count + 1);
+        let mut topics = varint_bytes(count + 1);
         topics.extend([1, 0].repeat(count as usize));
         topics.extend([1, 0, 0, 0]);
-        let mut names = varint(count + 1);
+        let mut names = varint_bytes(count + 1);
         names.extend(vec![1; count as usize]);
         names.extend([1, 0]);
         for (api, version, body) in [(metadata, 9, topics), (list_groups, 5, names)] {
@@ -104,9 +95,9 @@ fn small_elements_stay_within_the_estimate() {
 #[test]
 fn a_request_with_an_oversized_response_is_rejected() {
     let names = |count: u32, length: usize| {
-        let mut names = varint(count + 1);
+        let mut names = varint_bytes(count + 1);
         for at in 0..count {
-            names.extend(varint(length as u32 + 1));
+            names.extend(varint_bytes(length as u32 + 1));
             names.extend(format!("{at:0length$x}").into_bytes());
         }
         names
@@ -145,7 +136,7 @@ fn a_produce_of_very_many_empty_partitions_is_rejected() {
         let before = [0, 0, 1, 0, 0, 0, 9, 2, 2, b't'];
         let elements = (0..count).flat_map(|n: u32| [&n.to_be_bytes()[..], &[0, 0]].concat());
         let elements: Vec<u8> = elements.collect();
-        let body = [&before, &*varint(count + 1), &elements, &[0, 0]].concat();
+        let body = [&before, &*varint_bytes(count + 1), &elements, &[0, 0]].concat();
         match (is_valid, check_body(served(0).unwrap(), 9, &body)) {
             (true, Ok(_)) => {}
             (false, Err(WireError::Malformed { fault, .. })) => {
@@ -162,7 +153,7 @@ fn a_produce_of_very_many_empty_partitions_is_rejected() {
 fn partitions_with_an_oversized_response_are_rejected() {
     let partitions = |count: u32| {
         let numbers = (0..count).flat_map(u32::to_be_bytes);
-        varint(count + 1)
+        varint_bytes(count + 1)
             .into_iter()
             .chain(numbers)
             .collect::<Vec<u8>>()

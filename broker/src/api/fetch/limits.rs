@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use strandline_types::IsolationLevel;
+use strandline_types::{IsolationLevel, millis_or_zero, size_or_zero};
 use strandline_wire::messages::FetchRequest;
 
 use crate::api::context::RequestContext;
@@ -34,12 +34,12 @@ pub(super) struct Limits {
 impl Limits {
     /// Derives the limits from the request and the broker's settings (F-3).
     pub(super) fn new(context: &RequestContext, request: &FetchRequest, is_follower: bool) -> Self {
-        let size = |n: i32| usize::try_from(n).unwrap_or(0);
-        let max_bytes = size(request.max_bytes).min(context.broker.config.fetch_max_bytes());
+        let max_bytes =
+            size_or_zero(request.max_bytes).min(context.broker.config.fetch_max_bytes());
         Self {
             max_bytes,
-            min_bytes: size(request.min_bytes).min(max_bytes),
-            max_wait: Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0)),
+            min_bytes: size_or_zero(request.min_bytes).min(max_bytes),
+            max_wait: millis_or_zero(request.max_wait_ms),
             isolation: IsolationLevel::from_wire(request.isolation_level),
             is_follower,
             has_replica_id: request.replica_id.0 >= 0 || request.replica_state.replica_id.0 >= 0,

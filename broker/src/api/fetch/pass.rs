@@ -6,7 +6,7 @@ mod remote;
 
 use strandline_hosting::{PartitionError, ReadPlan, ReadRequest, Visible};
 use strandline_net::{FREE_BYTES, Part, Share};
-use strandline_types::IsolationLevel;
+use strandline_types::{IsolationLevel, size_or_zero};
 use strandline_wire::ErrorCode;
 
 use self::remote::{RemoteRound, RemoteWait, read_remote};
@@ -86,9 +86,7 @@ struct Budget {
 
 impl Budget {
     fn limit(&self, partition_max_bytes: i32) -> usize {
-        usize::try_from(partition_max_bytes)
-            .unwrap_or(0)
-            .min(self.left)
+        size_or_zero(partition_max_bytes).min(self.left)
     }
 
     fn spend(&mut self, bytes: usize) {

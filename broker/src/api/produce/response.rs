@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
 use strandline_net::{Outcome, Slot};
-use strandline_types::RequiredAcks;
+use strandline_types::{RequiredAcks, millis_or_zero};
 use strandline_wire::ErrorCode;
 use strandline_wire::messages::TopicName as WireTopicName;
 use strandline_wire::messages::produce_response::{
@@ -48,7 +48,7 @@ pub(super) fn finish(
     let timeout = match acks {
         // P-84: acks=1 is not bounded by the request's timeout.
         RequiredAcks::Leader => Duration::from_secs(3600),
-        _ => Duration::from_millis(u64::try_from(timeout_ms).unwrap_or(0)),
+        _ => millis_or_zero(timeout_ms),
     };
     // The timeout starts now, not when the earlier responses have been sent (P-80).
     let deadline = context.broker.clock.after(timeout);

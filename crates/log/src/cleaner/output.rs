@@ -4,10 +4,10 @@
 
 use std::fs::{File, FileTimes};
 use std::path::{Path, PathBuf};
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::UNIX_EPOCH;
 
 use strandline_records::Batch;
-use strandline_types::Offset;
+use strandline_types::{Offset, millis_or_zero};
 
 use crate::cleaner::plan::GroupFacts;
 use crate::error::LogError;
@@ -115,7 +115,7 @@ impl<'l> CleanedSegment<'l> {
     pub(crate) fn finish(mut self, modified_ms: i64) -> Result<Segment, LogError> {
         self.segment.index_max_timestamp();
         self.write()?;
-        let time = UNIX_EPOCH + Duration::from_millis(u64::try_from(modified_ms).unwrap_or(0));
+        let time = UNIX_EPOCH + millis_or_zero(modified_ms);
         self.file
             .set_times(FileTimes::new().set_modified(time))
             .and_then(|()| sys::sync_data(&self.file))

@@ -4,11 +4,11 @@ use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 use std::path::{Path, PathBuf};
 use std::sync::Weak;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use parking_lot::{Condvar, Mutex};
 use strandline_env::Clock;
-use strandline_types::Offset;
+use strandline_types::{Offset, millis_or_zero};
 
 use crate::log::Log;
 use crate::sys;
@@ -77,7 +77,7 @@ impl Janitor {
 
     /// Returns the time `delay_ms` from now, or `None` (never) on overflow.
     pub(crate) fn due(&self, delay_ms: i64) -> Option<Instant> {
-        let delay = Duration::from_millis(u64::try_from(delay_ms).unwrap_or(0));
+        let delay = millis_or_zero(delay_ms);
         self.clock.instant().checked_add(delay)
     }
 

@@ -1,5 +1,7 @@
 //! A bounds-checked reader of numbers and byte slices in a message body. Rules: W-4.
 
+use strandline_types::varint;
+
 use crate::error::BodyFault;
 
 /// A read position and a read limit in a body.
@@ -71,19 +73,7 @@ impl<'a> Cursor<'a> {
 
     /// Reads an unsigned varint of 1 to 5 bytes. Fails if it exceeds 32 bits.
     pub(super) fn varint(&mut self) -> Result<u32, BodyFault> {
-        let mut value = 0_u32;
-        for shift in [0, 7, 14, 21, 28] {
-            let [byte] = self.chunk()?;
-            let bits = u32::from(byte & 0x7f);
-            if shift == 28 && bits > 0x0f {
-                break;
-            }
-            value |= bits << shift;
-            if byte & 0x80 == 0 {
-                return Ok(value);
-            }
-        }
-        Err(BodyFault::Varint)
+        varint::read_u32(|| self.chunk().map(u8::from_be_bytes), BodyFault::Varint)
     }
 
     /// Limits the cursor to the next `count` bytes. Returns the previous limit for [`Self::leave`].

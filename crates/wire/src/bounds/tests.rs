@@ -2,6 +2,8 @@
 //! W-4.
 #![allow(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
+use strandline_types::varint::varint_bytes;
+
 use super::*;
 use crate::api::{served, served_apis};
 use crate::error::BodyFault;
@@ -124,7 +126,7 @@ impl Writer {
 
     fn varint(&mut self, value: u32, kind: Option<LengthKind>) {
         let at = self.out.len();
-        self.out.extend(varint(value));
+        self.out.extend(varint_bytes(value));
         if let Some(kind) = kind {
             self.lengths.push((at..self.out.len(), kind));
         }
@@ -133,16 +135,6 @@ impl Writer {
     fn replaced(&self, range: &std::ops::Range<usize>, bytes: &[u8]) -> Vec<u8> {
         [&self.out[..range.start], bytes, &self.out[range.end..]].concat()
     }
-}
-
-fn varint(mut value: u32) -> Vec<u8> {
-    let mut out = Vec::new();
-    while value >= 0x80 {
-        out.push(value as u8 | 0x80);
-        value >>= 7;
-    }
-    out.push(value as u8);
-    out
 }
 
 fn every_version() -> impl Iterator<Item = (&'static ServedApi, i16)> {
@@ -175,7 +167,7 @@ fn hostile_lengths_are_rejected_in_every_field() {
             arrays += usize::from(matches!(kind, LengthKind::Array(_)));
             let hostile: Vec<Vec<u8>> = if writer.is_flexible {
                 let values = [writer.out.len() as u32, 1 << 14, 1 << 21, 1 << 28, u32::MAX];
-                let mut hostile: Vec<_> = values.map(varint).into();
+                let mut hostile: Vec<_> = values.map(varint_bytes).into();
                 // Varints that exceed 32 bits or never end.
                 hostile.push(vec![0x80, 0x80, 0x80, 0x80, 0x10]);
                 hostile.push(vec![0xff; 5]);
@@ -298,7 +290,7 @@ fn strings_must_be_utf8_and_not_too_long() {
     let api = served(22).unwrap();
     let body = |text: &[u8]| {
         [
-            varint(text.len() as u32 + 1),
+            varint_bytes(text.len() as u32 + 1),
             text.to_vec(),
             vec![0; 4],
             vec![0],
@@ -327,7 +319,7 @@ fn elements_that_decode_to_too_much_memory_are_rejected() {
     let api = served(3).unwrap();
     // Metadata 9: topics with an empty name.
     let body = |count: u32| {
-        let mut body = varint(count + 1);
+        let mut body = varint_bytes(count + 1);
         body.extend([1, 0].repeat(count as usize));
         body.extend([1, 0, 0, 0]);
         body
@@ -344,7 +336,7 @@ fn elements_that_decode_to_too_much_memory_are_rejected() {
         Some(BodyFault::Memory { .. })
     ));
     // An unknown tag takes more memory than its element, so far fewer elements reach the limit.
-    let mut tagged = varint(3000 + 1);
+    let mut tagged = varint_bytes(3000 + 1);
     tagged.extend([1, 1, 50, 0].repeat(3000));
     tagged.extend([1, 0, 0, 0]);
     assert!(matches!(

@@ -17,7 +17,7 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 26] = [
     ("records", &["types"]),
     ("config", &["types"]),
     ("telemetry", &[]),
-    ("wire", &[]),
+    ("wire", &["types"]),
     ("bucket", &["env"]),
     ("peer", &["env"]),
     ("security", &["types", "env", "config", "telemetry"]),

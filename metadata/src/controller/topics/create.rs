@@ -1,6 +1,6 @@
 //! Controller logic for CreateTopics. Rules: D-1…D-8, D-11…D-13.
 
-use strandline_types::{TopicId, TopicName};
+use strandline_types::{TopicId, TopicName, size_or_zero};
 
 use crate::controller::topics::assignment::{
     auto_replicas, check_assignments, check_record_limit, new_partitions,
@@ -179,12 +179,7 @@ fn new_replicas(
     }
     let count = usize::try_from(partitions).unwrap_or(usize::MAX);
     check_record_limit(count, room)?;
-    auto_replicas(
-        image,
-        &topic.name,
-        count,
-        usize::try_from(factor).unwrap_or(0),
-    )
+    auto_replicas(image, &topic.name, count, size_or_zero(factor))
 }
 
 /// Validates a manual assignment and returns it in partition order (D-5, D-6).
