@@ -4,7 +4,7 @@
 //! replayed. A proof also covers the sender's role (client or server), so an attacker cannot
 //! authenticate by echoing a node's own proof.
 
-use hmac::{Hmac, Mac as _};
+use hmac::{Hmac, KeyInit as _, Mac as _};
 use sha2::{Digest as _, Sha256};
 
 use super::messages::Proof;
@@ -63,7 +63,7 @@ impl Transcript {
         // of that size cannot fail.
         let mut key = [0; 64];
         key[..32].copy_from_slice(&Sha256::digest(secret.as_bytes()));
-        let mut mac = <Hmac<Sha256> as hmac::digest::KeyInit>::new(&key.into());
+        let mut mac = Hmac::<Sha256>::new(&key.into());
         mac.update(role.label());
         mac.update(&self.0.clone().finalize());
         mac
@@ -94,9 +94,11 @@ mod tests {
     fn the_proof_is_a_plain_hmac() {
         let secret = ClusterSecret::new("s");
         let proof = Transcript::default().prove(Some(&secret), Role::Server);
-        let mut mac = Hmac::<Sha256>::new_from_slice(&Sha256::digest(b"s")).unwrap();
-        mac.update(b"strandline peer server");
-        mac.update(&Sha256::digest(b""));
-        assert_eq!(proof, <Proof>::from(mac.finalize().into_bytes()));
+        // From Python's `hmac`. The key is SHA-256 of the secret. The message is the role's label,
+        // followed by SHA-256 of the transcript.
+        assert_eq!(
+            proof.map(|byte| format!("{byte:02x}")).concat(),
+            "0ea8beec4b208a597f65e21c67861eeded3f81751552927d91091275024bf763"
+        );
     }
 }
