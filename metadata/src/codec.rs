@@ -72,7 +72,7 @@ impl Writer {
     }
 
     pub(crate) fn uvarint(&mut self, value: u64) {
-        varint::write(&mut self.out, value);
+        varint::write(value, |byte| self.out.push(byte));
     }
 
     pub(crate) fn len(&mut self, value: usize) {

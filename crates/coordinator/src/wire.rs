@@ -240,7 +240,7 @@ impl Writer {
     }
 
     fn uvarint(&mut self, value: u32) {
-        varint::write(&mut self.out, value);
+        varint::write(value, |byte| self.out.put_u8(byte));
     }
 
     /// Writes a string of at most 32767 bytes.

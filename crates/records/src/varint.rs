@@ -63,12 +63,12 @@ fn read_unsigned_long(bytes: &[u8], longest: usize) -> Result<(u64, usize), Reco
 
 /// Appends a 32-bit value.
 pub fn put_varint(out: &mut Vec<u8>, value: i32) {
-    varint::write(out, zigzag32(value));
+    varint::write(zigzag32(value), |byte| out.push(byte));
 }
 
 /// Appends a 64-bit value.
 pub fn put_varlong(out: &mut Vec<u8>, value: i64) {
-    varint::write(out, zigzag64(value));
+    varint::write(zigzag64(value), |byte| out.push(byte));
 }
 
 /// Returns the number of bytes that [`put_varint`] appends.

@@ -36,21 +36,21 @@ fn read<E>(
     }
 }
 
-/// Appends the shortest encoding of `value`.
+/// Passes the shortest encoding of `value` to `put_byte`.
 #[inline]
-pub fn write(out: &mut impl Extend<u8>, value: impl Into<u64>) {
+pub fn write(value: impl Into<u64>, mut put_byte: impl FnMut(u8)) {
     let mut value = value.into();
     while value >= 0x80 {
-        out.extend([value as u8 | 0x80]);
+        put_byte(value as u8 | 0x80);
         value >>= 7;
     }
-    out.extend([value as u8]);
+    put_byte(value as u8);
 }
 
 /// Returns the shortest encoding of `value`. Tests use it to build requests.
 pub fn varint_bytes(value: u32) -> Vec<u8> {
     let mut out = Vec::new();
-    write(&mut out, value);
+    write(value, |byte| out.push(byte));
     out
 }
 
@@ -75,7 +75,7 @@ mod tests {
     fn a_value_is_read_back_if_it_fits_the_type() {
         for value in (0..64).flat_map(|bit| [1 << bit, u64::MAX >> bit]) {
             let mut bytes = Vec::new();
-            write(&mut bytes, value);
+            write(value, |byte| bytes.push(byte));
             assert_eq!(read_u64(source(&bytes), "too long"), Ok(value));
             let narrow = u32::try_from(value).map_err(|_| "too long");
             assert_eq!(read_u32(source(&bytes), "too long"), narrow);

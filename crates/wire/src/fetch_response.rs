@@ -122,7 +122,7 @@ struct Writer {
 
 impl Writer {
     fn varint(&mut self, value: u32) {
-        varint::write(&mut self.out, value);
+        varint::write(value, |byte| self.out.put_u8(byte));
     }
 
     /// Writes the length of an array. `None` means a null array.
