@@ -70,9 +70,9 @@ impl LoadRequest<'_> {
         let was_cleaned = self.cleaned_to.is_some_and(|to| base <= to);
         let is_unflushed =
             !self.is_clean && end >= self.recovery_point && base > self.recovery_point;
-        // If the previous segment is below the log start, it is a leftover of an interrupted
-        // retention pass. The gap after it is no reason to remove later segments.
-        let is_remnant = self.log_start.is_some_and(|start| end <= start);
+        // An interrupted retention pass can leave a gap below the log start, which is no reason to
+        // remove later segments. A gap that extends past the log start lacks live records.
+        let is_remnant = self.log_start.is_some_and(|start| base <= start);
         // Compaction cannot explain a gap above the checkpointed recovery point, because the
         // cleaner writes that checkpoint before it replaces any segment.
         let may_be_cleaned = self.config.compact && !(is_unflushed && self.is_recovery_point_known);

@@ -15,7 +15,7 @@ pub(super) fn read(log: &Log) -> (History, History) {
     );
     while at < log.log_end_offset() {
         let read = log.read(at, 500, Offset::MAX, true).unwrap();
-        assert!(read.end_offset > at);
+        assert!(read.end_offset > at, "{} lacks {at}", log.partition());
         for batch in read.batches().unwrap() {
             assert!(batch.verify_crc().is_ok());
             let header = batch.header();

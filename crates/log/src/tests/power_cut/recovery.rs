@@ -149,6 +149,19 @@ fn segments_after_lost_unflushed_records_are_deleted() {
 // L-32: an incomplete deletion by retention can leave a gap.
 #[test]
 fn gap_left_by_retention_loses_nothing() {
+    assert_eq!(offsets_after_losing(&[1], 2), (2, 4));
+}
+
+// L-20: a replica that kept the later segments would never fetch the missing records.
+#[test]
+fn records_lost_at_the_log_start_end_the_log() {
+    assert_eq!(offsets_after_losing(&[1], 1), (1, 1));
+    assert_eq!(offsets_after_losing(&[1, 2], 2), (2, 2));
+}
+
+/// Writes four segments of one record each, deletes the records below `start`, and crashes. Returns
+/// the log's start and end after a recovery without the `lost` segments.
+fn offsets_after_losing(lost: &[Offset], start: Offset) -> (Offset, Offset) {
     let root = TempDir::new().unwrap();
     let dir = open(root.path());
     let (id, config) = (TopicId::random(), config("plain"));
@@ -164,14 +177,16 @@ fn gap_left_by_retention_loses_nothing() {
         }
     }
     log.set_high_watermark(4);
-    log.delete_records_to(2).unwrap();
+    log.delete_records_to(start).unwrap();
     log.persist_log_start().unwrap();
     let folder = log.folder().to_path_buf();
     drop((log, dir));
-    std::fs::remove_file(SegmentFile::Log.path(&folder, 1)).unwrap();
+    for base in lost {
+        std::fs::remove_file(SegmentFile::Log.path(&folder, *base)).unwrap();
+    }
     let dir = open(root.path());
     let log = load(&dir).remove(0);
-    assert_eq!((log.log_start_offset(), log.log_end_offset()), (2, 4));
+    (log.log_start_offset(), log.log_end_offset())
 }
 
 // L-42, L-20: cleaned segments are below the checkpointed recovery point, even after an incomplete
