@@ -43,7 +43,7 @@ pub use host::Host;
 pub use log_cleaner::CleanerThreads;
 pub use log_dirs::{LogDirs, LogDirsError};
 pub use log_settings::log_config;
-pub use partition::aborted::Aborted;
+pub use partition::aborted::{Aborted, LocalAborts};
 pub use partition::export::{Captured, CommitHold, ExportError};
 pub use partition::first_unread::FirstUnread;
 pub use partition::following::{Followed, FollowerPosition, LeaderOffsets};

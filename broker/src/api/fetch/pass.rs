@@ -166,8 +166,15 @@ async fn list_aborted_of(
         return 0;
     };
     let (from, to) = (wanted.fetch.fetch_offset, read.end_offset);
-    let listed = partition.aborted(&context.broker.io, from, to);
-    let no_records = match wait.with_timeout(context, partition, listed).await {
+    let io = &context.broker.io;
+    let listed = match partition.aborted_locally(io, from, to).await {
+        Ok(local) => {
+            wait.with_timeout(context, partition, local.complete())
+                .await
+        }
+        Err(error) => Some(Err(error)),
+    };
+    let no_records = match listed {
         Some(Ok(aborted)) => {
             read.aborted = aborted;
             return 0;

@@ -1,9 +1,13 @@
 //! Targeted tests of situations that the random histories rarely reach.
 
 use std::path::Path;
+use std::pin::pin;
+use std::sync::{Arc, mpsc};
 
 use bytes::Bytes;
+use futures::future::join_all;
 use futures::poll;
+use parking_lot::Mutex;
 use strandline_coordinator::{Producer, TransactionEnd};
 use strandline_metadata::FeatureUpdate;
 use strandline_records::{BatchBuilder, Compression};
@@ -320,6 +324,34 @@ async fn failing_cold_partition_does_not_block_later_partitions() {
         // The third partition gets only the remaining budget.
         assert_eq!(read[2].batches.len(), usize::from(whole), "{limits:?}");
     }
+}
+
+// F-31, F-60: `remote.fetch.max.wait.ms` limits only the wait for the bucket.
+#[tokio::test]
+async fn read_committed_fetch_waits_for_a_busy_disk() {
+    let world = world().await;
+    let pid = world.init(1).await;
+    let produced = world.produce_once(12, Some(1), PLAIN, batch(pid, 0));
+    assert_eq!(produced.await.0, 0);
+    assert_eq!(world.end(5, 1, pid, false).await.0, 0);
+    world.wait_until_settled().await;
+
+    let (release, gate) = mpsc::channel::<()>();
+    let gate = Arc::new(Mutex::new(gate));
+    let mut jobs = pin!(join_all((0..100).map(|_| {
+        let gate = Arc::clone(&gate);
+        world.broker().io.run(move || gate.lock().recv())
+    })));
+    assert!(poll!(&mut jobs).is_pending());
+    let mut fetch = pin!(world.fetch(PLAIN, true, 0, 1 << 20));
+    assert!(poll!(&mut fetch).is_pending());
+    world.advance(1000);
+    assert!(poll!(&mut fetch).is_pending());
+
+    drop(release);
+    let (fetched, _) = tokio::join!(fetch, jobs);
+    assert_eq!(fetched.batches.len(), 2);
+    assert_eq!(fetched.aborted, Some(vec![(pid.0, 0)]));
 }
 
 // L-30: deleted records must not reappear, so even a retry must write the checkpoint to succeed.

@@ -2,6 +2,7 @@
 //!
 //! Rules: F-31, F-33, F-34.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use strandline_env::Pool;
@@ -19,6 +20,31 @@ pub struct Aborted {
     pub producer_id: ProducerId,
 }
 
+/// The aborted transactions of a range that the local log knows. The bucket may have more.
+#[derive(Debug)]
+pub struct LocalAborts<'p> {
+    partition: &'p Partition,
+    offsets: Range<Offset>,
+    found: Vec<(Offset, ProducerId)>,
+}
+
+impl LocalAborts<'_> {
+    /// Returns the whole list. Waits only if the range starts in the bucket.
+    pub async fn complete(self) -> Result<Vec<Aborted>, PartitionError> {
+        let (Range { start, end }, mut found) = (self.offsets, self.found);
+        if start < self.partition.log.local_log_start_offset() {
+            found.extend(self.partition.aborted_in_bucket(start, end).await?);
+        }
+        found.sort_unstable();
+        found.dedup(); // some are in both tiers
+        let aborted = |(first_offset, producer_id)| Aborted {
+            first_offset,
+            producer_id,
+        };
+        Ok(found.into_iter().map(aborted).collect())
+    }
+}
+
 impl Partition {
     /// Returns the aborted transactions that overlap `[from, to)`, sorted by first offset.
     ///
@@ -30,6 +56,17 @@ impl Partition {
         from: Offset,
         to: Offset,
     ) -> Result<Vec<Aborted>, PartitionError> {
+        self.aborted_locally(io, from, to).await?.complete().await
+    }
+
+    /// Runs the local half of [`Partition::aborted`], so that the caller can limit the wait for the
+    /// bucket alone (F-60).
+    pub async fn aborted_locally(
+        self: &Arc<Self>,
+        io: &Pool,
+        from: Offset,
+        to: Offset,
+    ) -> Result<LocalAborts<'_>, PartitionError> {
         if self.remote.leadership.epoch().is_none() && to > self.log.offsets().last_stable {
             // The range came from the bucket and extends past this follower's last stable offset.
             // The follower may not know yet which transactions in the range were aborted.
@@ -37,7 +74,7 @@ impl Partition {
         }
         // Check the local log before the bucket. A segment is uploaded before it is deleted
         // locally, so this order cannot miss a segment that moves between the two checks.
-        let mut found = if self.log.may_have_aborted_from(from) {
+        let found = if self.log.may_have_aborted_from(from) {
             let partition = Arc::clone(self);
             let listed = io.run(move || partition.log.aborted_transactions(from, to));
             let listed = listed.await.map_err(|_| PartitionError::Moved)?;
@@ -46,16 +83,11 @@ impl Partition {
         } else {
             Vec::new()
         };
-        if from < self.log.local_log_start_offset() {
-            found.extend(self.aborted_in_bucket(from, to).await?);
-        }
-        found.sort_unstable();
-        found.dedup(); // some are in both tiers
-        let aborted = |(first_offset, producer_id)| Aborted {
-            first_offset,
-            producer_id,
-        };
-        Ok(found.into_iter().map(aborted).collect())
+        Ok(LocalAborts {
+            partition: self,
+            offsets: from..to,
+            found,
+        })
     }
 
     async fn aborted_in_bucket(
