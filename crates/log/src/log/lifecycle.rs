@@ -70,17 +70,26 @@ impl Log {
             self.check_open(&state)?;
             _folder = self.use_folder_locked(&mut state);
             let ends = state.segments.with_ends(self.log_end_offset());
-            let touched = ends.filter(|(s, next)| *next > from && s.base_offset < end);
+            let ends = ends.map(|(segment, next)| (segment.id(), next));
+            // A power loss can bring back a segment that retention is deleting. If its end were
+            // missing, recovery would remove the flushed segments after it.
+            let all = state.removed.not_durable.iter().copied().chain(ends);
+            let touched = all.filter(|(s, next)| *next > from && s.base_offset < end);
             touched
                 .map(|(s, next)| {
                     let is_sealed = next <= end && s.base_offset < state.writer_base;
-                    (s.id(), is_sealed.then_some(next))
+                    (s, is_sealed.then_some(next))
                 })
                 .collect()
         };
         for (segment, sealed_at) in segments {
-            match self.flush_segment(segment, sealed_at) {
-                Err(e) if e.is_not_found() => {} // deleted by retention
+            let flushed = match self.flush_segment(segment, sealed_at) {
+                // Retention has renamed the segment, but may not have flushed that change yet.
+                Err(e) if e.is_not_found() => self.names.flush_folder(&self.dir.files),
+                other => other,
+            };
+            match flushed {
+                Err(e) if e.is_not_found() => {} // the whole directory is gone
                 other => other?,
             }
         }
@@ -349,7 +358,7 @@ impl Log {
             // records below it.
             self.is_log_start_known()
         } else {
-            state.removed.not_durable > 0 || offsets.log_start > state.segments.first_base()
+            !state.removed.not_durable.is_empty() || offsets.log_start > state.segments.first_base()
         };
         let log_start = self
             .hidden_start

@@ -11,7 +11,7 @@ use crate::config::LogConfig;
 use crate::leader_epochs::LeaderEpochs;
 use crate::offsets::LogOffsets;
 use crate::producer_state::ProducerState;
-use crate::segment::Segment;
+use crate::segment::{Segment, SegmentId};
 use crate::segments::Segments;
 use crate::transaction_index::AbortedTransaction;
 
@@ -54,8 +54,8 @@ impl LogState {
 /// Segments that were removed from the log.
 #[derive(Debug, Default)]
 pub(crate) struct RemovedSegments {
-    /// Number of segments whose deletion is not durable yet.
-    pub(crate) not_durable: usize,
+    /// Segments whose deletion is not durable yet, with their end offsets.
+    pub(crate) not_durable: Vec<(SegmentId, Offset)>,
     /// Segments whose files retention failed to rename. The next pass retries them.
     pub(crate) failed_deletions: Vec<Segment>,
 }

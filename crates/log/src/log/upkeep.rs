@@ -305,8 +305,10 @@ impl Log {
         } else {
             self.raise_log_start(state, first_kept);
         }
+        let ends = state.segments.with_ends(first_kept).take(count);
+        let not_durable = &mut state.removed.not_durable;
+        not_durable.extend(ends.map(|(segment, end)| (segment.id(), end)));
         let removed = state.segments.remove_first(count);
-        state.removed.not_durable += removed.len();
         self.dir.note_change();
         removed
     }
@@ -365,15 +367,17 @@ impl Log {
             }
         }
         self.names.flush_folder(&self.dir.files)?;
+        let bases: Vec<Offset> = segments.iter().map(|s| s.base_offset).collect();
+        let is_deleted = |base| bases.binary_search(&base).is_ok();
         {
             // The deletion is durable now. Until here, the log start offset had to stay in the
             // checkpoint, because a power loss could have brought the segments back.
             let mut state = self.state.lock();
-            state.removed.not_durable -= segments.len();
+            let not_durable = &mut state.removed.not_durable;
+            not_durable.retain(|(segment, _)| !is_deleted(segment.base_offset));
             self.dir.note_change();
         }
-        let bases: Vec<Offset> = segments.iter().map(|s| s.base_offset).collect();
-        self.evict_files(|base| bases.binary_search(&base).is_ok());
+        self.evict_files(is_deleted);
         self.dir.janitor.add(Task::RemoveFiles(paths), delay_ms);
         Ok(())
     }
@@ -583,11 +587,11 @@ mod tests {
         assert_eq!(log.local_log_start_offset(), 1);
         log.delete_records_to(2).unwrap();
         assert!(log.apply_retention_to_sealed(0, None).is_err());
-        assert!(files() > 0 && log.lock_state().removed.not_durable > 0);
+        assert!(files() > 0 && !log.lock_state().removed.not_durable.is_empty());
         std::fs::remove_dir(deleted_path(path)).unwrap();
         let outcome = log.apply_retention_to_sealed(0, None).unwrap();
         assert_eq!(outcome.deleted_segments, 2);
-        assert_eq!(log.lock_state().removed.not_durable, 0);
+        assert_eq!(log.lock_state().removed.not_durable.len(), 0);
         until(|| files() == 0);
     }
 

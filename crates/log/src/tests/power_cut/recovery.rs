@@ -189,6 +189,43 @@ fn offsets_after_losing(lost: &[Offset], start: Offset) -> (Offset, Offset) {
     (log.log_start_offset(), log.log_end_offset())
 }
 
+// L-27, L-32: until its deletion is durable, a segment can come back without its unflushed end.
+#[test]
+fn flushed_records_survive_a_power_loss_during_retention() {
+    let root = TempDir::new().unwrap();
+    journal::begin(root.path());
+    let dir = open(root.path());
+    let config = LogConfig {
+        retention_bytes: 1,
+        ..config("plain")
+    };
+    let log = dir.create_log(partition("plain"), TopicId::random(), config);
+    let log = log.unwrap();
+    log.dir().janitor.stop(); // it would flush the rolled segment
+    let pair = [("k".to_owned(), "v".to_owned())];
+    log.append_as_leader(batch(&pair), 0, 0).unwrap();
+    log.roll(0).unwrap();
+    log.append_as_leader(batch(&pair), 0, 0).unwrap();
+    while log.written_end_offset() < 2 {
+        std::thread::yield_now();
+    }
+    log.set_high_watermark(2);
+    // A directory in the way stops the deletion before it renames the segment.
+    let deleted = SegmentFile::Log.path_with_suffix(log.folder(), 0, crate::log::DELETED);
+    std::fs::create_dir(deleted).unwrap();
+    assert!(log.apply_retention(0, None).is_err());
+    assert_eq!(log.log_start_offset(), 1);
+    log.flush().unwrap();
+    let ops = journal::end(root.path());
+    for seed in 0..20 {
+        let (target, mut rng) = (TempDir::new().unwrap(), Rng(seed));
+        let disk = Disk::after_cut(&ops, ops.len(), &mut |end| rng.below(end));
+        disk.write_to(root.path(), target.path()).unwrap();
+        let dir = open(target.path());
+        assert_eq!(load(&dir)[0].log_end_offset(), 2, "seed {seed}");
+    }
+}
+
 // L-42, L-20: cleaned segments are below the checkpointed recovery point, even after an incomplete
 // round.
 #[test]
