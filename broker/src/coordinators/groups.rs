@@ -17,7 +17,7 @@ use strandline_group_coordinator::{
 use strandline_hosting::Partition;
 use strandline_log::VerificationGuard;
 use strandline_metadata::{Image, Metadata};
-use strandline_types::{BrokerId, CONSUMER_OFFSETS_TOPIC, TopicName};
+use strandline_types::{BrokerId, CONSUMER_OFFSETS_TOPIC, LeaderEpoch, TopicName};
 
 use crate::coordinators::groups::cluster::ClusterView;
 use crate::coordinators::runtime::{Runtime, RuntimeContext};
@@ -225,13 +225,16 @@ impl GroupCoordinators {
     }
 
     /// Writes a transaction marker to a partition of `__consumer_offsets` that this broker leads
-    /// (T-43).
+    /// in `epoch` (T-43).
     pub(crate) async fn end_transaction(
         &self,
         index: i32,
+        epoch: LeaderEpoch,
         end: TransactionEnd,
     ) -> Result<(), AppendError> {
         let shard = self.shards.at(index);
+        // If the leadership ends after this check, the shard is unloaded and appends nothing.
+        let shard = shard.filter(|shard| shard.partition.leader_epoch() == epoch);
         let shard = shard.ok_or(AppendError::NotLeaderOrFollower)?;
         match shard
             .submit(None, |machine, id, _| machine.end_transaction(id, end))

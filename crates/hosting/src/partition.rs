@@ -242,16 +242,17 @@ impl Partition {
 
     /// Appends a validated batch without waiting for the write. See [`Partition::acknowledged`].
     pub fn append(&self, batch: Batch, now_ms: i64) -> Result<Appended, AppendError> {
-        self.append_checked(batch, AppendChecks::default(), now_ms)
+        self.append_checked(batch, self.leader_epoch(), AppendChecks::default(), now_ms)
     }
 
     fn append_checked(
         &self,
         batch: Batch,
+        epoch: LeaderEpoch,
         checks: AppendChecks,
         now_ms: i64,
     ) -> Result<Appended, AppendError> {
-        let (epoch, bytes) = (self.leader_epoch(), batch.size_in_bytes());
+        let bytes = batch.size_in_bytes();
         let appended = self.log.append_checked(batch, epoch, checks, now_ms)?;
         self.neighbours.client_load.record_append(bytes);
         if self.is_replicated() {

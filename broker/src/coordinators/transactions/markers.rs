@@ -117,19 +117,21 @@ impl MarkerWriter {
     ) -> Result<(), MarkerError> {
         let found = self.replicas.by_name(&partition.topic, partition.partition);
         let replica = found.map_err(|error| self.lookup_error(partition, error))?;
+        // The leadership can change after this check, so the append checks `epoch` again.
+        let epoch = replica.leader_epoch();
         if replica.check_epoch(leader_epoch).is_err() {
             return Err(MarkerError::NotLeader);
         }
         if partition.topic.as_str() == CONSUMER_OFFSETS_TOPIC {
             // The group coordinator must see the marker in log order (T-43).
-            let ended = self.groups.end_transaction(partition.partition, end);
+            let ended = self.groups.end_transaction(partition.partition, epoch, end);
             return ended.await.map_err(MarkerError::Append);
         }
         if !replica.has_enough_in_sync() {
             return Err(MarkerError::Append(AppendError::NotEnoughReplicas));
         }
         let appended = replica
-            .append_marker(end, self.clock.now_ms())
+            .append_marker_in(epoch, end, self.clock.now_ms())
             .map_err(|e| MarkerError::Append(append_error(e)))?;
         let committed = replica.acknowledged(&appended, RequiredAcks::All, timeout);
         committed

@@ -1,9 +1,9 @@
 //! Tests of delayed, stale and unauthorized WriteTxnMarkers requests.
 
 use bytes::Bytes;
-use strandline_coordinator::Producer;
+use strandline_coordinator::{Producer, TransactionEnd};
 use strandline_records::{BatchBuilder, Compression};
-use strandline_types::TimestampType;
+use strandline_types::{CONSUMER_OFFSETS_TOPIC, TimestampType};
 use strandline_wire::messages as m;
 use strandline_wire::messages::write_txn_markers_request::{
     WritableTxnMarker, WritableTxnMarkerTopic,
@@ -115,6 +115,29 @@ async fn marker_from_an_earlier_leader_epoch_is_rejected() {
     let written = request_marker(&world, sender(&world, 2), Some(current)).await;
     assert_eq!(written, Some(ErrorCode::None));
     assert!(!is_open(&world));
+}
+
+// T-41, T-43: the leadership changes between the check of a request and its append.
+#[tokio::test]
+async fn marker_is_appended_only_in_the_checked_leader_epoch() {
+    let world = world_of(SETUP).await;
+    world.wait_for_group_coordinator("group").await;
+    write(&world, 0);
+    let end = TransactionEnd {
+        producer: PRODUCER,
+        committed: true,
+        coordinator_epoch: 0,
+        raises_epoch: false,
+    };
+    let partition = world.partition(PLAIN);
+    let earlier = partition.leader_epoch() - 1;
+    assert!(partition.append_marker_in(earlier, end, 0).is_err());
+    assert!(is_open(&world));
+    let broker = world.broker();
+    let offsets = broker.replicas.by_name(CONSUMER_OFFSETS_TOPIC, 0).unwrap();
+    let write_in = |epoch| broker.groups.end_transaction(0, epoch, end);
+    assert!(write_in(offsets.leader_epoch() - 1).await.is_err());
+    assert_eq!(write_in(offsets.leader_epoch()).await, Ok(()));
 }
 
 // T-42

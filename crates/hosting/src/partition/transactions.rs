@@ -3,6 +3,7 @@
 use strandline_coordinator::{Producer, TransactionEnd};
 use strandline_log::{AppendChecks, AppendError, Appended, VerificationGuard, VerificationRequest};
 use strandline_records::{Batch, EndTransactionMarker};
+use strandline_types::LeaderEpoch;
 
 use crate::partition::Partition;
 
@@ -20,11 +21,21 @@ impl Partition {
             guard,
             ..AppendChecks::default()
         };
-        self.append_checked(batch, checks, now_ms)
+        self.append_checked(batch, self.leader_epoch(), checks, now_ms)
     }
 
     /// Appends a commit or abort marker, even if no transaction is open on this partition.
     pub fn append_marker(&self, end: TransactionEnd, now_ms: i64) -> Result<Appended, AppendError> {
+        self.append_marker_in(self.leader_epoch(), end, now_ms)
+    }
+
+    /// Like [`Partition::append_marker`], but fails if the leader epoch is no longer `epoch`.
+    pub fn append_marker_in(
+        &self,
+        epoch: LeaderEpoch,
+        end: TransactionEnd,
+        now_ms: i64,
+    ) -> Result<Appended, AppendError> {
         let marker = EndTransactionMarker {
             committed: end.committed,
             coordinator_epoch: end.coordinator_epoch,
@@ -34,7 +45,7 @@ impl Partition {
             marker_epoch_must_rise: end.raises_epoch,
             ..AppendChecks::default()
         };
-        self.append_checked(batch, checks, now_ms)
+        self.append_checked(batch, epoch, checks, now_ms)
     }
 
     /// Starts verifying a transaction with its coordinator. Returns a guard, which lets the append
