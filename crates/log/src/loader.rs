@@ -1,6 +1,7 @@
 //! Loads a partition directory, and recovers it after a crash (L-20…L-26).
 
 mod recover;
+mod removal;
 mod swap;
 mod tidy;
 
@@ -24,9 +25,9 @@ use crate::stop_summary::StopSummary;
 use crate::sys;
 use recover::{Checked, Recovery};
 
+pub(crate) use removal::{remove_segments, truncate_segment};
 pub(crate) use tidy::modified_ms;
 pub(crate) use tidy::names;
-pub(crate) use tidy::remove_segments;
 
 /// The inputs for loading a partition.
 pub(crate) struct LoadRequest<'r> {
@@ -74,7 +75,9 @@ impl LoadRequest<'_> {
         // remove later segments. A gap that extends past the log start lacks live records.
         let is_remnant = self.log_start.is_some_and(|start| base <= start);
         // Compaction cannot explain a gap above the checkpointed recovery point, because the
-        // cleaner writes that checkpoint before it replaces any segment.
+        // cleaner writes that checkpoint before it replaces any segment. The writer adds a log to
+        // the checkpoint before its first roll, so a log without an entry was copied here or has
+        // lost its entry.
         let may_be_cleaned = self.config.compact && !(is_unflushed && self.is_recovery_point_known);
         if was_cleaned || may_be_cleaned {
             Gap::Cleaned
@@ -90,6 +93,7 @@ impl LoadRequest<'_> {
 /// partition then goes offline.
 pub(crate) fn load(request: LoadRequest<'_>) -> Result<LogParts, LogError> {
     let folder = Arc::clone(&request.folder);
+    removal::flush_interrupted(&folder)?;
     swap::finish_swaps(&folder)?;
     let bases = tidy::segment_bases(&folder)?;
     let mut loaded = load_segments(&request, &bases)?;
@@ -99,7 +103,7 @@ pub(crate) fn load(request: LoadRequest<'_>) -> Result<LogParts, LogError> {
             partition = %request.partition, log_end = loaded.log_end, log_start = checkpointed,
             "the log ends below its start offset; replacing it with an empty log at that offset" // L-22
         );
-        tidy::remove_segments(&folder, &bases)?;
+        remove_segments(&folder, &bases)?;
         loaded = start_empty(&folder, checkpointed)?;
     } else if bases.is_empty() {
         loaded = start_empty(&folder, checkpointed)?;
@@ -237,7 +241,7 @@ impl Loading<'_> {
                     deleted_segments = self.bases.len() - at,
                     "truncated the log after its last valid batch"
                 );
-                tidy::remove_segments(&request.folder, self.bases.get(at..).unwrap_or(&[]))?;
+                remove_segments(&request.folder, self.bases.get(at..).unwrap_or(&[]))?;
                 self.was_recovered = true;
                 Ok(false)
             }

@@ -89,6 +89,8 @@ pub struct Log {
     progress: Condvar,
     on_written: RwLock<Option<Arc<OnWritten>>>,
     is_log_start_known: AtomicBool,
+    /// The recovery point checkpoint does not list this log yet.
+    is_unlisted: AtomicBool,
     hidden_start: HiddenStart,
     names: Latest<DirEntries>,
     me: Weak<Log>,
@@ -140,6 +142,7 @@ impl Log {
             progress: Condvar::new(),
             on_written: RwLock::new(None),
             is_log_start_known: AtomicBool::new(parts.is_log_start_known),
+            is_unlisted: AtomicBool::new(true),
             hidden_start: HiddenStart::new(parts.hidden_start),
             me: me.clone(),
         })

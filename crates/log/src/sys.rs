@@ -263,6 +263,8 @@ pub(crate) fn sync_folder(folder: &Path) -> Result<(), LogError> {
     let open = open_to_flush(folder).map_err(|e| LogError::io("open", folder, e))?;
     #[cfg(test)]
     let until = journal::position(folder);
+    #[cfg(test)]
+    full_disk::check_flush(&open).map_err(|e| LogError::io("flush", folder, flush_failed(e)))?;
     open.sync_all()
         .map_err(|e| LogError::io("flush", folder, flush_failed(e)))?;
     #[cfg(test)]

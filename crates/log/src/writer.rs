@@ -482,6 +482,7 @@ fn roll_files(dir: &DirShared, log: &Arc<Log>, roll: &RollItem) -> Result<(), Lo
         }
         state.writer_base
     };
+    log.list_before_roll()?;
     seal_files(log, sealed)?;
     let snapshot = SegmentFile::ProducerSnapshot.path(log.folder(), roll.base);
     sys::replace_file(&snapshot, &roll.producer_snapshot, false)?;

@@ -63,14 +63,11 @@ fn segments_after_a_corrupt_batch_are_deleted() {
     let mut fixture = filled(30);
     let bases = fixture.segment_files();
     fixture.crash();
-    // There is no checkpointed recovery point, so all segments are checked.
-    assert!(
-        !fixture
-            .temp
-            .path()
-            .join("recovery-point-offset-checkpoint")
-            .try_exists()
-            .unwrap()
+    // The first roll wrote the only checkpoint, so all segments are checked.
+    let checkpoint = fixture.temp.path().join("recovery-point-offset-checkpoint");
+    assert_eq!(
+        fs::read_to_string(checkpoint).unwrap(),
+        "0\n1\nflights 3 0\n"
     );
     let path = fixture.file(bases[1], "log");
     let mut bytes = fs::read(&path).unwrap();

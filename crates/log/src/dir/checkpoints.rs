@@ -173,6 +173,9 @@ impl DirShared {
         self.files
             .with_eviction(|| sys::replace_file(&path, text.as_bytes(), true))?;
         written.insert(checkpoint.name, found);
+        if checkpoint.name == RECOVERY_POINT.name {
+            logs.iter().for_each(|log| log.mark_listed());
+        }
         Ok(())
     }
 

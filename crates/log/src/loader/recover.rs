@@ -7,7 +7,7 @@ use std::path::Path;
 
 use strandline_types::{NO_TIMESTAMP, Offset};
 
-use super::tidy;
+use super::{removal, tidy};
 use crate::config::LogConfig;
 use crate::error::LogError;
 use crate::index::{self, Index, IndexEntry};
@@ -250,13 +250,11 @@ impl Recovery<'_> {
             }
             // Remove later segments before truncating this one. In the opposite order, a crash
             // between the two steps would leave an offset gap.
-            tidy::remove_segments(self.folder, self.later)?;
-        }
-        // Always set the length, because this also releases preallocated blocks.
-        sys::set_len(&file, segment.size).map_err(|e| LogError::io("trim", path.clone(), e))?;
-        if stop.is_some() {
-            // Otherwise, a power loss could leave the removed batches after new ones.
-            sys::sync_data(&file).map_err(|e| LogError::io("flush", path, e))?;
+            removal::remove_segments(self.folder, self.later)?;
+            removal::truncate_segment(self.folder, self.base, segment.size)?;
+        } else {
+            // This releases preallocated blocks.
+            sys::set_len(&file, segment.size).map_err(|e| LogError::io("trim", path, e))?;
         }
         segment.written_size = segment.size;
         if self.next_base.is_some() || stop.is_some() {

@@ -7,6 +7,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use strandline_types::Offset;
 
+use super::removal;
 use crate::error::LogError;
 use crate::producer_state::ProducerState;
 use crate::replay;
@@ -51,20 +52,6 @@ pub(super) fn segment_bases(folder: &Path) -> Result<Vec<Offset>, LogError> {
     Ok(bases.into_iter().collect())
 }
 
-/// Durably removes all files of the segments in `bases`, which must be ascending. Starts with the
-/// newest segment, so that a crash leaves no gap.
-pub(crate) fn remove_segments(folder: &Path, bases: &[Offset]) -> Result<(), LogError> {
-    for base in bases.iter().rev() {
-        for kind in SegmentFile::ALL {
-            sys::remove_if_exists(&kind.path(folder, *base))?;
-        }
-    }
-    if bases.is_empty() {
-        return Ok(());
-    }
-    sys::sync_folder(folder)
-}
-
 /// Returns the latest valid snapshot at or below `log_end`, with its offset. Removes snapshots
 /// above `log_end`, corrupt snapshots, and older snapshots that belong to no segment.
 pub(super) fn newest_snapshot(
@@ -75,12 +62,13 @@ pub(super) fn newest_snapshot(
     let mut newest = None;
     for offset in replay::snapshot_offsets(folder)?.into_iter().rev() {
         let is_needed = newest.is_none() || bases.binary_search(&offset).is_ok();
-        if offset > log_end || !is_needed {
+        if offset > log_end {
+            // New records will reach this offset, and the snapshot would then look valid.
+            removal::remove_snapshot(folder, offset)?;
+            continue;
+        }
+        if !is_needed {
             sys::remove_if_exists(&SegmentFile::ProducerSnapshot.path(folder, offset))?;
-            if offset > log_end {
-                // New records will reach this offset, and the snapshot would then look valid.
-                sys::sync_folder(folder)?;
-            }
             continue;
         }
         if newest.is_some() {

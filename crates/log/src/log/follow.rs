@@ -8,9 +8,6 @@
 //! New records then reuse the offsets, and may reach the disk before other changes do. So the
 //! truncation first makes lowered checkpoints and the removal of producer snapshots durable. Indexes
 //! and leader epochs need no flush, because recovery checks them against the batches.
-//!
-//! One double failure remains: a kill between a change and its flush, and then a power loss after
-//! the restart, before the kernel has written that change. Old batches or snapshots can then return.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
@@ -158,12 +155,7 @@ impl Log {
         for kind in [SegmentFile::OffsetIndex, SegmentFile::TimeIndex] {
             sys::remove_if_exists(&kind.path(&self.folder, *base))?;
         }
-        let path = SegmentFile::Log.path(&self.folder, *base);
-        let cut = sys::open(&path, true).and_then(|file| {
-            sys::set_len(&file, *position)?;
-            sys::sync_data(&file)
-        });
-        cut.map_err(|e| LogError::io("truncate", path, e))?;
+        loader::truncate_segment(&self.folder, *base, *position)?;
         let (config, cleaned_to) = {
             let state = self.state.lock();
             (state.config.clone(), state.cleaning.cleaned_to)

@@ -110,6 +110,21 @@ impl Log {
         self.dir.write_recovery_checkpoint()
     }
 
+    /// Adds a new log to the recovery point checkpoint before its first roll. Without an entry,
+    /// recovery cannot tell lost records from compacted ones (L-20). Blocks only if the roll precedes
+    /// the periodic checkpoint. A tiered log is never compacted, so it does not wait.
+    pub(crate) fn list_before_roll(&self) -> Result<(), LogError> {
+        if !self.is_unlisted.load(Ordering::Acquire) || self.state.lock().config.remote {
+            return Ok(());
+        }
+        self.persist_recovery_point()
+    }
+
+    /// Records that a roll no longer needs to write the recovery point checkpoint.
+    pub(crate) fn mark_listed(&self) {
+        self.is_unlisted.store(false, Ordering::Release);
+    }
+
     /// Returns the highest producer id below `limit` in the producer state.
     pub fn highest_producer_id(&self, limit: ProducerId) -> Option<ProducerId> {
         let state = self.state.lock();

@@ -19,7 +19,7 @@ use crate::log::{Log, marked_name};
 use crate::log_dir::folders::parse_folder_name;
 use crate::partition_metadata;
 use crate::stop_summary::StopSummary;
-use crate::sys;
+use crate::{sys, vouching};
 
 /// A partition that failed to load. Its directory is left in place.
 #[derive(Debug)]
@@ -227,7 +227,16 @@ impl LogDir {
             cleaned_to: checkpoints.cleaned_to.get(partition).copied(),
             recovered: &checkpoints.recovered,
         })?;
-        Ok(Some(Log::assemble(parts, &self.shared)))
+        let log = Log::assemble(parts, &self.shared);
+        if known_recovery_point.is_none() && log.segment_count() > 1 {
+            // The log is about to get a checkpoint entry. After the next crash, recovery would take
+            // any compaction gap above that entry for lost records.
+            if let Err(error) = log.flush() {
+                vouching::revoke(self.path())?; // the kernel may have dropped the unflushed records
+                return Err(error);
+            }
+        }
+        Ok(Some(log))
     }
 }
 

@@ -107,6 +107,9 @@ impl LogDir {
             let _ = sys::remove_dir_all(&folder);
         })?;
         let log = Log::assemble(parts, &self.shared);
+        if !must_flush {
+            log.mark_listed(); // no broker recovers this directory before the caller has closed it
+        }
         logs.insert(partition, Arc::clone(&log));
         self.shared.note_change();
         Ok(log)

@@ -148,8 +148,6 @@ impl Workload {
             rng: Rng(seed),
             values: 0,
         };
-        // Without a checkpoint entry, recovery attributes any gap in a compacted log to compaction.
-        dir_of(&workload).checkpoint().unwrap();
         workload.watch();
         workload
     }

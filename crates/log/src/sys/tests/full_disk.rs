@@ -36,6 +36,11 @@ pub(crate) fn fail_flushes_below(folder: &Path) {
     UNFLUSHED.lock().push(folder.to_path_buf());
 }
 
+/// Undoes [`fail_flushes_below`].
+pub(crate) fn allow_flushes_below(folder: &Path) {
+    UNFLUSHED.lock().retain(|failing| failing != folder);
+}
+
 /// Fails when the file cannot be flushed.
 pub(crate) fn check_flush(file: &File) -> io::Result<()> {
     let folders = UNFLUSHED.lock();

@@ -230,6 +230,16 @@ fn flushed_records_survive_a_power_loss_during_retention() {
 // round.
 #[test]
 fn compaction_gap_is_not_mistaken_for_data_loss() {
+    compaction_gap_survives_kills_without(&[CLEANED_TO]);
+}
+
+// L-42, L-20: a partition that an operator copied into the directory has no checkpoint entries either.
+#[test]
+fn compaction_gap_survives_the_loss_of_the_checkpoints() {
+    compaction_gap_survives_kills_without(&[CLEANED_TO, RECOVERY_POINT]);
+}
+
+fn compaction_gap_survives_kills_without(checkpoints: &[&str]) {
     let root = TempDir::new().unwrap();
     let dir = open(root.path());
     let (id, config) = (TopicId::random(), config("table"));
@@ -250,9 +260,36 @@ fn compaction_gap_is_not_mistaken_for_data_loss() {
     let found = read(&log).0;
     assert_eq!(found.keys().copied().collect::<Vec<_>>(), [0, 2, 3]);
     drop((logs, log, dir));
-    std::fs::remove_file(root.path().join(CLEANED_TO)).unwrap();
-    let dir = open(root.path());
-    assert!(read(&load(&dir)[0]).0 == found);
+    for name in checkpoints {
+        std::fs::remove_file(root.path().join(name)).unwrap();
+    }
+    for kills in 1..=2 {
+        let dir = open(root.path());
+        assert!(read(&load(&dir)[0]).0 == found, "after {kills} kills");
+    }
+}
+
+// L-20: the log rolls before the first periodic checkpoint.
+#[test]
+fn lost_records_of_a_new_log_are_not_mistaken_for_compaction() {
+    // The topic may become compacted only after the roll.
+    for first_config in [config("table"), config("plain")] {
+        let root = TempDir::new().unwrap();
+        let dir = open(root.path());
+        let log = dir.create_log(partition("table"), TopicId::random(), first_config);
+        let log = log.unwrap();
+        let pair = [("k".to_owned(), "v".to_owned())];
+        log.append_as_leader(batch(&pair), 0, 0).unwrap();
+        log.roll(0).unwrap();
+        log.append_as_leader(batch(&pair), 0, 0).unwrap();
+        while log.written_end_offset() < 2 {
+            std::thread::yield_now();
+        }
+        let first = SegmentFile::Log.path(log.folder(), 0);
+        drop((log, dir));
+        std::fs::write(first, []).unwrap();
+        assert_eq!(load(&open(root.path()))[0].log_end_offset(), 0);
+    }
 }
 
 fn own((offset, pair): (&Offset, &(String, String))) -> (Offset, (String, String)) {

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use super::*;
 use crate::segment::SegmentFile;
+use crate::sys::tests::full_disk::{allow_flushes_below, fail_flushes_below};
 use crate::{LeaderEpochs, producer_snapshot, sys};
 
 const OLD_PRODUCER: i64 = 7;
@@ -106,6 +107,30 @@ fn records_that_recovery_removed_do_not_return() {
     append(&log, 1, 2, NEW_PRODUCER, 1);
     let target = lose_power(root.path());
     assert_eq!(load(&open(target.path()))[0].log_end_offset(), 2);
+}
+
+#[test]
+fn records_do_not_return_after_a_kill_during_their_truncation() {
+    // The truncation either shortens the segment or removes a second one.
+    for has_rolled in [false, true] {
+        let root = TempDir::new().unwrap();
+        let (dir, log) = filled(root.path(), &[1, 1]);
+        if has_rolled {
+            log.dir().janitor.stop(); // its flush would fail before the truncation
+            log.roll(0).unwrap();
+        }
+        append(&log, 2, 1, OLD_PRODUCER, 1);
+        sys::sync_file_system(root.path()).unwrap();
+        // A failed flush stops the truncation where a kill could.
+        fail_flushes_below(log.folder());
+        log.truncate_to(1).unwrap_err();
+        allow_flushes_below(log.folder());
+        drop((log, dir));
+        let end = load(&open(root.path()))[0].log_end_offset();
+        assert_eq!(end, if has_rolled { 2 } else { 1 });
+        let target = lose_power(root.path());
+        assert_eq!(load(&open(target.path()))[0].log_end_offset(), end);
+    }
 }
 
 #[test]
