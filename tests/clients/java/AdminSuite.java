@@ -77,6 +77,7 @@ public final class AdminSuite {
         });
     }
 
+    /** Writes old records. The topic needs retention.ms=-1, or the broker rolls, uploads and deletes them during later checks. */
     private static void fill(String topic, int partition, int count) throws Exception {
         try (var producer = new KafkaProducer<>(Map.of("bootstrap.servers", bootstrap), new StringSerializer(), new StringSerializer())) {
             for (int i = 0; i < count; i++) {
@@ -217,7 +218,7 @@ public final class AdminSuite {
     }
 
     private static void partitions() throws Exception {
-        make("growing", 2, Map.of());
+        make("growing", 2, Map.of("retention.ms", "-1"));
         fill("growing", 1, 10);
         Checks.get(admin.createPartitions(Map.of("growing", NewPartitions.increaseTo(5))).all());
         Checks.eventually("five partitions", 10,
@@ -290,7 +291,7 @@ public final class AdminSuite {
     }
 
     private static void deleteTopics() throws Exception {
-        make("short-lived", 1, Map.of());
+        make("short-lived", 1, Map.of("retention.ms", "-1"));
         fill("short-lived", 0, 10);
         Uuid first = Checks.get(admin.describeTopics(List.of("short-lived")).allTopicNames()).get("short-lived").topicId();
         Checks.get(admin.deleteTopics(List.of("short-lived")).all());
