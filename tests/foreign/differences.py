@@ -31,6 +31,7 @@ EXPLAINED = {
     ],
     "kafka-python": [
         Explained(r"test_alter_replica_log_dirs", EITHER, EITHER, "the test expects the first broker to have the only replica, as with one broker"),
+        Explained(r"test_create_describe_delete_acls", "passed", EITHER, "the test lists a new ACL at once, and Kafka's broker can respond before it has applied the ACL"),
         Explained(r"test_delete_records", EITHER, EITHER, "the test expects one poll to return the responses of all three brokers"),
     ],
     "librdkafka": [
