@@ -12,7 +12,6 @@ mod browse;
 mod bucket;
 mod buffers;
 mod copy;
-mod direct;
 mod environment;
 mod error;
 mod file_reads;

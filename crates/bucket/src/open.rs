@@ -65,11 +65,8 @@ impl Bucket {
         options: BucketOptions,
         registry: &mut Registry,
     ) -> Result<Arc<Self>, OpenBucketError> {
-        let buffers = BufferPool::new(options.clock.clone());
-        let opened = open_store(url, &options, &buffers)?;
-        Ok(Arc::new(Self::from_opened(
-            opened, buffers, url, options, registry,
-        )))
+        let opened = open_store(url, &options)?;
+        Ok(Arc::new(Self::from_opened(opened, url, options, registry)))
     }
 
     /// Like [`Bucket::open`], but fails instead of creating a missing directory.
@@ -95,10 +92,7 @@ impl Bucket {
         registry: &mut Registry,
     ) -> Arc<Self> {
         let opened = Opened::with_multipart(store, Path::ROOT, StoreKind::Memory);
-        let buffers = BufferPool::new(options.clock.clone());
-        Arc::new(Self::from_opened(
-            opened, buffers, "memory:", options, registry,
-        ))
+        Arc::new(Self::from_opened(opened, "memory:", options, registry))
     }
 
     /// Creates a bucket backed by a test's own store.
@@ -111,18 +105,12 @@ impl Bucket {
             prefix: Path::ROOT,
             kind: StoreKind::Memory,
         };
-        let (buffers, registry) = (
-            BufferPool::new(options.clock.clone()),
-            &mut Registry::default(),
-        );
-        Arc::new(Self::from_opened(
-            opened, buffers, "memory:", options, registry,
-        ))
+        let registry = &mut Registry::default();
+        Arc::new(Self::from_opened(opened, "memory:", options, registry))
     }
 
     fn from_opened(
         opened: Opened,
-        buffers: BufferPool,
         url: &str,
         options: BucketOptions,
         registry: &mut Registry,
@@ -141,7 +129,7 @@ impl Bucket {
             probes: InFlight::new(2, options.clock.clone()),
             writes: InFlight::new(options.max_concurrent_writes, options.clock.clone()),
             multipart_concurrency: options.multipart_concurrency.max(1),
-            buffers,
+            buffers: BufferPool::new(options.clock.clone()),
             clock: options.clock,
             latency: parking_lot::Mutex::default(),
             background: match opened.kind {
@@ -177,11 +165,7 @@ impl Opened {
     }
 }
 
-fn open_store(
-    url: &str,
-    options: &BucketOptions,
-    buffers: &BufferPool,
-) -> Result<Opened, OpenBucketError> {
+fn open_store(url: &str, options: &BucketOptions) -> Result<Opened, OpenBucketError> {
     let wrong = |why| OpenBucketError::Url {
         url: url.to_owned(),
         why,
@@ -201,14 +185,10 @@ fn open_store(
             prefix: Path::ROOT,
             kind: StoreKind::LocalDirectory,
         }),
-        "s3" => open_remote(url, rest, StoreKind::S3, |name| {
-            s3::open(name, options, buffers)
-        }),
-        "gs" => open_remote(url, rest, StoreKind::Gcs, |name| {
-            gcs::open(name, options, buffers)
-        }),
+        "s3" => open_remote(url, rest, StoreKind::S3, |name| s3::open(name, options)),
+        "gs" => open_remote(url, rest, StoreKind::Gcs, |name| gcs::open(name, options)),
         "az" => open_remote(url, rest, StoreKind::Azure, |name| {
-            azure::open(name, options, buffers)
+            azure::open(name, options)
         }),
         _ => Err(wrong("its scheme is unknown")),
     }

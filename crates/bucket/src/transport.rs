@@ -17,8 +17,6 @@ use object_store::{ClientConfigKey, ClientOptions, RetryConfig};
 use quick_xml::events::Event;
 use strandline_env::Clock;
 
-use crate::buffers::BufferPool;
-use crate::direct::DirectConnector;
 use crate::options::BucketOptions;
 
 /// The timeout of one page, for listings that fetch many pages in one attempt.
@@ -35,11 +33,7 @@ pub(crate) struct Transport {
 
 impl Transport {
     /// Creates the client for the store at `endpoint`.
-    pub(crate) fn new(
-        endpoint: &str,
-        settings: &BucketOptions,
-        buffers: &BufferPool,
-    ) -> object_store::Result<Self> {
+    pub(crate) fn new(endpoint: &str, settings: &BucketOptions) -> object_store::Result<Self> {
         if endpoint.contains(['@', '?']) {
             // Errors of the HTTP library would show these parts of the URL.
             return Err(failure(
@@ -64,12 +58,7 @@ impl Transport {
                 .with_proxy_excludes(direct.trim_end_matches(','));
         }
         let clock = settings.clock.clone();
-        let inner = if is_plain && settings.proxy.is_none() {
-            let (pool, clock) = (buffers.clone(), clock.clone());
-            DirectConnector { pool, clock }.connect(&options)?
-        } else {
-            ReqwestConnector::default().connect(&options)?
-        };
+        let inner = ReqwestConnector::default().connect(&options)?;
         let client = HttpClient::new(CheckedResponses { inner, clock });
         Ok(Self { client, options })
     }

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use object_store::azure::{AzureConfigKey as Key, MicrosoftAzure, MicrosoftAzureBuilder};
 
 use super::encryption::with_upload_header;
-use crate::buffers::BufferPool;
 use crate::environment::Environment;
 use crate::options::BucketOptions;
 use crate::rest::{Rest, Signer};
@@ -17,7 +16,6 @@ const NO_ACCOUNT: &str =
 pub(super) fn open(
     container: &str,
     options: &BucketOptions,
-    buffers: &BufferPool,
 ) -> object_store::Result<(MicrosoftAzure, Rest)> {
     let (azure, env) = (&options.azure, &options.environment);
     let builder = from_environment(env);
@@ -31,7 +29,7 @@ pub(super) fn open(
         .unwrap_or_else(|| format!("https://{account}.blob.{suffix}"));
     let endpoint = endpoint.trim_end_matches('/');
     let bucket_url = format!("{endpoint}/{container}");
-    let transport = Transport::new(&bucket_url, options, buffers)?;
+    let transport = Transport::new(&bucket_url, options)?;
     let builder = builder
         .with_account(&account)
         .with_container_name(container)

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use object_store::gcp::{GoogleCloudStorage, GoogleCloudStorageBuilder};
 
 use super::encryption::with_upload_header;
-use crate::buffers::BufferPool;
 use crate::options::BucketOptions;
 use crate::rest::{Rest, Signer};
 use crate::transport::{Transport, no_retries};
@@ -13,14 +12,13 @@ use crate::transport::{Transport, no_retries};
 pub(super) fn open(
     bucket: &str,
     options: &BucketOptions,
-    buffers: &BufferPool,
 ) -> object_store::Result<(GoogleCloudStorage, Rest)> {
     let endpoint = options.gcs.endpoint.as_deref();
     let endpoint = endpoint
         .unwrap_or("https://storage.googleapis.com")
         .trim_end_matches('/');
     let bucket_url = format!("{endpoint}/{bucket}");
-    let transport = Transport::new(&bucket_url, options, buffers)?;
+    let transport = Transport::new(&bucket_url, options)?;
     let mut builder = GoogleCloudStorageBuilder::new();
     for (key, value) in options.environment.settings("GOOGLE_") {
         builder = builder.with_config(key, value);

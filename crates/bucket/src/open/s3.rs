@@ -5,7 +5,6 @@ use std::sync::Arc;
 use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey};
 
 use super::signing::YieldingHashes;
-use crate::buffers::BufferPool;
 use crate::environment::Environment;
 use crate::options::{BucketOptions, ServerSideEncryption};
 use crate::profile::{self, Profile};
@@ -15,7 +14,6 @@ use crate::transport::{Transport, failure, no_retries};
 pub(super) fn open(
     bucket: &str,
     options: &BucketOptions,
-    buffers: &BufferPool,
 ) -> object_store::Result<(AmazonS3, Rest)> {
     let (s3, env) = (&options.s3, &options.environment);
     let profile = profile::load(|name| env.get(name));
@@ -35,7 +33,7 @@ pub(super) fn open(
     } else {
         format!("{endpoint}/{bucket}")
     };
-    let transport = Transport::new(&bucket_url, options, buffers)?;
+    let transport = Transport::new(&bucket_url, options)?;
     let builder = with_credentials(env, profile)?;
     let builder = match &s3.server_side_encryption {
         ServerSideEncryption::None => builder,
