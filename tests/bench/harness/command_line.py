@@ -25,7 +25,7 @@ def options(words):
     parser.add_argument("--rounds", type=int, help="runs per broker (default: 1, or 3 with --against)")
     parser.add_argument("--smoke", action="store_true", help="run every scenario with tiny sizes to check that it works; takes about two minutes")
     parser.add_argument("--json", type=Path, metavar="FILE", help="write all results and the summary to this file")
-    parser.add_argument("--record", action="store_true", help="add the run to docs/benchmarks/")
+    parser.add_argument("--record", action="store_true", help="replace the run in docs/benchmarks/runs/ with this one; use it with --all --against kafka")
     parser.add_argument("--dir", type=Path, default=ROOT / "target", help="directory for broker data, on the device to measure (default: target/)")
     parser.add_argument("--warm-mb", type=int, help="MB of warm-up traffic for each new broker (default: 1000)")
     parser.add_argument("--hot-mb", type=int, help="MB moved in one hot measurement (default: 1000)")

@@ -1,4 +1,4 @@
-"""The performance goals from the project's issues. Do not remove a goal because it is missed."""
+"""The performance goals. Do not remove a goal because it is missed."""
 
 from dataclasses import dataclass
 
