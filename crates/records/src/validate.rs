@@ -1,5 +1,5 @@
 //! Validates and corrects a producer's batch before the leader appends it (P-5, P-20…P-22,
-//! P-24…P-36, P-42). A batch is accepted or rejected as a whole.
+//! P-24…P-35, P-42). A batch is accepted or rejected as a whole.
 //!
 //! The log checks sequences, transactions and the segment size, because it holds that state.
 #![cfg_attr(not(test), deny(clippy::indexing_slicing))]

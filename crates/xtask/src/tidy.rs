@@ -1,12 +1,12 @@
-//! Fast checks of the project's style rules; see docs/STYLE.md.
+//! Fast checks of the project's style rules; see CONTRIBUTING.md.
 
 mod cycles;
 mod english;
 mod files;
 mod finding;
 mod imports;
-mod index;
 mod merges;
+mod rules;
 mod words;
 
 use crate::run::{Failure, root, say};
@@ -15,7 +15,7 @@ use crate::run::{Failure, root, say};
 pub(crate) fn run() -> Result<(), Failure> {
     let all = files::all(&root())?;
     let mut findings = merges::check(&all);
-    findings.extend(index::check(&all));
+    findings.extend(rules::check(&all));
     findings.extend(english::check(&all));
     let sources: Vec<_> = all.into_iter().filter(|f| f.is_rust()).collect();
     findings.extend(files::check(&sources));
@@ -29,11 +29,4 @@ pub(crate) fn run() -> Result<(), Failure> {
         return Ok(());
     }
     Err(Failure(format!("tidy found {} problems", findings.len())))
-}
-
-/// Writes the page that lists every source file.
-pub(crate) fn write_index() -> Result<(), Failure> {
-    let page = index::render(&files::all(&root())?);
-    std::fs::write(root().join(index::PAGE), page)
-        .map_err(|e| Failure(format!("write {}: {e}", index::PAGE)))
 }

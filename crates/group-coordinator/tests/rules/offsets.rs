@@ -36,7 +36,7 @@ fn fetch_without_a_commit_returns_minus_one() {
     assert_eq!(harness.fetch("u", 3), absent);
 }
 
-// T-32: if a commit lists a partition twice, the last offset wins, also after a failover.
+// G-53: if a commit lists a partition twice, the last offset wins, also after a failover.
 #[test]
 fn last_offset_wins_for_a_duplicate_partition() {
     let mut harness = Harness::new();

@@ -10,8 +10,8 @@ const HEADING: &str = "## Words to avoid";
 const EXTENSIONS: [&str; 10] = [
     "rs", "md", "py", "java", "go", "js", "c", "sh", "toml", "service",
 ];
-/// Paths that are not checked: recorded benchmark output, and this file.
-const EXEMPT_PATHS: [&str; 2] = ["docs/benchmarks/runs/", "crates/xtask/src/tidy/english.rs"];
+/// This file is not checked, because its tests use the words.
+const EXEMPT_PATH: &str = "crates/xtask/src/tidy/english.rs";
 /// Lines with these texts are not checked. They quote a Kafka setting and a published test vector.
 const EXEMPT_TEXTS: [&str; 2] = ["allow.everyone.if", "Nobody inspects the spammish"];
 /// "behind" is allowed after these words, as in "falls behind".
@@ -51,8 +51,7 @@ pub(crate) fn check(files: &[Source]) -> Vec<Finding> {
 
 fn is_checked(file: &Source) -> bool {
     let extension = file.path.extension().unwrap_or_default();
-    EXTENSIONS.iter().any(|known| extension == *known)
-        && !EXEMPT_PATHS.iter().any(|path| file.path.starts_with(path))
+    EXTENSIONS.iter().any(|known| extension == *known) && !file.path.starts_with(EXEMPT_PATH)
 }
 
 fn rules(glossary: &str) -> Vec<Rule<'_>> {
