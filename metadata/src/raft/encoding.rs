@@ -159,7 +159,9 @@ fn decode_membership(from: &mut Reader<'_>) -> Result<Membership, DecodeError> {
         let id = from.uvarint()?;
         nodes.insert(id, BasicNode::new(from.str()?));
     }
-    Membership::new(configs, nodes).map_err(|_| DecodeError::Value {
+    let has_voters = configs.iter().all(|config| !config.is_empty());
+    let membership = Membership::new(configs, nodes).ok().filter(|_| has_voters);
+    membership.ok_or(DecodeError::Value {
         what: "a membership without voters or addresses",
         value: 0,
     })

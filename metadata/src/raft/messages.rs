@@ -4,7 +4,7 @@
 //! replaced, and can then reject requests that were meant for its old id.
 
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, TransferLeaderError, TransferLeaderRequest,
+    AppendEntriesRequest, AppendError, AppendResult, TransferLeaderError, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 
@@ -16,7 +16,6 @@ use crate::raft::encoding::{
 use crate::raft::types::{LogId, SnapshotMeta, TypeConfig, Vote};
 
 type Append = AppendEntriesRequest<TypeConfig>;
-type Appended = AppendEntriesResponse<TypeConfig>;
 
 /// A request from one voter to another.
 #[derive(Debug)]
@@ -24,13 +23,57 @@ pub(crate) enum RaftRequest {
     /// Replicates the leader's entries. A request without entries is a heartbeat.
     Append(Append),
     /// Requests a vote for a candidate.
-    Vote(VoteRequest<TypeConfig>),
+    Vote(Candidacy),
     /// Checks whether the sender would win an election.
-    PreVote(VoteRequest<TypeConfig>),
+    PreVote(Candidacy),
     /// A part of the leader's snapshot.
     Snapshot(SnapshotPart),
     /// Transfers the leadership to another voter.
     TransferLeader(TransferLeaderRequest<TypeConfig>),
+}
+
+/// The fields of a vote or pre-vote request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Candidacy {
+    /// The candidate and its new term.
+    pub(crate) vote: Vote,
+    /// The id of the candidate's last entry.
+    pub(crate) last_log_id: Option<LogId>,
+    /// Whether the leader of the previous term handed over or exited, which ends its lease.
+    pub(crate) is_transfer: bool,
+}
+
+impl Candidacy {
+    pub(crate) fn new(request: &VoteRequest<TypeConfig>) -> Self {
+        Self {
+            vote: request.vote,
+            last_log_id: request.last_log_id,
+            is_transfer: request.leadership_transfer_from.is_some(),
+        }
+    }
+
+    /// Returns openraft's request for a receiver whose vote is `ours`.
+    ///
+    /// openraft ignores a lease only if the request names its leader, and the message names none.
+    /// A transfer therefore applies to any leader before the candidate's term. A leader that was
+    /// elected since the transfer keeps its lease.
+    pub(crate) fn into_request(self, ours: Vote) -> VoteRequest<TypeConfig> {
+        let ends_lease = self.is_transfer && ours.leader_id.term < self.vote.leader_id.term;
+        VoteRequest {
+            vote: self.vote,
+            last_log_id: self.last_log_id,
+            leadership_transfer_from: ends_lease.then_some(ours),
+        }
+    }
+
+    /// Returns `true` if the candidate is the leader in `ours` and has given up that term.
+    ///
+    /// A higher term is no proof, because a candidate can send a pre-vote for the next term and
+    /// then win the current one. Its last entry shows that it sent the request after it had led.
+    pub(crate) fn is_former_leader(&self, ours: Vote) -> bool {
+        let has_led = self.last_log_id.map(|id| id.leader_id) == Some(ours.leader_id);
+        has_led && self.vote.leader_id.node_id == ours.leader_id.node_id
+    }
 }
 
 /// A part of a snapshot file. Parts arrive in order; the last one installs the snapshot.
@@ -62,6 +105,49 @@ pub(crate) enum RaftReply {
     Transferred(TransferLeaderResponse<TypeConfig>),
     /// The request was rejected for the given reason.
     Refused(String),
+}
+
+/// The result of an append, relative to its request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Appended {
+    /// All entries are durable.
+    Success,
+    /// The entries up to and including this one are durable.
+    PartialSuccess(Option<LogId>),
+    /// The receiver lacks the entry that precedes the request's entries.
+    Conflict,
+    /// The receiver has a higher vote than the sender.
+    HigherVote(Vote),
+}
+
+impl Appended {
+    /// Converts openraft's result for a request that ends with the entry `last`.
+    pub(crate) fn new(result: &AppendResult<TypeConfig>, last: Option<LogId>) -> Self {
+        match *result {
+            Ok(matched) if matched == last => Self::Success,
+            Ok(matched) => Self::PartialSuccess(matched),
+            Err(AppendError::Conflict { .. }) => Self::Conflict,
+            Err(AppendError::HigherVote(vote)) => Self::HigherVote(vote),
+        }
+    }
+
+    /// Returns openraft's result for a request with the entries after `prev` up to `last`, or
+    /// `None` if that request cannot have this result.
+    pub(crate) fn into_result(
+        self,
+        prev: Option<LogId>,
+        last: Option<LogId>,
+    ) -> Option<AppendResult<TypeConfig>> {
+        match self {
+            Self::Success => Some(Ok(last)),
+            Self::PartialSuccess(matched) => {
+                (prev..=last).contains(&matched).then_some(Ok(matched))
+            }
+            // Without a hint, the leader finds the last common entry by binary search.
+            Self::Conflict => prev.map(|log_id| Err(AppendError::Conflict { log_id, hint: None })),
+            Self::HigherVote(vote) => Some(Err(AppendError::HigherVote(vote))),
+        }
+    }
 }
 
 const APPEND: u8 = 1;
@@ -175,16 +261,18 @@ fn read_append(from: &mut Reader<'_>) -> Result<Append, DecodeError> {
     })
 }
 
-fn write_vote_request(request: &VoteRequest<TypeConfig>, out: &mut Writer) {
+fn write_vote_request(request: &Candidacy, out: &mut Writer) {
     write_vote(&request.vote, out);
     encode_opt_log_id(request.last_log_id.as_ref(), out);
-    out.bool(request.leadership_transfer);
+    out.bool(request.is_transfer);
 }
 
-fn read_vote_request(from: &mut Reader<'_>) -> Result<VoteRequest<TypeConfig>, DecodeError> {
-    let mut request = VoteRequest::new(read_vote(from)?, decode_opt_log_id(from)?);
-    request.leadership_transfer = from.bool()?;
-    Ok(request)
+fn read_vote_request(from: &mut Reader<'_>) -> Result<Candidacy, DecodeError> {
+    Ok(Candidacy {
+        vote: read_vote(from)?,
+        last_log_id: decode_opt_log_id(from)?,
+        is_transfer: from.bool()?,
+    })
 }
 
 pub(crate) fn encode_reply(reply: &RaftReply, out: &mut Writer) {
@@ -192,13 +280,13 @@ pub(crate) fn encode_reply(reply: &RaftReply, out: &mut Writer) {
         RaftReply::Appended(reply) => {
             out.u8(APPEND);
             match reply {
-                AppendEntriesResponse::Success => out.u8(SUCCESS),
-                AppendEntriesResponse::PartialSuccess(last) => {
+                Appended::Success => out.u8(SUCCESS),
+                Appended::PartialSuccess(last) => {
                     out.u8(PARTIAL);
                     encode_opt_log_id(last.as_ref(), out);
                 }
-                AppendEntriesResponse::Conflict => out.u8(CONFLICT),
-                AppendEntriesResponse::HigherVote(vote) => {
+                Appended::Conflict => out.u8(CONFLICT),
+                Appended::HigherVote(vote) => {
                     out.u8(HIGHER_VOTE);
                     write_vote(vote, out);
                 }
@@ -240,10 +328,10 @@ pub(crate) fn encode_reply(reply: &RaftReply, out: &mut Writer) {
 pub(crate) fn decode_reply(mut from: Reader<'_>) -> Result<RaftReply, DecodeError> {
     let reply = match from.u8()? {
         APPEND => RaftReply::Appended(match from.u8()? {
-            SUCCESS => AppendEntriesResponse::Success,
-            PARTIAL => AppendEntriesResponse::PartialSuccess(decode_opt_log_id(&mut from)?),
-            CONFLICT => AppendEntriesResponse::Conflict,
-            HIGHER_VOTE => AppendEntriesResponse::HigherVote(read_vote(&mut from)?),
+            SUCCESS => Appended::Success,
+            PARTIAL => Appended::PartialSuccess(decode_opt_log_id(&mut from)?),
+            CONFLICT => Appended::Conflict,
+            HIGHER_VOTE => Appended::HigherVote(read_vote(&mut from)?),
             value => return Err(unknown("the result of an append", value)),
         }),
         VOTE => {

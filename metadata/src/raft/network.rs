@@ -2,7 +2,7 @@
 //! listeners.
 //!
 //! **Retries.** openraft retries failed requests. Its receiving side tolerates duplicate and late
-//! requests.
+//! requests. It never cancels a slow request, so every call here has a timeout.
 
 use std::future::Future;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use bytes::Bytes;
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::RPCOption;
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{BasicNode, RaftNetworkFactory, RaftNetworkV2};
@@ -19,7 +19,9 @@ use strandline_peer::{PeerClient, PeerError};
 
 use crate::codec::Reader;
 use crate::peers::{Peers, RAFT};
-use crate::raft::messages::{RaftReply, RaftRequest, SnapshotPart, decode_reply, encode_request};
+use crate::raft::messages::{
+    Candidacy, RaftReply, RaftRequest, SnapshotPart, decode_reply, encode_request,
+};
 use crate::raft::snapshot::SnapshotFile;
 use crate::raft::types::{TypeConfig, Vote};
 
@@ -116,9 +118,12 @@ impl RaftNetworkV2<TypeConfig> for VoterConnection {
         &mut self,
         rpc: AppendEntriesRequest<TypeConfig>,
         _option: RPCOption,
-    ) -> RpcResult<AppendEntriesResponse<TypeConfig>> {
+    ) -> RpcResult<AppendResult<TypeConfig>> {
+        let (prev, last) = (rpc.prev_log_id, rpc.last_log_id());
         match self.call(&RaftRequest::Append(rpc), APPEND_TIMEOUT).await? {
-            RaftReply::Appended(reply) => Ok(reply),
+            RaftReply::Appended(reply) => reply
+                .into_result(prev, last)
+                .ok_or_else(|| unexpected(&RaftReply::Appended(reply))),
             other => Err(unexpected(&other)),
         }
     }
@@ -129,7 +134,7 @@ impl RaftNetworkV2<TypeConfig> for VoterConnection {
         option: RPCOption,
     ) -> RpcResult<VoteResponse<TypeConfig>> {
         match self
-            .call(&RaftRequest::Vote(rpc), option.soft_ttl())
+            .call(&RaftRequest::Vote(Candidacy::new(&rpc)), option.soft_ttl())
             .await?
         {
             RaftReply::Voted(reply) => Ok(reply),
@@ -142,7 +147,7 @@ impl RaftNetworkV2<TypeConfig> for VoterConnection {
         rpc: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> RpcResult<VoteResponse<TypeConfig>> {
-        let request = RaftRequest::PreVote(rpc);
+        let request = RaftRequest::PreVote(Candidacy::new(&rpc));
         match self.call(&request, option.soft_ttl()).await? {
             RaftReply::Voted(reply) => Ok(reply),
             other => Err(unexpected(&other)),

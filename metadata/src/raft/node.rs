@@ -142,6 +142,7 @@ impl RaftNode {
     /// CPU while idle.
     pub(crate) fn enable_timers(&self) {
         self.raft.runtime_config().tick(true);
+        self.raft.runtime_config().elect(true);
     }
 
     /// Returns the index of the last entry in the log.
@@ -358,11 +359,11 @@ fn config(snapshot_entries: u64) -> Result<Arc<Config>, OpenError> {
         election_timeout_max: 1000,
         install_snapshot_timeout: 10_000,
         enable_pre_vote: Some(true),
-        // `RaftNode::enable_timers` enables the ticks.
+        // `RaftNode::enable_timers` enables heartbeats and elections. Until then the node must not
+        // start an election, because its log may be an outdated copy.
         enable_tick: false,
-        // A restarted leader must win a new election. A leader replicates entries before syncing
-        // them, so a crash can erase entries that its followers have. If it kept its term, it could
-        // then write different entries with the same index and term.
+        enable_elect: false,
+        // Otherwise a restarted leader would start an election despite `enable_elect`.
         enable_leader_restore: Some(false),
         snapshot_policy: SnapshotPolicy::LogsSinceLast(snapshot_entries),
         max_in_snapshot_log_to_keep: 1000.min(snapshot_entries),
@@ -375,3 +376,6 @@ fn config(snapshot_entries: u64) -> Result<Arc<Config>, OpenError> {
 pub(super) fn failed(error: impl std::fmt::Display) -> OpenError {
     OpenError::Raft(error.to_string())
 }
+
+#[cfg(test)]
+mod tests;

@@ -12,11 +12,14 @@ use std::time::Instant;
 use openraft::Raft;
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::Fatal;
+use openraft::raft::TransferLeaderRequest;
 use strandline_env::Clock;
 use tokio::sync::Mutex;
 
 use crate::codec::{Reader, Writer};
-use crate::raft::messages::{RaftReply, RaftRequest, SnapshotPart, decode_request, encode_reply};
+use crate::raft::messages::{
+    Appended, RaftReply, RaftRequest, SnapshotPart, decode_request, encode_reply,
+};
 use crate::raft::snapshot::{self, SnapshotFile};
 use crate::raft::state_machine::StateMachine;
 use crate::raft::types::{SnapshotMeta, TypeConfig, Vote};
@@ -95,12 +98,23 @@ impl Receiver {
         Ok(match request {
             RaftRequest::Append(request) => {
                 *self.heard.lock() = Some((request.vote.leader_id.node_id, self.clock.instant()));
-                RaftReply::Appended(self.raft.append_entries(request).await.map_err(fatal)?)
+                let last = request.last_log_id();
+                let result = self.raft.append_entries(request).await.map_err(fatal)?;
+                RaftReply::Appended(Appended::new(&result, last))
             }
-            RaftRequest::Vote(request) => {
+            RaftRequest::Vote(candidacy) => {
+                let request = candidacy.into_request(self.vote());
                 RaftReply::Voted(self.raft.vote(request).await.map_err(fatal)?)
             }
-            RaftRequest::PreVote(request) => {
+            RaftRequest::PreVote(candidacy) => {
+                let ours = self.vote();
+                // A restarted voter renews its leader's lease. If the leader restarted too, end
+                // that lease, or it would delay the election. openraft does so only for votes.
+                if candidacy.is_former_leader(ours) && ours.leader_id.node_id != self.id {
+                    let transfer = TransferLeaderRequest::new(ours, ours.leader_id.node_id, None);
+                    let _ = self.raft.handle_transfer_leader(transfer).await?;
+                }
+                let request = candidacy.into_request(ours);
                 RaftReply::Voted(self.raft.pre_vote(request).await.map_err(fatal)?)
             }
             RaftRequest::TransferLeader(request) => {
@@ -113,6 +127,10 @@ impl Receiver {
         })
     }
 
+    fn vote(&self) -> Vote {
+        self.raft.metrics().borrow_watched().vote
+    }
+
     /// Stores a snapshot part and installs the snapshot after the last part. Returns this node's
     /// vote.
     async fn receive_part(
@@ -120,7 +138,7 @@ impl Receiver {
         part: SnapshotPart,
     ) -> Result<io::Result<Vote>, Fatal<TypeConfig>> {
         let mut incoming = self.incoming.lock().await;
-        let ours = self.raft.metrics().borrow_watched().vote;
+        let ours = self.vote();
         if ours > part.vote {
             return Ok(Ok(ours));
         }

@@ -1,36 +1,16 @@
 //! The openraft type configuration and its type aliases.
 
-// openraft's macro uses a deprecated re-export of the runtime.
-#![allow(deprecated)]
-
 use std::fmt;
 
-use serde::{Deserialize, Serialize};
-
-use crate::codec::DecodeError;
-use crate::record::{Record, decode_records, encode_records};
+use crate::record::Record;
 
 /// Records that are committed together or not at all.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(try_from = "Vec<u8>", into = "Vec<u8>")]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct RecordBatch(pub(crate) Vec<Record>);
 
 impl fmt::Display for RecordBatch {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} records", self.0.len())
-    }
-}
-
-impl TryFrom<Vec<u8>> for RecordBatch {
-    type Error = DecodeError;
-    fn try_from(bytes: Vec<u8>) -> Result<Self, DecodeError> {
-        decode_records(&bytes).map(Self)
-    }
-}
-
-impl From<RecordBatch> for Vec<u8> {
-    fn from(batch: RecordBatch) -> Self {
-        encode_records(&batch.0)
     }
 }
 
@@ -43,6 +23,7 @@ openraft::declare_raft_types!(
     pub(crate) TypeConfig:
         D = RecordBatch,
         R = Applied,
+        AsyncRuntime = openraft_rt_tokio::TokioRuntime,
 );
 
 pub(crate) type LogId = openraft::type_config::alias::LogIdOf<TypeConfig>;

@@ -15,8 +15,8 @@ use openraft::{BasicNode, ChangeMembers, RaftMetrics};
 use strandline_peer::Reachability;
 
 use crate::error::RequestError;
-use crate::raft::RaftNode;
 use crate::raft::types::{Membership, TypeConfig};
+use crate::raft::{Leadership, RaftNode};
 
 /// A learner can be promoted if it lags by at most this many entries.
 const MAX_LEARNER_LAG: u64 = 100;
@@ -174,20 +174,22 @@ impl RaftNode {
                 let metrics = self.raft.metrics().borrow_watched().clone();
                 let membership = metrics.membership_config.membership();
                 let leads = metrics.current_leader == Some(metrics.id);
-                let is_settled = membership.learner_ids().next().is_none()
+                let is_settled = membership.non_write_voter_ids().next().is_none()
                     && membership.get_joint_config().len() < 2;
                 if !leads || is_settled {
                     self.leader_or_members_changed(&metrics).await;
                     continue;
                 }
-                let ready = membership.learner_ids().filter(|id| {
+                let ready = membership.non_write_voter_ids().filter(|id| {
                     matched(&metrics, *id).is_some_and(|index| {
                         index + MAX_LEARNER_LAG >= metrics.last_log_index.unwrap_or_default()
                     })
                 });
                 // A running change takes its own second step, and would fail if this task took it.
                 let is_changing = self.member_changes.try_lock().is_err();
-                if !is_changing && let Some(voters) = next_voters(membership, &ready.collect()) {
+                // openraft rejects changes until the leader's first entry is committed.
+                let may_change = !is_changing && matches!(self.leadership(), Leadership::Here(_));
+                if may_change && let Some(voters) = next_voters(membership, &ready.collect()) {
                     tracing::info!(?voters, "changing the voters of the metadata quorum");
                     let change = ChangeMembers::ReplaceAllVoters(voters);
                     if let Err(error) = self.change_members(change, false).await {
