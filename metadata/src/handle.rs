@@ -5,6 +5,7 @@ mod membership;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use futures::future::BoxFuture;
 use strandline_types::{Acl, BrokerId, ProducerId, TopicId};
 use tokio::sync::watch;
 use uuid::Uuid;
@@ -53,7 +54,7 @@ impl Metadata {
     /// Returns once this node is the leader and has applied all committed entries. Must be called
     /// within a tokio runtime, which then runs the quorum.
     pub async fn open(options: MetadataOptions) -> Result<Self, OpenError> {
-        Self::start(options, None).await
+        Self::start_boxed(options, None).await
     }
 
     /// Like [`Self::open`], but forms or joins a quorum with other nodes. Waits for those nodes
@@ -62,7 +63,15 @@ impl Metadata {
         options: MetadataOptions,
         cluster: ClusterOptions,
     ) -> Result<Self, OpenError> {
-        Self::start(options, Some(cluster)).await
+        Self::start_boxed(options, Some(cluster)).await
+    }
+
+    /// The box keeps openraft's generic code in this crate, and out of the caller's.
+    fn start_boxed(
+        options: MetadataOptions,
+        cluster: Option<ClusterOptions>,
+    ) -> BoxFuture<'static, Result<Self, OpenError>> {
+        Box::pin(Self::start(options, cluster))
     }
 
     async fn start(

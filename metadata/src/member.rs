@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use futures::future::BoxFuture;
 use strandline_types::BrokerId;
 use tokio::sync::watch;
 
@@ -11,7 +12,9 @@ use crate::image::Image;
 use crate::observer::Observer;
 use crate::quorum::Quorum;
 use crate::raft::{Leadership, QuorumState};
-use crate::requests::Request;
+use crate::requests::{AnyReply, AnyRequest, Request};
+
+type PendingReply<'a> = BoxFuture<'a, Result<AnyReply, RequestError>>;
 
 /// This node's role in the quorum.
 #[derive(Debug)]
@@ -41,9 +44,15 @@ impl Member {
 
     /// Submits a request to the leader and waits until the local image contains the result.
     pub(crate) async fn submit<R: Request>(&self, request: R) -> Result<R::Reply, RequestError> {
+        reply_to::<R>(self.submit_any(request.into_any()).await?)
+    }
+
+    /// The box keeps the quorum's code in this crate. Each caller's crate would compile the body of
+    /// an `async fn` again.
+    fn submit_any(&self, request: AnyRequest) -> PendingReply<'_> {
         match self {
-            Self::Voter(quorum) => quorum.submit(request).await,
-            Self::Observer(observer) => observer.submit(request).await,
+            Self::Voter(quorum) => Box::pin(quorum.submit(request)),
+            Self::Observer(observer) => Box::pin(observer.submit(request)),
         }
     }
 
@@ -52,9 +61,13 @@ impl Member {
         &self,
         request: R,
     ) -> Result<R::Reply, RequestError> {
+        reply_to::<R>(self.submit_any_until_decided(request.into_any()).await?)
+    }
+
+    fn submit_any_until_decided(&self, request: AnyRequest) -> PendingReply<'_> {
         match self {
-            Self::Voter(quorum) => quorum.submit_until_decided(request).await,
-            Self::Observer(observer) => observer.submit_until_decided(request).await,
+            Self::Voter(quorum) => Box::pin(quorum.submit_until_decided(request)),
+            Self::Observer(observer) => Box::pin(observer.submit_until_decided(request)),
         }
     }
 
@@ -116,4 +129,9 @@ impl Member {
             Self::Observer(observer) => observer.shutdown().await,
         }
     }
+}
+
+fn reply_to<R: Request>(reply: AnyReply) -> Result<R::Reply, RequestError> {
+    let why = "the controller replied to another kind of request";
+    R::reply_from(reply).ok_or_else(|| RequestError::Unavailable(why.to_owned()))
 }

@@ -29,7 +29,7 @@ use crate::quorum::{call_leader, describe_at, fetch_status, remove_voter_at, unl
 use crate::raft::{
     ImageStore, KnownLeader, PULL_WAIT, Published, QuorumState, apply_pull_response, pull_request,
 };
-use crate::requests::{CatchUp, Request};
+use crate::requests::{AnyReply, AnyRequest, CatchUp, Request};
 
 /// Timeout for a pull, including the time that the voter waits for new entries.
 const PULL_TIMEOUT: Duration = Duration::from_secs(5).saturating_add(PULL_WAIT);
@@ -82,7 +82,7 @@ impl Observer {
         tasks.spawn("pull the metadata", async move {
             until.run_until(puller.pull()).await;
         });
-        let caught_up = observer.submit_until_decided(CatchUp).await;
+        let caught_up = observer.submit_until_decided(CatchUp.into_any()).await;
         caught_up.map_err(|error| OpenError::Raft(error.to_string()))?;
         Ok(observer)
     }
@@ -96,19 +96,18 @@ impl Observer {
     }
 
     /// Submits a request to the leader and waits until the local image contains the result.
-    pub(crate) async fn submit<R: Request>(&self, request: R) -> Result<R::Reply, RequestError> {
+    pub(crate) async fn submit(&self, request: AnyRequest) -> Result<AnyReply, RequestError> {
         let call = async {
             let mut leader = self.leader.subscribe();
             loop {
                 let known = leader.borrow_and_update().clone();
                 if let Some(KnownLeader { address, .. }) = known {
-                    let call =
-                        call_leader(&self.peers, &address, request.clone(), self.request_timeout);
+                    let call = call_leader(&self.peers, &address, &request, self.request_timeout);
                     let replaced = async {
                         // An error means that the broker is shutting down.
                         let _ = leader.changed().await;
                     };
-                    let response = unless_replaced::<R, _>(call, replaced, &self.peers.clock);
+                    let response = unless_replaced(&request, call, replaced, &self.peers.clock);
                     match response.await {
                         Err(RequestError::NotController) => {}
                         Err(error) => return Err(error),
@@ -135,10 +134,10 @@ impl Observer {
     }
 
     /// Like [`Observer::submit`], but without a timeout.
-    pub(crate) async fn submit_until_decided<R: Request>(
+    pub(crate) async fn submit_until_decided(
         &self,
-        request: R,
-    ) -> Result<R::Reply, RequestError> {
+        request: AnyRequest,
+    ) -> Result<AnyReply, RequestError> {
         until_decided(
             || self.submit(request.clone()),
             std::future::pending(),

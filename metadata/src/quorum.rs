@@ -21,7 +21,6 @@ mod sessions;
 mod start;
 mod upkeep;
 
-use std::any::Any;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -34,11 +33,11 @@ use tokio::sync::Mutex;
 use crate::controller::ConfigValidator;
 use crate::error::RequestError;
 use crate::peers::Peers;
-use crate::quorum::messages::{Answer, Call, decode_json, encode, encode_response};
+use crate::quorum::messages::{Call, decode_json, encode, encode_response};
 use crate::quorum::sessions::Sessions;
 use crate::raft::{Leadership, QuorumState, RaftNode};
 use crate::record::Record;
-use crate::requests::{CatchUp, Request, RequestHandler};
+use crate::requests::{Answer, AnyReply, AnyRequest, CatchUp, Request};
 
 pub(crate) use calls::fetch_status;
 pub(crate) use options::StartOptions;
@@ -91,10 +90,10 @@ impl Quorum {
     }
 
     /// Submits a request to the leader and waits until the local image contains the result.
-    pub(crate) async fn submit<R: Request>(
+    pub(crate) async fn submit(
         self: &Arc<Self>,
-        request: R,
-    ) -> Result<R::Reply, RequestError> {
+        request: AnyRequest,
+    ) -> Result<AnyReply, RequestError> {
         let pending = self.submit_to_leader(request);
         let clock = &self.peers.clock;
         clock
@@ -103,19 +102,18 @@ impl Quorum {
             .unwrap_or(Err(RequestError::Timeout))
     }
 
-    async fn submit_to_leader<R: Request>(
+    async fn submit_to_leader(
         self: &Arc<Self>,
-        request: R,
-    ) -> Result<R::Reply, RequestError> {
+        request: AnyRequest,
+    ) -> Result<AnyReply, RequestError> {
         loop {
             let leadership = self.node.leadership();
             let response = match &leadership {
                 Leadership::Here(_) => self.decide(request.clone()).await,
                 Leadership::At(address) => {
-                    let pending =
-                        call_leader(&self.peers, address, request.clone(), self.request_timeout);
+                    let pending = call_leader(&self.peers, address, &request, self.request_timeout);
                     let replaced = self.node.leadership_changed(&leadership);
-                    unless_replaced::<R, _>(pending, replaced, &self.peers.clock).await
+                    unless_replaced(&request, pending, replaced, &self.peers.clock).await
                 }
                 Leadership::Unknown => {
                     tokio::select! {
@@ -142,14 +140,15 @@ impl Quorum {
     /// Waits until a leader is known and the local image contains all entries committed so far.
     /// Fails if this node stops.
     async fn catch_up(self: &Arc<Self>) -> Result<(), RequestError> {
-        self.submit_until_decided(CatchUp).await
+        self.submit_until_decided(CatchUp.into_any()).await?;
+        Ok(())
     }
 
     /// Like [`Quorum::submit`], but without a timeout.
-    pub(crate) async fn submit_until_decided<R: Request>(
+    pub(crate) async fn submit_until_decided(
         self: &Arc<Self>,
-        request: R,
-    ) -> Result<R::Reply, RequestError> {
+        request: AnyRequest,
+    ) -> Result<AnyReply, RequestError> {
         retry::until_decided(
             || self.submit(request.clone()),
             self.node.stopped(),
@@ -198,11 +197,26 @@ impl Quorum {
         self.node.state()
     }
 
+    /// Handles a request from another node, and encodes the response.
+    async fn handle_request(self: &Arc<Self>, request: AnyRequest) -> Vec<u8> {
+        let response = async {
+            if let AnyRequest::RegisterBroker(registration) = &request {
+                self.reject_duplicate_id(registration).await?;
+            }
+            self.decide(request).await
+        };
+        let response = response.await;
+        encode_response(&response.unwrap_or_else(|error| Answer {
+            offset: -1,
+            result: Err(error),
+        }))
+    }
+
     /// Decides and commits one request. Fails with `NotController` if this node is not the leader.
-    async fn decide<R: Request>(
+    async fn decide(
         self: &Arc<Self>,
-        mut request: R,
-    ) -> Result<Answer<R::Reply>, RequestError> {
+        mut request: AnyRequest,
+    ) -> Result<Answer<AnyReply>, RequestError> {
         let now = self.peers.clock.instant();
         self.sessions
             .observe_request(&mut request, &self.node.image(), now);
@@ -261,7 +275,8 @@ impl Quorum {
 /// be frozen or partitioned.
 ///
 /// Fails with `NotController` if the request is safe to retry with the new leader.
-pub(crate) async fn unless_replaced<R: Request, T>(
+pub(crate) async fn unless_replaced<T>(
+    request: &AnyRequest,
     response: impl Future<Output = Result<T, RequestError>>,
     replaced: impl Future<Output = ()>,
     clock: &Clock,
@@ -272,7 +287,7 @@ pub(crate) async fn unless_replaced<R: Request, T>(
         () = replaced => {}
     }
     let late = clock.timeout(LATE_RESPONSE_TIMEOUT, response).await;
-    late.unwrap_or(Err(if R::IS_REPEATABLE {
+    late.unwrap_or(Err(if request.is_repeatable() {
         RequestError::NotController
     } else {
         RequestError::Timeout
@@ -283,16 +298,16 @@ pub(crate) async fn unless_replaced<R: Request, T>(
 ///
 /// Fails with `NotController` if the request is safe to retry, for example because that node is
 /// unreachable or is not the leader.
-pub(crate) async fn call_leader<R: Request>(
+pub(crate) async fn call_leader(
     peers: &Peers,
     address: &str,
-    request: R,
+    request: &AnyRequest,
     timeout: Duration,
-) -> Result<Answer<R::Reply>, RequestError> {
+) -> Result<Answer<AnyReply>, RequestError> {
     let unavailable = |error: &dyn std::fmt::Display| RequestError::Unavailable(error.to_string());
-    let call = encode(&Call::Ask(request.into_any())).map_err(|error| unavailable(&error))?;
+    let call = encode(&Call::Ask(request.clone())).map_err(|error| unavailable(&error))?;
     match peers.client(address).call(call, timeout).await {
-        Ok(response) => match decode_json::<Answer<R::Reply>>(&response) {
+        Ok(response) => match request.decode_answer(&response) {
             Ok(Answer {
                 result: Err(RequestError::NotController),
                 ..
@@ -300,7 +315,7 @@ pub(crate) async fn call_leader<R: Request>(
             Ok(response) => Ok(response),
             Err(error) => Err(unavailable(&error)),
         },
-        Err(error) if !error.may_have_happened() || R::IS_REPEATABLE => {
+        Err(error) if !error.may_have_happened() || request.is_repeatable() => {
             tracing::debug!(controller = address, %error, "the controller did not respond");
             Err(RequestError::NotController)
         }
@@ -334,20 +349,4 @@ pub(crate) async fn describe_at(peers: &Peers, address: &str) -> Option<QuorumSt
     let call = encode(&Call::Describe).ok()?;
     let response = peers.client(address).call(call, DESCRIBE_TIMEOUT).await;
     decode_json(&response.ok()?).ok()?
-}
-
-impl RequestHandler for Arc<Quorum> {
-    async fn handle_request<R: Request>(&self, request: R) -> Vec<u8> {
-        let response = async {
-            if let Some(registration) = (&request as &dyn Any).downcast_ref() {
-                self.reject_duplicate_id(registration).await?;
-            }
-            self.decide(request).await
-        };
-        let response = response.await;
-        encode_response(&response.unwrap_or_else(|error| Answer {
-            offset: -1,
-            result: Err(error),
-        }))
-    }
 }

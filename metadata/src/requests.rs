@@ -4,7 +4,6 @@
 
 use std::collections::BTreeSet;
 
-use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use strandline_types::{Acl, BrokerId, ProducerId, TopicId};
 use uuid::Uuid;
@@ -29,19 +28,28 @@ use crate::record::{
 };
 
 /// A request to the controller.
-pub(crate) trait Request: Serialize + Clone + Send + Sync + 'static {
+///
+/// Only callers see the concrete type. The quorum handles [`AnyRequest`], so its code is compiled
+/// once, and not for each request.
+pub(crate) trait Request {
     /// The type of the controller's reply.
-    type Reply: Serialize + DeserializeOwned + Send + 'static;
-
-    /// Whether the request is safe to execute twice. If so, it is retried when its response is
-    /// lost.
-    const IS_REPEATABLE: bool;
-
-    /// Computes the records and the reply from the latest image.
-    fn decide(&self, image: &Image, validator: &dyn ConfigValidator) -> Decision<Self::Reply>;
+    type Reply;
 
     /// Converts the request to its wire form.
     fn into_any(self) -> AnyRequest;
+
+    /// Returns `None` if `reply` belongs to another kind of request.
+    fn reply_from(reply: AnyReply) -> Option<Self::Reply>;
+}
+
+/// The controller's response.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Answer<T> {
+    /// The offset of the image that the response is based on. The caller waits until its own image
+    /// reaches this offset (M-8).
+    pub(crate) offset: i64,
+    /// The reply, or the reason why the request failed.
+    pub(crate) result: Result<T, RequestError>,
 }
 
 /// Declares each request with its type, its reply type, whether it is safe to retry, and its
@@ -55,33 +63,62 @@ macro_rules! requests {
             $($(#[$doc])* $name($type),)*
         }
 
+        /// The reply to any controller request. Its wire form does not name the request.
+        #[derive(Debug, Serialize)]
+        #[serde(untagged)]
+        pub(crate) enum AnyReply {
+            $($name($reply),)*
+        }
+
         impl AnyRequest {
-            /// Passes the request to `handler` as its concrete type.
-            pub(crate) async fn dispatch<A: RequestHandler>(self, handler: &A) -> Vec<u8> {
+            /// Whether the request is safe to execute twice. If so, it is retried when its response
+            /// is lost.
+            pub(crate) fn is_repeatable(&self) -> bool {
                 match self {
-                    $(Self::$name(request) => handler.handle_request(request).await,)*
+                    $(Self::$name(_) => $repeatable,)*
+                }
+            }
+
+            /// Computes the records and the reply from the latest image.
+            pub(crate) fn decide(
+                &self,
+                image: &Image,
+                validator: &dyn ConfigValidator,
+            ) -> Decision<AnyReply> {
+                let decision = match self {
+                    $(Self::$name($request) => {
+                        let ($image, $validator) = (image, validator);
+                        let decision: Decision<$reply> = $decide;
+                        decision.map(|(records, reply)| (records, AnyReply::$name(reply)))
+                    })*
+                };
+                features::gate(image, throttles::lift(image, decision))
+            }
+
+            /// Decodes the leader's response to this request.
+            pub(crate) fn decode_answer(&self, json: &[u8]) -> serde_json::Result<Answer<AnyReply>> {
+                match self {
+                    $(Self::$name(_) => {
+                        let Answer { offset, result } = serde_json::from_slice(json)?;
+                        Ok(Answer { offset, result: result.map(AnyReply::$name) })
+                    })*
                 }
             }
         }
 
         $(impl Request for $type {
             type Reply = $reply;
-            const IS_REPEATABLE: bool = $repeatable;
-            fn decide(&self, $image: &Image, $validator: &dyn ConfigValidator) -> Decision<$reply> {
-                let $request = self;
-                features::gate($image, throttles::lift($image, $decide))
-            }
             fn into_any(self) -> AnyRequest {
                 AnyRequest::$name(self)
             }
+            fn reply_from(reply: AnyReply) -> Option<$reply> {
+                match reply {
+                    AnyReply::$name(reply) => Some(reply),
+                    _ => None,
+                }
+            }
         })*
     };
-}
-
-/// A handler for controller requests from other nodes.
-pub(crate) trait RequestHandler {
-    /// Handles a request and encodes the result.
-    fn handle_request<R: Request>(&self, request: R) -> impl Future<Output = Vec<u8>> + Send;
 }
 
 requests! {
@@ -342,4 +379,25 @@ pub(crate) fn bootstrap(
         records.extend(initial.filter(|record| record.required_level() <= level));
     }
     Ok((records, ()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn replies_keep_the_wire_form_that_released_nodes_use() {
+        let step = AlterPartitions {
+            id: BrokerId(1),
+            epoch: 0,
+            partitions: Vec::new(),
+        };
+        for (request, json) in [
+            (CatchUp.into_any(), r#"{"offset":7,"result":{"Ok":null}}"#),
+            (step.into_any(), r#"{"offset":7,"result":{"Ok":[true]}}"#),
+        ] {
+            let answer = request.decode_answer(json.as_bytes()).unwrap();
+            assert_eq!(serde_json::to_string(&answer).unwrap(), json);
+        }
+    }
 }

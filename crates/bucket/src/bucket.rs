@@ -11,7 +11,8 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use futures::{StreamExt, TryStreamExt, stream};
+use futures::future::BoxFuture;
+use futures::{FutureExt, StreamExt, TryFutureExt, TryStreamExt, stream};
 use object_store::multipart::MultipartStore;
 use object_store::path::Path;
 use object_store::{GetRange, ObjectStore, ObjectStoreExt, PutMode, PutPayload};
@@ -28,6 +29,9 @@ use crate::protection::Protection;
 use crate::put_body::PutBody;
 use crate::rest::Rest;
 use crate::retry::{RetryPolicies, RetryPolicy};
+
+/// One attempt of a request. It returns the number of payload bytes.
+type Attempt<'a> = BoxFuture<'a, object_store::Result<u64>>;
 
 /// Metadata of an object.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -360,9 +364,31 @@ impl Bucket {
         mut attempt: F,
     ) -> Result<T, BucketError>
     where
-        F: FnMut() -> Fut,
-        Fut: Future<Output = Result<(T, u64), object_store::Error>>,
+        T: Send,
+        F: FnMut() -> Fut + Send,
+        Fut: Future<Output = Result<(T, u64), object_store::Error>> + Send,
     {
+        let result = &Mutex::new(None);
+        let mut erased = || {
+            let keep = move |(value, bytes)| {
+                *result.lock() = Some(value);
+                bytes
+            };
+            attempt().map_ok(keep).boxed()
+        };
+        self.run_attempts(op, key, policy, &mut erased).await?;
+        let value = result.lock().take();
+        Ok(value.unwrap_or_else(|| unreachable!("a successful attempt stores its value")))
+    }
+
+    /// The loop of [`Bucket::retrying`]. It is not generic, so all requests share its code.
+    async fn run_attempts<'a>(
+        &self,
+        op: Op,
+        key: &str,
+        policy: RetryPolicy,
+        attempt: &mut (dyn FnMut() -> Attempt<'a> + Send),
+    ) -> Result<(), BucketError> {
         let mut maybe_done = false;
         for number in 1.. {
             let in_flight = if key.starts_with("probe") {
@@ -375,14 +401,14 @@ impl Bucket {
             let slot = in_flight.acquire().await;
             let started = self.clock.instant();
             // Connections are pooled, so a small request may open one that later carries bulk data.
-            let response = self.background.attach(Box::pin(attempt()));
+            let response = self.background.attach(attempt());
             let response = self.clock.timeout(policy.request_timeout, response);
             let (response, took) = (response.await, self.clock.since(started));
             let error = match response {
-                Ok(Ok((value, bytes))) => {
+                Ok(Ok(bytes)) => {
                     slot.succeeded(bytes, policy.request_timeout);
                     self.metrics.observe(op, key, "ok", bytes, took);
-                    return Ok(value);
+                    return Ok(());
                 }
                 Ok(Err(error)) => BucketError::from_store(op, key, error),
                 Err(_) => {

@@ -10,7 +10,7 @@ use std::pin::pin;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-use futures::future::Either;
+use futures::future::{BoxFuture, Either};
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::sync::oneshot;
 
@@ -103,7 +103,7 @@ impl Background {
         F: Future + Send + 'static,
         F::Output: Send + 'static,
     {
-        let future = Box::pin(future);
+        let future: BoxFuture<'static, F::Output> = Box::pin(future);
         if self.0.is_none() {
             return Some(future.await);
         }

@@ -4,6 +4,7 @@
 //! **Cancellation**: a queued job runs to completion even if the caller stops waiting. A panic in a
 //! job is logged and returned to the caller, and the thread keeps running.
 
+use std::any::Any;
 use std::collections::VecDeque;
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -114,25 +115,22 @@ impl Pool {
         F: FnOnce() -> T + Send + 'static,
     {
         let name = self.0.name;
-        let permit = Arc::clone(&self.0.room).acquire_owned().await;
-        let permit = permit.map_err(|_| PoolError::Stopped(name))?;
         let (reply, result) = oneshot::channel();
         let job: Job = Box::new(move || {
-            let outcome = catch_unwind(AssertUnwindSafe(work)).map_err(|payload| {
-                let message = message(payload.as_ref());
-                tracing::error!(pool = name, message, "work panicked");
-                PoolError::Panicked {
-                    pool: name,
-                    message,
-                }
-            });
+            let outcome = catch_unwind(AssertUnwindSafe(work));
             // The caller may have stopped waiting.
-            let _ = reply.send(outcome);
+            let _ = reply.send(outcome.map_err(|payload| panicked(name, payload.as_ref())));
         });
-        if !self.0.shared.push(job, permit) {
-            return Err(PoolError::Stopped(name));
-        }
+        self.enqueue(job).await?;
         result.await.unwrap_or(Err(PoolError::Stopped(name)))
+    }
+
+    async fn enqueue(&self, job: Job) -> Result<(), PoolError> {
+        let permit = Arc::clone(&self.0.room).acquire_owned().await;
+        if permit.is_ok_and(|permit| self.0.shared.push(job, permit)) {
+            return Ok(());
+        }
+        Err(PoolError::Stopped(self.0.name))
     }
 
     /// Rejects new jobs, finishes the accepted jobs, and waits for the threads to exit. This
@@ -145,6 +143,12 @@ impl Pool {
             let _ = thread.join();
         }
     }
+}
+
+fn panicked(pool: &'static str, payload: &(dyn Any + Send)) -> PoolError {
+    let message = message(payload);
+    tracing::error!(pool, message, "work panicked");
+    PoolError::Panicked { pool, message }
 }
 
 impl Owner {

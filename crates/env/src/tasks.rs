@@ -1,10 +1,13 @@
 //! Named tasks whose panics are logged and reported to their owner.
+//!
+//! Each task's future is boxed. Otherwise, tokio's task code is compiled again for every caller.
 
 use std::any::Any;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
 use futures::FutureExt as _;
+use futures::future::BoxFuture;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
@@ -37,7 +40,7 @@ where
 {
     Task {
         name,
-        handle: tokio::spawn(guarded(name, future)),
+        handle: tokio::spawn(guarded(name, future.boxed())),
     }
 }
 
@@ -90,15 +93,17 @@ impl Tasks {
     }
 
     /// Starts a task.
-    #[expect(clippy::disallowed_methods, reason = "the task catches its panics")]
     pub fn spawn<F>(&self, name: &'static str, future: F)
     where
         F: Future<Output = ()> + Send + 'static,
     {
+        self.spawn_boxed(name, future.boxed());
+    }
+
+    #[expect(clippy::disallowed_methods, reason = "the task catches its panics")]
+    fn spawn_boxed(&self, name: &'static str, future: BoxFuture<'static, ()>) {
         self.state.send_modify(|state| state.running += 1);
         let (running, stop) = (Running(self.clone()), self.stop.clone());
-        // Box the future, or each enclosing future would reserve space for a copy of it.
-        let future = Box::pin(future);
         let until_stopped = async move { stop.run_until(future).await };
         tokio::spawn(guarded(name, until_stopped).map(move |ended| {
             if let Err(panic) = ended {

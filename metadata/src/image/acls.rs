@@ -43,6 +43,7 @@ impl AclsImage {
         AclGeneration(Arc::downgrade(&self.0))
     }
 
+    #[inline]
     pub(crate) fn has_generation(&self, generation: &AclGeneration) -> bool {
         std::ptr::eq(Arc::as_ptr(&self.0), generation.0.as_ptr())
     }

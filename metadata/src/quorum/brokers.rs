@@ -19,7 +19,7 @@ use crate::quorum::Quorum;
 use crate::quorum::sessions::CHECK_INTERVAL;
 use crate::raft::Leadership;
 use crate::record::Listener;
-use crate::requests::FenceBroker;
+use crate::requests::{FenceBroker, Request};
 
 /// How long a broker may take to accept a connection.
 const PROBE_TIMEOUT: Duration = Duration::from_millis(250);
@@ -151,8 +151,9 @@ impl Quorum {
             id: broker.id,
             epoch: broker.epoch,
         };
-        match self.decide(request).await.map(|response| response.result) {
-            Ok(Ok(())) => tracing::warn!(broker = broker.id.0, reason, "fenced a broker"),
+        let decided = self.decide(request.into_any()).await;
+        match decided.map(|response| response.result) {
+            Ok(Ok(_)) => tracing::warn!(broker = broker.id.0, reason, "fenced a broker"),
             // The broker registered again, or another node is the controller now.
             Ok(Err(error)) | Err(error) => {
                 tracing::debug!(broker = broker.id.0, %error, "did not fence a broker");

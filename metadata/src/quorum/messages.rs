@@ -4,7 +4,6 @@ use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::error::RequestError;
 use crate::peers::CONTROL;
 use crate::requests::AnyRequest;
 
@@ -27,7 +26,7 @@ pub(crate) enum Call {
         /// The index of the last entry in the joining node's log.
         last_entry: Option<u64>,
     },
-    /// Removes a voter at an operator's request. Response: [`Answer`] with an empty reply.
+    /// Removes a voter at an operator's request. Response: `Answer` with an empty reply.
     RemoveVoter {
         /// The voter's `node.id`.
         node_id: i32,
@@ -37,7 +36,7 @@ pub(crate) enum Call {
     /// Requests the voters and their log positions. Response: [`QuorumState`](crate::QuorumState),
     /// or null if the receiver is not the leader.
     Describe,
-    /// Carries a controller request. Response: [`Answer`].
+    /// Carries a controller request. Response: `Answer`.
     Ask(AnyRequest),
 }
 
@@ -76,16 +75,6 @@ pub(crate) enum Joined {
     Refused(String),
     /// A running node at this address has the same `node.id`.
     IdInUse(String),
-}
-
-/// The controller's response.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct Answer<T> {
-    /// The offset of the image that the response is based on. The caller waits until its own image
-    /// reaches this offset (M-8).
-    pub(crate) offset: i64,
-    /// The reply, or the reason why the request failed.
-    pub(crate) result: Result<T, RequestError>,
 }
 
 /// Encodes a request.

@@ -15,8 +15,9 @@ use crate::error::RequestError;
 use crate::peers::{CONTROL, PULL, Peers, RAFT};
 use crate::quorum::Quorum;
 use crate::quorum::calls::fetch_status;
-use crate::quorum::messages::{Answer, Call, Joined, Status, decode_json, encode_response};
+use crate::quorum::messages::{Call, Joined, Status, decode_json, encode_response};
 use crate::raft::{Leadership, LostEntries, refuse};
+use crate::requests::Answer;
 
 /// Timeout for checking whether a quorum member is still running.
 const MEMBER_TIMEOUT: Duration = Duration::from_secs(1);
@@ -159,7 +160,7 @@ impl ControllerService {
             Call::Ask(request) => {
                 let quorum = self.0.quorum.borrow().clone();
                 match quorum {
-                    Some(quorum) => request.dispatch(&quorum).await,
+                    Some(quorum) => quorum.handle_request(request).await,
                     None => encode_response(&Answer::<()> {
                         offset: -1,
                         result: Err(RequestError::NotController),

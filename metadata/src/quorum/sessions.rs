@@ -1,6 +1,5 @@
 //! The controller's record of its last contact with each broker. Rule: R-16.
 
-use std::any::Any;
 use std::collections::HashMap;
 use std::ops::Range;
 use std::time::{Duration, Instant};
@@ -10,10 +9,9 @@ use strandline_types::BrokerId;
 use tokio::sync::Notify;
 use uuid::Uuid;
 
-use crate::controller::cluster::BrokerRegistration;
 use crate::controller::partitions::ReplicaEnd;
 use crate::image::Image;
-use crate::requests::{Heartbeat, ReportLogEnds};
+use crate::requests::{AnyRequest, Heartbeat};
 
 /// Interval between checks for expired sessions.
 pub(super) const CHECK_INTERVAL: Duration = Duration::from_millis(250);
@@ -48,8 +46,8 @@ pub(crate) struct Sessions {
 impl Sessions {
     /// Records a heartbeat or registration as contact with the broker. For a [`ReportLogEnds`]
     /// request, stores the log ends and attaches the log ends of all brokers to the request.
-    pub(crate) fn observe_request(&self, request: &mut dyn Any, image: &Image, now: Instant) {
-        if let Some(Heartbeat { id, epoch }) = request.downcast_ref() {
+    pub(crate) fn observe_request(&self, request: &mut AnyRequest, image: &Image, now: Instant) {
+        if let AnyRequest::Heartbeat(Heartbeat { id, epoch }) = &*request {
             match image.cluster().broker(*id) {
                 Some(broker) if broker.epoch > *epoch => tracing::info!(
                     broker = id.0,
@@ -60,10 +58,10 @@ impl Sessions {
                 _ => self.record_contact(*id, None, now),
             }
         }
-        if let Some(new) = request.downcast_ref::<BrokerRegistration>() {
+        if let AnyRequest::RegisterBroker(new) = request {
             self.record_contact(new.broker_id, Some(new.incarnation_id), now);
         }
-        if let Some(report) = request.downcast_mut::<ReportLogEnds>() {
+        if let AnyRequest::ReportLogEnds(report) = request {
             let mut ends = self.ends.lock();
             ends.insert(report.id, (report.epoch, report.ends.clone()));
             let all = ends.iter();

@@ -9,9 +9,12 @@ pub(super) const SETTINGS_KEY: &str = "bucket settings";
 
 /// Reads a setting. Returns the default if it is not set, and `None` if the store denies or does
 /// not support the request. Fails only during an outage, so that the probe is repeated.
-pub(super) async fn read_setting<T: Default, F: Future<Output = object_store::Result<T>>>(
+pub(super) async fn read_setting<
+    T: Default + Send,
+    F: Future<Output = object_store::Result<T>> + Send,
+>(
     bucket: &Bucket,
-    request: impl Fn() -> F,
+    request: impl Fn() -> F + Sync,
 ) -> Result<Option<T>, BucketError> {
     use BucketErrorKind::{ClockSkew, NotFound, Throttled, Timeout, Unreachable};
     let attempt = || {

@@ -29,7 +29,7 @@ pub(super) async fn read(bucket: &Bucket, rest: &Rest) -> Result<Protection, Buc
     Ok(protection)
 }
 
-async fn document<T: Default + DeserializeOwned>(
+async fn document<T: Default + DeserializeOwned + Send>(
     bucket: &Bucket,
     rest: &Rest,
     name: &str,
