@@ -36,14 +36,14 @@ if ! command -v "$tools-gcc" >/dev/null; then
 fi
 
 if [ -z "$binary" ]; then
-  build=(cargo build --locked --release --manifest-path "$root/Cargo.toml" --bin strandline)
+  build=(cargo build --locked --profile profiling --manifest-path "$root/Cargo.toml" --bin strandline)
   target_dir=${CARGO_TARGET_DIR:-$root/target}
   if [ "$arch" = "$(dpkg --print-architecture)" ]; then
     "${build[@]}"
-    binary=$target_dir/release/strandline
+    binary=$target_dir/profiling/strandline
   else
     env "CARGO_TARGET_${cpu^^}_UNKNOWN_LINUX_GNU_LINKER=$tools-gcc" "${build[@]}" --target "$cpu-unknown-linux-gnu"
-    binary=$target_dir/$cpu-unknown-linux-gnu/release/strandline
+    binary=$target_dir/$cpu-unknown-linux-gnu/profiling/strandline
   fi
 fi
 

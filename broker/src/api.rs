@@ -81,7 +81,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use strandline_metadata::TopicDecisions;
 use strandline_net::{ClientConnection, Outcome, Service, Slot};
-use strandline_wire::{Api, ErrorCode, RequestHeader, WireError, decode_request};
+use strandline_wire::{Api, ErrorCode, RequestHeader, WireError, decode_fetch, decode_request};
 
 use crate::api::audit::Audited;
 use crate::api::context::{RequestContext, respond};
@@ -207,7 +207,7 @@ async fn start(
     Ok(match context.header.api.api {
         Api::Produce => produce::start(context, session, body).await?,
         Api::Fetch => {
-            let request = decode_request(&context.header, body)?;
+            let request = decode_fetch(&context.header, body)?;
             Slot::pending(async move { fetch::handle(&context, request).await })
         }
         Api::ApiVersions => Slot::Ready(api_versions::handle(&context, body)?),

@@ -22,7 +22,7 @@ use strandline_records::{
 use strandline_types::AclOperation::Write;
 use strandline_types::{RequiredAcks, TopicId, is_internal_topic};
 use strandline_wire::messages::{ProduceRequest, TopicName as WireTopicName};
-use strandline_wire::{ErrorCode, WireError, decode_request};
+use strandline_wire::{ErrorCode, WireError, decode_produce};
 use uuid::Uuid;
 
 use crate::api::context::{RequestContext, text};
@@ -51,7 +51,7 @@ pub(super) async fn start(
     body: Bytes,
 ) -> Result<Slot, WireError> {
     let frame_bytes = body.len();
-    let request: ProduceRequest = decode_request(&context.header, body)?;
+    let request: ProduceRequest = decode_produce(&context.header, body)?;
     let (topics, timeout_ms) = (topics(&request), request.timeout_ms);
     let acks = RequiredAcks::from_wire(request.acks);
     let jobs = match transaction::of_request(&context, &request) {

@@ -166,7 +166,7 @@ impl<'f> BatchWalk<'f> {
             self.fill(batch.position)?;
         }
         let computed = match self.in_window(from, len) {
-            Some(bytes) => crc32c::crc32c(bytes),
+            Some(bytes) => strandline_records::crc32c_append(0, bytes),
             None => self.checksum_in_pieces(from, batch.end())?,
         };
         let stored = batch.header.crc;
@@ -195,7 +195,7 @@ impl<'f> BatchWalk<'f> {
                     "the file is shorter than expected",
                 ));
             }
-            crc = crc32c::crc32c_append(crc, piece);
+            crc = strandline_records::crc32c_append(crc, piece);
             from += piece.len() as u64;
         }
         Ok(crc)

@@ -5,6 +5,7 @@ use std::fmt;
 use bytes::{Bytes, BytesMut};
 use strandline_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, TimestampType};
 
+use crate::checksum::crc32c_append;
 use crate::codec::Compression;
 use crate::error::BatchError;
 
@@ -287,7 +288,7 @@ impl Batch {
     }
 
     fn compute_crc(&self) -> u32 {
-        crc32c::crc32c_append(crc32c::crc32c(&self.head[ATTRIBUTES..]), &self.body)
+        crc32c_append(crc32c::crc32c(&self.head[ATTRIBUTES..]), &self.body)
     }
 
     /// Sets the base offset and the leader epoch, which the checksum does not cover.

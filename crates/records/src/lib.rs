@@ -6,6 +6,7 @@
 
 mod batch;
 mod builder;
+mod checksum;
 mod codec;
 mod compact;
 pub mod compression;
@@ -20,6 +21,7 @@ mod walk;
 
 pub use batch::{Attributes, BATCH_HEAD_BYTES, Batch, BatchHeader, LOG_OVERHEAD_BYTES};
 pub use builder::BatchBuilder;
+pub use checksum::crc32c_append;
 pub use codec::Compression;
 pub use compact::{Compacted, DecompressedBatch, DeleteHorizon, KeyedRecord};
 pub use control::{ControlRecordType, EndTransactionMarker};

@@ -83,7 +83,7 @@ impl Catalogue {
         id: ObjectId,
         content: Vec<Bytes>,
     ) -> Result<StoredObject, RecoveryError> {
-        let crc = |crc, part: &Bytes| crc32c::crc32c_append(crc, part);
+        let crc = |crc, part: &Bytes| strandline_records::crc32c_append(crc, part);
         let object = StoredObject {
             id,
             bytes: content.iter().map(|part| part.len() as u64).sum(),

@@ -31,6 +31,8 @@ pub use header::{RequestHeader, parse_header};
 pub use kafka_protocol::messages;
 pub use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Request, StrBytes};
 pub use newer::{IntendedNode, add_cordoned, intended_node};
-pub use response::{decode_request, encode_response, encode_response_with_header};
+pub use response::{
+    decode_fetch, decode_produce, decode_request, encode_response, encode_response_with_header,
+};
 pub use response_errors::ResponseErrors;
 pub use throttle_time::ThrottleTime;

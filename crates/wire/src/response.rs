@@ -1,6 +1,7 @@
 //! Decodes request bodies and encodes response frames.
 
 use bytes::{BufMut, Bytes, BytesMut};
+use kafka_protocol::messages::{FetchRequest, ProduceRequest};
 use kafka_protocol::protocol::{Decodable, Encodable};
 
 use crate::api::ServedApi;
@@ -25,6 +26,16 @@ pub fn decode_request<T: Decodable>(
         body = without_intended_node(&body);
     }
     T::decode(&mut body, header.version.min(header.api.codec_max)).map_err(|e| fault(e.to_string()))
+}
+
+/// Like [`decode_request`]. It is not generic, so it gets this crate's full optimisation.
+pub fn decode_produce(header: &RequestHeader, body: Bytes) -> Result<ProduceRequest, WireError> {
+    decode_request(header, body)
+}
+
+/// Like [`decode_produce`], for Fetch.
+pub fn decode_fetch(header: &RequestHeader, body: Bytes) -> Result<FetchRequest, WireError> {
+    decode_request(header, body)
 }
 
 /// Encodes a whole response frame: length, header and body. Fails if a field is set that the

@@ -125,7 +125,8 @@ impl SegmentTail {
                     .get((first + i) * 4..)
                     .unwrap_or_default(),
             );
-            if reader.u32("the checksums of blocks")? != crc32c::crc32c(block) {
+            if reader.u32("the checksums of blocks")? != strandline_records::crc32c_append(0, block)
+            {
                 let at = position + (i as u64) * u64::from(block_bytes);
                 return Err(DecodeError::Invalid(format!(
                     "the block at byte {at} has a wrong checksum"

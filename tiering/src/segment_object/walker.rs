@@ -57,7 +57,7 @@ impl BatchWalker {
                     let take = left.min(bytes.len());
                     let (now, rest) = bytes.split_at(take);
                     bytes = rest;
-                    let crc = crc32c::crc32c_append(crc, now);
+                    let crc = strandline_records::crc32c_append(crc, now);
                     if left > take {
                         self.current = Some((header, left - take, crc));
                     } else {

@@ -92,7 +92,7 @@ impl SegmentObjectWriter {
     /// Consumes the next bytes of the segment. An error describes the corruption found.
     pub(crate) fn push(&mut self, bytes: &[u8]) -> Result<(), String> {
         self.log_bytes += bytes.len() as u64;
-        self.log_crc = crc32c::crc32c_append(self.log_crc, bytes);
+        self.log_crc = strandline_records::crc32c_append(self.log_crc, bytes);
         self.blocks.push(bytes);
         let index = &mut self.index;
         self.walker.push(bytes, |batch| index.add(&batch))
@@ -259,7 +259,7 @@ impl BlockChecksums {
     fn push(&mut self, mut bytes: &[u8]) {
         while !bytes.is_empty() {
             let (now, rest) = bytes.split_at((self.block_bytes - self.filled).min(bytes.len()));
-            self.crc = crc32c::crc32c_append(self.crc, now);
+            self.crc = strandline_records::crc32c_append(self.crc, now);
             self.filled += now.len();
             bytes = rest;
             if self.filled == self.block_bytes {

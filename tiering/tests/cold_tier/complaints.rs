@@ -1,4 +1,4 @@
-//! Tests for failures that users of other systems reported. `docs/complaints.md` explains the
+//! Tests for failures that users of other systems reported. `tests/complaints.md` explains the
 //! numbers.
 
 use std::iter::repeat_n;

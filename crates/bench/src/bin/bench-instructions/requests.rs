@@ -8,7 +8,8 @@ use strandline_wire::messages::{
 };
 use strandline_wire::{
     Encodable, FetchPartitionHead, FetchResponseHead, FetchTopicHead, FrameLimit, RequestHeader,
-    StrBytes, decode_request, encode_fetch_response, frame_length, parse_header, served,
+    StrBytes, WireError, decode_fetch, decode_produce, encode_fetch_response, frame_length,
+    parse_header, served,
 };
 
 use crate::Outcome;
@@ -65,9 +66,10 @@ pub(crate) fn header() -> Outcome<()> {
     )
 }
 
-fn decode<T: Encodable + strandline_wire::Decodable>(
+fn decode<T: Encodable>(
     (key, version): (i16, i16),
     request: &T,
+    decoder: impl Fn(&RequestHeader, Bytes) -> Result<T, WireError>,
     is_correct: impl Fn(&T) -> bool,
 ) -> Outcome<()> {
     let mut body = BytesMut::new();
@@ -75,7 +77,7 @@ fn decode<T: Encodable + strandline_wire::Decodable>(
     let (body, header) = (body.freeze(), head(key, version)?);
     calls(
         |_| Ok(body.clone()),
-        |body| decode_request::<T>(&header, body),
+        |body| decoder(&header, body),
         |decoded| decoded.as_ref().is_ok_and(&is_correct),
     )
 }
@@ -90,15 +92,21 @@ fn head(key: i16, version: i16) -> Outcome<RequestHeader> {
 }
 
 pub(crate) fn produce() -> Outcome<()> {
-    decode(PRODUCE, &produce_request()?, |r| r.topic_data.len() == 1)
+    decode(PRODUCE, &produce_request()?, decode_produce, |r| {
+        r.topic_data.len() == 1
+    })
 }
 
 pub(crate) fn fetch_one() -> Outcome<()> {
-    decode(FETCH, &fetch_request(1), |r| r.topics.len() == 1)
+    decode(FETCH, &fetch_request(1), decode_fetch, |r| {
+        r.topics.len() == 1
+    })
 }
 
 pub(crate) fn fetch_many() -> Outcome<()> {
-    decode(FETCH, &fetch_request(100), |r| r.topics.len() == 1)
+    decode(FETCH, &fetch_request(100), decode_fetch, |r| {
+        r.topics.len() == 1
+    })
 }
 
 pub(crate) fn fetch_response() -> Outcome<()> {
