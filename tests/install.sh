@@ -1,8 +1,9 @@
 #!/bin/bash
-# Installs the test dependencies on a machine that has Rust, Java with Maven, Go, Python 3.11, Node and apt; run as root.
+# Installs the test dependencies on a machine that has Rust, Java with Maven, Go, Python 3.11, Node, micromamba and apt; run as root.
 # Everything but Debian's packages goes into .tools/ of the repository (or in $STRANDLINE_TOOLS). A second run is fast, because
 # each step is skipped if the checksum of its input files is unchanged.
 #   install.sh           everything
+#   install.sh --plan    only says what it would install, and checks that it can
 #   install.sh --python  only the Python environment, which has the S3 server and DuckDB
 #   install.sh --azurite  only the emulator of Azure
 #   install.sh --tiered  also a Kafka with tiered storage, to validate the tests that read tiered data
@@ -10,8 +11,7 @@
 set -euo pipefail
 tests=$(cd "$(dirname "$0")" && pwd)
 tools=${STRANDLINE_TOOLS:-$tests/../.tools}
-mkdir -p "$tools"
-tools=$(cd "$tools" && pwd)
+tools=$(realpath -m "$tools")
 
 # step NAME FILE...: runs install_NAME unless it already ran with the same files and the same tools directory.
 step() {
@@ -19,7 +19,8 @@ step() {
   shift
   sum=$(cat "$@" | cksum)" $tools"
   if [ "$(cat "$stamp" 2>/dev/null)" = "$sum" ]; then return; fi
-  echo "install: $name"
+  echo "install: $name, into $tools"
+  mkdir -p "$tools"
   "install_$name"
   echo "$sum" >"$stamp"
 }
@@ -113,10 +114,38 @@ if [ "${1:-}" = --azurite ]; then
   step azurite "$tests/azurite/package-lock.json"
   exit
 fi
-if ! command -v kcat >/dev/null || [ ! -e /usr/include/librdkafka/rdkafka.h ] || ! command -v valgrind >/dev/null ||
-  ! command -v ip >/dev/null || ! command -v iptables >/dev/null || ! command -v mkfs.ext4 >/dev/null || ! command -v openssl >/dev/null ||
-  ! command -v podman >/dev/null || ! command -v runc >/dev/null; then
-  packages=(kcat librdkafka-dev valgrind iproute2 iptables e2fsprogs openssl podman runc)
+packages=()
+for each in kcat valgrind ip:iproute2 iptables mkfs.ext4:e2fsprogs openssl podman runc; do
+  PATH=$PATH:/usr/sbin command -v "${each%:*}" >/dev/null || packages+=("${each#*:}")
+done
+[ -e /usr/include/librdkafka/rdkafka.h ] || packages+=(librdkafka-dev)
+if [ "${1:-}" = --plan ] || [ ${#packages[@]} -gt 0 ] || [ ! -e "$tools/.stamp-go" ]; then
+  cat <<TEXT
+The system tests install these, unless they are already there:
+  on this machine, with apt-get: ${packages[*]:-nothing}
+  into $tools:
+    from PyPI: pytest, linters, Kafka clients, S3 servers and table readers (tests/requirements.txt)
+    from Maven Central: Apache Kafka and its tools
+    from the Go proxy: franz-go and Sarama
+    from npm: Azurite, and kafkajs (into tests/clients/node)
+    from Debian: Prometheus
+    from conda-forge: cargo-deny, Helm and docker-compose
+TEXT
+fi
+missing=()
+for each in apt-get gcc python3 javac mvn go npm; do
+  command -v "$each" >/dev/null || missing+=("$each")
+done
+for each in cargo-deny helm docker-compose; do
+  PATH=$tools/deny/bin:$tools/deploy/bin:$PATH command -v micromamba "$each" >/dev/null || missing+=("$each (or micromamba)")
+done
+[ ${#packages[@]} = 0 ] || [ "$(id -u)" = 0 ] || missing+=("root, for apt-get")
+if [ ${#missing[@]} -gt 0 ]; then
+  printf 'install: the system tests need %s\n' "${missing[@]}" >&2
+  exit 1
+fi
+if [ "${1:-}" = --plan ]; then exit; fi
+if [ ${#packages[@]} -gt 0 ]; then
   echo "install: ${packages[*]}"
   install=(apt-get install -qq -y --no-install-recommends "${packages[@]}")
   "${install[@]}" >/dev/null || { apt-get update -qq && "${install[@]}" >/dev/null; }
@@ -138,7 +167,7 @@ step clock "$tests/stories/histories/clock.c"
 step go "$tests"/clients/go/*.go "$tests"/clients/go/sarama/*.go "$tests/clients/go/go.sum"
 # Only the audit needs cargo-deny. Compiling it would take several minutes.
 if command -v micromamba >/dev/null && [ ! -x "$tools/deny/bin/cargo-deny" ]; then
-  micromamba create -q -y -p "$tools/deny" -c conda-forge cargo-deny=0.19 >/dev/null || echo "install: cannot install cargo-deny" >&2
+  micromamba create -q -y -p "$tools/deny" -c conda-forge cargo-deny=0.19 >/dev/null
 fi
 # Without micromamba, the tests look for these programs on the PATH.
 if command -v micromamba >/dev/null && [ ! -x "$tools/deploy/bin/helm" ]; then

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs each simulator with new seeds for a given CPU time. Run it by hand; see docs/testing.md."""
+"""Runs each simulator with new seeds for a given CPU time. Run it by hand; see tests/README.md."""
 
 import argparse
 import json

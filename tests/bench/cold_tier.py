@@ -38,6 +38,7 @@ def report(text, is_met):
 def filled(server, prefix, segment_bytes, segments):
     """Yields a broker with one partition whose full segments are only in the bucket, and their record count."""
     with tempfile.TemporaryDirectory(prefix="strandline-cold-") as folder:
+        # The disk cache is off, so that repeated reads measure the store.
         settings = {**SETTINGS, **server.settings(f"s3://strandline/{prefix}"), "strandline.cache.disk.bytes": "0"}
         broker = subjects.make("strandline", Path(folder), settings, server.environment())
         try:

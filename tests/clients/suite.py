@@ -116,7 +116,7 @@ class Story:
         return sent
 
     def consume_once(self, topic, group, sizes):
-        """Consumes the topic, and retries with a new group if run.py --restless caused duplicates.
+        """Consumes the topic, and retries with a new group if pytest --restless caused duplicates.
 
         That option restarts nodes. A group that loses its coordinator before committing reads some records twice.
         """
@@ -161,7 +161,7 @@ def main():
     options.add_argument("--no-cold", action="store_true")
     chosen = options.parse_args()
     suite = Suite(chosen.client)
-    broker = Remote(chosen.bootstrap, chosen.http) if chosen.bootstrap else brokers.make()
+    broker = Remote(chosen.bootstrap, chosen.http) if chosen.bootstrap else brokers.make({"num.partitions": "4"})
     cold = not chosen.no_cold and (bool(chosen.http) if chosen.bootstrap else broker.kind != "kafka")
     with suite.story(), broker, tempfile.TemporaryDirectory() as folder:
         with suite.story():

@@ -55,7 +55,7 @@ class FixedCluster(Cluster):
                 broker = KafkaNode(both, {"KAFKA_CLUSTER_ID": "c3RyYW5kbGluZS1zdWl0ZQ", "KAFKA_HEAP": "1g"}, folder / f"node-{node}")
             else:
                 # Use the broker's real defaults instead of the short intervals of our own suites.
-                own = {**dict.fromkeys(DEFAULTS), "strandline.disk.watermark.percent": 100, "strandline.store.url": f"file://{self.bucket}"}
+                own = {**dict.fromkeys(DEFAULTS), "strandline.store.url": f"file://{self.bucket}"}
                 broker = Strandline({**own, **both}, None, folder / f"node-{node}")
             broker.port, broker.second_port = port(node), port(node) + len(LISTENERS)
             broker.log_path.unlink()

@@ -1,6 +1,6 @@
 """Runs the test suites of other projects' clients against Strandline and Apache Kafka, and compares the results test by test.
 
-It fails if a test fails or the results differ, unless differences.py explains why. Run it by hand; see docs/testing.md.
+It fails if a test fails or the results differ, unless differences.py explains why. Run it by hand; see tests/README.md.
 """
 
 import argparse

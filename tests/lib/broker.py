@@ -107,7 +107,7 @@ class Broker:
     start_timeout = 20
     # Linux may share the processors equally among sessions. Priorities then count only within a session.
     has_own_session = True
-    # A suite holds this lock to keep run.py --restless from stopping nodes.
+    # A suite holds this lock to keep pytest --restless from stopping nodes.
     changing = contextlib.nullcontext()
 
     @property

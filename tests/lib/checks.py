@@ -1,7 +1,6 @@
 """Named checks for test suites. Each check prints one line, and the exit code reports whether all passed."""
 
 import contextlib
-import faulthandler
 import os
 import sys
 import time
@@ -23,8 +22,6 @@ class Suite:
         self.name = name
         self.passed = 0
         self.failed = []
-        # The runner sends SIGUSR1 on timeout. The stack dump shows where the suite hangs.
-        faulthandler.register(__import__("signal").SIGUSR1, all_threads=True)
 
     @contextlib.contextmanager
     def check(self, name, needed=False):

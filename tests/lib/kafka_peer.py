@@ -1,7 +1,7 @@
 """Runs Apache Kafka as the broker under test, to validate the suites."""
 
 import wire
-from broker import ROOT, Broker
+from broker import ROOT, TOOLS, Broker
 from confluent_kafka.admin import AdminClient
 
 
@@ -16,7 +16,8 @@ class Kafka(Broker):
 
     def environment(self):
         names = {name: value for name, value in self.settings.items() if not name.startswith("strandline.")}
-        return {"CONTROLLER_PORT": str(self.second_port), "KAFKA_EXTRA": "\n".join(f"{k}={v}" for k, v in names.items())}
+        return {"STRANDLINE_TOOLS": str(TOOLS.absolute()), "CONTROLLER_PORT": str(self.second_port),
+                "KAFKA_EXTRA": "\n".join(f"{k}={v}" for k, v in names.items())}
 
     def ready(self):
         """Returns whether all partitions have a leader.

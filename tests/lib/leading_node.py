@@ -1,4 +1,4 @@
-"""One of three brokers, for tests that inspect a single process or damage its files (run.py --broker cluster).
+"""One of three brokers, for tests that inspect a single process or damage its files (pytest --broker cluster).
 
 The test's topics have three replicas, and this node is their preferred leader. When the test stops the node, another broker takes
 over. When the test starts it again, the node gets its leaderships back.

@@ -28,16 +28,11 @@ TORN_BY_A_KILL = (
 COMPLAINT = re.compile(r"\b(WARN|ERROR)\b|panicked at|\"level\":\"(WARN|ERROR)\"")
 ANSI = re.compile(r"\x1b\[[0-9;]*m")
 
+# Tests run with the production defaults, except for these shorter waits. A suite that turns a feature off says why.
 DEFAULTS = {
     "group.initial.rebalance.delay.ms": "0",
-    "num.partitions": "4",
-    "offsets.topic.num.partitions": "4",
     "log.retention.check.interval.ms": "500",
     "remote.log.manager.task.interval.ms": "500",
-    "remote.log.storage.system.enable": "true",
-    # Tests must not depend on how full the machine's disk is.
-    "strandline.disk.watermark.percent": "100",
-    "strandline.recovery.interval.ms": os.environ.get("STRANDLINE_TEST_EXPORT_MS", "0"),
 }
 # Exports the recovery catalogue often, so that it meets the faults of a suite.
 EXPORTING = {"strandline.recovery.interval.ms": "1000"}

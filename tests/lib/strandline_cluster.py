@@ -1,4 +1,4 @@
-"""Three Strandline brokers that the suites use as if they were one (run.py --broker cluster)."""
+"""Three Strandline brokers that the suites use as if they were one (pytest --broker cluster)."""
 
 import os
 import tempfile
@@ -11,7 +11,7 @@ from strandline import DEFAULTS
 
 NODES = (1, 2, 3)
 
-# With run.py --restless: the delay before the first node failure, and between failures. CALM_S must exceed the consumers' session timeout.
+# With pytest --restless: the delay before the first node failure, and between failures. CALM_S must exceed the consumers' session timeout.
 # Each coordinator change restarts that timeout, so dead members would otherwise never expire.
 FIRST_CALM_S, CALM_S = 2, 14
 
@@ -20,7 +20,7 @@ EXPECTED_AFTER_AN_OUTAGE = ("a heartbeat to the controller failed", *STALLED_TRA
 
 
 def replicas():
-    """Returns the settings for run.py --replicas. Without that option, the broker's default of three applies."""
+    """Returns the settings for pytest --replicas. Without that option, the broker's default of three applies."""
     asked = os.environ.get("STRANDLINE_TEST_REPLICAS")
     names = ("default", "offsets.topic", "transaction.state.log")
     return {f"{name}.replication.factor": asked for name in names} if asked else {}

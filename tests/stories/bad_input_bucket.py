@@ -27,6 +27,7 @@ from seaweed import SeaweedFS  # noqa: E402
 from strandline import Strandline  # noqa: E402
 from sweep import INTERVAL, UNKNOWN, await_sweeps  # noqa: E402
 
+# The disk cache is off, because it would hide damaged objects after a restart.
 SETTINGS = {**SWEEPING, INTERVAL: "1000", "strandline.cache.disk.bytes": "0"}
 VERSION_99 = struct.pack(">HH", 99, 99)
 

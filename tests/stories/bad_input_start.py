@@ -63,8 +63,6 @@ def settings(suite):
             file.write("# as people have them\nnum.partitions=7\nlog.segment.bytes = 2097152\nbroker.id=1\n")
             file.flush()
             plain = broker.command()
-            at = plain.index("num.partitions=4")
-            del plain[at - 1:at + 1]
             broker.command = lambda: [*plain, "--config", file.name]
             broker.start()
             equal(wire.create_topic(broker.bootstrap, "from-file", -1)[0], 0, "create with the default")

@@ -39,7 +39,8 @@ class Story(AdminCommands):
             "ssl.keystore.location": replace(folder / "node.pem", AUTHORITY.issue("CN=node")), "ssl.truststore.location": self.trust,
             "sasl.enabled.mechanisms": "PLAIN", "sasl.mechanism.inter.broker.protocol": "PLAIN",
             "sasl.jaas.config": access.jaas(["node", "alice"], own="node"), **access.authorizer("ANONYMOUS"),
-            "replica.fetch.max.bytes": "250000"}))
+            # With few replicas, the balancer's tolerance is a single one.
+            "offsets.topic.num.partitions": "4", "replica.fetch.max.bytes": "250000"}))
         nodes = self.cluster.brokers
         self.with_login, self.with_certificate = [f"127.0.0.1:{port}" for port in free_ports(2)]
         for number, node in nodes.items():

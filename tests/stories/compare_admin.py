@@ -27,6 +27,7 @@ from kafka_peer import Kafka  # noqa: E402
 from setting_steps import setting_steps  # noqa: E402
 from strandline import Strandline  # noqa: E402
 
+# Topics are not tiered by default, because the Kafka that they are compared with has no cold tier.
 SETTINGS = {"offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1", "group.consumer.assignment.interval.ms": "0",
             "group.consumer.max.size": "3", "group.consumer.session.timeout.ms": "600000", "group.consumer.max.session.timeout.ms": "600000",
             "strandline.remote.storage.enable": "false", "sasl.enabled.mechanisms": "PLAIN", "listener.name.users.plain.sasl.jaas.config": access.jaas(["alice"]),

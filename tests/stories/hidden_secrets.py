@@ -157,7 +157,7 @@ def main():
         common = {"strandline.log.level": "trace,object_store=trace,reqwest=trace,hyper=trace,hyper_util=trace,rustls=trace",
                   "strandline.http.ssl.enable": "true", "ssl.client.auth": "required", "strandline.ssl.handshake.timeout.ms": "600000",
                   "sasl.enabled.mechanisms": "PLAIN,OAUTHBEARER", "sasl.oauthbearer.expected.audience": "kafka", "sasl.oauthbearer.expected.issuer": "idp",
-                  "strandline.store.url": "s3://bucket", "strandline.store.s3.endpoint": f"http://{closed}", "strandline.cache.disk.bytes": "0",
+                  "strandline.store.url": "s3://bucket", "strandline.store.s3.endpoint": f"http://{closed}",
                   "strandline.audit.log.file": f"{folder}/audit.log"}
         refused(suite.check, common, secrets, key_line)
         running(suite.check, common, secrets, key_line)

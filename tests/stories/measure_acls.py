@@ -36,6 +36,7 @@ class Counted(Strandline):
 def instructions(has_acls, version, requests):
     # The client is not a super user. The default lets it create the topic and the ACLs, and does not apply to the topic afterwards.
     settings = {**access.authorizer("admin"), "allow.everyone.if.no.acl.found": "true"} if has_acls else {}
+    # The cold tier is off, because its background work would add to the instruction count.
     with Counted({**settings, "remote.log.storage.system.enable": "false"}) as broker, wire.Connection(broker.bootstrap, timeout=120) as connection:
         topic = {"Name": TOPIC, "NumPartitions": 1, "ReplicationFactor": 1}
         topic_id = messages.call(connection, "CreateTopics", 7, {"Topics": [topic], "timeoutMs": 60_000})["Topics"][0]["TopicId"]

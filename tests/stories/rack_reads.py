@@ -18,6 +18,7 @@ from replica_repairs import large  # noqa: E402
 from replicas import produce  # noqa: E402
 
 # The long replica fetch wait exposes a follower that learns the high watermark only when its fetch times out.
+# The memory cache is off, so that each cold read reaches the bucket.
 SETTINGS = {**RACK_AWARE, "replica.fetch.wait.max.ms": "8000", "strandline.cache.memory.bytes": "0"}
 COLD = {"segment_bytes": "1048576", "local_retention_bytes": "1"}
 FENCED_LEADER_EPOCH = 74

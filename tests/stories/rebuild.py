@@ -91,6 +91,7 @@ def whole_transactions(broker):
 
 def many_cuts(suite, count):
     """One disaster tests only one cut. This takes many cuts during transactions, and rebuilds each on a single node."""
+    # Uploads by age are off, so that the cuts hold the newest records.
     settings = {**SETTINGS, "strandline.recovery.interval.ms": "20", "strandline.tier.max.delay.ms": "0", "strandline.tier.delete.delay.ms": None}
     name = f"each of {count} cuts has only whole transactions, and no offset ahead of the records"
     with contextlib.closing(Cluster(4, settings, roles=FOUR_BROKERS)) as cluster, suite.check(name):
@@ -129,7 +130,8 @@ def many_cuts(suite, count):
         next(cluster.bucket.glob("recovery/*/heartbeat")).unlink()
         for path in sorted(cluster.bucket.glob("recovery/*/cuts/*[0-9]"))[:-count - 3:-1]:
             with contextlib.closing(Strandline({"strandline.store.url": f"file://{cluster.bucket}"})) as node:
-                report = Report(rebuilding.rebuild(node, "--as-copy"))
+                # Earlier copies may have exported their own catalogues.
+                report = Report(rebuilding.rebuild(node, "--as-copy", f"--cluster={path.parents[1].name}"))
                 require("instead of" not in report.text and "lost a part" not in report.text and not report.incomplete(), report.text)
                 whole = whole_transactions(node.start())
                 equal({name for at, name in clients.transactions if at < report.point} - whole, set(), "lost transactions")

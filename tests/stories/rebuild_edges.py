@@ -577,6 +577,7 @@ def damaged_batch(check, stack):
         wait_until(lambda: attempts() > count + 3, "more attempts", LIMIT_S)
         require(uploaded() - first < 1_000_000, "the upload repeats")
         node.kill()
+    # The in-memory tail is off, so that the export reads the damaged file.
     with check("another replica exports a batch that is damaged on the leader's disk"), \
             Cluster(3, {**SETTINGS, "strandline.tail.memory.bytes": "0"}) as cluster:
         cluster.assignment = (3, 2, 1)

@@ -27,6 +27,7 @@ from seaweed import SeaweedFS  # noqa: E402
 from strandline import EXPORTING, Strandline  # noqa: E402
 
 DISK_MIB, WATERMARK = 64, 40
+# Leader balancing is off, because the checks follow one leader and its disk.
 SETTINGS = {**EXPORTING, **SWEEPING, "strandline.disk.watermark.percent": str(WATERMARK), "broker.heartbeat.interval.ms": "500",
             "offsets.topic.num.partitions": "1", "auto.leader.rebalance.enable": "false"}
 # Only the watermark frees disk space in a topic with these settings.

@@ -50,6 +50,7 @@ def stall_uploads(request):
 
 def killed_uploads(suite, s3, count):
     kills, bucket = math.ceil(count / (SMALL + LARGE)), BucketCommands(s3.settings(), s3.environment())
+    # Sweeps are off while the orphans pile up, so that a single sweep must find them all.
     with FaultyStore(s3) as proxy, Strandline({**proxy.settings(), **SMALL_PARTS, INTERVAL: "0"}, s3.environment()) as broker:
         def stalled():
             return {each.key.removeprefix("tests/") for each in proxy.seen(fault=HANG_AFTER_SUCCESS, status=200)}

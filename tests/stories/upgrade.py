@@ -32,16 +32,15 @@ FEATURE, LEVEL = "strandline.metadata.version", 1
 SETTINGS = {"offsets.topic.num.partitions": "3", "transaction.state.log.num.partitions": "3", "strandline.cluster.secret": "quiet",
             "replica.selector.class": "org.apache.kafka.common.replica.RackAwareReplicaSelector"}
 # Only this version knows these settings. They make it sweep the bucket and delete merged objects during the test.
-NEW_SETTINGS = {"strandline.recovery.interval.ms": "1000",
-                "strandline.disk.watermark.percent": "100", "strandline.tier.sweep.interval.ms": "3000", "strandline.tier.delete.delay.ms": "5000"}
+NEW_SETTINGS = {"strandline.recovery.interval.ms": "1000", "strandline.tier.sweep.interval.ms": "3000", "strandline.tier.delete.delay.ms": "5000"}
 NEW_TOPIC_SETTING = "strandline.tier.outage.policy"
 INVALID_CONFIG = 40
 # The number of small segments that the broker merges.
 MERGED = 24
 
 
-def build_release():
-    commit = re.search(rf"## {OLD_RELEASE}\s+Commit `(\w+)`", (ROOT / "docs/releases.md").read_text())[1]
+def build_release(version=OLD_RELEASE):
+    commit = re.search(rf"## {version}\s+Commit `(\w+)`", (ROOT / "docs/releases.md").read_text())[1]
     source = ROOT / "target/releases" / commit
     if not source.exists():
         source.mkdir(parents=True)

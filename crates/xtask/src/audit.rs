@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::process::Command;
 
-use crate::run::{Failure, program, root, say};
+use crate::run::{Failure, program, tools_dir};
 
 /// Runs all checks. The check for known vulnerabilities downloads its database.
 pub(crate) fn run() -> Result<(), Failure> {
@@ -12,14 +12,6 @@ pub(crate) fn run() -> Result<(), Failure> {
 
 /// Runs the checks that need no download: licenses, banned crates and sources.
 pub(crate) fn offline() -> Result<(), Failure> {
-    if Command::new(cargo_deny())
-        .arg("--version")
-        .output()
-        .is_err()
-    {
-        say("SKIPPED the audit of the dependencies: cargo-deny is not installed\n");
-        return Ok(());
-    }
     check(&["licenses", "bans", "sources"])
 }
 
@@ -33,9 +25,7 @@ fn check(names: &[&str]) -> Result<(), Failure> {
 
 /// Returns the program that `tests/install.sh` has installed, or else the one on the `PATH`.
 fn cargo_deny() -> PathBuf {
-    let tools = std::env::var_os("STRANDLINE_TOOLS");
-    let tools = tools.map_or_else(|| root().join(".tools"), PathBuf::from);
-    let installed = tools.join("deny/bin/cargo-deny");
+    let installed = tools_dir().join("deny/bin/cargo-deny");
     if installed.exists() {
         installed
     } else {

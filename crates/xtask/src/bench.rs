@@ -5,7 +5,12 @@ use std::process::Command;
 use crate::run::{Failure, Profile, program, root};
 
 /// Builds the binaries and runs the harness in `tests/bench`.
-pub(crate) fn run(profile: Profile, arguments: &[String]) -> Result<(), Failure> {
+pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
+    let profile = if arguments.iter().any(|each| each.starts_with("--perf")) {
+        Profile::Profiling
+    } else {
+        Profile::Release
+    };
     profile.build_with_tools()?;
     program(
         Command::new("bash")

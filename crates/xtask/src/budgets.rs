@@ -7,7 +7,7 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::run::{Failure, Profile, program, root, say, target_dir};
+use crate::run::{Failure, Profile, install_tools, root, say, target_dir};
 
 /// A count within this percentage of its budget is considered unchanged.
 const TOLERANCE_PERCENT: f64 = 3.0;
@@ -15,7 +15,7 @@ const TOLERANCE_PERCENT: f64 = 3.0;
 const FILE: &str = "crates/bench/budgets.txt";
 const HEAD: &str = "\
 # Instructions of one call, by case of crates/bench/src/bin/bench-instructions.
-# Checked and written by `cargo xtask budgets [--update]`; see docs/benchmarks/README.md.
+# Checked and written by `cargo xtask budgets [--update]`; see docs/benchmarks/profiling.md.
 ";
 
 /// A case and its instructions per call.
@@ -23,15 +23,15 @@ type Count = (String, f64);
 
 /// Counts the instructions of every case. With `--update`, saves the counts as the new budgets.
 /// Otherwise fails if a case is over budget, and reports cases that are under budget.
-pub(crate) fn run(profile: Profile, arguments: &[String]) -> Result<(), Failure> {
+pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
     let update = match arguments {
         [] => false,
         [only] if only == "--update" => true,
         _ => return Err(Failure("usage: cargo xtask budgets [--update]".to_owned())),
     };
     install()?;
-    program(&mut profile.build_command())?;
-    let counts = count_all(&profile.binary("bench-instructions"))?;
+    Profile::Release.build()?;
+    let counts = count_all(&Profile::Release.binary("bench-instructions"))?;
     let file = root().join(FILE);
     if update {
         let lines = counts
@@ -50,7 +50,7 @@ fn install() -> Result<(), Failure> {
     if version.is_ok_and(|output| output.status.success()) {
         return Ok(());
     }
-    program(Command::new("bash").arg(root().join("tests/install.sh")))
+    install_tools(&[])
 }
 
 fn count_all(binary: &Path) -> Result<Vec<Count>, Failure> {

@@ -1,8 +1,8 @@
-//! Static checks: formatting, `tidy` and clippy.
+//! Static checks: formatting, `tidy`, clippy, ruff and mypy.
 
 use std::process::Command;
 
-use crate::run::{Failure, cargo, step};
+use crate::run::{Failure, cargo, install_tools, program, python_tool, root, step};
 use crate::tidy;
 
 /// Checks formatting and runs `tidy`. Takes a few seconds.
@@ -11,12 +11,36 @@ pub(crate) fn quick() -> Result<(), Failure> {
     step("tidy", tidy::run)
 }
 
-/// Runs the quick checks and clippy. Warnings are errors.
+/// Runs the quick checks and the linters. Warnings are errors.
 pub(crate) fn run() -> Result<(), Failure> {
     quick()?;
+    python()?;
     step("lints", || {
         let arguments = ["clippy", "--workspace", "--all-targets", "--locked"];
         cargo(&[&arguments[..], &["--", "-D", "warnings"]].concat())
+    })
+}
+
+/// Checks the Python files, except those that `ruff.toml` exempts. Test files need no types.
+pub(crate) fn python() -> Result<(), Failure> {
+    install_tools(&["--python"])?;
+    step("ruff", || {
+        program(python_tool("ruff").arg("check"))?;
+        program(python_tool("ruff").args(["format", "--check"]))
+    })?;
+    step("mypy", || {
+        let mut list = python_tool("ruff");
+        let listed = list
+            .args(["check", "--show-files"])
+            .current_dir(root())
+            .output();
+        let listed = listed.map_err(|e| Failure(format!("ruff cannot be started: {e}")))?;
+        let files = String::from_utf8_lossy(&listed.stdout);
+        let sources = files.lines().filter(|path| {
+            let name = path.rsplit('/').next().unwrap_or(path);
+            name.ends_with(".py") && !name.starts_with("test_")
+        });
+        program(python_tool("mypy").args(sources))
     })
 }
 

@@ -24,18 +24,27 @@ const TARGETS: [&str; 11] = [
     "table",
 ];
 
-/// Runs all targets in parallel for `seconds`. Fails if a target finds a bug. The failing input is
-/// saved in `fuzz/artifacts`.
-pub(crate) fn run(seconds: u32) -> Result<(), Failure> {
-    // Selecting the whole workspace gives dependencies the same features as in the tests, so they
-    // are built only once.
+/// Compiles the targets and all tests with clippy. After a linted test build, this takes seconds.
+pub(crate) fn lint_with_tests() -> Result<(), Failure> {
+    program(build_command().arg("--tests"))
+}
+
+/// Selecting the whole workspace gives dependencies the same features as in the tests, so they are
+/// built only once.
+fn build_command() -> Command {
     let mut build = cargo_command(&["build", "--locked", "--workspace"]);
     for target in TARGETS {
         build.args(["--bin", target]);
     }
     checks::linted(&mut build);
+    build
+}
+
+/// Runs all targets in parallel for `seconds`. Fails if a target finds a bug. The failing input is
+/// saved in `fuzz/artifacts`.
+pub(crate) fn run(seconds: u32) -> Result<(), Failure> {
     let compiler = root().join("fuzz/instrumented.sh");
-    program(build.env("RUSTC_WORKSPACE_WRAPPER", compiler))?;
+    program(build_command().env("RUSTC_WORKSPACE_WRAPPER", compiler))?;
     let programs = target_dir().join("debug");
     let mut running = Vec::new();
     for target in TARGETS {

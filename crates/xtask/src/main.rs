@@ -5,7 +5,6 @@
 )]
 
 mod audit;
-mod background;
 mod bench;
 mod budgets;
 mod checks;
@@ -15,21 +14,21 @@ mod run;
 mod tests;
 mod tidy;
 
-use std::process::{Command, ExitCode};
+use std::process::ExitCode;
 
-use background::Background;
-use run::{Failure, Profile};
+use run::Failure;
 
 const USAGE: &str = "\
 usage: cargo xtask <command>
 
-  test [--quick] [--only NAME]   installs the test dependencies and runs all tests
+  test                           runs the crates' tests and the main job; needs only Rust and a C compiler
+  test --system [--long] [ARGS]  also installs real clients and stores, and runs pytest with ARGS; needs root
+  system [--long] [ARGS]         runs only those system tests
   cluster [--fresh]              runs three brokers and an S3 server on this machine until Ctrl-C
-  ci                             runs all CI steps: formatting, lints, tidy, tests, fuzzers, audit, budgets
-  checks                         checks formatting, then runs tidy and clippy
+  ci                             runs what CI adds to `test`: checks, audit, budgets, system tests
+  checks                         checks formatting, then runs tidy, ruff, mypy and clippy
   audit                          checks the licenses, sources and known vulnerabilities of the dependencies
-  tidy                           checks the project's style rules; see docs/STYLE.md
-  files                          writes docs/FILES.md, the list of all source files
+  tidy                           checks the project's style rules; see CONTRIBUTING.md
   fuzz [SECONDS]                 runs every fuzz target for SECONDS (default: 60)
   bench [scenario] [options]     measures a release build; see docs/benchmarks/README.md
   budgets [--update]             checks the instruction counts of hot functions against their budgets
@@ -43,15 +42,15 @@ fn main() -> ExitCode {
     };
     let result = match command {
         "test" => tests::run(rest),
+        "system" => tests::run_system_tests(rest),
         "cluster" => cluster::run(rest),
         "ci" => ci(),
         "checks" => checks::run(),
         "audit" => audit::run(),
         "tidy" => tidy::run(),
-        "files" => tidy::write_index(),
         "fuzz" => fuzz::run(rest.first().and_then(|s| s.parse().ok()).unwrap_or(60)),
-        "bench" => bench::run(Profile::Release, rest),
-        "budgets" => budgets::run(Profile::Release, rest),
+        "bench" => bench::run(rest),
+        "budgets" => budgets::run(rest),
         _ => {
             run::say(USAGE);
             return ExitCode::from(2);
@@ -66,24 +65,14 @@ fn main() -> ExitCode {
     }
 }
 
-/// Runs the CI steps for `.ci/run`, starting with the fast checks. Downloads and the optimised build
-/// run in the background, because they often cannot use a second core.
+/// Runs the steps of `.ci/run` that follow `cargo xtask test`, starting with the fast checks.
 fn ci() -> Result<(), Failure> {
     checks::quick()?;
-    let tools = Background::start(
-        "download of tools",
-        Command::new("bash").arg("tests/install.sh"),
-    )?;
-    let build = Background::start("background build", &mut Profile::Ci.build_command())?;
-    // The test and fuzzer builds also run clippy.
-    tests::run_crate_tests(tests::Lints::Yes)?;
-    run::step("fuzzers", || fuzz::run(60))?;
-    tools.finish()?;
+    run::install_tools(&[])?;
+    checks::python()?;
+    run::step("clippy", fuzz::lint_with_tests)?;
     run::step("audit of the dependencies", audit::offline)?;
-    build.finish()?;
-    run::step("instruction budgets", || budgets::run(Profile::Ci, &[]))?;
-    tests::run_system_tests(Profile::Ci, &[])?;
-    run::step("benchmark smoke", || {
-        bench::run(Profile::Ci, &["--smoke".to_owned()])
-    })
+    run::step("instruction budgets", || budgets::run(&[]))?;
+    tests::run_system_tests(&[])?;
+    run::step("benchmark smoke", || bench::run(&["--smoke".to_owned()]))
 }

@@ -66,35 +66,47 @@ pub(crate) fn target_dir() -> PathBuf {
     std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| root().join("target"), PathBuf::from)
 }
 
+/// Returns the directory into which `tests/install.sh` installs.
+pub(crate) fn tools_dir() -> PathBuf {
+    std::env::var_os("STRANDLINE_TOOLS").map_or_else(|| root().join(".tools"), PathBuf::from)
+}
+
+/// Creates a command for a program of the tests' Python environment.
+pub(crate) fn python_tool(name: &str) -> Command {
+    Command::new(tools_dir().join("venv/bin").join(name))
+}
+
+/// Installs the clients and stores of the system tests. The script first says what it will install.
+pub(crate) fn install_tools(arguments: &[&str]) -> Result<(), Failure> {
+    program(Command::new("bash").arg("tests/install.sh").args(arguments))
+}
+
 /// An optimised build of the broker and the benchmarks. The workspace's `Cargo.toml` defines each.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Profile {
     Release,
-    Ci,
+    Profiling,
 }
 
 impl Profile {
     fn name(self) -> &'static str {
         match self {
             Self::Release => "release",
-            Self::Ci => "ci",
+            Self::Profiling => "profiling",
         }
     }
 
-    /// Returns the command that builds the binaries. Building only one of the packages would select
-    /// different features and rebuild their shared dependencies.
-    pub(crate) fn build_command(self) -> Command {
-        let mut build = cargo_command(&["build", "--locked", "--profile", self.name()]);
-        build.args(["-p", "strandline-broker", "-p", "strandline-bench"]);
-        build
+    /// Installs the tools for system tests and benchmarks, and builds the binaries.
+    pub(crate) fn build_with_tools(self) -> Result<(), Failure> {
+        step("install the test tools", || install_tools(&[]))?;
+        step("optimised build", || self.build())
     }
 
-    /// Builds the binaries and installs the tools for system tests and benchmarks.
-    pub(crate) fn build_with_tools(self) -> Result<(), Failure> {
-        step("optimised build", || program(&mut self.build_command()))?;
-        step("install client dependencies", || {
-            program(Command::new("bash").arg(root().join("tests/install.sh")))
-        })
+    /// Builds the binaries. Building only one of the packages could select different features and
+    /// rebuild their shared dependencies.
+    pub(crate) fn build(self) -> Result<(), Failure> {
+        let mut build = cargo_command(&["build", "--locked", "--profile", self.name()]);
+        program(build.args(["-p", "strandline-broker", "-p", "strandline-bench"]))
     }
 
     /// Returns the path of a binary.

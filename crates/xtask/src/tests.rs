@@ -1,58 +1,85 @@
-//! Runs the crates' tests, then the system tests with real clients.
+//! Runs the crates' tests, and the system tests with real clients and stores.
 
-use std::process::Command;
+use crate::fuzz;
+use crate::run::{Failure, Profile, cargo_command, install_tools, program, python_tool, step};
 
-use crate::checks;
-use crate::run::{Failure, Profile, cargo_command, program, root, step};
-
-/// Whether the tests of the crates are also linted.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Lints {
-    Yes,
-    No,
-}
-
-/// Runs everything. `arguments` go to the runner of the whole-system tests.
+/// Runs the crates' tests. With `--system`, the system tests follow, and get the other arguments.
 pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
-    run_crate_tests(Lints::No)?;
-    run_system_tests(Profile::Release, arguments)
+    let Some(for_system) = system_arguments(arguments)? else {
+        return run_crate_tests();
+    };
+    install_tools(&["--plan"])?;
+    run_crate_tests()?;
+    run_system_tests(&for_system)
 }
 
-/// Runs the tests of the crates.
-pub(crate) fn run_crate_tests(lints: Lints) -> Result<(), Failure> {
-    step("tests of the crates", || {
-        // The fuzz targets have no tests. Excluding them avoids building libFuzzer.
-        let arguments = [
-            "test",
-            "--workspace",
-            "--exclude",
-            "strandline-fuzz",
-            "--locked",
-        ];
-        let mut tests = cargo_command(&arguments);
-        if lints == Lints::Yes {
-            checks::linted(&mut tests);
+/// Returns `None` if no system tests are wanted.
+fn system_arguments(arguments: &[String]) -> Result<Option<Vec<String>>, Failure> {
+    let (mut is_wanted, mut passed, mut names) = (false, Vec::new(), Vec::new());
+    let mut rest = arguments.iter();
+    while let Some(argument) = rest.next() {
+        match argument.as_str() {
+            "--system" | "--quick" => is_wanted = true,
+            "--only" => match rest.next() {
+                Some(name) => names.push(name.as_str()),
+                None => return Err(Failure("--only needs the name of a suite".to_owned())),
+            },
+            _ => passed.push(argument.clone()),
         }
+    }
+    if !names.is_empty() {
+        is_wanted = true;
+        passed.extend(["-k".to_owned(), names.join(" or ")]);
+    }
+    match passed.first() {
+        Some(first) if !is_wanted => Err(Failure(format!(
+            "`{first}` needs --system. To run some of the crates' tests, use `cargo test`"
+        ))),
+        _ => Ok(is_wanted.then_some(passed)),
+    }
+}
+
+/// Needs only Rust and a C compiler. `broker/tests/main_job` runs three broker processes.
+fn run_crate_tests() -> Result<(), Failure> {
+    step("tests of the crates", || {
+        let mut tests = cargo_command(&["test", "--workspace", "--locked", "--no-fail-fast"]);
         program(tests.env("PROPTEST_RNG_SEED", proptest_seed()))
     })
 }
 
-/// Runs the suites with real clients against an optimised build.
-pub(crate) fn run_system_tests(profile: Profile, arguments: &[String]) -> Result<(), Failure> {
-    profile.build_with_tools()?;
-    let mut suites = Command::new("python3");
-    suites
-        .arg(root().join("tests/run.py"))
-        .args(arguments)
-        .env("STRANDLINE_BIN", profile.binary("strandline"));
-    if arguments.is_empty() {
-        suites.arg("--also-cluster");
+/// Runs pytest with `arguments` against the release build. `--long` alone also runs the fuzzers.
+pub(crate) fn run_system_tests(arguments: &[String]) -> Result<(), Failure> {
+    Profile::Release.build_with_tools()?;
+    let mut pytest = python_tool("pytest");
+    pytest.env("STRANDLINE_BIN", Profile::Release.binary("strandline"));
+    step("system tests", || program(pytest.args(arguments)))?;
+    if arguments == ["--long"] {
+        step("fuzzers", || fuzz::run(60))?;
     }
-    step("whole-system tests", || program(&mut suites))
+    Ok(())
 }
 
 /// Returns the seed for property tests. It is fixed by default, so runs are reproducible and a
 /// failure points to the change under test. Plain `cargo test` picks a new seed each time.
 fn proptest_seed() -> String {
     std::env::var("PROPTEST_RNG_SEED").unwrap_or_else(|_| "0".to_owned())
+}
+
+#[cfg(test)]
+mod arguments {
+    fn parsed(line: &str) -> Result<Option<String>, String> {
+        let words: Vec<_> = line.split_whitespace().map(str::to_owned).collect();
+        let found = super::system_arguments(&words).map_err(|failure| failure.0)?;
+        Ok(found.map(|words| words.join("|")))
+    }
+
+    #[test]
+    fn system_tests_run_only_on_request() {
+        assert_eq!(parsed(""), Ok(None));
+        assert_eq!(parsed("--long --system"), Ok(Some("--long".into())));
+        assert_eq!(parsed("--quick"), Ok(Some(String::new())));
+        assert_eq!(parsed("--only a --only b"), Ok(Some("-k|a or b".into())));
+        assert!(parsed("--long").is_err());
+        assert!(parsed("--only").is_err());
+    }
 }

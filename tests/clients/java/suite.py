@@ -17,7 +17,7 @@ from remote import Remote  # noqa: E402
 
 NAMES = {"AdminSuite": "java-admin", "GroupSuite": "java-groups", "TransactionSuite": "java-transactions"}
 # Detect transaction timeouts quickly.
-SETTINGS = {"transaction.abort.timed.out.transaction.cleanup.interval.ms": "200"}
+SETTINGS = {"num.partitions": "4", "transaction.abort.timed.out.transaction.cleanup.interval.ms": "200"}
 
 
 def main():

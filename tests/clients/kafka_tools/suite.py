@@ -276,7 +276,7 @@ def main():
     options.add_argument("--bootstrap")
     chosen = options.parse_args()
     suite = Suite("kafka-tools")
-    broker = Remote(chosen.bootstrap) if chosen.bootstrap else brokers.make()
+    broker = Remote(chosen.bootstrap) if chosen.bootstrap else brokers.make({"num.partitions": "4"})
     with suite.story(), broker, tempfile.TemporaryDirectory() as folder:
         Tools(suite, broker, folder).run()
         brokers.check_log(suite, broker)

@@ -29,7 +29,7 @@ VALUES = {
     "extraSecrets": ["users"],
     "config": {
         "strandline.store.s3.endpoint": "http://s3:8333", "strandline.store.s3.path.style.access": True,
-        "strandline.disk.watermark.percent": 100, "log.retention.bytes": 10 * 2**30, "offsets.topic.num.partitions": 4,
+        "log.retention.bytes": 10 * 2**30, "offsets.topic.num.partitions": 4,
         "sasl.jaas.config": 'PlainLoginModule required user_alice="${dir:/secrets/users:alice}";',
     },
 }

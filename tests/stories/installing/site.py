@@ -39,7 +39,7 @@ def run(*command, input=None, env=None, may_fail=False, timeout=300):
 def tool(name):
     """Returns the path of a program from install.sh, or from the PATH."""
     found = shutil.which(name, path=os.pathsep.join([str(TOOLS / "deploy/bin"), str(TOOLS / "kubernetes/bin"), os.environ["PATH"]]))
-    require(found, f"{name} is missing: see docs/testing.md")
+    require(found, f"{name} is missing: see CONTRIBUTING.md")
     return found
 
 

@@ -96,9 +96,7 @@ pub(crate) fn check(sources: &[Source]) -> Vec<Finding> {
                 "has {lines} lines of code, more than {MAX_CODE_LINES}"
             ));
         }
-        // `base2histogram` replaces a third-party crate and is deliberately a single file.
-        let is_patch = place.starts_with("metadata/base2histogram/");
-        if !is_patch && place.ends_with("/lib.rs") && source.text.lines().count() > MAX_LIB_LINES {
+        if place.ends_with("/lib.rs") && source.text.lines().count() > MAX_LIB_LINES {
             report(format!(
                 "is longer than {MAX_LIB_LINES} lines: move the logic into modules"
             ));

@@ -1,0 +1,93 @@
+"""The options and fixtures of the system tests."""
+
+import os
+import shutil
+import tempfile
+from collections.abc import Iterator
+
+import pytest
+
+from cluster import Cluster
+from seaweed import SeaweedFS
+from strandline import Strandline, binary
+
+# `broker.free_ports` has this many separate port ranges.
+MAX_WORKERS = 5
+WATERMARK_PERCENT = 90
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    group = parser.getgroup("strandline")
+    kinds = ("strandline", "cluster", "kafka", "kafka-tiered")
+    group.addoption("--long", action="store_true", help="also run the long and repeated tests")
+    group.addoption("--broker", choices=kinds, default="strandline", help="what the suites run against")
+    group.addoption("--replicas", choices=("1", "2", "3"), default="3", help="the replication factor of --broker cluster")
+    group.addoption("--restless", action="store_true", help="with --broker cluster, restart a node about every 15 s")
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    if worker := os.environ.get("PYTEST_XDIST_WORKER"):
+        os.environ["STRANDLINE_TEST_LANE"] = worker.removeprefix("gw")
+    elif not (config.option.collectonly or config.option.help):
+        check_machine(config.option.numprocesses or 0)
+
+
+def check_machine(workers: int) -> None:
+    if workers > MAX_WORKERS:
+        raise pytest.UsageError(f"the tests have ports for at most {MAX_WORKERS} workers")
+    try:
+        os.environ["STRANDLINE_BIN"] = os.path.abspath(binary())
+    except SystemExit as error:
+        raise pytest.UsageError(str(error)) from None
+    disk = shutil.disk_usage(tempfile.gettempdir())
+    if 100 * disk.used > WATERMARK_PERCENT * (disk.used + disk.free):
+        raise pytest.UsageError(
+            f"the disk of {tempfile.gettempdir()} is above the brokers' watermark of {WATERMARK_PERCENT} %: "
+            "free some space, or set TMPDIR to another disk"
+        )
+
+
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    is_named = config.option.keyword or config.option.markexpr or any("::" in each for each in config.args)
+    if not (config.option.long or is_named):
+        config.hook.pytest_deselected(items=[each for each in items if each.get_closest_marker("long")])
+        items[:] = [each for each in items if not each.get_closest_marker("long")]
+
+
+def pytest_sessionfinish(session: pytest.Session) -> None:
+    """Fails a run that skipped a test. Only another --broker is a reason to skip one."""
+    reporter = session.config.pluginmanager.get_plugin("terminalreporter")
+    if reporter and reporter.stats.get("skipped") and session.config.option.broker == "strandline":
+        reporter.write_line("\nERROR: a skipped test fails the run", red=True)
+        session.exitstatus = pytest.ExitCode.TESTS_FAILED
+
+
+@pytest.fixture
+def expected_lines(request: pytest.FixtureRequest) -> list[str]:
+    return [pattern for mark in request.node.iter_markers("expected_lines") for pattern in mark.args]
+
+
+@pytest.fixture
+def broker(expected_lines: list[str]) -> Iterator[Strandline]:
+    """One running broker with a directory as its bucket. An unexpected line in its log fails the test."""
+    with Strandline() as running:
+        yield running
+        assert running.complaints(expected_lines) == []
+
+
+@pytest.fixture
+def s3() -> Iterator[SeaweedFS]:
+    """A running S3 server."""
+    with SeaweedFS() as server:
+        yield server
+
+
+@pytest.fixture
+def cluster(s3: SeaweedFS, expected_lines: list[str]) -> Iterator[Cluster]:
+    """Three brokers that tier to `s3`, not started yet. An unexpected line in their logs fails the test."""
+    nodes = Cluster(settings=s3.settings(), env=s3.environment())
+    try:
+        yield nodes
+        assert nodes.complaints(expected_lines) == []
+    finally:
+        nodes.close()

@@ -1,0 +1,34 @@
+"""The system tests meet the broker that users run."""
+
+from confluent_kafka.admin import AdminClient, ConfigResource, ConfigSource
+
+from bucket_commands import BucketCommands
+from checks import wait_until
+from flight_topic import FlightTopic
+from strandline import DEFAULTS
+
+
+def test_the_harness_sets_only_addresses_and_shorter_waits(broker):
+    admin = AdminClient({"bootstrap.servers": broker.bootstrap})
+    [described] = admin.describe_configs([ConfigResource("broker", "1")]).values()
+    changed = {name for name, each in described.result(60).items() if each.source == ConfigSource.STATIC_BROKER_CONFIG.value}
+    assert changed == {
+        "listeners",
+        "strandline.http.listener",
+        "strandline.data.dir",
+        "group.initial.rebalance.delay.ms",
+        "log.retention.check.interval.ms",
+        "remote.log.manager.task.interval.ms",
+    }
+
+
+def test_a_cluster_with_the_default_intervals_tiers_and_exports(cluster, s3):
+    for node in cluster.brokers.values():
+        node.settings.update(dict.fromkeys(DEFAULTS))
+    topic = FlightTopic(cluster.start(), "flights").send(4)
+    wait_until(lambda: any("/cuts/" in key for key in s3.keys()), "a cut of the recovery catalogue", 120, 1)
+    bucket = BucketCommands(s3.settings(), s3.environment())
+    wait_until(lambda: len(bucket.segments("flights")) >= 3, "the uploads", 120, 1)
+    cluster.kill(cluster.leader("flights"))
+    assert topic.replay() == topic.acknowledged
+    bucket.expect()
