@@ -78,6 +78,7 @@ class Story:
 
     def objects(self, manifest=False):
         files = [path for path in self.broker.bucket_dir().rglob("*") if path.is_file() and ("manifest" in str(path.relative_to(self.broker.bucket_dir()))) == manifest]
+        files = [path for path in files if not self.key(path).startswith("recovery/")]
         return sorted(files, key=lambda path: path.stat().st_mtime)
 
     def key(self, path):
@@ -139,7 +140,7 @@ class Story:
     def newer_manifest(self):
         """verify and tier report a manifest of a newer version"""
         with tempfile.TemporaryDirectory() as copy:
-            shutil.copytree(self.broker.bucket_dir(), copy, dirs_exist_ok=True, ignore=shutil.ignore_patterns("*#*"))
+            shutil.copytree(self.broker.bucket_dir(), copy, dirs_exist_ok=True, ignore=shutil.ignore_patterns("*#*", "recovery"))
             newest = max(Path(copy).rglob("manifest/*"))
             data = newest.read_bytes()
             newest.write_bytes(data[:8] + bytes([0, 99, 0, 99]) + data[12:])

@@ -218,8 +218,8 @@ class Story:
         got = load.read_all(self.broker, "small-batches", fetch_max_bytes=4096, message_max_bytes=4096, max_partition_fetch_bytes=4096,
                             receive_message_max_bytes=100 * MIB)
         ledger.compare(got, ledger.rows(0, 8000))
-        gets = self.broker.metric("strandline_store_requests_total", op="get")
-        read = self.broker.metric("strandline_store_bytes_total", op="get")
+        gets = self.broker.metric("strandline_topic_store_requests_total", topic="small-batches", op="get")
+        read = self.broker.metric("strandline_topic_store_bytes_total", topic="small-batches", op="get")
         print(f"     {count:.0f} segments: {puts:.0f} PUT; replay at 4 KiB: {gets:.0f} GET, {read / tiered:.2f} times the tiered bytes", flush=True)
         require(puts <= 3 * count + 3, f"{puts:.0f} PUTs for {count:.0f} segments")
         require(read <= 1.5 * tiered, f"GETs of {read:.0f} bytes for {tiered:.0f} that are tiered")

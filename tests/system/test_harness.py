@@ -18,6 +18,7 @@ from scripts import problems_of
         ("print('ok   a'); import a_missing_tool", ["exit code 1 after 1 checks"]),
         ("pass", ["exit code 0 after 0 checks"]),
     ],
+    ids=["passed", "failed", "crashed", "empty"],
 )
 def test_a_script_passes_only_if_it_ran_checks_and_all_passed(script, problems):
     assert problems_of(["-c", script], {}) == problems

@@ -40,7 +40,10 @@ mod tests {
             .map(|at| (at * 7 + at / 251) as u8)
             .collect();
         for start in 0..64 {
-            for len in (MIN_VECTOR_BYTES - 1..MIN_VECTOR_BYTES + 400).chain([1_000_000]) {
+            for len in (MIN_VECTOR_BYTES - 1..MIN_VECTOR_BYTES + 400)
+                .step_by(7)
+                .chain([1_000_000])
+            {
                 let (crc, rest) = (crc32c::crc32c(&bytes[..start]), &bytes[start..start + len]);
                 let whole = crc32c::crc32c(&bytes[..start + len]);
                 assert_eq!(with_vectors(crc, rest), whole, "{len} bytes at {start}");

@@ -74,5 +74,6 @@ fn ci() -> Result<(), Failure> {
     run::step("audit of the dependencies", audit::offline)?;
     run::step("instruction budgets", || budgets::run(&[]))?;
     tests::run_system_tests(&[])?;
-    run::step("benchmark smoke", || bench::run(&["--smoke".to_owned()]))
+    let smoke = ["--smoke", "produce-1p", "cold-replay-file"].map(str::to_owned);
+    run::step("benchmark smoke", || bench::run(&smoke))
 }

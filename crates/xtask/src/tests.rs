@@ -1,7 +1,7 @@
 //! Runs the crates' tests, and the system tests with real clients and stores.
 
-use crate::fuzz;
 use crate::run::{Failure, Profile, cargo_command, install_tools, program, python_tool, step};
+use crate::{bench, fuzz};
 
 /// Runs the crates' tests. With `--system`, the system tests follow, and get the other arguments.
 pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
@@ -47,7 +47,8 @@ fn run_crate_tests() -> Result<(), Failure> {
     })
 }
 
-/// Runs pytest with `arguments` against the release build. `--long` alone also runs the fuzzers.
+/// Runs pytest with `arguments` against the release build. `--long` alone also runs the fuzzers
+/// and every benchmark scenario.
 pub(crate) fn run_system_tests(arguments: &[String]) -> Result<(), Failure> {
     Profile::Release.build_with_tools()?;
     let mut pytest = python_tool("pytest");
@@ -55,6 +56,7 @@ pub(crate) fn run_system_tests(arguments: &[String]) -> Result<(), Failure> {
     step("system tests", || program(pytest.args(arguments)))?;
     if arguments == ["--long"] {
         step("fuzzers", || fuzz::run(60))?;
+        step("benchmark smoke", || bench::run(&["--smoke".to_owned()]))?;
     }
     Ok(())
 }
