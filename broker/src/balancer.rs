@@ -6,7 +6,6 @@
 //! **Crash safety**: each round plans from the metadata and from new reports of the brokers. The next
 //! broker therefore continues where a failed one stopped. The controller rejects outdated moves.
 
-pub(crate) mod messages;
 mod planning;
 mod rounds;
 mod snapshot;

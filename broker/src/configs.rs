@@ -5,15 +5,16 @@ use std::fmt;
 use std::sync::Arc;
 
 use strandline_config::{
-    BrokerConfig, CLIENT_MATCH_KEYS, ConfigEntry, ConfigErrors, ConfigType, DynamicConfigs,
-    DynamicFor, LiveConfig, Overrides, Scope, TopicConfig, TopicKind, settings_of,
-    validate_broker_dynamic, validate_client_metrics,
+    BrokerConfig, CLIENT_MATCH_KEYS, ConfigEntry, ConfigErrors, ConfigType, DynamicFor, LiveConfig,
+    Overrides, Scope, TopicConfig, TopicKind, settings_of, validate_broker_dynamic,
+    validate_client_metrics,
 };
 use strandline_group_coordinator::TopicPattern;
 use strandline_metadata::{
     ConfigMap, ConfigResource, ConfigResourceType, ConfigValidator, ConfigsImage, Image,
     ReplicaRules, RequestError,
 };
+use strandline_node::dynamic_configs;
 use strandline_types::{BrokerId, TopicName};
 
 use crate::broker::Broker;
@@ -232,12 +233,7 @@ pub(crate) fn describe_default_broker(
 /// Applies the dynamic settings that `image` holds for a broker. Returns `false` if nothing
 /// changed.
 pub(crate) fn follow(config: &LiveConfig, image: &Image, id: BrokerId) -> bool {
-    let map = |m: Option<&Arc<ConfigMap>>| m.map(|m| (**m).clone()).unwrap_or_default();
-    let errors = config.set_dynamic(DynamicConfigs {
-        cluster: map(image.configs().default_broker()),
-        broker: map(image.configs().broker(id)),
-        has_three_brokers: image.cluster().brokers().count() >= 3,
-    });
+    let errors = config.set_dynamic(dynamic_configs(image, id));
     for error in errors.iter().flat_map(ConfigErrors::iter) {
         tracing::warn!(%error, "ignoring an invalid dynamic broker setting: change or delete it");
     }

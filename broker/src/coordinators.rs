@@ -1,6 +1,6 @@
 //! Runs the state machines of the group and transaction coordinators on their partitions.
 
-pub(crate) mod batches;
+mod batches;
 mod groups;
 mod runtime;
 mod shards;

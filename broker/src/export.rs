@@ -4,7 +4,6 @@
 
 mod capture;
 mod exporter;
-pub(crate) mod image;
 pub(crate) mod messages;
 mod metrics;
 mod participant;

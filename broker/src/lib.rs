@@ -4,7 +4,6 @@
     allow(clippy::disallowed_methods, reason = "tests may use the real time")
 )]
 
-mod admin;
 mod api;
 mod authorization;
 mod auto_create;
@@ -13,29 +12,23 @@ mod broker;
 pub mod cli;
 mod configs;
 mod coordinators;
-mod copy_bucket;
 mod departures;
 mod error_codes;
 mod export;
-mod features;
 mod fetch_session;
 mod first_unread;
 mod followed;
 mod followers;
-mod format;
 mod gauges;
 mod group_tracking;
 mod health;
 mod heartbeat;
 mod housekeeping;
 mod http;
-mod inspect;
 mod leader_balance;
 mod metrics;
 mod peers;
-mod progress;
 mod quotas;
-mod rebuild;
 mod rotation;
 mod scrape;
 mod server;

@@ -23,6 +23,7 @@ use strandline_env::{Clock, Shutdown, Tasks};
 use strandline_hosting::{bucket_survey, disk_watermark, isr, log_moves, restore};
 use strandline_metadata::Image;
 use strandline_net::BoundListener;
+use strandline_node::stop_signal;
 use strandline_security::TlsContexts;
 use strandline_telemetry::MetricsRegistry;
 use strandline_tiering::LastRun;
@@ -38,8 +39,6 @@ use crate::server::stop::begin_stop;
 use crate::{export, followers, group_tracking, housekeeping};
 
 pub(crate) use open::{Sockets, open};
-pub(crate) use stop::stop_signal;
-pub(crate) use tier::bucket_options;
 
 /// How long shutdown waits for unfinished tasks.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);

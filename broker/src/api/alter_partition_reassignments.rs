@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use strandline_balancer::messages::{self, Command};
 use strandline_metadata::{NewReplicas, Reassign, RequestError};
 use strandline_types::{BrokerId, TopicName, millis_or_zero};
 use strandline_wire::ErrorCode;
@@ -16,7 +17,6 @@ use strandline_wire::messages::alter_partition_reassignments_response::{
 };
 
 use crate::api::context::{RequestContext, some_text};
-use crate::balancer::messages::{self, Command};
 use crate::error_codes;
 
 pub(super) async fn handle(

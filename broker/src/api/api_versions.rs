@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use strandline_net::Outcome;
+use strandline_node::features;
 use strandline_wire::messages::ApiVersionsRequest;
 use strandline_wire::messages::api_versions_response::{
     ApiVersion, ApiVersionsResponse, FinalizedFeatureKey, SupportedFeatureKey,
@@ -11,7 +12,6 @@ use strandline_wire::{
 };
 
 use crate::api::context::{RequestContext, respond, text};
-use crate::features;
 
 pub(super) fn handle(context: &RequestContext, body: Bytes) -> Result<Outcome, WireError> {
     let header = &context.header;

@@ -6,6 +6,7 @@ use std::collections::HashMap;
 use std::hash::Hash;
 
 use serde_json::{Value, json};
+use strandline_balancer::messages::{self, Command};
 use strandline_security::short_name;
 use strandline_types::{Acl, TopicId};
 use strandline_wire::messages as m;
@@ -14,7 +15,6 @@ use crate::api::acl_filter;
 use crate::api::alter_client_quotas::{self, Entity};
 use crate::api::audit::Change;
 use crate::api::create_acls;
-use crate::balancer::messages::{self, Command};
 use crate::peers::SENDER_TAG;
 
 /// Each row has a request type and the body of its [`Change::targets`].

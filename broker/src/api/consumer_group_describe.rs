@@ -3,6 +3,7 @@
 use strandline_group_coordinator::{
     ConsumerGroupDescription, ConsumerMemberDescription, GroupError, TopicAssignment,
 };
+use strandline_node::features;
 use strandline_types::AclOperation::Describe;
 use strandline_types::Resource;
 use strandline_wire::ErrorCode;
@@ -16,7 +17,6 @@ use super::authorized_operations;
 use super::once::once;
 use crate::api::context::{RequestContext, some_text, text};
 use crate::error_codes;
-use crate::features;
 
 pub(super) async fn handle(
     context: &RequestContext,

@@ -3,6 +3,7 @@
 use strandline_group_coordinator::{
     ConsumerHeartbeatReply, ConsumerHeartbeatRequest, GroupError, Reply, Request,
 };
+use strandline_node::features;
 use strandline_types::AclOperation::Describe;
 use strandline_types::{Resource, TopicId};
 use strandline_wire::messages::consumer_group_heartbeat_response::{Assignment, TopicPartitions};
@@ -12,7 +13,6 @@ use strandline_wire::{ErrorCode, StrBytes};
 use super::matching_topics;
 use crate::api::context::{RequestContext, some_text, text};
 use crate::error_codes;
-use crate::features;
 
 type Failure = (ErrorCode, Option<String>);
 

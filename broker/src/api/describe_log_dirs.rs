@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, HashSet};
 
 use bytes::Bytes;
+use strandline_balancer::messages::{self, BALANCER_TAG};
 use strandline_log::LogDir;
 use strandline_net::Slot;
 use strandline_types::TopicPartition;
@@ -14,7 +15,6 @@ use strandline_wire::{ErrorCode, WireError, add_cordoned, decode_request};
 
 use crate::api::context::{RequestContext, respond_with, text};
 use crate::api::gates::Gate;
-use crate::balancer::messages::{self, BALANCER_TAG};
 use crate::export::messages::EXPORT_TAG;
 use crate::gauges::signed;
 

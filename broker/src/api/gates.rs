@@ -3,6 +3,7 @@
 //! A request type without a [`Gate`] cannot be dispatched. Handlers check the permissions whose
 //! denial affects only a part of the response. `tests/lib/access_table.py` lists both kinds.
 
+use strandline_balancer::messages::BALANCER_TAG;
 use strandline_types::AclOperation::{
     Alter, AlterConfigs, ClusterAction, Delete, Describe, DescribeConfigs, IdempotentWrite, Read,
     Write,
@@ -14,7 +15,6 @@ use strandline_wire::{ErrorCode, Request};
 use crate::api::access::DENIED;
 use crate::api::context::RequestContext;
 use crate::api::refusals::Refusal;
-use crate::balancer::messages::BALANCER_TAG;
 use crate::export::messages::EXPORT_TAG;
 
 const CLUSTER: Resource<'_> = Resource::CLUSTER;

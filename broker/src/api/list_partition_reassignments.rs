@@ -4,6 +4,7 @@
 
 use std::collections::HashSet;
 
+use strandline_balancer::messages::{self, Query};
 use strandline_metadata::PartitionImage;
 use strandline_types::{BrokerId, millis_or_zero};
 use strandline_wire::ErrorCode;
@@ -13,7 +14,6 @@ use strandline_wire::messages::list_partition_reassignments_response::{
 use strandline_wire::messages::{self as m, ListPartitionReassignmentsRequest};
 
 use crate::api::context::{RequestContext, some_text, text};
-use crate::balancer::messages::{self, Query};
 
 pub(super) async fn handle(
     context: &RequestContext,

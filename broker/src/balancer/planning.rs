@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
+use strandline_balancer::messages::{self, Query, Report, Usage};
 use strandline_balancer::{Options, Plan};
 use strandline_hosting::Host;
 use strandline_metadata::{Image, Metadata, NewReplicas, RequestError};
@@ -14,7 +15,6 @@ use strandline_wire::messages::DescribeLogDirsRequest;
 use tokio::sync::Mutex;
 use tokio::task::spawn_blocking;
 
-use crate::balancer::messages::{self, Query, Report, Usage};
 use crate::balancer::snapshot::{self, Snapshot};
 use crate::balancer::usage;
 use crate::peers::Peers;

@@ -2,11 +2,10 @@
 
 use std::collections::{BTreeMap, HashMap};
 
+use strandline_balancer::messages::{ReplicaUsage, Usage};
 use strandline_balancer::{Broker, Cluster, Partition, Placement, Size};
 use strandline_metadata::{Image, NewReplicas, PartitionImage, RequestError};
 use strandline_types::{BrokerId, TopicId};
-
-use crate::balancer::messages::{ReplicaUsage, Usage};
 
 /// The reports of the brokers that responded.
 #[derive(Debug)]

@@ -1,8 +1,7 @@
 //! Measures this broker's replicas and its free disk space.
 
+use strandline_balancer::messages::{ReplicaUsage, Usage};
 use strandline_hosting::Host;
-
-use crate::balancer::messages::{ReplicaUsage, Usage};
 
 /// Blocks on the disk.
 pub(super) fn measure(host: &Host) -> Usage {

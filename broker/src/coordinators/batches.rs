@@ -9,8 +9,6 @@ use strandline_types::Offset;
 
 /// Maximum size of one read.
 const CHUNK_BYTES: usize = 4 << 20;
-/// Decompression limit. Coordinators do not compress their records, but external tools may.
-pub(crate) const MAX_DECOMPRESSED_BYTES: usize = 64 << 20;
 
 /// Why a coordinator cannot be loaded.
 #[derive(Debug, thiserror::Error)]

@@ -15,6 +15,7 @@ use std::sync::Arc;
 use strandline_coordinator::Producer;
 use strandline_hosting::{Partition, ProducerIds};
 use strandline_metadata::Metadata;
+use strandline_node::features::TRANSACTION_VERSION;
 use strandline_transaction_coordinator::{
     AddPartitionsRequest, EndTxnRequest, InitProducerIdRequest, ListedTransaction, Loader, Order,
     Reply, Request, Transaction, TransactionConfig, TransactionError, TransactionFilter,
@@ -30,7 +31,6 @@ pub(crate) use retry::RetryPolicy;
 
 use crate::coordinators::runtime::{Runtime, RuntimeContext};
 use crate::coordinators::shards::Shards;
-use crate::features::TRANSACTION_VERSION;
 use retry::Waiters;
 
 type Shard = Runtime<TransactionShard>;

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use strandline_config::Secret;
+use strandline_node::exported_image;
 use strandline_recovery::{
     Catalogue, Cut, ExportedLog, ExportedTopic, ObjectId, RecoveryError, StoredObject,
 };
@@ -13,7 +14,6 @@ use strandline_tiering::BucketIdentity;
 use strandline_types::BrokerId;
 
 use crate::export::capture::{Attempt, Brokers, Capture};
-use crate::export::image;
 use crate::export::messages::{Reply, Step};
 
 /// An idle cluster commits a cut this often, so that repacking and sweeping continue.
@@ -150,7 +150,7 @@ impl Exporter<'_> {
             taken_ms: capture.taken_ms,
             rebuilds: 0,
             metadata_offset: capture.image.offset(),
-            retention: image::default_retention(&own.host.config.get()),
+            retention: exported_image::default_retention(&own.host.config.get()),
             metadata,
             ..combined
         };
@@ -175,11 +175,11 @@ impl Exporter<'_> {
         let known = newest.records.clone();
         let encoded = own.background.run("encode the metadata", async move {
             let secret = config.strandline.recovery_secret.as_ref();
-            let records = image::encode(&image, secret.is_some());
+            let records = exported_image::encode(&image, secret.is_some());
             if records == known && !known.is_empty() {
                 return Some((None, records));
             }
-            let content = image::wrap(records.clone(), secret.map(Secret::expose))?;
+            let content = exported_image::wrap(records.clone(), secret.map(Secret::expose))?;
             Some((Some(content), records))
         });
         let (content, records) = encoded.await.flatten().ok_or(RecoveryError::Cancelled)?;

@@ -9,11 +9,11 @@ use strandline_metadata::{
     ClusterOptions, ClusterSecret, Metadata, MetadataOptions, PeerEncryption,
     has_unfinished_rebuild,
 };
+use strandline_node::features;
 use strandline_types::{BrokerId, millis_or_zero};
 use tokio::net::TcpListener;
 
 use crate::configs::{self, Validator};
-use crate::features;
 use crate::server::controller_listener::ControllerListener;
 use crate::server::error::ServerError;
 use crate::server::logs::reject_orphaned_logs;

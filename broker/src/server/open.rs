@@ -11,6 +11,7 @@ use strandline_hosting::{
 };
 use strandline_metadata::{BrokerRegistration, Listener as RegisteredListener, Metadata};
 use strandline_net::{BoundListener, Network, NetworkMetrics, OpenListeners, Security};
+use strandline_node::features;
 use strandline_security::TlsContexts;
 use strandline_telemetry::{MetricsRegistry, Throttle};
 use strandline_tiering::RemoteTier;
@@ -27,7 +28,6 @@ use crate::coordinators::{
 };
 use crate::departures::Departures;
 use crate::export::Participant;
-use crate::features;
 use crate::fetch_session::FetchSessions;
 use crate::followed::Followed;
 use crate::health::{Health, Phase};

@@ -1,35 +1,12 @@
-//! Stop signals, and the wait between a signal and the stop.
+//! The wait between a stop signal and the stop.
 
 use std::time::Duration;
 
 use strandline_config::BrokerConfig;
 use strandline_env::Clock;
+use strandline_node::stop_signal;
 
 use crate::health::{Findings, Health, Node, Phase};
-
-/// Returns a future that completes on SIGTERM or SIGINT. The handlers are installed immediately, so
-/// no signal is missed.
-pub(crate) fn stop_signal() -> impl Future<Output = ()> {
-    use tokio::signal::unix::{SignalKind, signal};
-    let terminate = signal(SignalKind::terminate());
-    let interrupt = signal(SignalKind::interrupt());
-    async move {
-        match (terminate, interrupt) {
-            (Ok(mut terminate), Ok(mut interrupt)) => {
-                tokio::select! {
-                    _ = terminate.recv() => {}
-                    _ = interrupt.recv() => {}
-                }
-            }
-            _ => {
-                tracing::warn!(
-                    "cannot install the signal handlers: this process cannot shut down cleanly"
-                );
-                std::future::pending::<()>().await;
-            }
-        }
-    }
-}
 
 /// Marks the node as stopping. After a signal, waits up to `strandline.stop.max.wait.ms` until the
 /// cluster can do without the node.

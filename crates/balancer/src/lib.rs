@@ -11,6 +11,7 @@ mod cluster;
 mod drain;
 mod leaders;
 mod load;
+pub mod messages;
 mod model;
 mod plan;
 mod planner;

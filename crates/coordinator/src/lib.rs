@@ -29,4 +29,4 @@ pub use machine::Machine;
 pub use partition::partition_for_key;
 pub use timers::{Now, Timers};
 pub use tombstones::tombstone_batches;
-pub use wire::{MAX_TEXT_BYTES, Reader, RecordError, Writer};
+pub use wire::{MAX_DECOMPRESSED_BYTES, MAX_TEXT_BYTES, Reader, RecordError, Writer};

@@ -8,6 +8,9 @@ use strandline_types::varint;
 /// Maximum length of a string in the record formats, in bytes.
 pub const MAX_TEXT_BYTES: usize = i16::MAX as usize;
 
+/// Decompression limit. Coordinators do not compress their records, but external tools may.
+pub const MAX_DECOMPRESSED_BYTES: usize = 64 << 20;
+
 /// An error in decoding or encoding a record of an internal topic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum RecordError {

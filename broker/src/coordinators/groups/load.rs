@@ -1,10 +1,11 @@
 //! Rebuilds a group coordinator from its partition of `__consumer_offsets` (G-71, G-62, T-43).
 
+use strandline_coordinator::MAX_DECOMPRESSED_BYTES;
 use strandline_group_coordinator::Loader;
 use strandline_hosting::Partition;
 use strandline_records::{Batch, EndTransactionMarker, records};
 
-use crate::coordinators::batches::{self, LoadError, MAX_DECOMPRESSED_BYTES};
+use crate::coordinators::batches::{self, LoadError};
 
 /// Rebuilds the state of a coordinator; blocks on the disk.
 pub(super) fn load(partition: &Partition) -> Result<Loader, LoadError> {

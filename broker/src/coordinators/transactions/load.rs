@@ -3,13 +3,13 @@
 use std::collections::HashMap;
 
 use bytes::Bytes;
-use strandline_coordinator::RecordError;
+use strandline_coordinator::{MAX_DECOMPRESSED_BYTES, RecordError};
 use strandline_hosting::Partition;
 use strandline_records::{Batch, records};
 use strandline_transaction_coordinator::Loader;
 use strandline_types::Offset;
 
-use crate::coordinators::batches::{self, LoadError, MAX_DECOMPRESSED_BYTES};
+use crate::coordinators::batches::{self, LoadError};
 
 /// Rebuilds the state of a coordinator; blocks on the disk.
 pub(super) fn load(partition: &Partition) -> Result<Loader, LoadError> {

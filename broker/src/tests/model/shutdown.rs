@@ -4,10 +4,11 @@ use std::sync::Arc;
 use std::sync::mpsc;
 
 use strandline_metadata::BrokerRegistration;
+use strandline_node::features;
 use tokio::sync::watch;
 
 use crate::tests::model::world::World;
-use crate::{features, housekeeping, server};
+use crate::{housekeeping, server};
 
 #[tokio::test]
 async fn logs_stay_open_until_the_disk_work_has_ended() {

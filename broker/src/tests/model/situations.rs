@@ -10,12 +10,12 @@ use futures::poll;
 use parking_lot::Mutex;
 use strandline_coordinator::{Producer, TransactionEnd};
 use strandline_metadata::FeatureUpdate;
+use strandline_node::features::TRANSACTION_VERSION;
 use strandline_records::{BatchBuilder, Compression};
 use strandline_types::{Offset, TimestampType};
 use strandline_wire::ErrorCode;
 use strandline_wire::messages as m;
 
-use crate::features::TRANSACTION_VERSION;
 use crate::tests::model::client::{Deadline, Pid};
 use crate::tests::model::plan::{APPEND_TIME, COMPACTED, PLAIN, Setup, TIERED, TOPICS};
 use crate::tests::model::world::World;

@@ -11,7 +11,7 @@ use crate::run::Failure;
 use crate::tidy::finding::Finding;
 
 /// The workspace crates, lowest layer first, each with the workspace crates that it may import.
-const ALLOWED_IMPORTS: [(&str, &[&str]); 26] = [
+const ALLOWED_IMPORTS: [(&str, &[&str]); 28] = [
     ("types", &[]),
     ("env", &[]),
     ("records", &["types"]),
@@ -64,6 +64,35 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 26] = [
         ],
     ),
     (
+        "node",
+        &[
+            "bucket", "config", "env", "metadata", "recovery", "security", "types",
+        ],
+    ),
+    (
+        "commands",
+        &[
+            "balancer",
+            "bucket",
+            "config",
+            "coordinator",
+            "env",
+            "group-coordinator",
+            "hosting",
+            "log",
+            "metadata",
+            "net",
+            "node",
+            "records",
+            "recovery",
+            "security",
+            "tiering",
+            "transaction-coordinator",
+            "types",
+            "wire",
+        ],
+    ),
+    (
         "broker",
         &[
             "types",
@@ -85,6 +114,8 @@ const ALLOWED_IMPORTS: [(&str, &[&str]); 26] = [
             "net",
             "hosting",
             "balancer",
+            "node",
+            "commands",
         ],
     ),
     // Measures the crates that it imports; nothing imports it.

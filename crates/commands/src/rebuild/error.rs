@@ -7,12 +7,11 @@ use strandline_bucket::{BucketError, OpenBucketError};
 use strandline_hosting::{LogDirsError, RestoreError};
 use strandline_log::{AppendError, LogError};
 use strandline_metadata::{OpenError, ReplayError};
+use strandline_node::exported_image::ImageError;
 use strandline_records::BatchError;
 use strandline_recovery::RecoveryError;
 use strandline_tiering::TieringError;
 use strandline_types::TopicPartition;
-
-use crate::export::image::ImageError;
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RebuildError {

@@ -9,13 +9,14 @@ use prometheus_client::registry::Registry;
 use strandline_bucket::{Bucket, OpenBucketError};
 use strandline_config::BrokerConfig;
 use strandline_env::Clock;
+use strandline_node::bucket_options;
 use strandline_recovery::verify_catalogues;
 use strandline_tiering::{
     InspectError, VerifyProgress, VerifyReport, describe_topic, verify_bucket,
 };
 
+use crate::exit::Output;
 use crate::progress::ProgressDisplay;
-use crate::server;
 
 #[derive(Debug, Args)]
 pub(crate) struct VerifyOptions {
@@ -37,13 +38,6 @@ pub(crate) struct TierOptions {
     /// Prints the result as JSON.
     #[arg(long)]
     json: bool,
-}
-
-/// The result of a command that has finished.
-#[derive(Debug)]
-pub(crate) struct Output {
-    pub(crate) text: String,
-    pub(crate) has_problems: bool,
 }
 
 /// Why a command has not finished.
@@ -115,7 +109,7 @@ fn with_bucket<T>(
 ) -> Result<T, InspectFailure> {
     tokio::runtime::Runtime::new()?.block_on(async {
         let url = config.store_url.clone();
-        let mut options = server::bucket_options(config, &Clock::system());
+        let mut options = bucket_options(config, &Clock::system());
         // Verification reads ranges that are four times as large as those of a fetch.
         options.retry.read.request_timeout *= 4;
         let bucket = Bucket::open_existing(&url, options, &mut Registry::default())?;

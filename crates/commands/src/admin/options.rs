@@ -30,8 +30,9 @@ pub(crate) struct WaitOptions {
     pub(super) timeout: Option<u32>,
 }
 
+/// The arguments of `strandline drain`.
 #[derive(Debug, Args)]
-pub(crate) struct DrainOptions {
+pub struct DrainOptions {
     /// The node.id of the broker.
     #[arg(value_parser = clap::value_parser!(i32).range(0..))]
     pub(super) broker: i32,
@@ -44,8 +45,9 @@ pub(crate) struct DrainOptions {
     pub(super) connect: ConnectOptions,
 }
 
+/// The arguments of `strandline undrain`.
 #[derive(Debug, Args)]
-pub(crate) struct UndrainOptions {
+pub struct UndrainOptions {
     /// The node.id of the broker.
     #[arg(value_parser = clap::value_parser!(i32).range(0..))]
     pub(super) broker: i32,
@@ -53,8 +55,9 @@ pub(crate) struct UndrainOptions {
     pub(super) connect: ConnectOptions,
 }
 
+/// The arguments of `strandline balance`.
 #[derive(Debug, Args)]
-pub(crate) struct BalanceOptions {
+pub struct BalanceOptions {
     /// Changes nothing. Shows each move with its cost, and why other moves are not made.
     #[arg(long, conflicts_with_all = ["no_wait", "timeout"])]
     pub(super) plan: bool,

@@ -12,13 +12,14 @@ use strandline_env::{Clock, random_uuid};
 use strandline_hosting::LogDirs;
 use strandline_log::{LogDirOptions, TailBudget};
 use strandline_metadata::{BucketRecord, create_from_image, new_cluster_id};
+use strandline_node::exported_image::default_retention;
+use strandline_node::{bucket_options, dynamic_configs};
 use strandline_recovery::{Catalogue, Cut, ObjectId, RecoveryError, Traces};
 use strandline_tiering::{LastRun, RemoteTier, RemoteTierOptions};
 use strandline_types::BrokerId;
 use uuid::Uuid;
 
-use crate::export::image::default_retention;
-use crate::inspect::Output;
+use crate::exit::Output;
 use crate::progress::ProgressDisplay;
 use crate::rebuild::error::RebuildError;
 use crate::rebuild::liveness;
@@ -31,7 +32,6 @@ use crate::rebuild::steps;
 use crate::rebuild::summary;
 use crate::rebuild::target::Target;
 use crate::rebuild::transactions::Transactions;
-use crate::{configs, server};
 
 const TAIL_BYTES: usize = 16 << 20;
 
@@ -63,7 +63,7 @@ pub(crate) fn run(config: BrokerConfig, options: &RebuildOptions) -> Result<Outp
     let runtime = tokio::runtime::Runtime::new().map_err(RebuildError::Runtime)?;
     let text = runtime.block_on(async {
         let clock = Clock::system();
-        let settings = server::bucket_options(&config, &clock);
+        let settings = bucket_options(&config, &clock);
         let rebuild = Rebuild {
             bucket: Bucket::open_existing(&config.store_url, settings, &mut Registry::default())?,
             node_id: BrokerId(config.settings.node_id),
@@ -135,7 +135,8 @@ impl Rebuild<'_> {
             liveness::wait_until_lost(&catalogue, &traces.runs, &self.clock).await?;
         }
         let source = source::read(&catalogue, &old_id, &self.live.get()).await?;
-        configs::follow(&self.live, &source.image, self.node_id);
+        self.live
+            .set_dynamic(dynamic_configs(&source.image, self.node_id));
         let (mut plan, mut lost) = self.plan(&catalogue, &source, &old_tier, &traces).await?;
         target.begin(self.options.as_copy.then_some(&new_id))?;
         let damaged = steps::download(

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use strandline_bucket::Bucket;
 use strandline_config::{BrokerConfig, Secret};
 use strandline_metadata::{Image, Record};
+use strandline_node::exported_image::{self, ImageError};
+use strandline_node::features;
 use strandline_recovery::{Catalogue, Cut, RecoveryError};
 
-use crate::export::image::{self, ImageError};
-use crate::features;
 use crate::rebuild::error::RebuildError;
 
 /// The state to rebuild.
@@ -71,7 +71,7 @@ pub(super) async fn read(
         // A skipped cut may have been the start of a rebuild.
         cut.rebuilds = cut.rebuilds.saturating_add(damage.len() as u32);
         let secret = config.strandline.recovery_secret.as_ref();
-        let records = image::decode(&object, secret.map(Secret::expose))?;
+        let records = exported_image::decode(&object, secret.map(Secret::expose))?;
         let image = Image::empty(cluster_id).after(&records)?;
         check_features(&image)?;
         let confirmed = heartbeat.filter(|it| it.cut == cut.number);

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
+use strandline_balancer::messages::{self, Command, Query, Report};
 use strandline_config::{ClientConfig, Sources};
 use strandline_env::Clock;
 use strandline_net::{BrokerClient, CallError};
@@ -19,7 +20,6 @@ use strandline_wire::messages::{
 use strandline_wire::{ErrorCode, Request, StrBytes};
 
 use crate::admin::options::ConnectOptions;
-use crate::balancer::messages::{self, Command, Query, Report};
 
 /// How long the broker may wait for the controller, in ms.
 const CONTROLLER_TIMEOUT_MS: i32 = 10_000;

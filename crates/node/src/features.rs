@@ -6,16 +6,13 @@ use strandline_metadata::{Image, LATEST_METADATA_VERSION, METADATA_VERSION, Supp
 
 /// The version of the transaction protocol. Level 1 introduces flexible records. With level
 /// 2, the broker can add partitions for clients, and each transaction gets a new producer epoch.
-pub(crate) const TRANSACTION_VERSION: &str = "transaction.version";
+pub const TRANSACTION_VERSION: &str = "transaction.version";
 
 /// Level 1 enables consumer groups (KIP-848), whose records older brokers ignore.
 const GROUP_VERSION: &str = "group.version";
 
 /// Fails with an explanation for the client if consumer groups are disabled.
-pub(crate) fn require_consumer_groups(
-    image: &Image,
-    config: &BrokerConfig,
-) -> Result<(), &'static str> {
+pub fn require_consumer_groups(image: &Image, config: &BrokerConfig) -> Result<(), &'static str> {
     if !config.consumer_groups.are_allowed() {
         return Err("consumer groups are disabled: set group.protocol=classic, \
             or add `consumer` to the broker's group.coordinator.rebalance.protocols");
@@ -29,14 +26,17 @@ pub(crate) fn require_consumer_groups(
 
 /// A feature and its inclusive range of supported levels.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Supported {
-    pub(crate) name: &'static str,
-    pub(crate) min: i16,
-    pub(crate) max: i16,
+pub struct Supported {
+    /// The name, such as `group.version`.
+    pub name: &'static str,
+    /// The lowest supported level.
+    pub min: i16,
+    /// The highest supported level.
+    pub max: i16,
 }
 
 /// All supported features, sorted by name.
-pub(crate) const SUPPORTED: [Supported; 3] = [
+pub const SUPPORTED: [Supported; 3] = [
     Supported {
         name: GROUP_VERSION,
         min: 0,
@@ -55,7 +55,7 @@ pub(crate) const SUPPORTED: [Supported; 3] = [
 ];
 
 /// Returns the supported features for the broker's registration with the controller.
-pub(crate) fn registered() -> Vec<SupportedFeature> {
+pub fn registered() -> Vec<SupportedFeature> {
     let of = |f: &Supported| SupportedFeature {
         name: f.name.to_owned(),
         min: f.min,
@@ -65,7 +65,7 @@ pub(crate) fn registered() -> Vec<SupportedFeature> {
 }
 
 /// Returns the feature levels of a new cluster, which are the highest supported ones.
-pub(crate) fn bootstrap() -> Vec<(String, i16)> {
+pub fn bootstrap() -> Vec<(String, i16)> {
     let newest = SUPPORTED.iter().map(|f| (f.name.to_owned(), f.max));
     newest.collect()
 }

@@ -1,11 +1,11 @@
 //! The progress of a drain and of the balancer, as the commands print it.
 
 use serde::Serialize;
+use strandline_balancer::messages::Report;
 use strandline_balancer::{Placement, Plan};
 use strandline_types::BrokerId;
 
 use crate::admin::text;
-use crate::balancer::messages::Report;
 use crate::progress::{count, size};
 
 /// The state of work that the cluster does for a command.

@@ -11,14 +11,14 @@ use std::io::Write;
 use std::time::Duration;
 
 use serde::Serialize;
+use strandline_balancer::messages::{Command, Query};
 use strandline_env::Clock;
 use strandline_types::BrokerId;
 
 use crate::admin::client::Client;
 use crate::admin::options::{ConnectOptions, WaitOptions};
 use crate::admin::status::{BalanceStatus, DrainStatus, Status};
-use crate::balancer::messages::{Command, Query};
-use crate::inspect::Output;
+use crate::exit::Output;
 
 pub(crate) use client::AdminError;
 pub(crate) use options::{BalanceOptions, DrainOptions, UndrainOptions};

@@ -4,12 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use bytes::Bytes;
-use strandline_coordinator::RecordError;
+use strandline_coordinator::{MAX_DECOMPRESSED_BYTES, RecordError};
 use strandline_group_coordinator::{CommittedOffset, GroupMetadata, RecordKey};
 use strandline_records::{Batch, BatchError, EndTransactionMarker, records};
 use strandline_types::{NO_PARTITION_LEADER_EPOCH, Offset, ProducerId};
-
-use crate::coordinators::batches::MAX_DECOMPRESSED_BYTES;
 
 /// The key versions of a member of a consumer group (KIP-848): its subscription, its target and its
 /// assignment.

@@ -12,17 +12,20 @@ const SEALED: u8 = 1;
 
 /// Why the metadata object cannot be decoded, although its checksum is right.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum ImageError {
+pub enum ImageError {
+    /// The object is encrypted, and the caller has no secret.
     #[error("the catalogue's metadata is encrypted: set strandline.recovery.secret")]
     NoSecret,
+    /// The object was encrypted with another secret.
     #[error("strandline.recovery.secret does not decrypt the catalogue's metadata")]
     WrongSecret,
+    /// The encoding or a record is unknown.
     #[error("the catalogue's metadata is newer than this program ({0}): use a newer release")]
     Newer(String),
 }
 
 /// Encodes the image's records. Without encryption, a password setting keeps only its name.
-pub(super) fn encode(image: &Image, is_encrypted: bool) -> Vec<u8> {
+pub fn encode(image: &Image, is_encrypted: bool) -> Vec<u8> {
     let mut records = image.records();
     records.retain_mut(|record| match record {
         // A registration holds the token with which a broker proves its identity.
@@ -41,7 +44,7 @@ pub(super) fn encode(image: &Image, is_encrypted: bool) -> Vec<u8> {
 }
 
 /// Returns the content of the object.
-pub(super) fn wrap(records: Vec<u8>, secret: Option<&str>) -> Option<Vec<u8>> {
+pub fn wrap(records: Vec<u8>, secret: Option<&str>) -> Option<Vec<u8>> {
     Some(match secret {
         None => [&[PLAIN], &records[..]].concat(),
         Some(secret) => [
@@ -53,7 +56,7 @@ pub(super) fn wrap(records: Vec<u8>, secret: Option<&str>) -> Option<Vec<u8>> {
 }
 
 /// Reverses [`encode`] and [`wrap`].
-pub(crate) fn decode(object: &[u8], secret: Option<&str>) -> Result<Vec<Record>, ImageError> {
+pub fn decode(object: &[u8], secret: Option<&str>) -> Result<Vec<Record>, ImageError> {
     let records = match object.split_first() {
         Some((&PLAIN, records)) => decode_records(records),
         Some((&SEALED, sealed)) => {
@@ -66,7 +69,7 @@ pub(crate) fn decode(object: &[u8], secret: Option<&str>) -> Result<Vec<Record>,
 }
 
 /// Returns the retention of a topic without settings.
-pub(crate) fn default_retention(config: &BrokerConfig) -> Retention {
+pub fn default_retention(config: &BrokerConfig) -> Retention {
     let (topic, _) = TopicConfig::resolve_stored(&Overrides::new(), config, TopicKind::User);
     Retention {
         ms: topic.retention_ms,

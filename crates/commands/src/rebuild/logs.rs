@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
+use strandline_coordinator::MAX_DECOMPRESSED_BYTES;
 use strandline_env::Clock;
 use strandline_group_coordinator::RecordKey;
 use strandline_hosting::LogDirs;
@@ -21,7 +22,6 @@ use strandline_types::{
     CONSUMER_OFFSETS_TOPIC, LeaderEpoch, Offset, TRANSACTION_STATE_TOPIC, TimestampType, TopicName,
 };
 
-use crate::coordinators::batches::MAX_DECOMPRESSED_BYTES;
 use crate::rebuild::error::RebuildError;
 use crate::rebuild::groups::Groups;
 use crate::rebuild::plan::Planned;

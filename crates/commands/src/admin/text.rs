@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use strandline_balancer::messages::Report;
 use strandline_balancer::{BrokerSummary, Cost, Goal, Placement, Plan, Skipped};
 use strandline_types::BrokerId;
 
-use crate::balancer::messages::Report;
 use crate::progress::{count, size};
 
 /// Formats the brokers, the moves and the obstacles.

@@ -11,10 +11,10 @@ use prometheus_client::registry::Registry;
 use strandline_bucket::{Bucket, BucketError, OpenBucketError};
 use strandline_config::BrokerConfig;
 use strandline_env::Clock;
+use strandline_node::{bucket_options, stop_signal};
 use strandline_tiering::{CopyError, CopyProgress};
 
 use crate::progress::{ProgressDisplay, load, size};
-use crate::server;
 
 /// Why the command failed.
 #[derive(Debug, thiserror::Error)]
@@ -66,7 +66,7 @@ pub(crate) fn run(config: &BrokerConfig, from: &str, to: &str) -> Result<String,
 
 async fn copy(config: &BrokerConfig, from: &str, to: &str) -> Result<String, CopyFailure> {
     let clock = Clock::system();
-    let mut stop = std::pin::pin!(server::stop_signal());
+    let mut stop = std::pin::pin!(stop_signal());
     let (source, target) = (open(config, from, &clock)?, open(config, to, &clock)?);
     let progress = CopyProgress::default();
     let copied = async {
@@ -100,7 +100,7 @@ async fn copy(config: &BrokerConfig, from: &str, to: &str) -> Result<String, Cop
 }
 
 fn open(config: &BrokerConfig, url: &str, clock: &Clock) -> Result<Arc<Bucket>, CopyFailure> {
-    let options = server::bucket_options(config, clock);
+    let options = bucket_options(config, clock);
     Bucket::open(url, options, &mut Registry::default()).map_err(|source| CopyFailure::Open {
         url: url.into(),
         source,

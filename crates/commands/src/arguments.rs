@@ -1,0 +1,131 @@
+//! The commands and their arguments. The comments on variants and fields are the text of `--help`.
+
+use clap::{Args, Subcommand};
+
+use crate::admin::{BalanceOptions, DrainOptions, UndrainOptions};
+use crate::inspect::{TierOptions, VerifyOptions};
+use crate::rebuild::RebuildOptions;
+use crate::settings::ServerArgs;
+
+/// An operator's command.
+#[derive(Debug, Subcommand)]
+pub enum Command {
+    /// Prints the table of all settings as Markdown.
+    Settings,
+    /// Copies the bucket of a stopped node to another location, for example from a directory to S3.
+    ///
+    /// First stop every broker that uses the source, and keep them stopped until the command
+    /// succeeds. If the command is interrupted, run it again to resume. The source is not changed.
+    /// Both URLs have the format of strandline.store.url, and the strandline.store.* settings
+    /// apply to both.
+    ///
+    /// The exit code is 0 only if the copy is complete. Then set strandline.store.url to the target
+    /// and start the broker.
+    #[command(name = "copy-bucket")]
+    CopyBucket(CopyBucketArgs),
+    /// Brings a lost cluster back from its bucket, into the empty directories of this node.
+    ///
+    /// The command prints the recovery point of each partition and what is missing. It refuses if the
+    /// old cluster is still alive. If it is interrupted, run it again. Afterwards, start this node
+    /// with the same settings, and then the other nodes with empty directories.
+    Rebuild(RebuildArgs),
+    /// Checks every manifest and object in a bucket: presence, checksums, gaps, overlaps and orphans.
+    ///
+    /// The command only reads, and brokers may use the bucket while it runs. It downloads all tiered
+    /// data. The exit code is 1 if it finds a problem or cannot finish.
+    Verify(VerifyArgs),
+    /// Shows which offsets and times of a topic are in the bucket, and their size.
+    ///
+    /// The command only reads the bucket, and needs no running broker.
+    Tier(TierArgs),
+    /// Moves all replicas off a broker, and keeps new partitions away from it.
+    ///
+    /// The cluster does the work, and continues if this command is interrupted. The exit code is 0
+    /// once the broker holds no replicas.
+    Drain(DrainOptions),
+    /// Ends a drain, so that the broker receives partitions again.
+    Undrain(UndrainOptions),
+    /// Moves replicas and leaders until the brokers have similar shares.
+    ///
+    /// The cluster does the work, and continues if this command is interrupted. Use --plan to see the
+    /// moves first.
+    Balance(BalanceOptions),
+    /// Stores the first SCRAM users of a new cluster. Run it before the node's first start.
+    ///
+    /// A node without such users needs no formatting.
+    Format(FormatArgs),
+    /// Manages the metadata of a stopped node.
+    #[command(subcommand)]
+    Metadata(MetadataCommand),
+}
+
+/// The arguments of `strandline metadata`.
+#[derive(Debug, Subcommand)]
+pub enum MetadataCommand {
+    /// Makes this node the only voter after a majority of the voters was permanently lost. Changes
+    /// stored only on the lost voters are lost. Run it on the node with the newest metadata, then
+    /// start that node first.
+    Recover(ServerArgs),
+}
+
+/// The arguments of `strandline format`.
+#[derive(Args)]
+pub struct FormatArgs {
+    /// Adds a user, such as `SCRAM-SHA-512=[name=admin,password=secret]`. May be repeated.
+    #[arg(long, short = 'S', value_name = "CREDENTIAL")]
+    pub(crate) add_scram: Vec<String>,
+    /// Succeeds without a change if the node has already been started.
+    #[arg(long)]
+    pub(crate) ignore_formatted: bool,
+    #[command(flatten)]
+    pub(crate) settings: ServerArgs,
+}
+
+impl std::fmt::Debug for FormatArgs {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("FormatArgs").finish_non_exhaustive()
+    }
+}
+
+/// The arguments of `strandline copy-bucket`.
+#[derive(Debug, Args)]
+pub struct CopyBucketArgs {
+    /// URL of the bucket to copy, such as file:///srv/data/bucket
+    pub(crate) from: String,
+    /// URL of an empty bucket or prefix, such as s3://bucket/prefix
+    pub(crate) to: String,
+    #[command(flatten)]
+    pub(crate) settings: ServerArgs,
+}
+
+/// The arguments of `strandline rebuild`.
+#[derive(Debug, Args)]
+pub struct RebuildArgs {
+    #[command(flatten)]
+    pub(crate) options: RebuildOptions,
+    #[command(flatten)]
+    pub(crate) settings: ServerArgs,
+}
+
+/// The arguments of `strandline verify`.
+#[derive(Debug, Args)]
+pub struct VerifyArgs {
+    /// URL of the bucket, such as s3://bucket/prefix or file:///srv/data/bucket
+    pub(crate) bucket: String,
+    #[command(flatten)]
+    pub(crate) options: VerifyOptions,
+    #[command(flatten)]
+    pub(crate) settings: ServerArgs,
+}
+
+/// The arguments of `strandline tier`.
+#[derive(Debug, Args)]
+pub struct TierArgs {
+    /// URL of the bucket. The default is strandline.store.url.
+    #[arg(long, value_name = "URL")]
+    pub(crate) bucket: Option<String>,
+    #[command(flatten)]
+    pub(crate) options: TierOptions,
+    #[command(flatten)]
+    pub(crate) settings: ServerArgs,
+}

@@ -1,0 +1,145 @@
+//! Loads the settings that a command needs, runs the command, and prints its result.
+
+use std::io::Write;
+use std::process::ExitCode;
+
+use strandline_config::BrokerConfig;
+use strandline_metadata::OpenError;
+use strandline_types::BrokerId;
+
+use crate::admin::{self, AdminError};
+use crate::arguments::{Command, CopyBucketArgs, FormatArgs, MetadataCommand, RebuildArgs};
+use crate::exit::{EXIT_FAILURE, Output, finish, format_error, print_error, usage_error};
+use crate::settings::{ServerArgs, load};
+use crate::{copy_bucket, format, inspect, rebuild};
+
+/// Runs a command. The exit code is 2 for an invalid setting and 1 for a failure.
+pub fn run(command: Command) -> ExitCode {
+    match command {
+        Command::CopyBucket(args) => copy_bucket(&args),
+        Command::Rebuild(RebuildArgs { options, settings }) => {
+            with_bucket(settings, Some(options.from.clone()), |config| {
+                rebuild::run(config.clone(), &options)
+            })
+        }
+        Command::Verify(args) => with_bucket(args.settings, Some(args.bucket), |config| {
+            inspect::verify(config, &args.options)
+        }),
+        Command::Tier(args) => with_bucket(args.settings, args.bucket, |config| {
+            inspect::tier(config, &args.options)
+        }),
+        Command::Drain(options) => finish_admin(admin::drain(&options)),
+        Command::Undrain(options) => finish_admin(admin::undrain(&options)),
+        Command::Balance(options) => finish_admin(admin::balance(&options)),
+        Command::Format(args) => format_metadata(&args),
+        Command::Metadata(MetadataCommand::Recover(args)) => recover_metadata(&args),
+        Command::Settings => {
+            let text = strandline_config::reference_markdown();
+            let done = std::io::stdout().write_all(text.as_bytes());
+            done.map_or(ExitCode::from(EXIT_FAILURE), |()| ExitCode::SUCCESS)
+        }
+    }
+}
+
+fn format_metadata(args: &FormatArgs) -> ExitCode {
+    let config = match load(&args.settings) {
+        Ok(loaded) => loaded.config,
+        Err(lines) => return usage_error(&lines),
+    };
+    let parsed = args
+        .add_scram
+        .iter()
+        .map(|text| format::parse_credential(text));
+    let Some(credentials) = parsed.collect::<Option<Vec<_>>>() else {
+        return usage_error(&[format::USAGE.to_owned()]);
+    };
+    let node_id = BrokerId(config.settings.node_id);
+    match strandline_metadata::format(&config.metadata_log_dir, node_id, &credentials) {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(OpenError::AlreadyFormatted(_)) if args.ignore_formatted => ExitCode::SUCCESS,
+        Err(error) => {
+            print_error(&format_error(&error));
+            ExitCode::from(EXIT_FAILURE)
+        }
+    }
+}
+
+fn recover_metadata(args: &ServerArgs) -> ExitCode {
+    let config = match load(args) {
+        Ok(loaded) => loaded.config,
+        Err(lines) => return usage_error(&lines),
+    };
+    let node_id = BrokerId(config.settings.node_id);
+    let runtime = match tokio::runtime::Builder::new_current_thread().build() {
+        Ok(runtime) => runtime,
+        Err(error) => {
+            print_error(&error.to_string());
+            return ExitCode::from(EXIT_FAILURE);
+        }
+    };
+    match runtime.block_on(strandline_metadata::recover(
+        &config.metadata_log_dir,
+        node_id,
+    )) {
+        Ok(found) => {
+            let text = format!(
+                "node {node_id} is the only voter now, with {} topics and the metadata log up to offset {}. Start it first; \
+                 the other nodes of controller.quorum.voters then join it.\n",
+                found.topics, found.offset
+            );
+            let _ = std::io::stdout().write_all(text.as_bytes());
+            ExitCode::SUCCESS
+        }
+        Err(error) => {
+            print_error(&format_error(&error));
+            ExitCode::from(EXIT_FAILURE)
+        }
+    }
+}
+
+fn copy_bucket(args: &CopyBucketArgs) -> ExitCode {
+    let with_url = |url: &String| {
+        let mut args = args.settings.clone();
+        args.set.push(format!("strandline.store.url={url}"));
+        load(&args).map(|loaded| loaded.config.store_url)
+    };
+    let loaded = load(&args.settings)
+        .and_then(|loaded| Ok((loaded.config, with_url(&args.from)?, with_url(&args.to)?)));
+    let (config, from, to) = match loaded {
+        Ok(loaded) => loaded,
+        Err(lines) => return usage_error(&lines),
+    };
+    match copy_bucket::run(&config, &from, &to) {
+        Ok(text) => {
+            let _ = std::io::stdout().write_all(text.as_bytes());
+            ExitCode::SUCCESS
+        }
+        Err(error) => {
+            print_error(&format_error(&error));
+            ExitCode::from(EXIT_FAILURE)
+        }
+    }
+}
+
+/// Runs a command that uses a bucket. `url` overrides the bucket in the settings.
+fn with_bucket<E: std::error::Error>(
+    mut settings: ServerArgs,
+    url: Option<String>,
+    command: impl FnOnce(&BrokerConfig) -> Result<Output, E>,
+) -> ExitCode {
+    settings
+        .set
+        .extend(url.map(|url| format!("strandline.store.url={url}")));
+    let config = match load(&settings) {
+        Ok(loaded) => loaded.config,
+        Err(lines) => return usage_error(&lines),
+    };
+    finish(command(&config))
+}
+
+fn finish_admin(result: Result<Output, AdminError>) -> ExitCode {
+    match result {
+        Err(AdminError::Settings(lines)) => usage_error(&lines),
+        result => finish(result),
+    }
+}

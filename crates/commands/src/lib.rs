@@ -1,0 +1,22 @@
+//! The operator's commands: all subcommands of `strandline` that do one job and exit.
+//!
+//! To add a command, give it a module, a variant of [`Command`] and an arm in [`run`]. Commands
+//! print their messages, because logging is set up only for a running node.
+#![cfg_attr(
+    test,
+    allow(clippy::disallowed_methods, reason = "tests may use the real time")
+)]
+
+mod admin;
+mod arguments;
+mod copy_bucket;
+mod dispatch;
+pub mod exit;
+mod format;
+mod inspect;
+mod progress;
+mod rebuild;
+pub mod settings;
+
+pub use arguments::Command;
+pub use dispatch::run;

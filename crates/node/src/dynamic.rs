@@ -1,0 +1,17 @@
+//! Reads a node's dynamic settings from the metadata.
+
+use std::sync::Arc;
+
+use strandline_config::DynamicConfigs;
+use strandline_metadata::{ConfigMap, Image};
+use strandline_types::BrokerId;
+
+/// Returns the dynamic settings that `image` holds for a broker.
+pub fn dynamic_configs(image: &Image, id: BrokerId) -> DynamicConfigs {
+    let map = |m: Option<&Arc<ConfigMap>>| m.map(|m| (**m).clone()).unwrap_or_default();
+    DynamicConfigs {
+        cluster: map(image.configs().default_broker()),
+        broker: map(image.configs().broker(id)),
+        has_three_brokers: image.cluster().brokers().count() >= 3,
+    }
+}

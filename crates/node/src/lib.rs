@@ -1,0 +1,13 @@
+//! The code that a running node and the operator's commands share.
+//!
+//! Both must reach the same bucket, support the same features, and read the metadata in the same way.
+
+mod dynamic;
+pub mod exported_image;
+pub mod features;
+mod signal;
+mod store;
+
+pub use dynamic::dynamic_configs;
+pub use signal::stop_signal;
+pub use store::bucket_options;

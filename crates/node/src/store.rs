@@ -1,0 +1,37 @@
+//! Converts the `strandline.store.*` settings into the options of the bucket client.
+
+use strandline_bucket::{AzureOptions, BucketOptions, GcsOptions, S3Options, ServerSideEncryption};
+use strandline_config::BrokerConfig;
+use strandline_env::Clock;
+
+/// Builds the bucket's connection options from the settings.
+pub fn bucket_options(config: &BrokerConfig, clock: &Clock) -> BucketOptions {
+    let ours = &config.strandline;
+    BucketOptions {
+        clock: clock.clone(),
+        s3: S3Options {
+            endpoint: ours.store_s3_endpoint.clone(),
+            region: ours.store_s3_region.clone(),
+            path_style: ours.store_s3_path_style_access,
+            // Parsing cannot fail, because the value was validated when the settings were loaded.
+            server_side_encryption: ours
+                .store_s3_server_side_encryption
+                .parse()
+                .unwrap_or(ServerSideEncryption::None),
+        },
+        gcs: GcsOptions {
+            endpoint: ours.store_gcs_endpoint.clone(),
+            kms_key: ours.store_gcs_kms_key.clone(),
+        },
+        azure: AzureOptions {
+            account: ours.store_azure_account.clone(),
+            endpoint: ours.store_azure_endpoint.clone(),
+            encryption_scope: ours.store_azure_encryption_scope.clone(),
+        },
+        proxy: ours
+            .store_proxy_url
+            .as_ref()
+            .map(|url| url.expose().to_owned()),
+        ..BucketOptions::default()
+    }
+}
