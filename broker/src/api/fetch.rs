@@ -1,16 +1,22 @@
 //! Fetch (1), with sessions, long polling and both tiers. Rules: F-1 … F-11, F-20 … F-26, F-40 …
 //! F-49, F-60 … F-67.
 
+mod aborted;
+mod budget;
+mod entry;
 mod follower;
 mod limits;
+mod local;
 mod partition_read;
 mod pass;
+mod plan;
+mod remote;
 mod reply;
 mod resolve;
 
 use std::sync::Arc;
 
-use strandline_hosting::{ReadPlan, Watch};
+use strandline_hosting::Watch;
 use strandline_net::Outcome;
 use strandline_types::AclOperation::ClusterAction;
 use strandline_types::Resource;
@@ -21,6 +27,7 @@ use crate::api::context::RequestContext;
 use crate::api::fetch::limits::Limits;
 use crate::api::fetch::partition_read::RequestedPartition;
 use crate::api::fetch::pass::Pass;
+use crate::api::fetch::plan::{Plan, plan};
 use crate::api::fetch::resolve::resolve;
 use crate::error_codes;
 use crate::fetch_session::{PartitionFetch, PartitionKey, SessionRequest};
@@ -91,8 +98,7 @@ fn apply_quotas(
 ) {
     let mut cold = Vec::new();
     if meter.limits_remote() {
-        let is_remote =
-            |w: &&RequestedPartition| matches!(pass::plan(w, limits), Ok((_, ReadPlan::Remote)));
+        let is_remote = |w: &&RequestedPartition| matches!(plan(w, limits), Plan::Remote(_));
         let partitions = wanted.iter().filter(is_remote).flat_map(|w| &w.partition);
         cold.extend(partitions.map(|partition| &partition.id));
     }
@@ -173,13 +179,17 @@ fn follower(context: &RequestContext, request: &FetchRequest) -> Result<Option<S
 }
 
 /// Reads for a consumer until there are enough bytes or the wait times out (F-6, F-8).
-async fn poll(context: &RequestContext, wanted: &[RequestedPartition], limits: &Limits) -> Pass {
+async fn poll<'a>(
+    context: &RequestContext,
+    wanted: &'a [RequestedPartition],
+    limits: &Limits,
+) -> Pass<'a> {
     let clock = &context.broker.clock;
     let deadline = clock.after(limits.max_wait);
     let mut watch: Option<Arc<Watch>> = None;
     loop {
         let pass = pass::read(context, wanted, limits).await;
-        if pass.is_enough(wanted, limits) || wanted.is_empty() || clock.instant() >= deadline {
+        if pass.is_enough(limits) || wanted.is_empty() || clock.instant() >= deadline {
             return pass;
         }
         let Some(watched) = &watch else {

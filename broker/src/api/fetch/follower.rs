@@ -7,13 +7,14 @@
 
 use std::collections::BTreeSet;
 
-use strandline_hosting::{ReadPlan, Side, Throttles};
+use strandline_hosting::{Side, Throttles};
 use strandline_net::Outcome;
 
 use crate::api::context::RequestContext;
 use crate::api::fetch::limits::Limits;
 use crate::api::fetch::partition_read::RequestedPartition;
 use crate::api::fetch::pass::{self, Pass};
+use crate::api::fetch::plan::{Plan, Reason, plan};
 use crate::api::fetch::reply;
 use crate::api::fetch::resolve::resolve;
 use crate::error_codes;
@@ -53,14 +54,14 @@ pub(super) async fn serve(
             deadline = deadline.min(clock.after(Throttles::RETRY));
         }
         let pass = pass::read(context, &wanted, &limits).await;
-        if pass.is_enough(&wanted, &limits)
+        if pass.is_enough(&limits)
             || pass.has_offset_update(&reported, &limits)
             || has_nothing
             || clock.instant() >= deadline
         {
             // The follower does not repeat a position, so the next request must record these.
             unrecorded.into_iter().for_each(|token| watch.wake(token));
-            charge_throttled(throttles, &wanted, &pass);
+            charge_throttled(throttles, &pass);
             return reply::build(context, &fetch, &limits, pass);
         }
         let outcomes = pass.outcomes();
@@ -78,8 +79,7 @@ pub(super) async fn serve(
 /// Reports the follower's fetch offset and log start offset to each partition.
 fn record_positions(follower: &Sender, wanted: &mut [RequestedPartition], limits: &Limits) {
     for w in wanted {
-        let plan = pass::plan(w, limits);
-        let Ok((_, ReadPlan::Local | ReadPlan::AtEnd)) = plan else {
+        let (Plan::Local(..) | Plan::NoRecords(Reason::AtEnd(_))) = plan(w, limits) else {
             continue;
         };
         let (offset, log_start) = (w.fetch.fetch_offset, w.fetch.log_start_offset);
@@ -93,10 +93,10 @@ fn record_positions(follower: &Sender, wanted: &mut [RequestedPartition], limits
 }
 
 /// Counts the bytes of throttled partitions towards the replication rate limit.
-fn charge_throttled(throttles: &Throttles, wanted: &[RequestedPartition], pass: &Pass) {
-    for (w, read) in wanted.iter().zip(&pass.reads) {
-        if w.is_throttled {
-            throttles.spend(Side::Leader, read.bytes);
+fn charge_throttled(throttles: &Throttles, pass: &Pass<'_>) {
+    for entry in &pass.entries {
+        if entry.request.is_throttled {
+            throttles.spend(Side::Leader, entry.result.bytes);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Per-partition state of a fetch: the request, the result so far, and the remaining work.
+//! What a fetch requests from one partition, and the result.
 
 use std::sync::Arc;
 
@@ -102,42 +102,5 @@ fn part(part: FetchPart) -> Part {
             len: slice.len,
         }),
         FetchPart::Bytes(bytes) => Part::Bytes(bytes),
-    }
-}
-
-/// The part of the byte budget reserved for a remote read. Shares are reserved in request order and
-/// may end up unused.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct RemoteShare {
-    pub(super) max_bytes: usize,
-    pub(super) min_one: bool,
-    /// The reader may see only the records below this offset (F-30).
-    pub(super) upper: Offset,
-}
-
-/// The work that remains for a partition after the local read.
-#[derive(Debug, Clone, Copy)]
-pub(super) enum Remaining {
-    /// The read is complete.
-    Nothing,
-    /// Read from this offset if the other partitions leave room in the budget.
-    NeedsBudget(Offset),
-    /// Read from the bucket, starting at this offset and using at most the reserved bytes.
-    Bucket(Offset, RemoteShare),
-    /// The remote read has finished or timed out.
-    RemoteDone,
-}
-
-/// The result of a local read and the remaining work.
-#[derive(Debug)]
-pub(super) struct DiskRead {
-    pub(super) read: PartitionRead,
-    pub(super) rest: Remaining,
-}
-
-impl DiskRead {
-    pub(super) fn done(read: PartitionRead) -> Self {
-        let rest = Remaining::Nothing;
-        Self { read, rest }
     }
 }

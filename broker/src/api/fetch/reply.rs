@@ -21,7 +21,7 @@ pub(super) fn build(
     context: &RequestContext,
     fetch: &FetchContext,
     limits: &Limits,
-    pass: Pass,
+    pass: Pass<'_>,
 ) -> Outcome {
     let (isolation, is_follower) = (limits.isolation, limits.is_follower);
     let included = fetch.finish(&pass.outcomes());
@@ -34,10 +34,11 @@ pub(super) fn build(
     let mut positions = HashMap::new();
     let mut hints = LeaderHints::for_fetch(limits.has_rack && limits.selects_replicas);
     let mut memory: Vec<Share> = pass.memory.into_iter().collect();
-    for ((requested, read), is_included) in fetch.partitions.iter().zip(pass.reads).zip(included) {
+    for (entry, is_included) in pass.entries.into_iter().zip(included) {
         if !is_included {
             continue;
         }
+        let (requested, read) = (&entry.request.fetch, entry.result);
         if is_follower {
             context
                 .broker

@@ -10,9 +10,9 @@ use strandline_net::{Part, Share};
 use strandline_tiering::RemoteRead;
 
 use crate::api::context::RequestContext;
-use crate::api::fetch::partition_read::{
-    DiskRead, PartitionRead, Remaining, RemoteShare, RequestedPartition,
-};
+use crate::api::fetch::budget::Allowance;
+use crate::api::fetch::entry::{Entry, Reservation, State};
+use crate::api::fetch::partition_read::{PartitionRead, RequestedPartition};
 
 /// The deadline for a fetch's requests to the bucket (F-60).
 #[derive(Debug, Clone, Copy)]
@@ -49,66 +49,66 @@ impl RemoteWait {
 }
 
 /// The outcome of one round of remote reads.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct RemoteRound {
-    pub(super) wait: RemoteWait,
-    pub(super) has_reads: bool,
-    /// Whether a read failed or timed out, leaving its part of the byte budget unused.
-    pub(super) has_failed: bool,
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Round {
+    /// No partition had a reservation.
+    Empty,
+    /// All reads succeeded, or the round began after the deadline.
+    Finished,
+    /// A read failed or timed out, leaving its part of the byte budget unused.
+    Failed,
 }
 
-/// Reads all remote partitions concurrently, each within its part of the byte budget (F-62).
+/// Reads all entries that have a reservation concurrently (F-62).
 pub(super) async fn read_remote(
     context: &RequestContext,
-    wanted: &[RequestedPartition],
-    reads: &mut [DiskRead],
+    entries: &mut [Entry<'_>],
     wait: RemoteWait,
-) -> RemoteRound {
-    let mut jobs = Vec::new();
+) -> Round {
     // Try once even after the deadline. Cached data is returned, and other data starts loading for
     // the next fetch.
     let was_over = wait.is_over(&context.broker.clock);
-    for (at, read) in reads.iter().enumerate() {
-        // Skip partitions that have no budget in this response.
-        if let Remaining::Bucket(_, share) = read.rest
-            && (share.max_bytes > 0 || share.min_one)
-        {
-            jobs.push(read_bucket(context, &wanted[at], at, share, wait));
+    let mut jobs = Vec::new();
+    for entry in entries {
+        if let State::Reserved(reservation) = entry.state {
+            jobs.push(async move {
+                let read = read_bucket(context, entry.request, reservation, wait).await;
+                (entry, reservation.offset, read)
+            });
         }
     }
-    let mut round = RemoteRound {
-        wait,
-        has_reads: !jobs.is_empty(),
-        has_failed: false,
-    };
-    for (at, result) in futures::future::join_all(jobs).await {
-        let DiskRead { read, rest } = &mut reads[at];
-        let requested = std::mem::replace(rest, Remaining::RemoteDone);
-        match result {
+    if jobs.is_empty() {
+        return Round::Empty;
+    }
+    let mut round = Round::Finished;
+    for (entry, offset, read) in futures::future::join_all(jobs).await {
+        if !was_over && !matches!(read, Ok(Some(_))) {
+            round = Round::Failed;
+        }
+        entry.state = State::RemoteDone;
+        match read {
+            // F-66: the bucket has no records at or after the fetch offset.
             Ok(Some((data, _))) if data.parts.is_empty() => {
-                // F-66: the bucket has no records at or after the fetch offset.
-                *rest = match requested {
-                    Remaining::Bucket(from, share) if data.end_offset <= from => {
-                        Remaining::Bucket(data.end_offset, share)
-                    }
-                    _ => Remaining::NeedsBudget(data.end_offset),
+                entry.state = if data.end_offset > offset {
+                    State::NeedsBudget(data.end_offset)
+                } else {
+                    State::RemoteSkipped(data.end_offset)
                 };
             }
-            Ok(Some((data, mut memory))) => {
-                read.bytes = data.parts.iter().map(bytes::Bytes::len).sum();
-                memory.resize(read.bytes);
-                read.memory = Some(memory);
-                read.end_offset = data.end_offset;
-                read.parts = data.parts.into_iter().map(Part::Bytes).collect();
-            }
-            Ok(None) => round.has_failed |= !was_over,
-            Err(error) => {
-                *read = PartitionRead::from_error(error);
-                round.has_failed |= !was_over;
-            }
+            Ok(Some((data, memory))) => add_records(&mut entry.result, data, memory),
+            Ok(None) => {}
+            Err(error) => entry.result = PartitionRead::from_error(error),
         }
     }
     round
+}
+
+fn add_records(read: &mut PartitionRead, data: RemoteRead, mut memory: Share) {
+    read.bytes = data.parts.iter().map(bytes::Bytes::len).sum();
+    memory.resize(read.bytes);
+    read.memory = Some(memory);
+    read.end_offset = data.end_offset;
+    read.parts = data.parts.into_iter().map(Part::Bytes).collect();
 }
 
 /// Reads one partition from the bucket and returns the records with their memory reservation.
@@ -116,21 +116,20 @@ pub(super) async fn read_remote(
 async fn read_bucket(
     context: &RequestContext,
     wanted: &RequestedPartition,
-    at: usize,
-    share: RemoteShare,
+    reservation: Reservation,
     wait: RemoteWait,
-) -> (usize, Result<Option<(RemoteRead, Share)>, PartitionError>) {
+) -> Result<Option<(RemoteRead, Share)>, PartitionError> {
     let Ok(partition) = &wanted.partition else {
-        return (at, Err(PartitionError::Unknown));
+        return Err(PartitionError::Unknown);
     };
-    let (offset, max_bytes) = (wanted.fetch.fetch_offset, share.max_bytes);
+    let Allowance { max_bytes, min_one } = reservation.allowance;
     // Reserve memory before the read. This bounds the memory used by clients that stop reading
     // their responses.
     let memory = &context.broker.network.memory;
     let Some(memory) = memory.for_response(max_bytes, wait.until).await else {
-        return (at, Ok(None));
+        return Ok(None);
     };
-    let read = partition.read_remote(offset, max_bytes, share.upper, share.min_one);
+    let read = partition.read_remote(reservation.offset, max_bytes, reservation.upper, min_one);
     let result = wait
         .with_timeout(context, partition, read)
         .await
@@ -139,7 +138,7 @@ async fn read_bucket(
     let parts = result.iter().flatten().flat_map(|read| &read.parts);
     charge(context, parts.map(bytes::Bytes::len).sum());
     let result = result.map_err(|error| partition.unless_deleted(error));
-    (at, result.map(|read| read.map(|read| (read, memory))))
+    result.map(|read| read.map(|read| (read, memory)))
 }
 
 /// Counts a read in the client's metrics and quotas.
