@@ -1,77 +1,14 @@
 //! Dispatches each request to the handler of its API.
 
-mod access;
-mod acl_filter;
-mod add_offsets_to_txn;
-mod add_partitions_to_txn;
-mod add_raft_voter;
-pub(crate) mod admission;
-mod alter_client_quotas;
-mod alter_configs;
-mod alter_partition_reassignments;
-mod alter_replica_log_dirs;
-mod alter_user_scram_credentials;
-mod api_versions;
-mod audit;
-mod authorized_operations;
-mod changes;
-mod committing;
-mod consumer_group_describe;
-mod consumer_group_heartbeat;
+mod admin;
+mod cluster;
 mod context;
-mod create_acls;
-mod create_partitions;
-mod create_topics;
-mod delegation_tokens;
-mod delete_acls;
-mod delete_groups;
-mod delete_records;
-mod delete_topics;
-mod describe_acls;
-mod describe_client_quotas;
-mod describe_cluster;
-mod describe_configs;
-mod describe_groups;
-mod describe_log_dirs;
-mod describe_producers;
-mod describe_quorum;
-mod describe_topic_partitions;
-mod describe_transactions;
-mod describe_user_scram_credentials;
-mod elect_leaders;
-mod end_txn;
-mod fetch;
-mod find_coordinator;
-mod gates;
-mod heartbeat;
-mod init_producer_id;
-mod join_group;
-mod leader_hints;
-mod leave_group;
-mod list_config_resources;
-mod list_groups;
-mod list_offsets;
-mod list_partition_reassignments;
-mod list_transactions;
-mod loggers;
-mod matching_topics;
-mod metadata;
-mod mutations;
-mod offset_commit;
-mod offset_delete;
-mod offset_fetch;
-mod offset_for_leader_epoch;
+mod groups;
 mod once;
-mod produce;
+mod records;
 mod refusals;
-mod remove_raft_voter;
-mod sasl;
-mod sync_group;
-mod txn_offset_commit;
-mod unregister_broker;
-mod unregister_controller;
-mod update_features;
-mod write_txn_markers;
+mod security;
+pub(crate) mod transactions;
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -83,12 +20,34 @@ use strandline_metadata::TopicDecisions;
 use strandline_net::{ClientConnection, Outcome, Service, Slot};
 use strandline_wire::{Api, ErrorCode, RequestHeader, WireError, decode_fetch, decode_request};
 
-use crate::api::audit::Audited;
+use crate::api::admin::{
+    alter_configs, alter_partition_reassignments, alter_replica_log_dirs, create_partitions,
+    create_topics, delete_topics, describe_configs, describe_log_dirs, describe_topic_partitions,
+    elect_leaders, list_config_resources, list_partition_reassignments,
+};
+use crate::api::cluster::{
+    add_raft_voter, api_versions, describe_cluster, describe_quorum, find_coordinator, metadata,
+    remove_raft_voter, unregister_broker, unregister_controller, update_features,
+};
 use crate::api::context::{RequestContext, respond};
-use crate::api::gates::Gate;
-use crate::api::produce::ProduceSession;
+use crate::api::groups::{
+    consumer_group_describe, consumer_group_heartbeat, delete_groups, describe_groups, heartbeat,
+    join_group, leave_group, list_groups, offset_commit, offset_delete, offset_fetch, sync_group,
+};
+use crate::api::records::produce::ProduceSession;
+use crate::api::records::{delete_records, fetch, list_offsets, offset_for_leader_epoch, produce};
+use crate::api::security::audit::Audited;
+use crate::api::security::gates::Gate;
+use crate::api::security::{
+    acl_filter, alter_client_quotas, alter_user_scram_credentials, create_acls, delegation_tokens,
+    delete_acls, describe_acls, describe_client_quotas, describe_user_scram_credentials, sasl,
+};
+use crate::api::transactions::{
+    add_offsets_to_txn, add_partitions_to_txn, describe_producers, describe_transactions, end_txn,
+    init_producer_id, list_transactions, txn_offset_commit, write_txn_markers,
+};
 use crate::broker::Broker;
-use crate::quotas::{Meter, QuotaSession};
+use crate::security::quotas::{Meter, QuotaSession};
 
 /// The state that the handlers keep for each connection.
 #[derive(Debug, Default)]

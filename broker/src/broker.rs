@@ -12,16 +12,16 @@ use strandline_net::{Network, OpenListeners};
 use strandline_telemetry::Throttle;
 use strandline_types::{BrokerId, TopicPartition};
 
-use crate::authorization::Authorization;
-use crate::balancer::Balancer;
+use crate::cluster::balancer::Balancer;
+use crate::cluster::departures::Departures;
+use crate::coordinators::settings;
 use crate::coordinators::{GroupCoordinators, MarkerWriter, RetryPolicy, TransactionCoordinators};
-use crate::departures::Departures;
 use crate::export::Participant;
 use crate::fetch_session::FetchSessions;
-use crate::followed::Followed;
-use crate::metrics::BrokerMetrics;
-use crate::quotas::Quotas;
-use crate::settings;
+use crate::observability::metrics::BrokerMetrics;
+use crate::replication::followed::Followed;
+use crate::security::authorization::Authorization;
+use crate::security::quotas::Quotas;
 
 /// Timeout for topic creation that the broker itself starts. The client retries after a timeout.
 const INTERNAL_TIMEOUT: Duration = Duration::from_secs(10);

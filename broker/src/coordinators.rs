@@ -3,6 +3,7 @@
 mod batches;
 mod groups;
 mod runtime;
+pub(crate) mod settings;
 mod shards;
 mod transactions;
 

@@ -11,8 +11,8 @@ use strandline_records::RejectKind;
 use strandline_transaction_coordinator::TransactionError;
 use strandline_wire::ErrorCode;
 
-use crate::api::admission::Generation;
-use crate::auto_create::AutoCreation;
+use crate::api::transactions::admission::Generation;
+use crate::cluster::auto_create::AutoCreation;
 use crate::coordinators::MarkerError;
 use crate::fetch_session::SessionError;
 

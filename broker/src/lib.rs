@@ -5,33 +5,16 @@
 )]
 
 mod api;
-mod authorization;
-mod auto_create;
-mod balancer;
 mod broker;
 pub mod cli;
-mod configs;
+mod cluster;
 mod coordinators;
-mod departures;
 mod error_codes;
 mod export;
 mod fetch_session;
-mod first_unread;
-mod followed;
-mod followers;
-mod gauges;
-mod group_tracking;
-mod health;
-mod heartbeat;
-mod housekeeping;
-mod http;
-mod leader_balance;
-mod metrics;
-mod peers;
-mod quotas;
-mod rotation;
-mod scrape;
+mod observability;
+mod replication;
+mod security;
 mod server;
-mod settings;
 #[cfg(test)]
 mod tests;

@@ -4,6 +4,7 @@ mod bucket_check;
 mod controller;
 mod controller_listener;
 pub(crate) mod error;
+pub(crate) mod housekeeping;
 mod logs;
 mod metadata;
 mod open;
@@ -30,13 +31,15 @@ use strandline_tiering::LastRun;
 use tokio::net::TcpListener;
 
 use crate::broker::Broker;
-use crate::health::{Health, Node, Phase};
-use crate::http::{self, HttpState};
-use crate::peers::Peers;
+use crate::cluster::peers::Peers;
+use crate::export;
+use crate::observability::health::{Health, Node, Phase};
+use crate::observability::http::{self, HttpState};
+use crate::replication::followers;
+use crate::security::group_tracking;
 use crate::server::controller::ControllerNode;
 use crate::server::error::ServerError;
 use crate::server::stop::begin_stop;
-use crate::{export, followers, group_tracking, housekeeping};
 
 pub(crate) use open::{Sockets, open};
 

@@ -89,7 +89,7 @@ def cold(cluster):
 
 
 def follower_becomes_leader(cluster):
-    """F-24, with the exception in broker/src/api/leader_hints.rs."""
+    """F-24, with the exception in broker/src/api/records/leader_hints.rs."""
     load.create(cluster, "promoted")
     old = cluster.leader("promoted")
     equal(wire.reassign(cluster.brokers[old].bootstrap, "promoted", 0, [node for node in cluster.brokers if node != old]), 0, "error")

@@ -13,8 +13,8 @@ use strandline_wire::{
 };
 
 use crate::broker::Broker;
-use crate::peers::{SENDER_TAG, Sender};
-use crate::quotas::Meter;
+use crate::cluster::peers::{SENDER_TAG, Sender};
+use crate::security::quotas::Meter;
 
 /// The broker, connection and header of a request.
 #[derive(Debug)]

@@ -9,20 +9,20 @@ use strandline_wire::{
     Api, ErrorCode, Request, RequestHeader, WireError, decode_request, encode_response,
 };
 
-use crate::api::access::message_of;
-use crate::api::add_partitions_to_txn;
-use crate::api::alter_client_quotas;
-use crate::api::alter_partition_reassignments;
-use crate::api::alter_replica_log_dirs;
-use crate::api::alter_user_scram_credentials;
+use crate::api::admin::alter_partition_reassignments;
+use crate::api::admin::alter_replica_log_dirs;
+use crate::api::admin::elect_leaders;
 use crate::api::context::some_text;
-use crate::api::create_acls;
-use crate::api::delete_acls;
-use crate::api::elect_leaders;
-use crate::api::join_group;
-use crate::api::offset_commit;
-use crate::api::txn_offset_commit;
-use crate::api::write_txn_markers;
+use crate::api::groups::join_group;
+use crate::api::groups::offset_commit;
+use crate::api::security::access::message_of;
+use crate::api::security::alter_client_quotas;
+use crate::api::security::alter_user_scram_credentials;
+use crate::api::security::create_acls;
+use crate::api::security::delete_acls;
+use crate::api::transactions::add_partitions_to_txn;
+use crate::api::transactions::txn_offset_commit;
+use crate::api::transactions::write_txn_markers;
 
 /// A request that can fail as a whole.
 pub(super) trait Refusal: Request {

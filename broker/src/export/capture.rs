@@ -12,9 +12,9 @@ use strandline_metadata::{Image, Metadata};
 use strandline_types::BrokerId;
 use strandline_wire::messages::DescribeLogDirsRequest;
 
+use crate::cluster::peers::{Peers, SENDER_TAG};
 use crate::export::messages::{self, EXPORT_TAG, Reply, Request, Response, Step};
 use crate::export::participant::{MAX_ATTEMPT, Participant};
-use crate::peers::{Peers, SENDER_TAG};
 
 const DESCRIBE_LOG_DIRS_VERSION: i16 = 4;
 const STEP_TIMEOUT: Duration = Duration::from_secs(5);

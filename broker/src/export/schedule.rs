@@ -11,10 +11,10 @@ use strandline_telemetry::Throttle;
 use strandline_tiering::{BucketIdentity, RemoteTier};
 use strandline_types::BrokerId;
 
+use crate::cluster::peers::Peers;
 use crate::export::capture::Brokers;
 use crate::export::exporter::{ExportFailure, Exporter, Newest};
 use crate::export::participant::Participant;
-use crate::peers::Peers;
 
 /// The interval of the heartbeats while the export is disabled.
 const DISABLED_INTERVAL: Duration = Duration::from_secs(30);

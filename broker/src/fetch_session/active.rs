@@ -10,7 +10,7 @@ use std::sync::Arc;
 use strandline_hosting::Watch;
 
 use crate::fetch_session::partitions::{Order, PartitionFetch, Partitions};
-use crate::rotation::Rotation;
+use crate::replication::rotation::Rotation;
 
 /// The active partitions of a follower's session.
 #[derive(Debug, Default)]

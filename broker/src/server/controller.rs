@@ -11,13 +11,14 @@ use strandline_telemetry::MetricsRegistry;
 use strandline_types::BrokerId;
 use tokio::net::TcpListener;
 
-use crate::health::Node;
-use crate::http::HttpState;
+use crate::cluster::configs;
+use crate::cluster::leader_balance;
+use crate::observability::health::Node;
+use crate::observability::http::HttpState;
 use crate::server::error::ServerError;
 use crate::server::metadata::open_metadata;
 use crate::server::security::{flush_audit, open_security};
 use crate::server::stop::begin_stop;
-use crate::{configs, leader_balance};
 
 /// The resources needed to run a controller-only node.
 pub(super) struct ControllerNode {

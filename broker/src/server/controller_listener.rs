@@ -22,7 +22,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 
-use crate::authorization::Authorization;
+use crate::security::authorization::Authorization;
 use crate::server::error::ServerError;
 use crate::server::sasl::unusable;
 use crate::server::security::NodeSecurity;

@@ -13,7 +13,7 @@ use strandline_node::features;
 use strandline_types::{BrokerId, millis_or_zero};
 use tokio::net::TcpListener;
 
-use crate::configs::{self, Validator};
+use crate::cluster::configs::{self, Validator};
 use crate::server::controller_listener::ControllerListener;
 use crate::server::error::ServerError;
 use crate::server::logs::reject_orphaned_logs;

@@ -20,30 +20,30 @@ use tokio::net::TcpListener;
 use tokio::sync::watch;
 use uuid::Uuid;
 
-use crate::balancer::Balancer;
 use crate::broker::Broker;
+use crate::cluster::balancer::Balancer;
+use crate::cluster::departures::Departures;
+use crate::cluster::heartbeat;
+use crate::cluster::peers::{Peers, RequestOrder};
+use crate::coordinators::settings;
 use crate::coordinators::{
     GroupCoordinators, MarkerWriter, RemoteAdmission, RemoteMarkers, RuntimeContext,
     TransactionCoordinators,
 };
-use crate::departures::Departures;
 use crate::export::Participant;
 use crate::fetch_session::FetchSessions;
-use crate::followed::Followed;
-use crate::health::{Health, Phase};
-use crate::heartbeat;
-use crate::housekeeping;
-use crate::metrics::BrokerMetrics;
-use crate::peers::{Peers, RequestOrder};
-use crate::quotas::Quotas;
+use crate::observability::health::{Health, Phase};
+use crate::observability::metrics::BrokerMetrics;
+use crate::replication::followed::Followed;
+use crate::security::quotas::Quotas;
 use crate::server::bucket_check::{self, CheckedBucket, if_reachable};
 use crate::server::error::ServerError;
+use crate::server::housekeeping;
 use crate::server::logs::open_logs;
 use crate::server::metadata::open_metadata;
 use crate::server::sasl::scram_users;
 use crate::server::security::{NodeSecurity, open_security};
 use crate::server::tier::open_tier;
-use crate::settings;
 
 /// A write of transaction state times out if it is not committed within this time.
 const TRANSACTION_COMMIT_TIMEOUT: Duration = Duration::from_secs(30);

@@ -9,7 +9,7 @@ use strandline_env::{Clock, Shutdown, Tasks};
 use strandline_security::{AuditLog, SaslMetrics, TlsContexts};
 use strandline_telemetry::MetricsRegistry;
 
-use crate::authorization::Authorization;
+use crate::security::authorization::Authorization;
 use crate::server::error::ServerError;
 
 /// The time between two writes of the audit log.

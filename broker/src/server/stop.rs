@@ -6,7 +6,7 @@ use strandline_config::BrokerConfig;
 use strandline_env::Clock;
 use strandline_node::stop_signal;
 
-use crate::health::{Findings, Health, Node, Phase};
+use crate::observability::health::{Findings, Health, Node, Phase};
 
 /// Marks the node as stopping. After a signal, waits up to `strandline.stop.max.wait.ms` until the
 /// cluster can do without the node.

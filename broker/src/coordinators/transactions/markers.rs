@@ -26,12 +26,12 @@ use strandline_types::{
     BrokerId, CONSUMER_OFFSETS_TOPIC, LeaderEpoch, RequiredAcks, TopicPartition,
 };
 
+use crate::cluster::peers::{RequestOrder, Sender};
 use crate::coordinators::groups::GroupCoordinators;
 use crate::coordinators::runtime::{Runtime, append_error, commit_error};
 use crate::coordinators::transactions::late_markers::LateMarkers;
 use crate::coordinators::transactions::marker_error::MarkerError;
 use crate::coordinators::transactions::remote_markers::RemoteMarkers;
-use crate::peers::{RequestOrder, Sender};
 
 /// A marker that is not committed within this time is retried.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(30);

@@ -24,8 +24,8 @@ use strandline_wire::messages::{
 };
 use strandline_wire::{ErrorCode, StrBytes};
 
+use crate::cluster::peers::{Bundles, Peers, SENDER_TAG};
 use crate::coordinators::transactions::retry::RetryPolicy;
-use crate::peers::{Bundles, Peers, SENDER_TAG};
 
 /// The first version with TRANSACTION_ABORTABLE.
 const VERSION: i16 = 5;

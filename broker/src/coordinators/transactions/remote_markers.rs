@@ -8,7 +8,7 @@
 //! - **Crash safety**: either broker may crash at any point. The caller resends the marker until it
 //!   is written, even after a restart (see `markers.rs`).
 //! - **Repeated requests**: a duplicate marker finds no open transaction. A request that was
-//!   overtaken by a later one is rejected (`peers/sender.rs`).
+//!   overtaken by a later one is rejected (`cluster/peers/sender.rs`).
 //! - **Delays**: another leader may have written the retry, so a marker is valid only in the leader
 //!   epoch that the sender saw. The kernel retransmits a request even after its connection is closed.
 //! - **Stale peers**: a broker that does not lead the partition, or does not know it yet, rejects
@@ -25,8 +25,8 @@ use strandline_wire::messages::write_txn_markers_request::{
 use strandline_wire::messages::{ProducerId, TopicName, WriteTxnMarkersResponse};
 use strandline_wire::{ErrorCode, StrBytes};
 
+use crate::cluster::peers::{Bundles, Peers, SENDER_TAG};
 use crate::coordinators::transactions::marker_error::MarkerError;
-use crate::peers::{Bundles, Peers, SENDER_TAG};
 
 /// Tag of the empty field which signals that ending the transaction bumped the producer epoch.
 pub(crate) const RAISES_EPOCH_TAG: i32 = 21_333;

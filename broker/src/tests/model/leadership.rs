@@ -12,7 +12,7 @@ use strandline_types::{BrokerId, CONSUMER_OFFSETS_TOPIC, Offset, RequiredAcks};
 use strandline_wire::ErrorCode;
 use tokio::sync::watch;
 
-use crate::housekeeping;
+use crate::server::housekeeping;
 use crate::tests::model::client::Deadline;
 use crate::tests::model::late_commits::{self, GROUP};
 use crate::tests::model::plan::{TIERED, TOPICS};

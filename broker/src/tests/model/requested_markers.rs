@@ -11,8 +11,8 @@ use strandline_wire::messages::write_txn_markers_request::{
 use strandline_wire::{ErrorCode, StrBytes};
 use uuid::Uuid;
 
+use crate::cluster::peers::{SENDER_TAG, Sender};
 use crate::coordinators::{LEADER_EPOCH_TAG, RAISES_EPOCH_TAG};
-use crate::peers::{SENDER_TAG, Sender};
 use crate::tests::model::plan::{PLAIN, TOPICS};
 use crate::tests::model::situations::{SETUP, world_of};
 use crate::tests::model::world::World;

@@ -7,8 +7,9 @@ use strandline_metadata::BrokerRegistration;
 use strandline_node::features;
 use tokio::sync::watch;
 
+use crate::server;
+use crate::server::housekeeping;
 use crate::tests::model::world::World;
-use crate::{housekeeping, server};
 
 #[tokio::test]
 async fn logs_stay_open_until_the_disk_work_has_ended() {

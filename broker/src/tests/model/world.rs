@@ -97,7 +97,7 @@ impl World {
             config,
             sockets,
             &registry,
-            &crate::health::Health::default(),
+            &crate::observability::health::Health::default(),
             clock,
             Tasks::new(),
             &self.shutdown,

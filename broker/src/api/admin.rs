@@ -1,0 +1,16 @@
+//! The APIs that manage topics, settings and the placement of replicas.
+
+pub(crate) mod alter_configs;
+pub(crate) mod alter_partition_reassignments;
+pub(crate) mod alter_replica_log_dirs;
+pub(crate) mod create_partitions;
+pub(crate) mod create_topics;
+pub(crate) mod delete_topics;
+pub(crate) mod describe_configs;
+pub(crate) mod describe_log_dirs;
+pub(crate) mod describe_topic_partitions;
+pub(crate) mod elect_leaders;
+pub(crate) mod list_config_resources;
+pub(crate) mod list_partition_reassignments;
+mod loggers;
+pub(crate) mod mutations;

@@ -1,0 +1,234 @@
+//! AlterConfigs (33) and IncrementalAlterConfigs (44). Rules: D-40 … D-46.
+
+use std::sync::Arc;
+
+use strandline_metadata::{
+    AlterConfigs, ConfigAlteration, ConfigChange, ConfigMap, ConfigOp, ConfigResource,
+    ConfigResourceType, RequestError, altered,
+};
+use strandline_types::AclOperation;
+use strandline_wire::messages::alter_configs_response::{
+    AlterConfigsResourceResponse, AlterConfigsResponse,
+};
+use strandline_wire::messages::incremental_alter_configs_response::{
+    AlterConfigsResourceResponse as IncrementalResourceResponse, IncrementalAlterConfigsResponse,
+};
+use strandline_wire::messages::{AlterConfigsRequest, IncrementalAlterConfigsRequest};
+use strandline_wire::{ErrorCode, StrBytes};
+
+use crate::api::admin::loggers::{self, BROKER_LOGGER};
+use crate::api::context::{RequestContext, some_text};
+use crate::api::security::access::{DENIED, message_of};
+use crate::cluster::configs::Validator;
+use crate::error_codes::{Failure, failure};
+
+/// What the controller must store for a resource. `None` if the change is already complete.
+type Change = Result<Option<(ConfigResource, ConfigAlteration)>, Failure>;
+
+pub(crate) async fn handle_legacy(
+    context: &RequestContext,
+    request: AlterConfigsRequest,
+) -> AlterConfigsResponse {
+    let changes = request.resources.iter().map(|r| {
+        let values = r.configs.iter().map(|c| {
+            (
+                c.name.as_str().to_owned(),
+                c.value.as_ref().map(|v| v.as_str().to_owned()),
+            )
+        });
+        let resource = resource(context, r.resource_type, &r.resource_name)?;
+        Ok(Some((
+            resource,
+            ConfigAlteration::Replace(values.collect()),
+        )))
+    });
+    let outcomes = alter(context, changes.collect(), request.validate_only).await;
+    let responses = request
+        .resources
+        .iter()
+        .zip(outcomes)
+        .map(|(r, (code, message))| {
+            AlterConfigsResourceResponse::default()
+                .with_error_code(code.code())
+                .with_error_message(message.and_then(|why| explain(r.resource_type, code, why)))
+                .with_resource_type(r.resource_type)
+                .with_resource_name(r.resource_name.clone())
+        });
+    AlterConfigsResponse::default().with_responses(responses.collect())
+}
+
+pub(crate) async fn handle_incremental(
+    context: &RequestContext,
+    request: IncrementalAlterConfigsRequest,
+) -> IncrementalAlterConfigsResponse {
+    let changes = request.resources.iter().map(|r| {
+        let changes: Result<Vec<ConfigChange>, Failure> = r
+            .configs
+            .iter()
+            .map(|c| {
+                let op = ConfigOp::from_id(c.config_operation).ok_or_else(|| {
+                    let text = format!("config operation {} is unknown", c.config_operation);
+                    (ErrorCode::InvalidRequest, text)
+                })?;
+                let value = c.value.as_ref().map(|v| v.as_str().to_owned());
+                Ok(ConfigChange {
+                    name: c.name.as_str().to_owned(),
+                    op,
+                    value,
+                })
+            })
+            .collect();
+        if r.resource_type == BROKER_LOGGER {
+            authorize(context, BROKER_LOGGER, &r.resource_name)?;
+            loggers::alter(context, &r.resource_name, &changes?, request.validate_only)?;
+            return Ok(None);
+        }
+        let resource = resource(context, r.resource_type, &r.resource_name)?;
+        Ok(Some((resource, ConfigAlteration::Incremental(changes?))))
+    });
+    let outcomes = alter(context, changes.collect(), request.validate_only).await;
+    let responses = request
+        .resources
+        .iter()
+        .zip(outcomes)
+        .map(|(r, (code, message))| {
+            IncrementalResourceResponse::default()
+                .with_error_code(code.code())
+                .with_error_message(message.and_then(|why| explain(r.resource_type, code, why)))
+                .with_resource_type(r.resource_type)
+                .with_resource_name(r.resource_name.clone())
+        });
+    IncrementalAlterConfigsResponse::default().with_responses(responses.collect())
+}
+
+/// Kafka explains a denial on the cluster only for client metrics.
+fn explain(kind: i8, code: ErrorCode, why: String) -> Option<StrBytes> {
+    match ConfigResourceType::from_id(kind) {
+        Some(ConfigResourceType::ClientMetrics) => some_text(why),
+        _ => message_of(code, &why),
+    }
+}
+
+fn authorize(context: &RequestContext, kind: i8, name: &str) -> Result<(), Failure> {
+    let access = context.require_for_settings(AclOperation::AlterConfigs, kind, name);
+    access.map_err(|code| (code, DENIED.to_owned()))
+}
+
+fn resource(context: &RequestContext, kind: i8, name: &str) -> Result<ConfigResource, Failure> {
+    authorize(context, kind, name)?;
+    match ConfigResourceType::from_id(kind) {
+        Some(ConfigResourceType::Broker) if name.is_empty() => Ok(ConfigResource::default_broker()),
+        Some(ConfigResourceType::Broker) => {
+            context.require_this_broker(name)?;
+            Ok(ConfigResource::broker(context.broker.node_id))
+        }
+        Some(kind) => Ok(ConfigResource {
+            kind,
+            name: name.to_owned(),
+        }),
+        None => Err((
+            ErrorCode::InvalidRequest,
+            format!("resource type {kind} is not supported"),
+        )),
+    }
+}
+
+/// Validates a change to this broker's settings, whose current values the controller does not know.
+/// Drops entries that need not be stored because the value is already in effect (D-42).
+async fn validate_locally(context: &RequestContext, change: Change) -> Change {
+    let Some((resource, mut alteration)) = change? else {
+        return Ok(None);
+    };
+    if resource.kind != ConfigResourceType::Broker || resource.name.is_empty() {
+        return Ok(Some((resource, alteration)));
+    }
+    let image = context.broker.metadata.image();
+    let validator = Validator::new(Arc::clone(&context.broker.config));
+    let stored = altered(&image, &resource, &alteration, &validator).map_err(|e| failure(&e))?;
+    check_security(context, &stored).await?;
+    match &mut alteration {
+        ConfigAlteration::Replace(entries) => {
+            entries.retain(|(name, _)| stored.contains_key(name));
+        }
+        ConfigAlteration::Incremental(changes) => {
+            changes
+                .retain(|change| change.op != ConfigOp::Set || stored.contains_key(&change.name));
+        }
+    }
+    Ok(Some((resource, alteration)))
+}
+
+/// Checks that the listeners can use their TLS and SASL settings if this broker's overrides are
+/// `stored`.
+async fn check_security(context: &RequestContext, stored: &ConfigMap) -> Result<(), Failure> {
+    let (broker, config) = (Arc::clone(&context.broker), context.broker.config.get());
+    let mut dynamic = config.dynamic().clone();
+    dynamic.broker.clone_from(stored);
+    let check = move || {
+        let next = config.with_dynamic(&dynamic).0;
+        broker
+            .network
+            .tls
+            .check(&next)
+            .map_err(|it| it.to_string())?;
+        broker
+            .listeners
+            .check_sasl(&next)
+            .map_err(|it| it.to_string())
+    };
+    match context.broker.io.run(check).await {
+        Ok(checked) => checked.map_err(|why| (ErrorCode::InvalidRequest, why)),
+        Err(error) => Err((ErrorCode::UnknownServerError, error.to_string())),
+    }
+}
+
+/// Sends the valid changes to the controller. Returns the results in request order.
+async fn alter(
+    context: &RequestContext,
+    changes: Vec<Change>,
+    validate_only: bool,
+) -> Vec<(ErrorCode, Option<String>)> {
+    let mut validated = Vec::with_capacity(changes.len());
+    for change in changes {
+        validated.push(validate_locally(context, change).await);
+    }
+    let changes = validated;
+    let resources: Vec<_> = changes
+        .iter()
+        .filter_map(|c| c.as_ref().ok()?.clone())
+        .collect();
+    let command = AlterConfigs {
+        resources: resources.clone(),
+        validate_only,
+    };
+    let altered = if resources.is_empty() {
+        Ok(Vec::new())
+    } else {
+        context.broker.controller.alter_configs(command).await
+    };
+    let mut results = match altered {
+        Ok(results) => results.into_iter(),
+        Err(e) => resources
+            .iter()
+            .map(|_| Err(e.clone()))
+            .collect::<Vec<_>>()
+            .into_iter(),
+    };
+    let to_outcome = |result: Result<(), Failure>| match result {
+        Ok(()) => (ErrorCode::None, None),
+        Err((code, message)) => (code, Some(message)),
+    };
+    changes
+        .into_iter()
+        .map(|change| match change {
+            Ok(None) => to_outcome(Ok(())),
+            Ok(Some(_)) => to_outcome(
+                results
+                    .next()
+                    .unwrap_or(Err(RequestError::NotController))
+                    .map_err(|e| failure(&e)),
+            ),
+            Err(e) => to_outcome(Err(e)),
+        })
+        .collect()
+}

@@ -1,0 +1,149 @@
+//! DescribeConfigs (32). Rules: D-30 … D-37.
+
+use strandline_config::ConfigEntry;
+use strandline_metadata::{ConfigResource, ConfigResourceType};
+use strandline_types::AclOperation::DescribeConfigs;
+use strandline_types::TopicName;
+use strandline_wire::ErrorCode;
+use strandline_wire::messages::DescribeConfigsRequest;
+use strandline_wire::messages::describe_configs_request::DescribeConfigsResource;
+use strandline_wire::messages::describe_configs_response::{
+    DescribeConfigsResourceResult, DescribeConfigsResponse, DescribeConfigsResult,
+    DescribeConfigsSynonym,
+};
+
+use crate::api::admin::loggers::{self, BROKER_LOGGER};
+use crate::api::context::{RequestContext, some_text, text};
+use crate::api::once::once;
+use crate::api::security::access::DENIED;
+use crate::cluster::configs;
+use crate::error_codes::Failure;
+
+pub(crate) async fn handle(
+    context: &RequestContext,
+    request: DescribeConfigsRequest,
+) -> DescribeConfigsResponse {
+    let requested = once(&request.resources, |r| {
+        (
+            r.resource_type,
+            r.resource_name.as_str(),
+            &r.configuration_keys,
+        )
+    });
+    let results = requested.map(|resource| {
+        let out = DescribeConfigsResult::default()
+            .with_resource_type(resource.resource_type)
+            .with_resource_name(resource.resource_name.clone());
+        match describe(context, &request, resource) {
+            Ok(entries) => out.with_configs(entries),
+            Err((code, message)) => out
+                .with_error_code(code.code())
+                .with_error_message(some_text(message)),
+        }
+    });
+    DescribeConfigsResponse::default().with_results(results.collect())
+}
+
+/// Returns the requested keys, or `None` for all keys if the list is null or empty (D-30).
+fn keys(resource: &DescribeConfigsResource) -> Option<Vec<String>> {
+    let keys = resource
+        .configuration_keys
+        .as_ref()
+        .filter(|keys| !keys.is_empty())?;
+    Some(keys.iter().map(|k| k.as_str().to_owned()).collect())
+}
+
+fn describe(
+    context: &RequestContext,
+    request: &DescribeConfigsRequest,
+    resource: &DescribeConfigsResource,
+) -> Result<Vec<DescribeConfigsResourceResult>, Failure> {
+    let (kind, name, keys) = (
+        resource.resource_type,
+        &*resource.resource_name,
+        keys(resource),
+    );
+    let access = context.require_for_settings(DescribeConfigs, kind, name);
+    access.map_err(|code| (code, DENIED.to_owned()))?;
+    if kind == BROKER_LOGGER {
+        return loggers::describe(context, name, keys.as_deref());
+    }
+    let entries = entries(context, resource, keys.as_deref())?.into_iter();
+    Ok(entries
+        .map(|e| entry(context.version(), request, e))
+        .collect())
+}
+
+fn entries(
+    context: &RequestContext,
+    resource: &DescribeConfigsResource,
+    keys: Option<&[String]>,
+) -> Result<Vec<ConfigEntry>, Failure> {
+    let (broker, name) = (&context.broker, resource.resource_name.as_str());
+    match ConfigResourceType::from_id(resource.resource_type) {
+        Some(ConfigResourceType::Topic) => {
+            TopicName::new(name).map_err(|e| (ErrorCode::InvalidTopicException, e.to_string()))?;
+            let image = broker.metadata.image();
+            if image.topics().by_name(name).is_none() {
+                let text = format!("topic '{name}' does not exist");
+                return Err((ErrorCode::UnknownTopicOrPartition, text));
+            }
+            let overrides = image
+                .configs()
+                .topic(name)
+                .map(|o| (**o).clone())
+                .unwrap_or_default();
+            Ok(configs::describe_topic(broker, name, &overrides, keys))
+        }
+        Some(ConfigResourceType::Broker) if name.is_empty() => {
+            Ok(configs::describe_default_broker(broker, keys))
+        }
+        Some(ConfigResourceType::Broker) => {
+            context.require_this_broker(name)?;
+            Ok(configs::describe_broker(broker, keys))
+        }
+        Some(_) if name.is_empty() => Err((
+            ErrorCode::InvalidRequest,
+            "the resource has no name".to_owned(),
+        )),
+        Some(kind) => {
+            let name = name.to_owned();
+            Ok(configs::describe_named(
+                broker,
+                &ConfigResource { kind, name },
+                keys,
+            ))
+        }
+        None => {
+            let text = format!("resource type {} is not supported", resource.resource_type);
+            Err((ErrorCode::InvalidRequest, text))
+        }
+    }
+}
+
+fn entry(
+    version: i16,
+    request: &DescribeConfigsRequest,
+    e: ConfigEntry,
+) -> DescribeConfigsResourceResult {
+    let mut out = DescribeConfigsResourceResult::default()
+        .with_name(text(e.name))
+        .with_value(e.value.map(text))
+        .with_read_only(e.read_only)
+        .with_config_source(e.source.wire())
+        .with_is_sensitive(e.is_sensitive);
+    if request.include_synonyms {
+        let synonyms = e.synonyms.into_iter().map(|s| {
+            DescribeConfigsSynonym::default()
+                .with_name(text(s.name))
+                .with_value(s.value.map(text))
+                .with_source(s.source.wire())
+        });
+        out.synonyms = synonyms.collect();
+    }
+    if version >= 3 {
+        out.config_type = e.config_type.wire();
+        out.documentation = request.include_documentation.then(|| text(e.documentation));
+    }
+    out
+}

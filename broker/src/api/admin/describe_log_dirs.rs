@@ -1,0 +1,147 @@
+//! DescribeLogDirs (35). Tiered bytes appear in a directory of their own, which is not on a disk.
+
+use std::collections::{BTreeMap, HashSet};
+
+use bytes::Bytes;
+use strandline_balancer::messages::{self, BALANCER_TAG};
+use strandline_log::LogDir;
+use strandline_net::Slot;
+use strandline_types::TopicPartition;
+use strandline_wire::messages::DescribeLogDirsRequest;
+use strandline_wire::messages::describe_log_dirs_response::{
+    DescribeLogDirsPartition, DescribeLogDirsResponse, DescribeLogDirsResult, DescribeLogDirsTopic,
+};
+use strandline_wire::{ErrorCode, WireError, add_cordoned, decode_request};
+
+use crate::api::context::{RequestContext, respond_with, text};
+use crate::api::security::gates::Gate;
+use crate::export::messages::EXPORT_TAG;
+use crate::observability::gauges::signed;
+
+/// The name under which the tiered bytes are listed.
+const REMOTE_DIR: &str = "remote://bucket";
+
+pub(crate) fn start(context: RequestContext, body: Bytes) -> Result<Slot, WireError> {
+    let request: DescribeLogDirsRequest = decode_request(&context.header, body)?;
+    Ok(Slot::pending(async move {
+        let response = match request.denial(&context) {
+            Some(denial) => denial,
+            None => handle(&context, request).await,
+        };
+        let broker = &context.broker;
+        let is_cordoned = broker.metadata.image().is_cordoned(broker.node_id);
+        let config = broker.config.get();
+        respond_with(&context, response, |response, frame| {
+            add_cordoned(&context.header, response, frame, |dir| {
+                is_cordoned && dir != REMOTE_DIR
+                    || config.cordoned_dirs().any(|it| it.as_os_str() == dir)
+            })
+        })
+    }))
+}
+
+async fn handle(
+    context: &RequestContext,
+    request: DescribeLogDirsRequest,
+) -> DescribeLogDirsResponse {
+    if request.unknown_tagged_fields.contains_key(&BALANCER_TAG) {
+        let usage = context.broker.balancer.own_usage().await;
+        let fields = usage.as_ref().map(messages::tagged).unwrap_or_default();
+        return DescribeLogDirsResponse::default().with_unknown_tagged_fields(fields);
+    }
+    if let Some(field) = request.unknown_tagged_fields.get(&EXPORT_TAG) {
+        let sender = context.sender(&request.unknown_tagged_fields);
+        let response = match serde_json::from_slice(field) {
+            _ if !matches!(sender, Ok(Some(_))) => {
+                Err("the sender is not a registered broker".to_owned())
+            }
+            Ok(request) => context.broker.export.handle(request).await,
+            Err(error) => Err(error.to_string()),
+        };
+        // These types always encode. The exporter would reject an empty field.
+        let field = serde_json::to_vec(&response).unwrap_or_default();
+        return DescribeLogDirsResponse::default()
+            .with_unknown_tagged_field(EXPORT_TAG, field.into());
+    }
+    let requested: Option<HashSet<(&str, i32)>> = request.topics.as_ref().map(|topics| {
+        let of = topics.iter().map(|t| (t.topic.as_str(), &t.partitions));
+        of.flat_map(|(topic, partitions)| partitions.iter().map(move |p| (topic, *p)))
+            .collect()
+    });
+    let is_requested = |id: &TopicPartition| {
+        let requested = requested.as_ref();
+        requested.is_none_or(|requested| requested.contains(&(id.topic.as_str(), id.partition)))
+    };
+    let partitions = context.broker.replicas.led_and_followed();
+    let dirs = &context.broker.log_dirs;
+    let mut results: Vec<_> = dirs
+        .all()
+        .iter()
+        .map(|dir| {
+            // List the moves first. A move that ends in between then appears twice instead of never.
+            let moves = dirs.moves().towards(dir.path());
+            let future = moves.iter().map(|it| {
+                let entry = entry(it.log.partition(), it.progress.log_bytes);
+                let entry = entry.with_offset_lag(it.progress.offset_lag);
+                (it.log.partition(), entry.with_is_future_key(true))
+            });
+            let inside = partitions.iter().filter(|p| p.log.log_dir() == dir.path());
+            let inside = inside.map(|p| (&p.id, entry(&p.id, p.log.size_in_bytes())));
+            let topics = describe(future.chain(inside).filter(|(id, _)| is_requested(id)));
+            result(dir, topics, context.version())
+        })
+        .collect();
+    results.extend(dirs.lost().map(|path| {
+        DescribeLogDirsResult::default()
+            .with_log_dir(text(path.display().to_string()))
+            .with_error_code(ErrorCode::KafkaStorageError.code())
+    }));
+    // Only the leader lists the tiered bytes, so that a sum over all brokers counts them once.
+    let led = context.broker.replicas.led();
+    // A client that names partitions takes their directory for a disk, as kafka-reassign-partitions does.
+    let tiered = led.iter().filter(|_| requested.is_none());
+    let tiered = tiered.filter_map(|p| Some((&p.id, p.tiered_bytes().filter(|bytes| *bytes > 0)?)));
+    let tiered = describe(tiered.map(|(id, bytes)| (id, entry(id, bytes))));
+    let settings = &context.broker.config.get().strandline;
+    if settings.describe_log_dirs_remote_enable && !tiered.is_empty() {
+        let remote = DescribeLogDirsResult::default().with_log_dir(text(REMOTE_DIR));
+        results.push(remote.with_topics(tiered));
+    }
+    DescribeLogDirsResponse::default().with_results(results)
+}
+
+fn entry(id: &TopicPartition, bytes: u64) -> DescribeLogDirsPartition {
+    DescribeLogDirsPartition::default()
+        .with_partition_index(id.partition)
+        .with_partition_size(signed(bytes))
+}
+
+fn describe<'p>(
+    partitions: impl Iterator<Item = (&'p TopicPartition, DescribeLogDirsPartition)>,
+) -> Vec<DescribeLogDirsTopic> {
+    let mut topics: BTreeMap<String, Vec<DescribeLogDirsPartition>> = BTreeMap::new();
+    for (id, entry) in partitions {
+        topics.entry(id.topic.to_string()).or_default().push(entry);
+    }
+    let topics = topics.into_iter().map(|(name, partitions)| {
+        DescribeLogDirsTopic::default()
+            .with_name(text(name).into())
+            .with_partitions(partitions)
+    });
+    topics.collect()
+}
+
+fn result(dir: &LogDir, topics: Vec<DescribeLogDirsTopic>, version: i16) -> DescribeLogDirsResult {
+    let mut result = DescribeLogDirsResult::default()
+        .with_log_dir(text(dir.path().display().to_string()))
+        .with_topics(topics);
+    if dir.is_offline() {
+        result.error_code = ErrorCode::KafkaStorageError.code();
+    }
+    if version >= 4 {
+        let space = dir.space();
+        result.total_bytes = space.map_or(-1, |(total, _)| signed(total));
+        result.usable_bytes = space.map_or(-1, |(_, usable)| signed(usable));
+    }
+    result
+}

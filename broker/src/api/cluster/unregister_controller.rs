@@ -1,0 +1,36 @@
+//! UnregisterController (94), which uses the messages of UnregisterBroker.
+//!
+//! A controller has no registration apart from its place in the quorum. So the request removes a
+//! member that does not vote yet, and leaves voters to RemoveRaftVoter.
+
+use strandline_types::BrokerId;
+use strandline_wire::ErrorCode;
+use strandline_wire::messages::{UnregisterBrokerRequest, UnregisterBrokerResponse};
+
+use crate::api::context::RequestContext;
+use crate::api::refusals::Refusal;
+use crate::error_codes;
+
+pub(crate) async fn handle(
+    context: &RequestContext,
+    request: UnregisterBrokerRequest,
+) -> UnregisterBrokerResponse {
+    let (broker, id) = (&context.broker, BrokerId(request.broker_id.0));
+    let refuse = |code, why: String| request.refusal(context.version(), code, &why);
+    let mut members = broker.metadata.describe_quorum().await.voters;
+    members.retain(|member| member.node_id.unwrap_or(broker.node_id) == id);
+    match members.iter().min_by_key(|member| member.votes) {
+        None => refuse(
+            ErrorCode::ControllerIdNotRegistered,
+            format!("controller {id} is not registered: removing a voter also unregisters it"),
+        ),
+        Some(member) if member.votes => refuse(
+            ErrorCode::InvalidRequest,
+            format!("controller {id} is a voter: use kafka-metadata-quorum remove-controller"),
+        ),
+        Some(learner) => match broker.metadata.remove_voter(id, learner.raft_id).await {
+            Ok(()) => UnregisterBrokerResponse::default(),
+            Err(error) => refuse(error_codes::for_metadata(&error), error.to_string()),
+        },
+    }
+}

@@ -1,0 +1,136 @@
+//! The local reads of a fetch: from memory on the connection's task, and from files on the I/O pool.
+//!
+//! **Cancellation**: a job that the pool has accepted runs to its end, and its records are dropped.
+//!
+//! Rules: F-4, F-62.
+
+use strandline_env::{Pool, PoolError};
+use strandline_hosting::PartitionError;
+
+use crate::api::records::fetch::budget::{Allowance, Budget};
+use crate::api::records::fetch::entry::{Entry, Reservation, State};
+use crate::api::records::fetch::limits::Limits;
+use crate::api::records::fetch::partition_read::{PartitionRead, RequestedPartition};
+use crate::api::records::fetch::plan::{Plan, plan};
+
+/// Returns an entry for each partition. Reads from memory up to the first partition that needs the
+/// disk or the bucket. All later ones stay unread too, because the budget is spent in request order.
+pub(super) fn read_memory<'a>(
+    wanted: &'a [RequestedPartition],
+    limits: &Limits,
+    budget: &mut Budget,
+) -> Vec<Entry<'a>> {
+    let mut entries = Vec::with_capacity(wanted.len());
+    let mut may_read = limits.may_hold_batches;
+    for request in wanted {
+        if may_read && let Some(result) = read_tail(request, limits, budget) {
+            entries.push(Entry::done(request, result));
+        } else {
+            may_read = false;
+            entries.push(Entry::unread(request));
+        }
+    }
+    entries
+}
+
+/// Reads all queued entries in one job on the I/O pool. If the job fails, no entry changes.
+pub(super) async fn read_disk(
+    io: &Pool,
+    entries: &mut [Entry<'_>],
+    limits: Limits,
+    mut budget: Budget,
+) -> Result<(), PoolError> {
+    let queued = entries.iter().filter(|entry| entry.is_queued());
+    let requests: Vec<_> = queued.map(request_for_pool).collect();
+    let job = move || -> Vec<_> {
+        let read = |request| read_partition(request, &limits, &mut budget);
+        requests.iter().map(read).collect()
+    };
+    let reads = io.run(job).await?;
+    let queued = entries.iter_mut().filter(|entry| entry.is_queued());
+    for (entry, read) in queued.zip(reads) {
+        (entry.state, entry.result) = read;
+    }
+    Ok(())
+}
+
+/// Returns `None` if the partition needs the disk or the bucket.
+fn read_tail(
+    request: &RequestedPartition,
+    limits: &Limits,
+    budget: &mut Budget,
+) -> Option<PartitionRead> {
+    let (partition, visible) = match plan(request, limits) {
+        Plan::Local(partition, visible) => (partition, visible),
+        Plan::Remote(_) => return None,
+        Plan::NoRecords(reason) => return Some(reason.into_result()),
+    };
+    let Allowance { max_bytes, min_one } = budget.allowance(request.fetch.max_bytes);
+    let offset = request.fetch.fetch_offset;
+    match partition.read_from_memory(offset, max_bytes, visible.upper, min_one)? {
+        Ok(read) => {
+            budget.spend(read.size_in_bytes);
+            Some(PartitionRead::local(visible, read))
+        }
+        Err(PartitionError::Moved) => None,
+        Err(error) => Some(PartitionRead::from_error(error)),
+    }
+}
+
+/// Copies the request, because a job can outlive its fetch.
+fn request_for_pool(entry: &Entry<'_>) -> RequestedPartition {
+    let mut request = entry.request.clone();
+    if let State::Retry(offset) = entry.state {
+        request.fetch.fetch_offset = offset;
+        // The epochs were already compared at the requested offset.
+        request.fetch.last_fetched_epoch = -1;
+    }
+    request
+}
+
+/// Reads one partition from the disk, or reserves its part of the budget for a remote read.
+fn read_partition(
+    request: &RequestedPartition,
+    limits: &Limits,
+    budget: &mut Budget,
+) -> (State, PartitionRead) {
+    let read = match try_read_partition(request, limits, budget) {
+        // Local retention deleted the records after the tier was chosen. Choose again, because
+        // an error would make the consumer pause and refresh its metadata.
+        Err(PartitionError::Moved) => try_read_partition(request, limits, budget),
+        read => read,
+    };
+    read.unwrap_or_else(|error| (State::Done, PartitionRead::from_error(error)))
+}
+
+fn try_read_partition(
+    request: &RequestedPartition,
+    limits: &Limits,
+    budget: &mut Budget,
+) -> Result<(State, PartitionRead), PartitionError> {
+    let (offset, may_hold) = (request.fetch.fetch_offset, limits.may_hold_batches);
+    Ok(match plan(request, limits) {
+        Plan::Local(partition, visible) => {
+            let Allowance { max_bytes, min_one } = budget.allowance(request.fetch.max_bytes);
+            let read = partition.read_local(offset, max_bytes, visible.upper, min_one, may_hold)?;
+            budget.spend(read.size_in_bytes);
+            let state = match read.size_in_bytes {
+                0 => State::NeedsBudget(offset),
+                _ => State::Done,
+            };
+            (state, PartitionRead::local(visible, read))
+        }
+        Plan::Remote(visible) => {
+            let state = match budget.reserve(request.fetch.max_bytes) {
+                Some(allowance) => State::Reserved(Reservation {
+                    offset,
+                    upper: visible.upper,
+                    allowance,
+                }),
+                None => State::RemoteSkipped(offset),
+            };
+            (state, PartitionRead::empty(visible))
+        }
+        Plan::NoRecords(reason) => (State::Done, reason.into_result()),
+    })
+}

@@ -1,0 +1,71 @@
+//! Decides where a fetch reads a partition, or why it gets no records. Rules: F-25, F-63, R-19.
+
+use strandline_hosting::{Partition, ReadPlan, ReadRequest, Visible};
+use strandline_log::EpochEnd;
+use strandline_wire::ErrorCode;
+
+use crate::api::records::fetch::limits::Limits;
+use crate::api::records::fetch::partition_read::{PartitionRead, RequestedPartition};
+use crate::error_codes;
+
+/// Where a partition's records come from.
+pub(super) enum Plan<'a> {
+    /// The tail or the local files.
+    Local(&'a Partition, Visible),
+    /// The bucket.
+    Remote(Visible),
+    /// The result needs no read.
+    NoRecords(Reason),
+}
+
+/// Why a partition returns no records.
+pub(super) enum Reason {
+    /// The reader has all visible records, or is redirected or throttled.
+    AtEnd(Visible),
+    /// The reader has records that this log lacks.
+    Diverging(Visible, EpochEnd),
+    Rejected(ErrorCode),
+}
+
+impl Reason {
+    pub(super) fn into_result(self) -> PartitionRead {
+        match self {
+            Self::AtEnd(visible) => PartitionRead::empty(visible),
+            Self::Diverging(visible, at) => PartitionRead {
+                diverging: Some(at),
+                ..PartitionRead::empty(visible)
+            },
+            Self::Rejected(code) => PartitionRead::error(code),
+        }
+    }
+}
+
+/// Plans one partition. Call it just before the read, because retention can change the tier.
+pub(super) fn plan<'a>(wanted: &'a RequestedPartition, limits: &Limits) -> Plan<'a> {
+    let partition = match &wanted.partition {
+        Ok(partition) => partition,
+        Err(code) => return Plan::NoRecords(Reason::Rejected(*code)),
+    };
+    let request = ReadRequest {
+        offset: wanted.fetch.fetch_offset,
+        current_leader_epoch: wanted.fetch.current_leader_epoch,
+        last_fetched_epoch: wanted.fetch.last_fetched_epoch,
+        isolation: limits.isolation,
+        is_follower: limits.is_follower,
+        has_rack: limits.has_rack,
+    };
+    let (visible, tier) = match partition.plan_read(&request) {
+        Ok(planned) => planned,
+        Err(error) => return Plan::NoRecords(Reason::Rejected(error_codes::for_partition(error))),
+    };
+    let is_throttled = wanted.is_throttled && limits.is_over_rate;
+    let may_read = wanted.read_replica.is_none() && !is_throttled;
+    match tier {
+        ReadPlan::Local if may_read => Plan::Local(partition, visible),
+        ReadPlan::Remote if may_read && !limits.defers_remote => Plan::Remote(visible),
+        ReadPlan::Local | ReadPlan::Remote | ReadPlan::AtEnd => {
+            Plan::NoRecords(Reason::AtEnd(visible))
+        }
+        ReadPlan::Diverging(at) => Plan::NoRecords(Reason::Diverging(visible, at)),
+    }
+}

@@ -1,0 +1,151 @@
+//! The remote reads of a fetch, which run concurrently with a shared deadline.
+//!
+//! Rules: F-8, F-60, F-62, F-66.
+
+use std::time::{Duration, Instant};
+
+use strandline_env::Clock;
+use strandline_hosting::{Partition, PartitionError};
+use strandline_net::{Part, Share};
+use strandline_tiering::RemoteRead;
+
+use crate::api::context::RequestContext;
+use crate::api::records::fetch::budget::Allowance;
+use crate::api::records::fetch::entry::{Entry, Reservation, State};
+use crate::api::records::fetch::partition_read::{PartitionRead, RequestedPartition};
+
+/// The deadline for a fetch's requests to the bucket (F-60).
+#[derive(Debug, Clone, Copy)]
+pub(super) struct RemoteWait {
+    wait: Duration,
+    until: Instant,
+}
+
+impl RemoteWait {
+    pub(super) fn begin(context: &RequestContext) -> Self {
+        let wait = context.broker.config.remote_fetch_max_wait();
+        let until = context.broker.clock.after(wait);
+        Self { wait, until }
+    }
+
+    fn is_over(&self, clock: &Clock) -> bool {
+        clock.instant() >= self.until
+    }
+
+    /// Awaits a bucket request, or returns `None` on timeout. After a timeout, the data keeps
+    /// loading into the cache for a later fetch.
+    pub(super) async fn with_timeout<T>(
+        &self,
+        context: &RequestContext,
+        partition: &Partition,
+        requested: impl Future<Output = T>,
+    ) -> Option<T> {
+        let result = context.broker.clock.timeout_at(self.until, requested).await;
+        if result.is_err() {
+            context.broker.warn_slow_bucket(&partition.id, self.wait);
+        }
+        result.ok()
+    }
+}
+
+/// The outcome of one round of remote reads.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Round {
+    /// No partition had a reservation.
+    Empty,
+    /// All reads succeeded, or the round began after the deadline.
+    Finished,
+    /// A read failed or timed out, leaving its part of the byte budget unused.
+    Failed,
+}
+
+/// Reads all entries that have a reservation concurrently (F-62).
+pub(super) async fn read_remote(
+    context: &RequestContext,
+    entries: &mut [Entry<'_>],
+    wait: RemoteWait,
+) -> Round {
+    // Try once even after the deadline. Cached data is returned, and other data starts loading for
+    // the next fetch.
+    let was_over = wait.is_over(&context.broker.clock);
+    let mut jobs = Vec::new();
+    for entry in entries {
+        if let State::Reserved(reservation) = entry.state {
+            jobs.push(async move {
+                let read = read_bucket(context, entry.request, reservation, wait).await;
+                (entry, reservation.offset, read)
+            });
+        }
+    }
+    if jobs.is_empty() {
+        return Round::Empty;
+    }
+    let mut round = Round::Finished;
+    for (entry, offset, read) in futures::future::join_all(jobs).await {
+        if !was_over && !matches!(read, Ok(Some(_))) {
+            round = Round::Failed;
+        }
+        entry.state = State::RemoteDone;
+        match read {
+            // F-66: the bucket has no records at or after the fetch offset.
+            Ok(Some((data, _))) if data.parts.is_empty() => {
+                entry.state = if data.end_offset > offset {
+                    State::NeedsBudget(data.end_offset)
+                } else {
+                    State::RemoteSkipped(data.end_offset)
+                };
+            }
+            Ok(Some((data, memory))) => add_records(&mut entry.result, data, memory),
+            Ok(None) => {}
+            Err(error) => entry.result = PartitionRead::from_error(error),
+        }
+    }
+    round
+}
+
+fn add_records(read: &mut PartitionRead, data: RemoteRead, mut memory: Share) {
+    read.bytes = data.parts.iter().map(bytes::Bytes::len).sum();
+    memory.resize(read.bytes);
+    read.memory = Some(memory);
+    read.end_offset = data.end_offset;
+    read.parts = data.parts.into_iter().map(Part::Bytes).collect();
+}
+
+/// Reads one partition from the bucket and returns the records with their memory reservation.
+/// Returns `None` if the reservation or the read times out (F-60).
+async fn read_bucket(
+    context: &RequestContext,
+    wanted: &RequestedPartition,
+    reservation: Reservation,
+    wait: RemoteWait,
+) -> Result<Option<(RemoteRead, Share)>, PartitionError> {
+    let Ok(partition) = &wanted.partition else {
+        return Err(PartitionError::Unknown);
+    };
+    let Allowance { max_bytes, min_one } = reservation.allowance;
+    // Reserve memory before the read. This bounds the memory used by clients that stop reading
+    // their responses.
+    let memory = &context.broker.network.memory;
+    let Some(memory) = memory.for_response(max_bytes, wait.until).await else {
+        return Ok(None);
+    };
+    let read = partition.read_remote(reservation.offset, max_bytes, reservation.upper, min_one);
+    let result = wait
+        .with_timeout(context, partition, read)
+        .await
+        .transpose();
+    context.broker.metrics.cold.observe(&result);
+    let parts = result.iter().flatten().flat_map(|read| &read.parts);
+    charge(context, parts.map(bytes::Bytes::len).sum());
+    let result = result.map_err(|error| partition.unless_deleted(error));
+    result.map(|read| read.map(|read| (read, memory)))
+}
+
+/// Counts a read in the client's metrics and quotas.
+fn charge(context: &RequestContext, bytes: usize) {
+    let clients = &context.broker.metrics.cold_clients;
+    clients.record(context.client.principal.name(), context.client_id(), bytes);
+    if let Some(meter) = &context.meter {
+        meter.read_remote(bytes);
+    }
+}

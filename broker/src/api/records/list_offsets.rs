@@ -1,0 +1,180 @@
+//! ListOffsets (2) over both tiers. Rules: O-1 … O-9.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use strandline_hosting::{OffsetLookup, Partition};
+use strandline_types::AclOperation::{ClusterAction, Describe};
+use strandline_types::{IsolationLevel, ListOffsetsTimestamp, Resource};
+use strandline_wire::ErrorCode;
+use strandline_wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsRequest};
+use strandline_wire::messages::list_offsets_response::{
+    ListOffsetsPartitionResponse, ListOffsetsResponse, ListOffsetsTopicResponse,
+};
+
+use crate::api::context::RequestContext;
+use crate::error_codes;
+use crate::observability::first_unread::{self, FIRST_UNREAD_TAG};
+
+pub(crate) async fn handle(
+    context: &RequestContext,
+    request: ListOffsetsRequest,
+) -> ListOffsetsResponse {
+    let isolation = IsolationLevel::from_wire(request.isolation_level);
+    let timeout = timeout(context, &request);
+    let mut seen = HashSet::new();
+    let mut duplicates = HashSet::new();
+    for topic in &request.topics {
+        for p in &topic.partitions {
+            if !seen.insert((topic.name.as_str(), p.partition_index)) {
+                duplicates.insert((topic.name.as_str(), p.partition_index));
+            }
+        }
+    }
+    let is_from_broker = matches!(context.sender(&request.unknown_tagged_fields), Ok(Some(_)));
+    // A follower needs this API to start a new log, and may have no permission on the topic. As in
+    // Kafka, a replica id grants nothing.
+    let is_trusted = is_from_broker && context.may_quietly(ClusterAction, Resource::CLUSTER);
+    let topics = request.topics.iter().map(|topic| {
+        let is_allowed = is_trusted || context.may(Describe, Resource::topic(&topic.name));
+        let partitions = topic.partitions.iter().map(|p| {
+            let found = if !is_allowed {
+                Err(ErrorCode::TopicAuthorizationFailed)
+            } else if duplicates.contains(&(topic.name.as_str(), p.partition_index)) {
+                Err(ErrorCode::InvalidRequest) // O-1
+            } else {
+                let replicas = &context.broker.replicas;
+                let found = replicas.by_name(&topic.name, p.partition_index);
+                found.map_err(error_codes::for_partition)
+            };
+            list_partition(context, found, p, isolation, timeout)
+        });
+        let partitions = futures::future::join_all(partitions);
+        async move {
+            ListOffsetsTopicResponse::default()
+                .with_name(topic.name.clone())
+                .with_partitions(partitions.await)
+        }
+    });
+    let mut topics = futures::future::join_all(topics).await;
+    if is_from_broker {
+        add_first_unread(context, &request, &mut topics).await;
+    }
+    ListOffsetsResponse::default().with_topics(topics)
+}
+
+/// Adds the timestamps at the offsets that a group coordinator has listed.
+async fn add_first_unread(
+    context: &RequestContext,
+    request: &ListOffsetsRequest,
+    topics: &mut [ListOffsetsTopicResponse],
+) {
+    let (mut wanted, mut responses) = (Vec::new(), Vec::new());
+    for (topic, out) in request.topics.iter().zip(topics) {
+        for (p, out) in topic.partitions.iter().zip(&mut out.partitions) {
+            if let Some(field) = p.unknown_tagged_fields.get(&FIRST_UNREAD_TAG)
+                && out.error_code == ErrorCode::None.code()
+            {
+                let replicas = &context.broker.replicas;
+                let partition = replicas.by_name(&topic.name, p.partition_index).ok();
+                wanted.push((partition, first_unread::decode_offsets(field)));
+                responses.push(out);
+            }
+        }
+    }
+    if wanted.is_empty() {
+        return;
+    }
+    let results = first_unread::look_up(&context.broker, wanted).await;
+    for (out, results) in responses.into_iter().zip(results) {
+        let field = first_unread::encode_results(&results);
+        out.unknown_tagged_fields.insert(FIRST_UNREAD_TAG, field);
+    }
+}
+
+/// Returns the timeout for a lookup (O-7).
+fn timeout(context: &RequestContext, request: &ListOffsetsRequest) -> Duration {
+    match u64::try_from(request.timeout_ms) {
+        Ok(ms) if ms > 0 && context.version() >= 10 => Duration::from_millis(ms),
+        _ => context.broker.config.remote_list_offsets_timeout(),
+    }
+}
+
+async fn list_partition(
+    context: &RequestContext,
+    found: Result<Arc<Partition>, ErrorCode>,
+    requested: &ListOffsetsPartition,
+    isolation: IsolationLevel,
+    timeout: Duration,
+) -> ListOffsetsPartitionResponse {
+    let version = context.version();
+    let result = match found {
+        Ok(partition) => lookup(context, &partition, requested, isolation, timeout).await,
+        Err(code) => Err(code),
+    };
+    let out = ListOffsetsPartitionResponse::default()
+        .with_partition_index(requested.partition_index)
+        .with_timestamp(-1)
+        .with_offset(-1);
+    match result {
+        Ok(found) => {
+            let out = out
+                .with_timestamp(found.timestamp)
+                .with_offset(found.offset);
+            if version >= 4 {
+                out.with_leader_epoch(found.leader_epoch)
+            } else {
+                out
+            }
+        }
+        Err(code) => out.with_error_code(code.code()),
+    }
+}
+
+async fn lookup(
+    context: &RequestContext,
+    partition: &Arc<Partition>,
+    requested: &ListOffsetsPartition,
+    isolation: IsolationLevel,
+    timeout: Duration,
+) -> Result<OffsetLookup, ErrorCode> {
+    let version = context.version();
+    if version >= 4 {
+        let checked = partition.check_epoch(requested.current_leader_epoch); // O-6
+        checked.map_err(error_codes::for_partition)?;
+    }
+    let wanted = ListOffsetsTimestamp::from_wire(requested.timestamp)
+        .filter(|t| version >= first_version(*t))
+        .ok_or(ErrorCode::UnsupportedVersion)?; // O-1
+    let needs_end = matches!(
+        wanted,
+        ListOffsetsTimestamp::Latest
+            | ListOffsetsTimestamp::At(_)
+            | ListOffsetsTimestamp::MaxTimestamp
+    );
+    if needs_end && !partition.is_high_watermark_current() {
+        // O-4: this leader's high watermark may still be lower than one that clients have seen.
+        return Err(match version {
+            0..=4 => ErrorCode::LeaderNotAvailable,
+            _ => ErrorCode::OffsetNotAvailable,
+        });
+    }
+    let result = partition.list_offset(&context.broker.io, wanted, isolation);
+    let result = context.broker.clock.timeout(timeout, result).await;
+    let found = result.map_err(|_| ErrorCode::RequestTimedOut)?;
+    found.map_err(|error| error_codes::for_partition(partition.unless_deleted(error)))
+}
+
+/// Returns the first request version that supports this timestamp.
+fn first_version(timestamp: ListOffsetsTimestamp) -> i16 {
+    match timestamp {
+        ListOffsetsTimestamp::Latest
+        | ListOffsetsTimestamp::Earliest
+        | ListOffsetsTimestamp::At(_) => 1,
+        ListOffsetsTimestamp::MaxTimestamp => 7,
+        ListOffsetsTimestamp::EarliestLocal => 8,
+        ListOffsetsTimestamp::LatestTiered => 9,
+        ListOffsetsTimestamp::EarliestPendingUpload => 11,
+    }
+}

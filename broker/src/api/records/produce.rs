@@ -1,0 +1,303 @@
+//! Produce (0). Rules: P-1 … P-12, P-40 … P-74, P-80 … P-84.
+//!
+//! Batches are validated and appended as requests are read, which preserves their order on the
+//! connection (P-41). The response is sent later, once the batches are acknowledged.
+
+mod job;
+mod leadership;
+mod response;
+mod retries;
+mod transaction;
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use bytes::Bytes;
+use strandline_hosting::Partition;
+use strandline_log::AppendError;
+use strandline_net::Slot;
+use strandline_records::{
+    Attributes, Batch, BatchHeader, Compression, RejectedBatch, validate_produce,
+};
+use strandline_types::AclOperation::Write;
+use strandline_types::{RequiredAcks, TopicId, is_internal_topic};
+use strandline_wire::messages::{ProduceRequest, TopicName as WireTopicName};
+use strandline_wire::{ErrorCode, WireError, decode_produce};
+use uuid::Uuid;
+
+use crate::api::context::{RequestContext, text};
+use crate::api::records::produce::job::{Job, PartitionResult, ValidatedBatch};
+use crate::api::records::produce::leadership::LeadershipCheck;
+use crate::api::records::produce::response::Topics;
+use crate::api::records::produce::retries::{Attempt, AwaitedRetries, Sequences};
+use crate::error_codes;
+
+/// A compressed batch above this size is decompressed by the CPU pool, not by the connection's task.
+const INLINE_DECOMPRESS_BYTES: usize = 16 << 10;
+/// Kafka's own administrative client may write to internal topics (P-7).
+const ADMIN_CLIENT_ID: &str = "__admin_client";
+
+/// The state that the produce requests of one connection share.
+#[derive(Debug, Default)]
+pub(crate) struct ProduceSession {
+    retries: AwaitedRetries,
+    /// After a failed [`LeadershipCheck`], the time before which no request repeats it.
+    next_check_at: Option<Instant>,
+}
+
+pub(crate) async fn start(
+    context: RequestContext,
+    session: &mut ProduceSession,
+    body: Bytes,
+) -> Result<Slot, WireError> {
+    let frame_bytes = body.len();
+    let request: ProduceRequest = decode_produce(&context.header, body)?;
+    let (topics, timeout_ms) = (topics(&request), request.timeout_ms);
+    let acks = RequiredAcks::from_wire(request.acks);
+    let jobs = match transaction::of_request(&context, &request) {
+        _ if acks.is_none() => reject_all(&request, ErrorCode::InvalidRequiredAcks),
+        Err(code) => reject_all(&request, code),
+        Ok(transaction) => {
+            let mut jobs = validate_all(&context, request).await;
+            detach_from_frame(&mut jobs, frame_bytes);
+            if let Some(transaction) = transaction {
+                transaction::admit(&context, transaction, &mut jobs).await;
+            }
+            jobs
+        }
+    };
+    // A request with invalid acks still gets a response, which carries the error.
+    let acks = acks.unwrap_or(RequiredAcks::Leader);
+    let now_ms = context.broker.clock.now_ms();
+    let mut results = Vec::with_capacity(jobs.len());
+    let retries = &mut session.retries;
+    let mut leadership = LeadershipCheck::new(timeout_ms, &mut session.next_check_at);
+    for job in jobs {
+        let (topic, index, sequences) = (job.topic, job.index, job.sequences);
+        let partition = (topics.get(topic), index);
+        let attempt = sequences.map_or(Attempt::First, |batch| retries.begin(partition, batch));
+        let result = append(&context, acks, job, attempt, &mut leadership, now_ms).await;
+        if let Some(batch) = sequences {
+            retries.record(partition, batch, result.code);
+        }
+        results.push((topic, index, result));
+    }
+    Ok(response::finish(context, acks, timeout_ms, topics, results))
+}
+
+fn topics(request: &ProduceRequest) -> Topics {
+    // Copy the names, because a slice of the request frame would keep the whole frame alive.
+    request
+        .topic_data
+        .iter()
+        .map(|t| (WireTopicName(text(t.name.as_str())), t.topic_id))
+        .collect()
+}
+
+fn reject_all(request: &ProduceRequest, code: ErrorCode) -> Vec<Job> {
+    let topics = request.topic_data.iter().enumerate();
+    topics
+        .flat_map(|(topic, t)| t.partition_data.iter().map(move |p| (topic, p.index)))
+        .map(|(topic, index)| Job {
+            topic,
+            index,
+            sequences: None,
+            state: Err(PartitionResult::error(code)),
+            guard: None,
+        })
+        .collect()
+}
+
+/// Looks up each partition and validates its batch. Large compressed batches are validated
+/// concurrently.
+async fn validate_all(context: &RequestContext, request: ProduceRequest) -> Vec<Job> {
+    let mut jobs = Vec::new();
+    // Create futures only for batches that need the CPU pool, because a request may have very many
+    // partitions.
+    let mut decompressed = Vec::new();
+    for (topic, data) in request.topic_data.into_iter().enumerate() {
+        let access = context.require_for_records(Write, &data.name, data.topic_id); // P-3
+        for p in data.partition_data {
+            let records = p.records.unwrap_or_default();
+            let sequences = Sequences::of(&records);
+            let found =
+                access.and_then(|()| find(context, &data.name, data.topic_id, p.index, &records));
+            let state = match found {
+                Ok(partition) if must_be_decompressed(&records) => {
+                    decompressed.push(validate_on_pool(context, jobs.len(), partition, records));
+                    Err(PartitionResult::error(ErrorCode::NotLeaderOrFollower))
+                }
+                Ok(partition) => {
+                    let checked = validate(context, &partition, records);
+                    Ok((partition, checked))
+                }
+                Err(code) => Err(PartitionResult::error(code)),
+            };
+            jobs.push(Job {
+                topic,
+                index: p.index,
+                sequences,
+                state,
+                guard: None,
+            });
+        }
+    }
+    for (at, found) in futures::future::join_all(decompressed).await {
+        // `None` means that the pool is closed, as during shutdown.
+        if let Some(found) = found {
+            jobs[at].state = Ok(found);
+        }
+    }
+    jobs
+}
+
+/// Copies the batches out of the request frame if they make up less than half of it.
+///
+/// A batch keeps its whole frame alive, but only the batch's own size counts towards the memory
+/// limit for recently appended data.
+fn detach_from_frame(jobs: &mut [Job], frame_bytes: usize) {
+    let kept = |job: &Job| match &job.state {
+        Ok((_, Ok(batch))) => batch.size_in_bytes(),
+        _ => 0,
+    };
+    if jobs.iter().map(kept).sum::<usize>() >= frame_bytes / 2 {
+        return;
+    }
+    for job in jobs {
+        if let Ok((_, Ok(batch))) = &mut job.state {
+            batch.detach_body();
+        }
+    }
+}
+
+/// Returns the partition to append to (P-4 … P-10).
+fn find(
+    context: &RequestContext,
+    name: &WireTopicName,
+    topic_id: Uuid,
+    index: i32,
+    records: &[u8],
+) -> Result<Arc<Partition>, ErrorCode> {
+    let replicas = &context.broker.replicas;
+    let found = if context.version() >= 13 {
+        replicas.by_id(TopicId(topic_id), index)
+    } else {
+        replicas.by_name(name, index)
+    };
+    let partition = found.map_err(error_codes::for_partition)?;
+    if is_internal_topic(&partition.id.topic) && context.client_id() != ADMIN_CLIENT_ID {
+        return Err(ErrorCode::InvalidTopicException);
+    }
+    let is_zstd = |a: Attributes| matches!(a.compression(), Ok(Compression::Zstd));
+    if context.version() < 7 && BatchHeader::parse(records).is_ok_and(|h| is_zstd(h.attributes)) {
+        return Err(ErrorCode::UnsupportedCompressionType);
+    }
+    Ok(partition)
+}
+
+fn must_be_decompressed(records: &[u8]) -> bool {
+    records.len() > INLINE_DECOMPRESS_BYTES
+        && BatchHeader::parse(records)
+            .is_ok_and(|h| !matches!(h.attributes.compression(), Ok(Compression::None)))
+}
+
+fn validate(
+    context: &RequestContext,
+    partition: &Partition,
+    records: Bytes,
+) -> Result<Batch, RejectedBatch> {
+    let broker = &context.broker;
+    let options = partition.validate_options(broker.config.full_produce_check());
+    validate_produce(records, &options, broker.clock.now_ms())
+}
+
+/// Like `validate`, but runs on the CPU pool. `at` is the index of the job.
+async fn validate_on_pool(
+    context: &RequestContext,
+    at: usize,
+    partition: Arc<Partition>,
+    records: Bytes,
+) -> (usize, Option<ValidatedBatch>) {
+    let broker = &context.broker;
+    let options = partition.validate_options(broker.config.full_produce_check());
+    let now_ms = broker.clock.now_ms();
+    let (meter, check) = (context.meter.clone(), move || {
+        validate_produce(records, &options, now_ms)
+    });
+    let job = move || match meter {
+        Some(meter) => meter.timed_call(check),
+        None => check(),
+    };
+    let checked = broker.cpu.run(job).await;
+    (at, checked.ok().map(|checked| (partition, checked)))
+}
+
+async fn append(
+    context: &RequestContext,
+    acks: RequiredAcks,
+    job: Job,
+    attempt: Attempt,
+    leadership: &mut LeadershipCheck<'_>,
+    now_ms: i64,
+) -> PartitionResult {
+    let (partition, checked) = match job.state {
+        Ok(found) => found,
+        Err(result) => return result,
+    };
+    let topics = &context.broker.metrics.topics;
+    let failed = |result| {
+        topics.produce_failed(&partition.id.topic);
+        result
+    };
+    if let Attempt::Follows(code) = attempt {
+        return failed(PartitionResult::error(code));
+    }
+    if acks == RequiredAcks::All && !partition.has_enough_in_sync() {
+        return failed(PartitionResult::error(ErrorCode::NotEnoughReplicas));
+    }
+    let batch = match checked {
+        Ok(batch) => batch,
+        Err(rejected) => return failed(PartitionResult::rejected(&rejected)),
+    };
+    if partition.is_refusing() {
+        let reason =
+            "uploads to the object store fail and the broker's disk is above its watermark";
+        return failed(PartitionResult {
+            message: Some(reason.to_owned()),
+            ..PartitionResult::error(ErrorCode::KafkaStorageError)
+        });
+    }
+    let (size, records) = (batch.size_in_bytes(), batch.header().record_count);
+    partition.wait_for_room().await;
+    let epoch = partition.leader_epoch();
+    let appended = if batch.header().attributes.is_transactional() {
+        partition.append_transactional(batch, job.guard, now_ms)
+    } else {
+        partition.append(batch, now_ms)
+    };
+    match appended {
+        Ok(appended) => {
+            topics.produced(&partition.id.topic, size, records);
+            let appended = Some((partition, appended));
+            PartitionResult {
+                appended,
+                ..PartitionResult::error(ErrorCode::None)
+            }
+        }
+        // Every client retries after this code and keeps its sequence numbers.
+        Err(e) if attempt == Attempt::First && partition.may_have_overtaken(&e) => {
+            failed(PartitionResult::error(ErrorCode::NotEnoughReplicas))
+        }
+        Err(AppendError::OutOfOrderSequence { .. })
+            if !leadership
+                .confirms(&context.broker, &partition, epoch)
+                .await =>
+        {
+            failed(PartitionResult::error(ErrorCode::NotLeaderOrFollower))
+        }
+        Err(e) => failed(PartitionResult {
+            message: Some(e.to_string()),
+            ..PartitionResult::error(transaction::code(context.version(), &e))
+        }),
+    }
+}

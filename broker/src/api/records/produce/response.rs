@@ -1,0 +1,151 @@
+//! Waits for the batches of a produce request to be acknowledged and builds the response. Rules:
+//! P-80 … P-84.
+
+use std::collections::HashMap;
+use std::time::{Duration, Instant};
+
+use strandline_net::{Outcome, Slot};
+use strandline_types::{RequiredAcks, millis_or_zero};
+use strandline_wire::ErrorCode;
+use strandline_wire::messages::TopicName as WireTopicName;
+use strandline_wire::messages::produce_response::{
+    BatchIndexAndErrorMessage, LeaderIdAndEpoch as WireLeader, NodeEndpoint as WireEndpoint,
+    PartitionProduceResponse, ProduceResponse, TopicProduceResponse,
+};
+use uuid::Uuid;
+
+use crate::api::context::{RequestContext, respond, some_text, text};
+use crate::api::records::leader_hints::LeaderHints;
+use crate::api::records::produce::job::PartitionResult;
+use crate::broker::Broker;
+use crate::error_codes;
+
+/// The topics of a request, in request order.
+pub(super) type Topics = Vec<(WireTopicName, Uuid)>;
+/// Each partition's result, with the topic's position in the request and the partition index.
+pub(super) type Results = Vec<(usize, i32, PartitionResult)>;
+
+/// Returns a pending response that completes once every appended batch is acknowledged.
+pub(super) fn finish(
+    context: RequestContext,
+    acks: RequiredAcks,
+    timeout_ms: i32,
+    topics: Topics,
+    results: Results,
+) -> Slot {
+    if acks == RequiredAcks::None {
+        for (_, _, result) in &results {
+            context.count_error(result.code.code());
+        }
+        // With acks=0, the client learns of a failure only by losing the connection.
+        let failed = results.iter().any(|(_, _, r)| r.code != ErrorCode::None);
+        return Slot::Ready(if failed {
+            Outcome::Close("a produce request with acks=0 failed")
+        } else {
+            Outcome::NoResponse
+        });
+    }
+    let timeout = match acks {
+        // P-84: acks=1 is not bounded by the request's timeout.
+        RequiredAcks::Leader => Duration::from_secs(3600),
+        _ => millis_or_zero(timeout_ms),
+    };
+    // The timeout starts now, not when the earlier responses have been sent (P-80).
+    let deadline = context.broker.clock.after(timeout);
+    Slot::pending(async move {
+        let results = acknowledge(results, acks, deadline, &context.broker).await;
+        respond(&context, response(&context, topics, results))
+    })
+}
+
+/// Waits until every appended batch is acknowledged or the shared deadline passes (P-80).
+async fn acknowledge(
+    mut results: Results,
+    acks: RequiredAcks,
+    deadline: Instant,
+    broker: &Broker,
+) -> Results {
+    for (_, _, result) in &mut results {
+        let Some((partition, appended)) = &result.appended else {
+            continue;
+        };
+        let left = deadline.saturating_duration_since(broker.clock.instant());
+        if let Err(e) = partition.acknowledged(appended, acks, left).await {
+            if !partition.log.is_deleted() {
+                broker.metrics.topics.produce_failed(&partition.id.topic);
+            }
+            *result = PartitionResult::error(error_codes::for_commit(e));
+        }
+    }
+    results
+}
+
+fn response(context: &RequestContext, topics: Topics, results: Results) -> ProduceResponse {
+    let version = context.version();
+    let mut partitions: HashMap<usize, Vec<PartitionProduceResponse>> = HashMap::new();
+    let mut hints = LeaderHints::default();
+    for (at, index, result) in results {
+        let code = result.code;
+        let mut partition = partition_response(version, index, result);
+        if version >= 10
+            && let Some((name, id)) = topics.get(at)
+            && let Some(leader) = hints.leader(context, code, (name, *id, index))
+        {
+            partition.current_leader = WireLeader::default()
+                .with_leader_id(leader.leader_id.into())
+                .with_leader_epoch(leader.leader_epoch);
+        }
+        partitions.entry(at).or_default().push(partition);
+    }
+    let endpoints = hints.endpoints(context).into_iter().map(|node| {
+        WireEndpoint::default()
+            .with_node_id(node.node_id.into())
+            .with_host(text(node.host))
+            .with_port(node.port)
+            .with_rack(node.rack.map(text))
+    });
+    let responses = topics
+        .into_iter()
+        .enumerate()
+        .map(|(at, (name, topic_id))| {
+            let out = TopicProduceResponse::default()
+                .with_partition_responses(partitions.remove(&at).unwrap_or_default());
+            if version >= 13 {
+                out.with_topic_id(topic_id)
+            } else {
+                out.with_name(name)
+            }
+        });
+    ProduceResponse::default()
+        .with_responses(responses.collect())
+        .with_node_endpoints(endpoints.collect())
+}
+
+fn partition_response(version: i16, index: i32, r: PartitionResult) -> PartitionProduceResponse {
+    let mut out = PartitionProduceResponse::default()
+        .with_index(index)
+        .with_error_code(r.code.code())
+        .with_base_offset(-1)
+        .with_log_append_time_ms(-1)
+        .with_log_start_offset(-1);
+    if let Some((_, appended)) = r.appended {
+        out.base_offset = appended.base_offset;
+        out.log_append_time_ms = appended.log_append_time_ms;
+        if version >= 5 {
+            out.log_start_offset = appended.log_start_offset;
+        }
+    }
+    if version >= 8 {
+        out.error_message = r.message.and_then(some_text);
+        out.record_errors = r
+            .record_errors
+            .into_iter()
+            .map(|(at, message)| {
+                BatchIndexAndErrorMessage::default()
+                    .with_batch_index(at)
+                    .with_batch_index_error_message(some_text(message))
+            })
+            .collect();
+    }
+    out
+}

@@ -1,0 +1,58 @@
+//! DescribeUserScramCredentials (50). The response has only mechanisms and iterations.
+
+use std::collections::BTreeMap;
+
+use strandline_metadata::RequestError;
+use strandline_types::ScramMechanism;
+use strandline_wire::messages::describe_user_scram_credentials_response::{
+    CredentialInfo, DescribeUserScramCredentialsResult,
+};
+use strandline_wire::messages::{
+    DescribeUserScramCredentialsRequest, DescribeUserScramCredentialsResponse,
+};
+
+use crate::api::context::{RequestContext, some_text, text};
+use crate::error_codes;
+
+pub(crate) async fn handle(
+    context: &RequestContext,
+    request: DescribeUserScramCredentialsRequest,
+) -> DescribeUserScramCredentialsResponse {
+    let image = context.broker.metadata.image();
+    // Each user, and whether the request repeats it.
+    let mut users = BTreeMap::new();
+    for user in request.users.iter().flatten() {
+        users
+            .entry(user.name.as_str())
+            .and_modify(|is_repeated| *is_repeated = true)
+            .or_insert(false);
+    }
+    if users.is_empty() {
+        let all = ScramMechanism::ALL
+            .into_iter()
+            .flat_map(|it| image.scram().iter(it));
+        users.extend(all.map(|(user, _)| (user, false)));
+    }
+    let describe = |(user, is_repeated): (&str, bool)| {
+        let infos = ScramMechanism::ALL.into_iter().filter_map(|mechanism| {
+            let iterations = image.scram().get(user, mechanism)?.iterations;
+            Some(
+                CredentialInfo::default()
+                    .with_mechanism(mechanism.id())
+                    .with_iterations(iterations),
+            )
+        });
+        let infos: Vec<_> = infos.collect();
+        let result = DescribeUserScramCredentialsResult::default().with_user(text(user));
+        let error = match (is_repeated, infos.is_empty()) {
+            (true, _) => RequestError::DuplicateUser,
+            (false, true) => RequestError::CredentialNotFound,
+            (false, false) => return result.with_credential_infos(infos),
+        };
+        result
+            .with_error_code(error_codes::for_metadata(&error).code())
+            .with_error_message(some_text(error.to_string()))
+    };
+    DescribeUserScramCredentialsResponse::default()
+        .with_results(users.into_iter().map(describe).collect())
+}

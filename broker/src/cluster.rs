@@ -1,0 +1,10 @@
+//! This broker's part in the cluster: its heartbeats, its calls to other brokers, the dynamic
+//! settings, and the creation and placement of partitions.
+
+pub(crate) mod auto_create;
+pub(crate) mod balancer;
+pub(crate) mod configs;
+pub(crate) mod departures;
+pub(crate) mod heartbeat;
+pub(crate) mod leader_balance;
+pub(crate) mod peers;

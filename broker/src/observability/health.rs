@@ -1,0 +1,208 @@
+//! The state of `/readyz` and `/may-stop`. A node becomes ready once after its start, and stays
+//! ready until it stops.
+
+mod findings;
+mod readiness;
+mod stop_check;
+#[cfg(test)]
+mod tests;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use strandline_config::BrokerConfig;
+use strandline_env::Clock;
+use strandline_hosting::PartitionError;
+use strandline_metadata::{Metadata, TopicImage};
+use strandline_types::BrokerId;
+
+use crate::broker::Broker;
+use crate::cluster::configs;
+pub(crate) use crate::observability::health::findings::Findings;
+pub(crate) use crate::observability::health::readiness::LocalLog;
+
+/// The pause between two checks of a node that is catching up, or that waits for its stop.
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+/// How long a stop check waits for the controller.
+const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// A stage in the life of a node.
+#[derive(Debug, Clone)]
+pub(crate) enum Phase {
+    /// The node serves no clients yet. The text names the current step.
+    Starting(&'static str),
+    /// The node serves clients, but the cluster cannot rely on it yet.
+    CatchingUp(Findings),
+    Ready,
+    /// The node has received a stop signal. It may wait until these reasons are gone.
+    Stopping(Findings),
+}
+
+/// The current phase. Clones share it.
+#[derive(Debug, Clone)]
+pub(crate) struct Health(Arc<Mutex<Phase>>);
+
+/// The parts of a running node that health checks and scrapes read.
+#[derive(Debug)]
+pub(crate) struct Node {
+    pub(crate) metadata: Metadata,
+    /// `None` on a node that is only a controller.
+    pub(crate) broker: Option<Arc<Broker>>,
+    pub(crate) id: BrokerId,
+    /// Whether the node is one of several voters.
+    is_voter: bool,
+}
+
+impl Default for Health {
+    fn default() -> Self {
+        let first = Phase::Starting("opening the metadata and joining its quorum");
+        Self(Arc::new(Mutex::new(first)))
+    }
+}
+
+impl Health {
+    pub(crate) fn phase(&self) -> Phase {
+        self.0.lock().clone()
+    }
+
+    pub(crate) fn set(&self, phase: Phase) {
+        *self.0.lock() = phase;
+    }
+
+    /// Reports what the node lacks until it lacks nothing, and then marks it as ready.
+    pub(crate) async fn catch_up(&self, node: &Node, clock: &Clock) {
+        let mut has_joined = !node.is_voter;
+        loop {
+            if !has_joined {
+                has_joined = readiness::has_joined(&node.metadata.describe_quorum().await, node.id);
+            }
+            let mut missing = node.broker.as_deref().map(missing).unwrap_or_default();
+            if !has_joined {
+                missing.add("this voter has not caught up with the metadata quorum");
+            }
+            if missing.is_empty() {
+                return self.set(Phase::Ready);
+            }
+            self.set(Phase::CatchingUp(missing));
+            clock.sleep(CHECK_INTERVAL).await;
+        }
+    }
+
+    /// Waits up to `max_wait` until the cluster can do without the node, or until `skip` completes.
+    /// Warns if the stop will harm clients.
+    pub(crate) async fn await_safe_stop(
+        &self,
+        node: &Node,
+        max_wait: Duration,
+        skip: impl Future<Output = ()>,
+        clock: &Clock,
+    ) {
+        let mut reasons = node.short_partitions();
+        self.set(Phase::Stopping(reasons.clone()));
+        if !max_wait.is_zero() {
+            let wait = async {
+                for round in 0_u64.. {
+                    reasons = node.reasons_to_stay(clock).await;
+                    if reasons.is_empty() {
+                        break;
+                    }
+                    self.set(Phase::Stopping(reasons.clone()));
+                    if round == 0 {
+                        let reasons = reasons.lines(true);
+                        tracing::info!(
+                            reasons,
+                            ?max_wait,
+                            "delaying the stop: send the signal again to stop now"
+                        );
+                    }
+                    clock.sleep(CHECK_INTERVAL).await;
+                }
+            };
+            tokio::select! {
+                _ = clock.timeout(max_wait, wait) => {}
+                () = skip => {}
+            }
+        }
+        if !reasons.is_empty() {
+            let reasons = reasons.lines(true);
+            tracing::warn!(
+                reasons,
+                "stopping although the cluster needs this node: clients may have to wait until it returns"
+            );
+        }
+    }
+}
+
+impl Node {
+    pub(crate) fn new(
+        config: &BrokerConfig,
+        metadata: &Metadata,
+        broker: Option<&Arc<Broker>>,
+    ) -> Arc<Self> {
+        let id = BrokerId(config.settings.node_id);
+        let is_listed = config.voters.iter().any(|voter| voter.node_id == id);
+        Arc::new(Self {
+            metadata: metadata.clone(),
+            broker: broker.cloned(),
+            id,
+            is_voter: is_listed && config.voters.len() > 1,
+        })
+    }
+
+    /// Returns the reasons against stopping this node now.
+    pub(crate) async fn reasons_to_stay(&self, clock: &Clock) -> Findings {
+        let mut has_controller = true;
+        if let Some(broker) = &self.broker {
+            // The controller rejects requests from a fenced broker, which has nothing to hand over.
+            let is_alive = self.metadata.image().cluster().is_alive(self.id);
+            let is_current = broker.controller.has_newest_metadata();
+            has_controller = !is_alive
+                || matches!(
+                    clock.timeout(CONTROLLER_TIMEOUT, is_current).await,
+                    Ok(true)
+                );
+        }
+        let mut reasons = self.short_partitions();
+        if !has_controller {
+            reasons.add("the controller does not respond, so no other broker could take over");
+        }
+        if self.is_voter {
+            let quorum = self.metadata.describe_quorum().await;
+            stop_check::check_quorum(&quorum, self.id, &mut reasons);
+        }
+        reasons
+    }
+
+    /// Returns the partitions that need this node, according to its current metadata.
+    fn short_partitions(&self) -> Findings {
+        let mut reasons = Findings::default();
+        if let Some(broker) = &self.broker {
+            let image = self.metadata.image();
+            let min_in_sync = configs::min_in_sync(&broker.config, &image);
+            stop_check::check_replicas(&image, self.id, min_in_sync, &mut reasons);
+        }
+        reasons
+    }
+}
+
+/// Returns the state of a replica that the metadata assigns to this broker.
+pub(crate) fn local_log(broker: &Broker, topic: &TopicImage, index: i32) -> LocalLog {
+    let replicas = &broker.replicas;
+    let found = match replicas.follower(topic.name(), topic.id(), index) {
+        Some(followed) => Ok(followed),
+        None => replicas.by_id(topic.id(), index),
+    };
+    match found.and_then(|partition| partition.check_online()) {
+        Ok(()) => LocalLog::Open,
+        Err(PartitionError::Storage) => LocalLog::Failed,
+        Err(_) if replicas.is_unopened(topic.name(), index) => LocalLog::Failed,
+        Err(_) => LocalLog::NotOpen,
+    }
+}
+
+fn missing(broker: &Broker) -> Findings {
+    let me = (broker.node_id, broker.broker_epoch);
+    let log = |topic: &TopicImage, index| local_log(broker, topic, index);
+    readiness::missing(&broker.metadata.image(), me, log)
+}

@@ -1,0 +1,72 @@
+//! Decides whether the cluster can do without a node now.
+//!
+//! The check ignores harm that no wait can prevent. For example, a partition with one replica is
+//! offline during every restart of its broker.
+
+use std::time::Duration;
+
+use strandline_metadata::{Image, QuorumState, QuorumVoter};
+use strandline_types::BrokerId;
+
+use crate::observability::health::findings::Findings;
+
+/// A voter counts as down if the leader has not heard from it for eight heartbeat intervals.
+const MAX_SILENCE: Duration = Duration::from_secs(2);
+
+/// Adds the partitions that would have too few in-sync replicas without the broker `me`.
+pub(super) fn check_replicas(
+    image: &Image,
+    me: BrokerId,
+    min_in_sync: impl Fn(&str) -> usize,
+    reasons: &mut Findings,
+) {
+    for topic in image.topics().iter() {
+        let min_in_sync = min_in_sync(topic.name());
+        for (partition, index) in topic.partitions().iter().zip(0..) {
+            if !partition.isr.contains(&me) {
+                continue;
+            }
+            let stays = |id: &BrokerId| partition.isr.contains(id) && image.cluster().is_alive(*id);
+            let others = partition.replicas.iter().filter(|id| **id != me);
+            let needed = min_in_sync.min(partition.replication_factor().saturating_sub(1));
+            if others.clone().filter(|id| stays(id)).count() < needed {
+                let absent = list(others.filter(|id| !stays(id)).copied());
+                let reason = format!("too few replicas would stay in sync, waiting for {absent}");
+                reasons.add_partition(reason, topic.name(), index);
+            }
+        }
+    }
+}
+
+/// Adds a reason if the metadata quorum would lose its majority without the voter `me`.
+pub(super) fn check_quorum(quorum: &QuorumState, me: BrokerId, reasons: &mut Findings) {
+    if !is_from_leader(quorum) {
+        return reasons.add("the metadata quorum has no leader that this node can reach");
+    }
+    let voters = quorum.voters.iter().filter(|voter| voter.votes);
+    let others = voters.clone().filter(|voter| voter.node_id != Some(me));
+    let needed = (voters.count() / 2 + 1).min(others.clone().count());
+    if others.clone().filter(|v| is_responsive(v)).count() < needed {
+        let absent = list(others.filter(|v| !is_responsive(v)).flat_map(|v| v.node_id));
+        reasons.add(format!(
+            "the metadata quorum would lose its majority, waiting for {absent}"
+        ));
+    }
+}
+
+/// Returns `false` if a follower described the quorum, because it could not reach the leader.
+pub(super) fn is_from_leader(quorum: &QuorumState) -> bool {
+    let mut voters = quorum.voters.iter();
+    quorum.leader.is_some() && voters.any(|v| v.node_id == quorum.leader && v.heard_ago.is_some())
+}
+
+pub(super) fn is_responsive(voter: &QuorumVoter) -> bool {
+    voter.votes && voter.heard_ago.is_some_and(|ago| ago <= MAX_SILENCE)
+}
+
+fn list(nodes: impl Iterator<Item = BrokerId>) -> String {
+    let mut nodes: Vec<BrokerId> = nodes.collect();
+    nodes.sort_unstable();
+    let names: Vec<String> = nodes.iter().map(|id| format!("node {id}")).collect();
+    names.join(" and ")
+}

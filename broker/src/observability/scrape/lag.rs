@@ -1,0 +1,222 @@
+//! Computes consumer lag on the group's coordinator, which has the committed offsets.
+//!
+//! The coordinator asks each partition's leader for the high watermark. If a group lags, a second
+//! request asks for the timestamp at its offset. The coordinator remembers the timestamp, so a
+//! group that has stopped causes no more disk reads.
+//!
+//! **Retries**: if a leader does not respond, the scrape omits the lag. The next scrape asks again.
+
+mod leader;
+mod limits;
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::join_all;
+use strandline_group_coordinator::{GroupState, GroupSummary};
+use strandline_hosting::FirstUnread;
+use strandline_metadata::Image;
+use strandline_types::{BrokerId, Offset, TopicId};
+
+use crate::broker::Broker;
+use crate::cluster::peers::Peers;
+use crate::observability::scrape::lag::leader::{Leader, Question};
+
+/// How long a timestamp is reused. Retention or compaction may remove its record in the meantime.
+const MAX_AGE: Duration = Duration::from_secs(600);
+
+/// A group that this broker coordinates.
+#[derive(Debug)]
+pub(super) struct Group {
+    pub(super) id: Arc<str>,
+    pub(super) state: GroupState,
+    pub(super) is_consumer_group: bool,
+    pub(super) members: usize,
+    /// Sorted by topic.
+    pub(super) positions: Vec<Position>,
+    /// The number of committed offsets that did not fit into the page.
+    pub(super) omitted: usize,
+}
+
+/// The progress of a group in one partition.
+#[derive(Debug)]
+pub(super) struct Position {
+    pub(super) topic: Arc<str>,
+    pub(super) partition: i32,
+    pub(super) committed: Offset,
+    high_watermark: Option<Offset>,
+    first_unread: FirstUnread,
+}
+
+impl Position {
+    /// Returns the lag in offsets, as Kafka's tools compute it.
+    pub(super) fn lag(&self) -> Option<i64> {
+        Some((self.high_watermark? - self.committed).max(0))
+    }
+
+    pub(super) fn lag_ms(&self, now_ms: i64) -> Option<i64> {
+        match self.first_unread {
+            FirstUnread::At(timestamp) => Some(now_ms.saturating_sub(timestamp).max(0)),
+            FirstUnread::Nothing => Some(0),
+            FirstUnread::Unknown => None,
+        }
+    }
+}
+
+/// A topic, a partition index and an offset.
+type Place = (TopicId, i32, Offset);
+
+/// What a leader reported about a place.
+#[derive(Debug, Clone, Copy)]
+struct Report {
+    high_watermark: Offset,
+    first_unread: FirstUnread,
+    /// The monotonic time of the lookup of `first_unread`.
+    looked_up: Duration,
+}
+
+impl Report {
+    fn still_holds(&self, high_watermark: Offset, now: Duration) -> bool {
+        now < self.looked_up + MAX_AGE
+            && match self.first_unread {
+                FirstUnread::At(_) => true,
+                FirstUnread::Nothing => self.high_watermark == high_watermark,
+                FirstUnread::Unknown => false,
+            }
+    }
+}
+
+/// The connections and the results that one scrape leaves to the next.
+#[derive(Debug)]
+pub(super) struct LagReader {
+    peers: Peers,
+    reports: HashMap<Place, Report>,
+}
+
+impl LagReader {
+    pub(super) fn new(broker: &Broker) -> Self {
+        let (config, tls) = (&broker.config, &broker.network.tls);
+        Self {
+            peers: Peers::new(
+                config,
+                &broker.controller,
+                &broker.metadata,
+                tls,
+                &broker.clock,
+            ),
+            reports: HashMap::new(),
+        }
+    }
+
+    pub(super) async fn read(&mut self, broker: &Broker) -> Vec<Group> {
+        // Read the offsets before the high watermarks, so that no offset is ahead.
+        let (mut groups, image) = (broker.groups.summaries(), broker.metadata.image());
+        let omitted = limits::apply(&mut groups, limits::MAX_BYTES);
+        let calls = questions(&image, &groups).into_iter().map(|(id, wanted)| {
+            let peers = &self.peers;
+            self.ask(Leader { broker, peers, id }, wanted)
+        });
+        self.reports = join_all(calls).await.into_iter().flatten().collect();
+        let group = |(group, omitted): (GroupSummary, usize)| {
+            let offsets = group.offsets.into_iter();
+            Group {
+                id: group.id,
+                state: group.state,
+                is_consumer_group: group.is_consumer_group,
+                members: group.members,
+                omitted,
+                positions: offsets.filter_map(|at| self.position(&image, at)).collect(),
+            }
+        };
+        groups.into_iter().zip(omitted).map(group).collect()
+    }
+
+    fn position(
+        &self,
+        image: &Image,
+        (topic, partition, committed): (Arc<str>, i32, Offset),
+    ) -> Option<Position> {
+        let topic_id = image.topics().by_name(&topic)?.id();
+        let report = self.reports.get(&(topic_id, partition, committed));
+        Some(Position {
+            topic,
+            partition,
+            committed,
+            high_watermark: report.map(|report| report.high_watermark),
+            first_unread: report.map_or(FirstUnread::Unknown, |report| report.first_unread),
+        })
+    }
+
+    async fn ask(&self, leader: Leader<'_>, wanted: Vec<Question>) -> HashMap<Place, Report> {
+        let now = leader.broker.clock.monotonic();
+        let ends = leader.high_watermarks(&wanted).await;
+        let (mut reports, mut lagging) = (HashMap::new(), Vec::new());
+        for (mut question, end) in wanted.into_iter().zip(ends) {
+            let Some(high_watermark) = end else { continue };
+            question.offsets.retain(|offset| {
+                let place = (question.topic.id(), question.partition, *offset);
+                let earlier = self.reports.get(&place);
+                let earlier = earlier.filter(|report| report.still_holds(high_watermark, now));
+                let first_unread = match earlier {
+                    _ if *offset >= high_watermark => FirstUnread::Nothing,
+                    Some(report) => report.first_unread,
+                    None => FirstUnread::Unknown,
+                };
+                let looked_up = earlier.map_or(now, |report| report.looked_up);
+                reports.insert(
+                    place,
+                    Report {
+                        high_watermark,
+                        first_unread,
+                        looked_up,
+                    },
+                );
+                first_unread == FirstUnread::Unknown
+            });
+            if !question.offsets.is_empty() {
+                lagging.push(question);
+            }
+        }
+        if lagging.is_empty() {
+            return reports;
+        }
+        // The leader limits its time, so start at a random partition to serve all of them in turn.
+        let first = strandline_env::random::<u32>() as usize % lagging.len();
+        lagging.rotate_left(first);
+        for (question, results) in lagging.iter().zip(leader.first_unread(&lagging).await) {
+            for (offset, result) in question.offsets.iter().zip(results) {
+                let place = (question.topic.id(), question.partition, *offset);
+                if let Some(report) = reports.get_mut(&place) {
+                    report.first_unread = result;
+                }
+            }
+        }
+        reports
+    }
+}
+
+/// Returns the distinct committed offsets of each partition, by running leader.
+fn questions(image: &Image, groups: &[GroupSummary]) -> BTreeMap<BrokerId, Vec<Question>> {
+    let mut offsets: BTreeMap<(&str, i32), BTreeSet<Offset>> = BTreeMap::new();
+    for (topic, partition, offset) in groups.iter().flat_map(|group| &group.offsets) {
+        offsets
+            .entry((topic, *partition))
+            .or_default()
+            .insert(*offset);
+    }
+    let mut by_leader: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for ((name, partition), offsets) in offsets {
+        if let Some(topic) = image.topics().by_name(name)
+            && let Some(leader) = topic.partition(partition).and_then(|p| p.leader)
+            && image.cluster().is_alive(leader)
+        {
+            by_leader.entry(leader).or_default().push(Question {
+                topic: Arc::clone(topic),
+                partition,
+                offsets: offsets.into_iter().collect(),
+            });
+        }
+    }
+    by_leader
+}

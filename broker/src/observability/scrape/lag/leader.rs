@@ -1,0 +1,123 @@
+//! Asks the leader of some partitions for high watermarks and timestamps. It may be this broker.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use strandline_hosting::{FirstUnread, Partition};
+use strandline_metadata::TopicImage;
+use strandline_types::{BrokerId, Offset};
+use strandline_wire::messages::TopicName;
+use strandline_wire::messages::list_offsets_request::{
+    ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
+};
+use strandline_wire::messages::list_offsets_response::ListOffsetsPartitionResponse;
+use strandline_wire::{ErrorCode, StrBytes};
+
+use crate::broker::Broker;
+use crate::cluster::peers::{Peers, SENDER_TAG};
+use crate::observability::first_unread::{self, FIRST_UNREAD_TAG};
+
+/// Two requests must fit well into Prometheus's default timeout of 10 s.
+const TIMEOUT: Duration = Duration::from_secs(2);
+const LIST_OFFSETS_VERSION: i16 = 8;
+/// The timestamp that requests the high watermark.
+const LATEST: i64 = -1;
+
+/// The committed offsets of all groups in one partition.
+#[derive(Debug)]
+pub(super) struct Question {
+    pub(super) topic: Arc<TopicImage>,
+    pub(super) partition: i32,
+    pub(super) offsets: Vec<Offset>,
+}
+
+/// The broker to ask. Results have the order of the questions, and are empty after a failure.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Leader<'a> {
+    pub(super) broker: &'a Broker,
+    pub(super) peers: &'a Peers,
+    pub(super) id: BrokerId,
+}
+
+impl Leader<'_> {
+    pub(super) async fn high_watermarks(&self, questions: &[Question]) -> Vec<Option<Offset>> {
+        if self.id == self.broker.node_id {
+            let partitions = questions.iter().map(|question| self.local(question));
+            return partitions.map(|p| Some(p?.log.high_watermark())).collect();
+        }
+        let responses = self.call(questions, |_, partition| partition).await;
+        responses.into_iter().map(|r| Some(r?.offset)).collect()
+    }
+
+    pub(super) async fn first_unread(&self, questions: &[Question]) -> Vec<Vec<FirstUnread>> {
+        if self.id == self.broker.node_id {
+            let wanted = questions.iter().map(|q| (self.local(q), q.offsets.clone()));
+            let results = first_unread::look_up(self.broker, wanted.collect());
+            // A hanging disk must not hide the other metrics.
+            let results = self.broker.clock.timeout(TIMEOUT, results).await;
+            return results.unwrap_or_default();
+        }
+        let responses = self.call(questions, |question, partition| {
+            let offsets = first_unread::encode_offsets(question.offsets.iter().copied());
+            partition.with_unknown_tagged_field(FIRST_UNREAD_TAG, offsets)
+        });
+        // A broker of an older version ignores the field.
+        let results = |response: Option<ListOffsetsPartitionResponse>| {
+            let field = response?.unknown_tagged_fields.remove(&FIRST_UNREAD_TAG)?;
+            Some(first_unread::decode_results(&field))
+        };
+        let responses = responses.await.into_iter();
+        responses.map(|r| results(r).unwrap_or_default()).collect()
+    }
+
+    fn local(&self, question: &Question) -> Option<Arc<Partition>> {
+        let replicas = &self.broker.replicas;
+        let partition = replicas.by_id(question.topic.id(), question.partition).ok();
+        partition.filter(|p| p.check_online().is_ok() && p.is_high_watermark_current())
+    }
+
+    async fn call(
+        &self,
+        questions: &[Question],
+        extend: impl Fn(&Question, ListOffsetsPartition) -> ListOffsetsPartition,
+    ) -> Vec<Option<ListOffsetsPartitionResponse>> {
+        let partition = |question: &Question| {
+            let partition = ListOffsetsPartition::default()
+                .with_partition_index(question.partition)
+                .with_timestamp(LATEST);
+            extend(question, partition)
+        };
+        let topics = questions.chunk_by(|a, b| a.topic.id() == b.topic.id());
+        let topics = topics.map(|same| {
+            let name = StrBytes::from_string(same[0].topic.name().to_string());
+            ListOffsetsTopic::default()
+                .with_name(TopicName(name))
+                .with_partitions(same.iter().map(partition).collect())
+        });
+        let request = ListOffsetsRequest::default()
+            .with_replica_id((-1).into())
+            .with_topics(topics.collect())
+            .with_unknown_tagged_field(SENDER_TAG, self.peers.stamp());
+        let response = self
+            .peers
+            .call(self.id, LIST_OFFSETS_VERSION, &request, TIMEOUT);
+        let topics = match response.await {
+            Ok(response) => response.topics,
+            Err(error) => {
+                tracing::debug!(leader = %self.id, %error, "cannot list offsets: this scrape omits the consumer lag of the leader's partitions");
+                return Vec::new();
+            }
+        };
+        let mut found = HashMap::new();
+        for topic in &topics {
+            let good = topic.partitions.iter();
+            let good = good.filter(|p| p.error_code == ErrorCode::None.code());
+            found.extend(good.map(|p| ((topic.name.as_str(), p.partition_index), p)));
+        }
+        let keys = questions
+            .iter()
+            .map(|q| (q.topic.name().as_str(), q.partition));
+        keys.map(|key| found.get(&key).copied().cloned()).collect()
+    }
+}

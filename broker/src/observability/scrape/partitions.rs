@@ -1,0 +1,181 @@
+//! The metrics of the partitions on this broker: offsets, sizes, in-sync replicas and tier lag.
+
+use std::cmp::Ordering;
+use std::sync::Arc;
+
+use strandline_hosting::Partition;
+use strandline_telemetry::{Labels, Page};
+
+use crate::broker::Broker;
+use crate::observability::health::{LocalLog, local_log};
+
+/// Time for an upload that starts when `strandline.tier.max.delay.ms` ends.
+const UPLOAD_SLACK_MS: i64 = 60_000;
+
+type Labelled = (Labels, Arc<Partition>);
+
+pub(super) fn write(page: &mut Page, broker: &Broker) {
+    let (led, followed) = (broker.replicas.led(), broker.replicas.followed());
+    let (led, followed) = (labelled(led), labelled(followed));
+    write_counts(page, &led, followed.len());
+    write_failures(page, broker);
+    write_offsets(page, &led);
+    write_tier_lag(page, &led, broker.clock.now_ms());
+    let hosted = led.iter().chain(&followed);
+    page.gauges(
+        &["kafka_log_log_size"],
+        "Bytes of a replica's segments on the local disk",
+        hosted.map(|(labels, p)| (labels, p.log.size_in_bytes())),
+    );
+    for (name, help, order) in [
+        (
+            "kafka_cluster_partition_underminisr",
+            "1 if too few replicas are in sync for acks=all",
+            Ordering::Less,
+        ),
+        (
+            "kafka_cluster_partition_atminisr",
+            "1 if just enough replicas are in sync for acks=all",
+            Ordering::Equal,
+        ),
+    ] {
+        let samples = led.iter();
+        let samples = samples.map(|(l, p)| (l, u8::from(p.compare_isr_to_minimum() == order)));
+        page.gauges(&[name], help, samples);
+    }
+}
+
+fn labelled(partitions: Vec<Arc<Partition>>) -> Vec<Labelled> {
+    let labels = |p: &Partition| Labels::of("topic", &p.id.topic).and("partition", p.id.partition);
+    partitions.into_iter().map(|p| (labels(&p), p)).collect()
+}
+
+fn write_counts(page: &mut Page, led: &[Labelled], followed: usize) {
+    let count = |is: fn(&Partition) -> bool| led.iter().filter(|(_, p)| is(p)).count();
+    let mut write = |ours: &str, kafka: &str, help: &str, count: usize| {
+        let kafka = format!("kafka_server_replicamanager_{kafka}");
+        page.gauge(&[ours, &kafka], help, count);
+    };
+    write(
+        "strandline_partitions",
+        "leadercount",
+        "Partitions that this broker leads",
+        led.len(),
+    );
+    write(
+        "strandline_replicas",
+        "partitioncount",
+        "Partitions that this broker leads or follows",
+        led.len() + followed,
+    );
+    write(
+        "strandline_under_replicated_partitions",
+        "underreplicatedpartitions",
+        "Partitions that this broker leads and that have replicas out of sync",
+        count(Partition::is_under_replicated),
+    );
+    write(
+        "strandline_under_min_isr_partitions",
+        "underminisrpartitioncount",
+        "Partitions that this broker leads and that reject acks=all",
+        count(|p| p.compare_isr_to_minimum().is_lt()),
+    );
+    write(
+        "strandline_at_min_isr_partitions",
+        "atminisrpartitioncount",
+        "Partitions that this broker leads and that cannot lose another in-sync replica",
+        count(|p| p.compare_isr_to_minimum().is_eq()),
+    );
+    write(
+        "strandline_reassigning_partitions",
+        "reassigningpartitions",
+        "Partitions that this broker leads and that a reassignment adds replicas to",
+        count(Partition::is_gaining_replicas),
+    );
+}
+
+/// Counts the assigned replicas that have no working log. The other metrics omit them.
+fn write_failures(page: &mut Page, broker: &Broker) {
+    let (mut unserved, mut offline) = (0, 0);
+    for topic in broker.metadata.image().topics().iter() {
+        for (partition, index) in topic.partitions().iter().zip(0..) {
+            if partition.replicas.contains(&broker.node_id) {
+                let log = local_log(broker, topic, index);
+                let is_leader = partition.leader == Some(broker.node_id);
+                unserved += usize::from(is_leader && log != LocalLog::Open);
+                offline += usize::from(log == LocalLog::Failed);
+            }
+        }
+    }
+    page.gauge(
+        &["strandline_unserved_partitions"],
+        "Partitions that this broker should lead, but whose log is offline or not open yet",
+        unserved,
+    );
+    page.gauge(
+        &[
+            "strandline_offline_replicas",
+            "kafka_server_replicamanager_offlinereplicacount",
+        ],
+        "Replicas on this broker whose log has failed or cannot be opened",
+        offline,
+    );
+}
+
+fn write_offsets(page: &mut Page, led: &[Labelled]) {
+    page.gauges(
+        &[
+            "strandline_partition_log_start_offset",
+            "kafka_topic_partition_oldest_offset",
+        ],
+        "First offset in either tier",
+        led.iter().map(|(l, p)| (l, p.log.log_start_offset())),
+    );
+    page.gauges(
+        &[
+            "strandline_partition_high_watermark",
+            "kafka_topic_partition_current_offset",
+        ],
+        "Offset after the last committed record",
+        led.iter().map(|(l, p)| (l, p.log.high_watermark())),
+    );
+    page.gauges(
+        &[
+            "strandline_partition_log_end_offset",
+            "kafka_log_log_logendoffset",
+        ],
+        "Offset of the next record",
+        led.iter().map(|(l, p)| (l, p.log.log_end_offset())),
+    );
+}
+
+fn write_tier_lag(page: &mut Page, led: &[Labelled], now_ms: i64) {
+    let (mut lags, mut overdue) = (Vec::new(), 0);
+    for (labels, partition) in led {
+        let config = partition.config();
+        if config.remote_storage_enable {
+            let (lag, delay_ms) = (
+                partition.tier_lag(now_ms),
+                config.strandline_tier_max_delay_ms,
+            );
+            let limit_ms = delay_ms.saturating_add(delay_ms.max(UPLOAD_SLACK_MS));
+            overdue += usize::from(delay_ms > 0 && lag.age_ms > limit_ms);
+            lags.push((labels, lag));
+        }
+    }
+    page.gauges(
+        &["strandline_tier_lag_bytes"],
+        "Bytes of a partition that are not in the bucket yet",
+        lags.iter().map(|(labels, lag)| (labels, lag.bytes)),
+    );
+    page.gauges(
+        &["strandline_tier_lag_seconds"],
+        "Age of the oldest record of a partition that is not in the bucket yet",
+        lags.iter().map(|(labels, lag)| (labels, lag.age_ms / 1000)),
+    );
+    page.gauge(
+        &["strandline_tier_overdue_partitions"],
+        "Partitions whose tier lag exceeds twice their strandline.tier.max.delay.ms",
+        overdue,
+    );
+}

@@ -1,0 +1,5 @@
+//! Copies the leaders' logs to this broker's follower partitions.
+
+pub(crate) mod followed;
+pub(crate) mod followers;
+pub(crate) mod rotation;

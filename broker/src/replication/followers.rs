@@ -1,0 +1,360 @@
+//! Replica fetchers: one task per leader fetches new records and appends them to the local logs.
+//! Rules, S-30 to S-33.
+//!
+//! The leader treats all records below the fetch offset as replicated. The follower therefore
+//! writes the fetched records before it fetches again.
+//!
+//! **Failures**: after any failure, the next fetch starts at the log end, and the leader's response
+//! shows whether the logs diverge. Stale responses are ignored.
+
+mod candidates;
+mod pauses;
+mod restart;
+mod session;
+
+use std::collections::HashSet;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use futures::future::join_all;
+use strandline_env::Shutdown;
+use strandline_hosting::{
+    Followed, FollowerPosition, Host, LeaderOffsets, Partition, Side, Throttles, isr,
+};
+use strandline_log::EpochEnd;
+use strandline_telemetry::Throttle;
+use strandline_types::{BrokerId, millis_or_zero};
+use strandline_wire::messages::fetch_response::{FetchResponse, PartitionData};
+use strandline_wire::{ErrorCode, TIERED_END_TAG};
+
+use crate::broker::Broker;
+use crate::cluster::peers::{Peers, SENDER_TAG};
+use crate::replication::followed::LeaderPartitions;
+use crate::replication::followers::candidates::Candidates;
+use crate::replication::followers::pauses::Pauses;
+use crate::replication::followers::session::{FetchSession, key};
+
+/// The Fetch version that followers use. It has topic ids and a separate field for the replica
+/// state.
+const FETCH_VERSION: i16 = 16;
+
+/// Backoff for a partition that the leader rejected because one of the two brokers has stale
+/// metadata.
+const REJECTED_BACKOFF: Duration = Duration::from_millis(20);
+
+/// Backoff for a partition whose log is being recreated at a new offset or could not be written.
+const RESTART_BACKOFF: Duration = Duration::from_secs(1);
+
+/// Initial backoff after a leader did not respond. It doubles up to `replica.fetch.backoff.ms`.
+const FIRST_BACKOFF: Duration = Duration::from_millis(20);
+
+/// How long to wait for a slow write before the other partitions continue fetching.
+const WRITE_WAIT: Duration = Duration::from_secs(1);
+
+/// Minimum interval between log lines about the same leader.
+const REPEATED_LINE_INTERVAL_MS: i64 = 10_000;
+
+/// Runs a fetcher for each leader of a local partition, until shutdown.
+pub(crate) fn start(broker: &Arc<Broker>, shutdown: &Shutdown) {
+    let (of, shutdown) = (Arc::clone(broker), shutdown.clone());
+    broker.tasks.spawn("follow leaders", async move {
+        let mut known = HashSet::new();
+        let follow = async {
+            loop {
+                for (leader, led) in of.followed.leaders() {
+                    if known.insert(leader) {
+                        let follower = Follower::new(&of, leader, led);
+                        let shutdown = shutdown.clone();
+                        of.tasks.spawn("follow a leader", async move {
+                            shutdown.run_until(follower.run()).await;
+                        });
+                    }
+                }
+                of.followed.new_leader().await;
+            }
+        };
+        let _: Option<()> = shutdown.run_until(follow).await;
+    });
+}
+
+/// Fetches from one leader.
+struct Follower {
+    broker: Arc<Broker>,
+    host: Host,
+    leader: BrokerId,
+    led: Arc<LeaderPartitions>,
+    /// A dedicated connection, because a waiting fetch would block other requests.
+    peers: Peers,
+    failures: Throttle,
+    session: FetchSession,
+    candidates: Candidates,
+    pauses: Pauses,
+}
+
+/// The result of applying the response for one partition.
+enum Outcome {
+    Done,
+    /// The log ends at this offset, but may not be written up to it yet.
+    Appended(i64),
+    /// Do not fetch the partition for this long.
+    Wait(Duration),
+}
+
+impl Follower {
+    fn new(broker: &Arc<Broker>, leader: BrokerId, led: Arc<LeaderPartitions>) -> Self {
+        Self {
+            broker: Arc::clone(broker),
+            host: broker.host(),
+            leader,
+            led,
+            peers: Peers::new(
+                &broker.config,
+                &broker.controller,
+                &broker.metadata,
+                &broker.network.tls,
+                &broker.clock,
+            ),
+            failures: Throttle::new(REPEATED_LINE_INTERVAL_MS),
+            session: FetchSession::default(),
+            candidates: Candidates::default(),
+            pauses: Pauses::default(),
+        }
+    }
+
+    async fn run(mut self) {
+        let clock = self.broker.clock.clone();
+        let (mut backoff, mut is_unreachable) = (FIRST_BACKOFF, false);
+        loop {
+            let next = self.update_positions();
+            if self.session.is_empty() {
+                self.session.reset();
+                let pause = next.unwrap_or(WRITE_WAIT);
+                let _ = clock.timeout(pause, self.led.changed()).await;
+                continue;
+            }
+            let settings = Arc::clone(&self.broker.config.get());
+            let me = (self.broker.node_id, self.broker.broker_epoch);
+            let request = self.session.request(&settings.settings, me, next);
+            let request = request.with_unknown_tagged_field(SENDER_TAG, self.peers.stamp());
+            let limit = settings.settings.replica_socket_timeout_ms;
+            let limit = millis_or_zero(limit);
+            let result = tokio::select! {
+                result = self.peers.call(self.leader, FETCH_VERSION, &request, limit) => result,
+                () = self.led.changed() => {
+                    // Abandon the pending fetch, so that new partitions need not wait for it.
+                    self.peers.disconnect(self.leader);
+                    self.session.reset();
+                    continue;
+                }
+            };
+            match result {
+                Ok(response) if self.session.handle_response(&response) => {
+                    (backoff, is_unreachable) = (FIRST_BACKOFF, false);
+                    self.apply(response).await;
+                }
+                Ok(_) => {}
+                Err(error) => {
+                    self.session.reset();
+                    for partition in self.candidates.all() {
+                        partition.stop_serving_consumers();
+                    }
+                    if !std::mem::replace(&mut is_unreachable, true) {
+                        self.broker
+                            .departures
+                            .mark_unreachable(self.leader, clock.instant());
+                    }
+                    let max_backoff = settings.settings.replica_fetch_backoff_ms;
+                    let max_backoff = millis_or_zero(max_backoff);
+                    let max_backoff = max_backoff.max(FIRST_BACKOFF);
+                    // Warn only after repeated failures, because another broker soon takes over
+                    // from a dead leader.
+                    if backoff >= max_backoff
+                        && let Some(suppressed) = self.failures.pass(clock.monotonic_ms())
+                    {
+                        tracing::warn!(leader = %self.leader, %error, suppressed, "cannot fetch from a leader");
+                    }
+                    let _ = clock.timeout(backoff, self.led.changed()).await;
+                    backoff = (backoff * 2).min(max_backoff);
+                }
+            }
+        }
+    }
+
+    /// Updates the session for the next fetch. Returns the time until the next pause ends.
+    fn update_positions(&mut self) -> Option<Duration> {
+        let now = self.broker.clock.instant();
+        if self.session.begin_request() {
+            let led = self.led.partitions();
+            self.candidates.replace(led.iter().map(|(it, _)| it));
+        } else if isr::may_have_failed(&self.host) {
+            // A failed replica must leave the session at once, or the leader could keep it in sync.
+            self.candidates.mark_all();
+        }
+        for key in self.pauses.expire(now) {
+            self.candidates.mark(key);
+        }
+        for partition in self.candidates.take_due(self.broker.clock.monotonic_ms()) {
+            let position = self.position_to_fetch(&partition, now);
+            self.session.set(key(&partition), position);
+        }
+        self.pauses.next_end().map(|end| end - now)
+    }
+
+    /// Returns the position to fetch from, or `None` if the partition must wait.
+    fn position_to_fetch(
+        &mut self,
+        partition: &Arc<Partition>,
+        now: Instant,
+    ) -> Option<FollowerPosition> {
+        let position = partition.follower_position();
+        if self.pauses.has(partition) {
+            return None;
+        }
+        // The end of a slow write and the use of the rate limit need no response for this partition.
+        if position.is_none() || self.is_throttled(partition) {
+            self.candidates.mark(key(partition));
+        }
+        let position = position.filter(|at| at.leader == self.leader)?;
+        let pause = if position.needs_copy {
+            if !partition.must_leave_before_copy() {
+                restart::begin(&self.broker, partition, &position);
+            }
+            RESTART_BACKOFF
+        } else if partition.should_skip_tiered() && self.pauses.may_try_skip(partition, now) {
+            // Try to skip the records that are already tiered. If the bucket is unavailable, the
+            // follower fetches them from the leader after the pause.
+            restart::begin(&self.broker, partition, &position);
+            RESTART_BACKOFF
+        } else if self.is_throttled(partition)
+            && !self.broker.replicas.throttles().has_room(Side::Follower)
+        {
+            Throttles::RETRY
+        } else {
+            return Some(position);
+        };
+        self.pauses.add(partition, now + pause);
+        None
+    }
+
+    fn is_throttled(&self, partition: &Partition) -> bool {
+        partition.is_throttled(Side::Follower, self.broker.node_id)
+    }
+
+    /// Applies the leader's response and waits until the records are written.
+    async fn apply(&mut self, response: FetchResponse) {
+        let mut ends = Vec::new();
+        for topic in response.responses {
+            for data in topic.partitions {
+                let key = (topic.topic_id, data.partition_index);
+                let Some((partition, position)) =
+                    self.candidates.get(&key).zip(self.session.position(&key))
+                else {
+                    continue;
+                };
+                let outcome = self.apply_partition(&partition, position, data).await;
+                self.candidates.mark(key);
+                match outcome {
+                    Outcome::Done => {}
+                    Outcome::Appended(end) => ends.push((partition, end)),
+                    Outcome::Wait(time) => {
+                        self.pauses.add(&partition, self.broker.clock.after(time))
+                    }
+                }
+            }
+        }
+        let written = ends
+            .iter()
+            .map(|(partition, end)| partition.written_up_to(*end));
+        let _ = self
+            .broker
+            .clock
+            .timeout(WRITE_WAIT, join_all(written))
+            .await;
+    }
+
+    async fn apply_partition(
+        &self,
+        partition: &Arc<Partition>,
+        position: &FollowerPosition,
+        data: PartitionData,
+    ) -> Outcome {
+        match ErrorCode::from_code(data.error_code) {
+            Some(ErrorCode::None) => {}
+            Some(ErrorCode::OffsetMovedToTieredStorage | ErrorCode::OffsetOutOfRange) => {
+                restart::begin(&self.broker, partition, position);
+                return Outcome::Wait(RESTART_BACKOFF);
+            }
+            _ => {
+                partition.stop_serving_consumers();
+                return Outcome::Wait(REJECTED_BACKOFF);
+            }
+        }
+        if data.diverging_epoch.end_offset >= 0 {
+            let end = EpochEnd {
+                epoch: data.diverging_epoch.epoch,
+                end_offset: data.diverging_epoch.end_offset,
+            };
+            let (of, position) = (Arc::clone(partition), *position);
+            let cut = self
+                .broker
+                .io
+                .run(move || of.truncate_diverging(&position, end))
+                .await;
+            return match cut {
+                Ok(Ok(())) => Outcome::Done,
+                Ok(Err(error)) => self.failed(partition, &error),
+                Err(error) => self.failed(partition, &error),
+            };
+        }
+        let offsets = LeaderOffsets {
+            high_watermark: data.high_watermark,
+            log_start: data.log_start_offset,
+            tiered_end: tiered_end(&data),
+        };
+        let records = data.records.unwrap_or_default();
+        self.broker
+            .metrics
+            .replication
+            .bytes_in
+            .inc_by(records.len() as u64);
+        if self.is_throttled(partition) {
+            self.broker
+                .replicas
+                .throttles()
+                .spend(Side::Follower, records.len());
+        }
+        let now_ms = self.broker.clock.now_ms();
+        match partition.append_fetched(position, records.clone(), &offsets, now_ms) {
+            Ok(Followed::Appended(end)) => Outcome::Appended(end),
+            Ok(Followed::Stale) => Outcome::Done,
+            Ok(Followed::MustBeginAt { offset, epoch }) => {
+                let first = restart::FirstBatch {
+                    offset,
+                    epoch,
+                    records,
+                    offsets,
+                };
+                restart::begin_with(&self.broker, partition, position, first);
+                Outcome::Wait(RESTART_BACKOFF)
+            }
+            Err(error) => self.failed(partition, &error),
+        }
+    }
+
+    fn failed(&self, partition: &Partition, error: &dyn std::fmt::Display) -> Outcome {
+        // A response may arrive after its topic was deleted.
+        if !partition.log.is_deleted()
+            && let Some(suppressed) = self.failures.pass(self.broker.clock.monotonic_ms())
+        {
+            let partition = &partition.id;
+            tracing::warn!(%partition, %error, suppressed, "cannot apply the leader's fetch response to the local log: retrying");
+        }
+        Outcome::Wait(RESTART_BACKOFF)
+    }
+}
+
+fn tiered_end(data: &PartitionData) -> Option<i64> {
+    let value: &Bytes = data.unknown_tagged_fields.get(&TIERED_END_TAG)?;
+    Some(i64::from_be_bytes(value.as_ref().try_into().ok()?))
+}

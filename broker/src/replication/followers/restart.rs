@@ -1,0 +1,184 @@
+//! Restarts a follower's log, which means replacing it with an empty one. This is needed if the log
+//! is damaged or the next records are no longer on the leader's disk. The new log starts at the end
+//! of the tiered records or at the leader's local log start. Rules: R-11, S-31, S-33.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use strandline_hosting::{FollowerPosition, LeaderOffsets, Partition};
+use strandline_log::{AppendError, LeaderEpochs, RemoteStart};
+use strandline_types::{BrokerId, LeaderEpoch, Offset};
+use strandline_wire::messages::list_offsets_request::{
+    ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
+};
+use strandline_wire::{ErrorCode, StrBytes, messages as m};
+
+use crate::broker::Broker;
+use crate::cluster::peers::{Peers, SENDER_TAG};
+
+/// The ListOffsets timestamp that selects the first offset on the leader's disk.
+const EARLIEST_LOCAL: i64 = -4;
+/// The ListOffsets timestamp that selects the log start offset.
+const EARLIEST: i64 = -2;
+const LIST_OFFSETS_VERSION: i16 = 8;
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Restarts the partition's log in the background.
+pub(super) fn begin(broker: &Arc<Broker>, partition: &Arc<Partition>, position: &FollowerPosition) {
+    let (leader, position) = (position.leader, *position);
+    let (of, to_follow) = (Arc::clone(broker), Arc::clone(partition));
+    let restarted = async move { restart(&of, &to_follow, position).await };
+    in_background(broker, partition, leader, restarted);
+}
+
+/// A fetched batch that begins before the leader's log start offset.
+pub(super) struct FirstBatch {
+    pub(super) offset: Offset,
+    pub(super) epoch: LeaderEpoch,
+    /// The fetched records, starting with this batch.
+    pub(super) records: Bytes,
+    pub(super) offsets: LeaderOffsets,
+}
+
+/// Restarts the log in the background with a batch that was already fetched. The batch cannot be
+/// fetched again by its base offset, which is below the leader's log start.
+pub(super) fn begin_with(
+    broker: &Arc<Broker>,
+    partition: &Arc<Partition>,
+    position: &FollowerPosition,
+    first: FirstBatch,
+) {
+    let (of, old, position) = (Arc::clone(broker), Arc::clone(partition), *position);
+    let restarted = async move {
+        let (replicas, now_ms) = (Arc::clone(&of.replicas), of.clock.now_ms());
+        let begin = move || {
+            let start = RemoteStart {
+                log_start_offset: first.offset.min(first.offsets.log_start),
+                ..empty_log_at(first.offset, first.epoch)
+            };
+            let Some(new) = replicas.restart_follower(&old, &position, &start)? else {
+                return Ok(());
+            };
+            let position = FollowerPosition {
+                offset: first.offset,
+                ..position
+            };
+            let taken = new.append_fetched(&position, first.records, &first.offsets, now_ms);
+            taken.map(drop)
+        };
+        let begun: Result<Result<(), AppendError>, _> = of.io.run(begin).await;
+        begun
+            .map_err(|error| error.to_string())?
+            .map_err(|error| error.to_string())?;
+        of.followed.update(&of.replicas);
+        Ok(())
+    };
+    in_background(broker, partition, position.leader, restarted);
+}
+
+fn in_background(
+    broker: &Arc<Broker>,
+    partition: &Arc<Partition>,
+    leader: BrokerId,
+    restarted: impl Future<Output = Result<(), String>> + Send + 'static,
+) {
+    let (partition, topic_id) = (partition.id.clone(), partition.log.topic_id());
+    let (controller, metadata) = (Arc::clone(&broker.controller), broker.metadata.clone());
+    broker.tasks.spawn("restart a follower log", async move {
+        let Err(error) = restarted.await else { return };
+        // A restart also fails if the topic was deleted or the leader has changed.
+        controller.has_newest_metadata().await;
+        let image = metadata.image();
+        let topic = image.topics().by_id(topic_id);
+        let current = topic.and_then(|topic| topic.partition(partition.partition));
+        if current.is_some_and(|current| current.leader == Some(leader)) {
+            tracing::warn!(%partition, %leader, error, "cannot restart the follower's log yet: retrying");
+        }
+    });
+}
+
+/// Describes a log that starts at `offset` and has no earlier records.
+fn empty_log_at(offset: Offset, epoch: LeaderEpoch) -> RemoteStart {
+    RemoteStart {
+        next_offset: offset,
+        log_start_offset: offset,
+        leader_epochs: LeaderEpochs::new([(epoch, offset)]),
+        producer_snapshot: Bytes::new(),
+    }
+}
+
+async fn restart(
+    broker: &Arc<Broker>,
+    partition: &Arc<Partition>,
+    position: FollowerPosition,
+) -> Result<(), String> {
+    // Query the leader first, so that the bucket lookup sees all records that moved from the
+    // leader's disk to the bucket.
+    let on_leader = start_on_leader(broker, partition, position.leader, EARLIEST_LOCAL).await?;
+    let in_bucket = broker.replicas.end_in_bucket(partition).await;
+    let in_bucket = in_bucket.map_err(|error| error.to_string())?;
+    let start = in_bucket.filter(|start| start.next_offset >= on_leader.next_offset);
+    if start.is_none() && partition.remote.exists() && partition.config().remote_storage_enable {
+        // Unless all earlier records were deleted (S-20), the new log would hide the tiered ones.
+        let earliest = start_on_leader(broker, partition, position.leader, EARLIEST).await?;
+        if earliest.next_offset < on_leader.next_offset {
+            return Err("the leader has not recorded its dropped records in the bucket".to_owned());
+        }
+    }
+    let start = start.unwrap_or(on_leader);
+    if !position.needs_copy
+        && start.next_offset <= position.offset
+        && start.next_offset >= partition.log.local_log_start_offset()
+    {
+        return Err("the leader does not have the follower's next records".to_owned());
+    }
+    let (replicas, of) = (Arc::clone(&broker.replicas), Arc::clone(partition));
+    let restarted = broker
+        .io
+        .run(move || replicas.restart_follower(&of, &position, &start));
+    let restarted = restarted.await.map_err(|error| error.to_string())?;
+    restarted.map_err(|error| error.to_string())?;
+    broker.followed.update(&broker.replicas);
+    Ok(())
+}
+
+/// Requests one of the leader's start offsets.
+async fn start_on_leader(
+    broker: &Arc<Broker>,
+    partition: &Partition,
+    leader: BrokerId,
+    timestamp: i64,
+) -> Result<RemoteStart, String> {
+    let requested = ListOffsetsPartition::default()
+        .with_partition_index(partition.id.partition)
+        .with_timestamp(timestamp);
+    let topic = ListOffsetsTopic::default()
+        .with_name(m::TopicName(StrBytes::from_string(
+            partition.id.topic.to_string(),
+        )))
+        .with_partitions(vec![requested]);
+    let request = ListOffsetsRequest::default()
+        .with_replica_id(m::BrokerId(-1))
+        .with_topics(vec![topic]);
+    let (config, controller) = (&broker.config, &broker.controller);
+    let peers = Peers::new(
+        config,
+        controller,
+        &broker.metadata,
+        &broker.network.tls,
+        &broker.clock,
+    );
+    let request = request.with_unknown_tagged_field(SENDER_TAG, peers.stamp());
+    let response = peers
+        .call(leader, LIST_OFFSETS_VERSION, &request, TIMEOUT)
+        .await;
+    let response = response.map_err(|error| error.to_string())?;
+    let found = response
+        .topics
+        .first()
+        .and_then(|topic| topic.partitions.first());
+    let found = found.filter(|found| found.error_code == ErrorCode::None.code());
+    let found = found.ok_or("the leader did not return its start offset")?;
+    Ok(empty_log_at(found.offset, found.leader_epoch))
+}

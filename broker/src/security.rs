@@ -1,0 +1,5 @@
+//! What a client may do, and at what rate: authorization, the audit log and quotas.
+
+pub(crate) mod authorization;
+pub(crate) mod group_tracking;
+pub(crate) mod quotas;
