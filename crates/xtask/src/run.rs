@@ -56,8 +56,7 @@ pub(crate) fn cargo(arguments: &[&str]) -> Result<(), Failure> {
 pub(crate) fn cargo_command(arguments: &[&str]) -> Command {
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let mut command = Command::new(cargo);
-    // Huge pages in the compiler's allocator save up to a tenth of its CPU time.
-    command.args(arguments).env("MALLOC_CONF", "thp:always");
+    command.args(arguments);
     command
 }
 
